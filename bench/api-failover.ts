@@ -11,11 +11,11 @@ import { quantile } from "#lab/bench/figures.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import { FloatingCluster } from "#test/e2e/floating-cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { enterOwnNetwork } from "./support/agent.ts";
-import { isJson, numberFlag } from "./support/flags.ts";
+import { reexecInNetworkNamespace } from "./support/agent.ts";
+import { isJsonOutput, numberFlag } from "./support/flags.ts";
 
 process.env.KUBUN_KUBECTL ??= await ensureTool("kubectl");
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 const rounds = numberFlag("--rounds", 5);
 const warmUpMs = 3_000;
@@ -48,4 +48,4 @@ const rows = Object.entries(outagesMs).map(([client, all]) => ({
   max: Math.max(...all),
 }));
 const cells = rows.map((row) => Object.values(row).map(String));
-console.log(isJson ? JSON.stringify(rows) : formatTable(["CLIENT", "MEDIAN MS", "MAX MS"], cells));
+console.log(isJsonOutput ? JSON.stringify(rows) : formatTable(["CLIENT", "MEDIAN MS", "MAX MS"], cells));

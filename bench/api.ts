@@ -21,11 +21,17 @@ import { RevocationList } from "#lib/pki/io.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { quantile } from "#lab/bench/figures.ts";
 import { listenLocally, testPki, type TestPki } from "#test/integration/apiserver/certificates.ts";
-import { configMaps, mergePatch, pod, pods, serviceAccount } from "#test/integration/apiserver/fixtures.ts";
+import {
+  defaultConfigMapsPath,
+  mergePatch,
+  pod,
+  defaultPodsPath,
+  serviceAccount,
+} from "#test/integration/apiserver/fixtures.ts";
 import { admin, startServer, type TestServer } from "#test/integration/apiserver/harness.ts";
 import { webhook } from "#test/integration/apiserver/webhook-server.ts";
 import { removeTestFolders, testFolder } from "#test/support/test-folder.ts";
-import { flag, isJson, numberFlag } from "./support/flags.ts";
+import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
 
 /** Sends one request and reads the whole response. Rejects if the code is unexpected. */
 type Send = (method: string, path: string, body?: string, headers?: Headers) => Promise<Uint8Array>;
@@ -55,10 +61,10 @@ const options = {
   seconds: numberFlag("--seconds", 2),
   concurrency: numberFlag("--concurrency", 32),
   webhooks: numberFlag("--webhooks", 0),
-  ways: flag("--ways", "inProcess,protobuf,http1,http2").split(","),
+  ways: stringFlag("--ways", "inProcess,protobuf,http1,http2").split(","),
 };
 const figures: Figures[] = [];
-const audit = await openAudit(flag("--audit", "off"));
+const audit = await openAudit(stringFlag("--audit", "off"));
 const pki = await testPki();
 const api = await startServer({ ...(audit && { audit: audit.log }), userCertificates: await startRegistry(pki) });
 const emptyBytes = await usedBytes();
@@ -125,7 +131,7 @@ async function prepare({ call }: TestServer, count: number): Promise<void> {
   for (let index = 0; index < count; index += 100) {
     await Promise.all(
       Array.from({ length: Math.min(100, count - index) }, (_, offset) =>
-        call("POST", pods, pod(`pod-${index + offset}`)),
+        call("POST", defaultPodsPath, pod(`pod-${index + offset}`)),
       ),
     );
   }
@@ -147,13 +153,13 @@ async function measureWay(way: Way): Promise<void> {
   const { send } = way;
   const { objects } = options;
   let serial = 0;
-  const randomPod = () => `${pods}/pod-${Math.floor(Math.random() * objects)}`;
+  const randomPod = () => `${defaultPodsPath}/pod-${Math.floor(Math.random() * objects)}`;
   await measure("get", way, () => send("GET", randomPod()));
   await measure("create", way, () => {
     const metadata = { name: `${way.name.toLowerCase()}-${serial++}` };
     return send(
       "POST",
-      configMaps,
+      defaultConfigMapsPath,
       JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata, data: { a: "b" } }),
     );
   });
@@ -164,18 +170,23 @@ async function measureWay(way: Way): Promise<void> {
     metadata: { name: owned },
     data: { n: String(serial++) },
   });
-  await send("POST", configMaps, JSON.stringify(update()));
-  await measure("update", way, () => send("PUT", `${configMaps}/${owned}`, JSON.stringify(update())));
+  await send("POST", defaultConfigMapsPath, JSON.stringify(update()));
+  await measure("update", way, () => send("PUT", `${defaultConfigMapsPath}/${owned}`, JSON.stringify(update())));
   await measure("patch", way, () => {
     const patch = { metadata: { annotations: { "example.com/serial": String(serial++) } } };
     const headers = { "content-type": "application/strategic-merge-patch+json" };
     return send("PATCH", randomPod(), JSON.stringify(patch), headers);
   });
-  await measure("list500", way, () => send("GET", `${pods}?limit=500`), 1);
-  await measure("list1000", way, () => send("GET", `${pods}?limit=1000`), 1);
-  await measure(`list${objects}`, way, () => send("GET", pods), 1);
+  await measure("list500", way, () => send("GET", `${defaultPodsPath}?limit=500`), 1);
+  await measure("list1000", way, () => send("GET", `${defaultPodsPath}?limit=1000`), 1);
+  await measure(`list${objects}`, way, () => send("GET", defaultPodsPath), 1);
   if (way.name !== "protobuf") {
-    await measure("table1000", way, () => send("GET", `${pods}?limit=1000`, undefined, { accept: asTable }), 1);
+    await measure(
+      "table1000",
+      way,
+      () => send("GET", `${defaultPodsPath}?limit=1000`, undefined, { accept: asTable }),
+      1,
+    );
   }
 }
 
@@ -212,7 +223,7 @@ async function measure(
 
 /** Returns total watch events per second, measured until every watcher has received the last change. */
 async function measureWatch(watchers: number, events: number, accept: string): Promise<number> {
-  const path = `${pods}?watch=1&resourceVersion=0&fieldSelector=metadata.name%3Dpod-0`;
+  const path = `${defaultPodsPath}?watch=1&resourceVersion=0&fieldSelector=metadata.name%3Dpod-0`;
   const last = new TextEncoder().encode("the last one");
   const watches = await Promise.all(
     Array.from({ length: watchers }, () =>
@@ -227,11 +238,11 @@ async function measureWatch(watchers: number, events: number, accept: string): P
   );
   for (let index = 1; index <= events; index++) {
     const annotations = { "example.com/n": index === events ? "the last one" : String(index) };
-    await api.call("PATCH", `${pods}/pod-0`, { metadata: { annotations } }, mergePatch);
+    await api.call("PATCH", `${defaultPodsPath}/pod-0`, { metadata: { annotations } }, mergePatch);
   }
   await reading;
   const seconds = (performance.now() - start) / 1000;
-  await api.call("PATCH", `${pods}/pod-0`, { metadata: { annotations: null } }, mergePatch);
+  await api.call("PATCH", `${defaultPodsPath}/pod-0`, { metadata: { annotations: null } }, mergePatch);
   return (watchers * events) / seconds;
 }
 
@@ -243,12 +254,17 @@ async function measureBystanders(selectorOf: (index: number) => string | undefin
   const selectors = Array.from({ length: 5_000 }, (_, index) => selectorOf(index)).filter((each) => each !== undefined);
   const abort = new AbortController();
   for (const selector of selectors) {
-    const path = `${pods}?watch=1&resourceVersion=0&fieldSelector=${selector}`;
+    const path = `${defaultPodsPath}?watch=1&resourceVersion=0&fieldSelector=${selector}`;
     const { body } = await api.server.handle(new Request(`https://api${path}`, { signal: abort.signal }), admin);
     void new Response(body).arrayBuffer();
   }
   const patch = (index: number) =>
-    api.call("PATCH", `${pods}/pod-0`, { metadata: { annotations: { "example.com/n": String(index) } } }, mergePatch);
+    api.call(
+      "PATCH",
+      `${defaultPodsPath}/pod-0`,
+      { metadata: { annotations: { "example.com/n": String(index) } } },
+      mergePatch,
+    );
   for (let index = 0; index < 500; index++) await patch(index);
   const before = process.cpuUsage();
   for (let index = 0; index < 2_000; index++) await patch(index);
@@ -330,7 +346,7 @@ function settle(code: number, body: Buffer, resolve: (body: Uint8Array) => void,
 }
 
 function report(): void {
-  if (isJson) {
+  if (isJsonOutput) {
     const { objects, concurrency } = options;
     const patches = Object.entries(bystanders).map(([otherWatches, patchCpuUs]) => ({ otherWatches, patchCpuUs }));
     console.log(JSON.stringify({ objects, concurrency, bytesPerObject, requests: figures, deliveries, patches }));

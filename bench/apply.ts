@@ -2,13 +2,13 @@
 import {
   applyConfiguration,
   applyVersionOf,
-  decide,
+  runWithConversions,
   findResource,
   type KubeObject,
   managedFieldsOf,
   managedFieldsText,
   ownersAfterUpdate,
-  ownersBefore,
+  ownersBeforeUpdate,
 } from "#api/index.ts";
 import { cloneJson } from "#lib/base/index.ts";
 import { pod } from "#test/integration/apiserver/fixtures.ts";
@@ -18,7 +18,8 @@ const definition = findResource({ group: "", version: "v1", plural: "pods" })!;
 const requested = applyVersionOf(definition, "");
 const versions = { requested, find: () => requested };
 /** One version is served, so nothing is converted. */
-const decided = <T>(decision: Parameters<typeof decide<T>>[0]): T => decide(decision, ({ object }) => object) as T;
+const decided = <T>(decision: Parameters<typeof runWithConversions<T>>[0]): T =>
+  runWithConversions(decision, ({ object }) => object) as T;
 const by = { manager: "bench", operation: "Update", apiVersion: "v1", subresource: "" } as const;
 const write = { versions, by, time: "2026-01-01T00:00:00Z" };
 
@@ -27,7 +28,7 @@ definition.defaults?.(object);
 const create = () =>
   managedFieldsOf(decided(ownersAfterUpdate({ ...write, owners: new Map(), old: undefined, next: object })))!;
 const entries = create();
-const owners = ownersBefore(entries, undefined);
+const owners = ownersBeforeUpdate(entries, undefined);
 const changed = cloneJson(object);
 changed.metadata.annotations = { "example.com/a": "b" };
 const live = { ...object, metadata: { ...object.metadata, managedFields: entries } };

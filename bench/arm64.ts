@@ -8,22 +8,23 @@
  */
 import { ensureTool } from "#scripts/tools.ts";
 import { agentPath } from "#test/support/cluster.ts";
-import { boards, VirtualMachine, type VirtualMachineOptions } from "#test/vm/virtual-machine.ts";
+import { vmMachineTypes, VirtualMachine, type VirtualMachineOptions } from "#test/vm/virtual-machine.ts";
 import { buildInEmulation, ensureArm64Bun } from "./arm64/build.ts";
 import { printFigures } from "./support/agent.ts";
-import { flag } from "./support/flags.ts";
+import { stringFlag } from "./support/flags.ts";
 
 const settleSeconds = 60;
 const demoSources = ["src", "cmd", "scripts", "test", "examples", "node_modules", "package.json", "bunfig.toml"];
-const isChosen = (part: string): boolean => flag("--only", part) === part;
+const isChosen = (part: string): boolean => stringFlag("--only", part) === part;
 
-for (const { emulator, guest } of Object.values(boards)) await Promise.all([ensureTool(emulator), ensureTool(guest)]);
+for (const { emulator, guest } of Object.values(vmMachineTypes))
+  await Promise.all([ensureTool(emulator), ensureTool(guest)]);
 console.error("preparing the arm64 binary");
-const binary = flag("--binary", "") || (await buildInEmulation("dist/agent-linux-arm64"));
+const binary = stringFlag("--binary", "") || (await buildInEmulation("dist/agent-linux-arm64"));
 printFigures({
   ...(isChosen("memory") && {
-    x64Megabytes: await idleMegabytes(boards.x64, agentPath),
-    arm64Megabytes: await idleMegabytes(boards.arm64, binary),
+    x64Megabytes: await idleMegabytes(vmMachineTypes.x64, agentPath),
+    arm64Megabytes: await idleMegabytes(vmMachineTypes.arm64, binary),
   }),
   ...(isChosen("demo") && { failedDemos: await runDemo() }),
 });
@@ -46,7 +47,7 @@ async function runDemo(): Promise<number> {
     "/root/kubun/dist/agent": binary,
     "/usr/bin/bun": await ensureArm64Bun(),
   };
-  await using machine = await VirtualMachine.boot({ board: boards.arm64, files, memoryMebibytes: 2048 });
+  await using machine = await VirtualMachine.boot({ board: vmMachineTypes.arm64, files, memoryMebibytes: 2048 });
   const { code, stdout } = await machine.run("cd /root/kubun; bun scripts/demo.ts --no-build 2>&1");
   console.error(stdout);
   return code === 0 && stdout.includes("Kill one container") ? 0 : 1;

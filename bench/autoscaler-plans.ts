@@ -10,8 +10,8 @@ import { resourceReferences } from "#api/client/index.ts";
 import { findCondition } from "#api/index.ts";
 import { planScaling } from "#features/autoscaler/controllers/index.ts";
 import { simulateDay } from "#test/autoscaler/day.ts";
-import { factsOf, node, pod, pool } from "#test/autoscaler/objects.ts";
-import { newDeployment, playKubelet, startCluster } from "#test/integration/controllers/cluster.ts";
+import { scalingInputOf, node, pod, pool } from "#test/autoscaler/objects.ts";
+import { newDeployment, startFakeKubelet, startCluster } from "#test/integration/controllers/cluster.ts";
 import { exposeWeb } from "#test/integration/controllers/traffic.ts";
 import { printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
@@ -35,7 +35,7 @@ function whatIfMs(): Promise<number> {
     pool(`cpu${cpu}`, { maxNodes: 500, price: cpu, capacity: { cpu, memory: "64Gi" } }),
   );
   return cpuMsOf(() => {
-    const { unhelped } = planScaling(factsOf({ pools, nodes, pods: [...placed, ...pending] }));
+    const { unhelped } = planScaling(scalingInputOf({ pools, nodes, pods: [...placed, ...pending] }));
     if (unhelped.length > 0) throw new Error(`${unhelped.length} pods got no node`);
   });
 }
@@ -43,7 +43,7 @@ function whatIfMs(): Promise<number> {
 /** All autoscalers target one Service, so one traffic report makes each of them reconcile and write its status. */
 async function roundMs(count: number): Promise<number> {
   await using cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   const web = await exposeWeb(cluster);
   const autoscalers = cluster.informers.informer(resourceReferences.horizontalPodAutoscalers);
   const describedObject = { apiVersion: "v1", kind: "Service", name: "web" };

@@ -11,13 +11,13 @@ import { createInformerSet, resourceReferences } from "#api/client/index.ts";
 import { isConditionTrue } from "#api/index.ts";
 import { sparkline } from "#cli/commands/inspection/top.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { buildSelf } from "#test/e2e/images.ts";
+import { buildAgentImage } from "#test/e2e/images.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { clientOf, enterOwnNetwork, printFigures } from "./support/agent.ts";
-import { isJson, numberFlag } from "./support/flags.ts";
+import { adminClientOf, reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
+import { isJsonOutput, numberFlag } from "./support/flags.ts";
 
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 const rate = numberFlag("--rate", 1000);
 const seconds = numberFlag("--seconds", 30);
 const tickMs = 20;
@@ -26,9 +26,12 @@ const clientsMax = 200;
 
 await using cluster = new Cluster([], { bind: "0.0.0.0" });
 await cluster.start();
-await buildSelf(cluster);
+await buildAgentImage(cluster);
 await eventually("NodePools are served", () => cluster.must(["apply", "-f", "examples/autoscaled.yaml"]));
-const informers = createInformerSet({ client: await clientOf(cluster), world: createSystemWorld({ level: "error" }) });
+const informers = createInformerSet({
+  client: await adminClientOf(cluster),
+  world: createSystemWorld({ level: "error" }),
+});
 const pods = informers.informer(resourceReferences.pods);
 const nodes = informers.informer(resourceReferences.nodes);
 const pools = () => cluster.must(["get", "nodepool/local", "-o", "jsonpath={.status.machines[*].name}"]);
@@ -65,7 +68,7 @@ const rows = {
   pods: timeline.map((each) => each.pods),
   nodes: timeline.map((each) => each.nodes),
 };
-for (const [name, values] of isJson ? [] : Object.entries(rows)) {
+for (const [name, values] of isJsonOutput ? [] : Object.entries(rows)) {
   console.log(`${name.padEnd(11)}${sparkline(values)}  up to ${Math.max(...values)}`);
 }
 printFigures({

@@ -11,31 +11,37 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { temporaryDirectory } from "#lib/base/io.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureInstalled, ensureTool } from "#scripts/tools.ts";
 import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
-import { enterOwnNetwork, printFigures } from "./support/agent.ts";
+import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { timeMs } from "./support/timing.ts";
-import { agentOf, extraMegabytesDuring, startNodes, statefulSetWith, volumePathOf } from "./support/volumes.ts";
+import {
+  agentRunnerOf,
+  extraMegabytesDuring,
+  startNodes,
+  statefulSetWith,
+  waitForVolumePath,
+} from "./support/volumes.ts";
 
 await Promise.all([ensureTool("busybox"), ensureInstalled("restic", "restic")]);
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 const files = numberFlag("--files", 10_000);
 const fileBytes = Math.floor((numberFlag("--megabytes", 2000) * 1e6) / files);
 process.env["RESTIC_PASSWORD"] = "benchmark";
 
 using outside = temporaryDirectory("kubun-backup-");
-using segment = new Segment(2);
+using segment = new NetworkSegment(2);
 await using stack = new AsyncDisposableStack();
 const nodes = await startNodes(segment, stack);
-const agent = agentOf(nodes[0]!);
+const agent = agentRunnerOf(nodes[0]!);
 await importBusybox(nodes[0]!);
 const writer = "until [ -e /data/log ]; do sleep 1; done; while sleep 0.2; do date > /data/log; done";
 await agent(["apply", "-f", "-"], statefulSetWith("db", { image: busyboxImage, command: ["sh", "-c", writer] }));
-const volume = await volumePathOf(nodes, "data-db-0");
+const volume = await waitForVolumePath(nodes, "data-db-0");
 const owner = nodes.findIndex(({ dataDirectory }) => volume.startsWith(dataDirectory));
 
 // Initialize the repositories while the volume is empty, so that no measurement includes that time.

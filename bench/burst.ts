@@ -6,15 +6,15 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { formatTable } from "#cli/output/table.ts";
-import { anonymousMegabytes, enterOwnNetwork } from "./support/agent.ts";
-import { isJson, numberFlag } from "./support/flags.ts";
-import { startNodes } from "./support/routed-cluster.ts";
-import { timeAll } from "./support/timing.ts";
+import { anonymousMegabytes, reexecInNetworkNamespace } from "./support/agent.ts";
+import { isJsonOutput, numberFlag } from "./support/flags.ts";
+import { startRoutedNodes } from "./support/routed-cluster.ts";
+import { timeConcurrently } from "./support/timing.ts";
 import { Client } from "./upstream/client.ts";
-import { podOf, pods } from "./upstream/workloads.ts";
+import { podOf, benchPodsPath } from "./upstream/workloads.ts";
 
-await enterOwnNetwork();
-await using cluster = await startNodes({ servers: 3 });
+await reexecInNetworkNamespace();
+await using cluster = await startRoutedNodes({ servers: 3 });
 const { agent, machine } = cluster.nodes[0]!;
 const kubeconfig = `${agent.kubeconfig}.outside`;
 writeFileSync(kubeconfig, readFileSync(agent.kubeconfig, "utf8").replace("127.0.0.1", machine.address));
@@ -31,11 +31,11 @@ function look(when: string): void {
 await Bun.sleep(30_000);
 look("before");
 using client = new Client(kubeconfig);
-await timeAll(numberFlag("--pods", 10_000), 32, (index) =>
-  client.send("POST", pods, podOf(`pod-${index}`, { schedulerName: "none" })),
+await timeConcurrently(numberFlag("--pods", 10_000), 32, (index) =>
+  client.send("POST", benchPodsPath, podOf(`pod-${index}`, { schedulerName: "none" })),
 );
 look("with the pods");
-await client.send("DELETE", pods);
+await client.send("DELETE", benchPodsPath);
 for (let minute = 1; minute <= numberFlag("--minutes", 10); minute++) {
   await Bun.sleep(60_000);
   look(`after ${minute} min`);
@@ -43,7 +43,7 @@ for (let minute = 1; minute <= numberFlag("--minutes", 10); minute++) {
 const keptOf = (figure: "leaderMegabytes" | "followerMegabytes") => rows.at(-1)![figure] - rows[0]![figure];
 const keptMegabytes = Math.max(keptOf("leaderMegabytes"), keptOf("followerMegabytes"));
 console.log(
-  isJson
+  isJsonOutput
     ? JSON.stringify({ rows, keptMegabytes })
     : formatTable(
         Object.keys(rows[0]!),

@@ -9,13 +9,13 @@ import { formatTable } from "#cli/output/table.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
-import { anonymousMegabytes, enterOwnNetwork } from "./support/agent.ts";
-import { isJson, numberFlag } from "./support/flags.ts";
+import { anonymousMegabytes, reexecInNetworkNamespace } from "./support/agent.ts";
+import { isJsonOutput, numberFlag } from "./support/flags.ts";
 import { footprintOf, formatFootprints } from "./support/footprint.ts";
-import { startNodes } from "./support/routed-cluster.ts";
+import { startRoutedNodes } from "./support/routed-cluster.ts";
 
 await ensureTool("busybox");
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 const roundMs = numberFlag("--round-seconds", 60) * 1000;
 const rounds = Math.round((numberFlag("--minutes", 150) * 60_000) / roundMs);
 /** Figures are averaged over this many intervals, because a single sample depends on the last garbage collection. */
@@ -55,7 +55,7 @@ const cronJob = (name: string) => ({
   },
 });
 
-await using cluster = await startNodes({ servers: 3 });
+await using cluster = await startRoutedNodes({ servers: 3 });
 const { agent: leader, machine } = cluster.nodes[0]!;
 for (const { agent } of cluster.nodes) await importBusybox(agent);
 await apply([...application("web", "default", 3), ...application("steady", "default", 6), cronJob("a"), cronJob("b")]);
@@ -110,7 +110,7 @@ const figures = {
   followerMaxMegabytes: Math.round(Math.max(...samples.flatMap(([, ...others]) => others))),
   growthInTheLastHourMegabytes: course.at(-1)!.leaderMegabytes - meanOf(hourAgo - partRounds, hourAgo, 0),
 };
-if (isJson) console.log(JSON.stringify({ course, ...figures }));
+if (isJsonOutput) console.log(JSON.stringify({ course, ...figures }));
 else {
   console.log(
     formatTable(

@@ -11,18 +11,18 @@ import { temporaryDirectory } from "#lib/base/io.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureInstalled, ensureTool } from "#scripts/tools.ts";
 import { writeImages } from "#test/compose/images.ts";
-import { type Engine, projectNames, runProject } from "#test/compose/projects.ts";
+import { type ComposeEngine, projectNames, runProject } from "#test/compose/projects.ts";
 import { agentPath, Cluster } from "#test/support/cluster.ts";
 import { startDocker } from "#test/support/docker.ts";
-import { enterOwnNetwork } from "./support/agent.ts";
-import { flag, isJson } from "./support/flags.ts";
+import { reexecInNetworkNamespace } from "./support/agent.ts";
+import { stringFlag, isJsonOutput } from "./support/flags.ts";
 
 const [dockerCompose] = await Promise.all([
   ensureTool("docker-compose"),
   ensureTool("applications"),
   ensureInstalled("dockerd", "docker.io"),
 ]);
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 using folder = temporaryDirectory("kubun-bench-compose-");
 const archive = await writeImages(folder.path);
 
@@ -36,10 +36,10 @@ await mustRun([agentPath, "image", "load", archive, "--data-dir", cluster.dataDi
 const engines = {
   docker: { command: [dockerCompose], env },
   kubun: { command: [agentPath, "compose"], env: { KUBECONFIG: cluster.kubeconfig } },
-} satisfies Record<string, Engine>;
+} satisfies Record<string, ComposeEngine>;
 
 const rows = [];
-for (const project of projectNames.filter((name) => name.startsWith(flag("--only", "")))) {
+for (const project of projectNames.filter((name) => name.startsWith(stringFlag("--only", "")))) {
   console.error(project);
   const measure = async (name: keyof typeof engines) => {
     const result = await runProject(project, engines[name], join(folder.path, name));
@@ -59,7 +59,7 @@ for (const project of projectNames.filter((name) => name.startsWith(flag("--only
 }
 const leads = rows.map(({ lead }) => lead);
 const figures = { medianLead: quantile(leads, 0.5), leastLead: Math.min(...leads) };
-if (isJson) console.log(JSON.stringify({ rows, ...figures }));
+if (isJsonOutput) console.log(JSON.stringify({ rows, ...figures }));
 else
   console.log(
     formatTable(

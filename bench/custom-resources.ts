@@ -11,10 +11,10 @@ import type { KubeObject } from "#api/index.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 import { inParallel } from "#lab/bench/in-parallel.ts";
 import { Cluster } from "#test/support/cluster.ts";
-import { clientOf, cpuSeconds, enterOwnNetwork, memoryMegabytes, printFigures } from "./support/agent.ts";
+import { adminClientOf, cpuSeconds, reexecInNetworkNamespace, memoryMegabytes, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 const count = numberFlag("--definitions", 500);
 const kindsPerGroup = 5;
 const { customResourceDefinitions } = resourceReferences;
@@ -27,7 +27,7 @@ process.exit(0);
 async function measure(): Promise<void> {
   await using cluster = new Cluster();
   figures.startToReadyMs = await cluster.start();
-  const client = await clientOf(cluster);
+  const client = await adminClientOf(cluster);
   figures.startCpuMs = cpuSeconds(cluster.agent!.pid) * 1000;
   await note("empty", client);
   figures.emptyMemoryMegabytes = memoryMegabytes(cluster.agent!.pid);
@@ -58,7 +58,7 @@ async function measure(): Promise<void> {
 
   figures.restartToReadyMs = await cluster.start();
   figures.restartCpuMs = cpuSeconds(cluster.agent!.pid) * 1000;
-  await note("restarted", await clientOf(cluster));
+  await note("restarted", await adminClientOf(cluster));
   await Bun.sleep(15_000);
   figures.restartedMemoryMegabytes = memoryMegabytes(cluster.agent!.pid);
 }

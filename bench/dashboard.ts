@@ -13,16 +13,16 @@ import { ensureTool } from "#scripts/tools.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { startHollowNodes } from "#lab/hollow/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { startCommand, visit } from "#test/e2e/dashboard/sample.ts";
+import { startDashboardCommand, openBrowserPage } from "#test/e2e/dashboard/sample.ts";
 import { launchBrowser, type Page } from "#test/support/browser.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { clientOf, enterOwnNetwork, printFigures } from "./support/agent.ts";
+import { adminClientOf, reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
-import { timeAll } from "./support/timing.ts";
+import { timeConcurrently } from "./support/timing.ts";
 
 const chromium = await ensureTool("chromium");
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 const podCount = numberFlag("--pods", 10_000);
 const replacements = numberFlag("--replacements", 10);
@@ -37,7 +37,7 @@ await using cluster = new Cluster([
   "kubelet,proxy,dns,scheduler,controllers,ingress",
 ]);
 await cluster.start();
-const client = await clientOf(cluster);
+const client = await adminClientOf(cluster);
 await client.create(serviceAccounts, { metadata: { name: "bench", namespace: "default" } });
 const hollow = await startHollowNodes({
   world: createSystemWorld({ level: "error" }),
@@ -61,7 +61,7 @@ const createPod = (number: number) =>
       ],
     },
   });
-await timeAll(podCount, 32, createPod);
+await timeConcurrently(podCount, 32, createPod);
 await eventually("all pods run", async () => hollow.stats.started >= podCount, 600_000, 500);
 
 let oldest = 0;
@@ -70,8 +70,8 @@ const replace = (number: number) =>
 const churn = setInterval(() => void replace(oldest++).catch(console.error), 1000 / replacements);
 
 await using browser = await launchBrowser(chromium);
-await using command = await startCommand(cluster.kubeconfig);
-const { page } = await visit(browser, command.link.replace("/ui/", "/ui/members"));
+await using command = await startDashboardCommand(cluster.kubeconfig);
+const { page } = await openBrowserPage(browser, command.link.replace("/ui/", "/ui/members"));
 await page.getByRole("heading", { name: "Raft members" }).waitFor();
 const devTools = await page.context().newCDPSession(page);
 await devTools.send("Network.enable");

@@ -19,7 +19,7 @@ import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { isRoot, TestNamespace } from "#test/netns/netns.ts";
 import { service } from "#test/netns/objects.ts";
 import { cpuSeconds } from "./support/agent.ts";
-import { isJson, numberFlag } from "./support/flags.ts";
+import { isJsonOutput, numberFlag } from "./support/flags.ts";
 
 interface Figures {
   readonly server: string;
@@ -247,7 +247,7 @@ async function firstByte(stream: ReadableStream<Uint8Array>): Promise<void> {
 }
 
 function report(figures: readonly Figures[]): void {
-  if (isJson) {
+  if (isJsonOutput) {
     console.log(JSON.stringify({ services: options.services, outstanding: options.outstanding, queries: figures }));
     return;
   }

@@ -9,14 +9,21 @@
 import { formatTable } from "#cli/output/table.ts";
 import { quantile } from "#lab/bench/figures.ts";
 import { ThreeMachines } from "#test/e2e/three-machines.ts";
-import { nowMs, type Outcome } from "#test/e2e/traffic.ts";
+import { nowMs, type TrafficResult } from "#test/e2e/traffic.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { type Entrance, failuresIn, prepareBuilds, startApplication, startClients, waitMs } from "./failover/setup.ts";
-import { enterOwnNetwork } from "./support/agent.ts";
-import { isJson, numberFlag } from "./support/flags.ts";
+import {
+  type TrafficPath,
+  countFailedRequests,
+  prepareBuilds,
+  startApplication,
+  startClients,
+  failoverTimeoutMs,
+} from "./failover/setup.ts";
+import { reexecInNetworkNamespace } from "./support/agent.ts";
+import { isJsonOutput, numberFlag } from "./support/flags.ts";
 
 const builds = await prepareBuilds();
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 const rounds = numberFlag("--rounds", 3);
 const warmUpMs = 4_000;
@@ -43,7 +50,7 @@ for (const [build, binary] of builds) {
   }
 }
 const cells = rows.map((row) => Object.values(row).map(String));
-console.log(isJson ? JSON.stringify(rows) : formatTable(["BUILD", "FIGURE", "MEDIAN", "MIN", "MAX"], cells));
+console.log(isJsonOutput ? JSON.stringify(rows) : formatTable(["BUILD", "FIGURE", "MEDIAN", "MIN", "MAX"], cells));
 
 async function measureOutage(cluster: ThreeMachines, role: "leader" | "follower" | "announcer"): Promise<Figures> {
   const { first, machines } = cluster;
@@ -69,10 +76,10 @@ async function measureOutage(cluster: ThreeMachines, role: "leader" | "follower"
   await Bun.sleep(outageMs);
   const outcomes = await stop();
   victim.setConnected(true);
-  await eventually("the node is back", () => cluster.isReady(victim.name), waitMs, 500);
-  await eventually("all pods run", () => first.must(["rollout", "status", "deployment/web"]), waitMs, 500);
+  await eventually("the node is back", () => cluster.isReady(victim.name), failoverTimeoutMs, 500);
+  await eventually("all pods run", () => first.must(["rollout", "status", "deployment/web"]), failoverTimeoutMs, 500);
 
-  const affectedMs = (entrance: Entrance) =>
+  const affectedMs = (entrance: TrafficPath) =>
     Math.max(
       0,
       ...outcomes[entrance]
@@ -86,11 +93,11 @@ async function measureOutage(cluster: ThreeMachines, role: "leader" | "follower"
   return {
     [`${role}: ClusterIP uses the dead node, ms`]: affectedMs("clusterIp"),
     [`${role}: NodePort uses the dead node, ms`]: affectedMs("nodePort"),
-    [`${role}: failed Ingress requests`]: failuresIn(outcomes.ingress),
+    [`${role}: failed Ingress requests`]: countFailedRequests(outcomes.ingress),
     [`${role}: slowest Ingress request, ms`]: Math.max(...outcomes.ingress.map(durationOf)),
   };
 }
 
-function durationOf({ startMs, endMs }: Outcome): number {
+function durationOf({ startMs, endMs }: TrafficResult): number {
   return endMs - startMs;
 }

@@ -7,15 +7,15 @@
 import { readFileSync } from "node:fs";
 import { formatTable } from "#cli/output/table.ts";
 import { run } from "#scripts/run.ts";
-import { anonymousMegabytes, cpuSeconds, enterOwnNetwork, processesOf } from "./support/agent.ts";
-import { flag, isJson, numberFlag } from "./support/flags.ts";
-import { type NodesOptions, type RoutedNode, startNodes } from "./support/routed-cluster.ts";
+import { anonymousMegabytes, cpuSeconds, reexecInNetworkNamespace, processTreeOf } from "./support/agent.ts";
+import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
+import { type RoutedClusterOptions, type RoutedNode, startRoutedNodes } from "./support/routed-cluster.ts";
 
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 const minutes = numberFlag("--minutes", 5);
 const sectorBytes = 512;
 
-const layouts: Readonly<Record<string, NodesOptions & { readonly names: readonly string[] }>> = {
+const layouts: Readonly<Record<string, RoutedClusterOptions & { readonly names: readonly string[] }>> = {
   alone: { servers: 1, names: ["alone"] },
   cluster: { servers: 3, names: ["leader", "follower", "second follower"] },
   worker: { servers: 1, workers: 1, names: ["server of a worker", "worker"] },
@@ -23,9 +23,9 @@ const layouts: Readonly<Record<string, NodesOptions & { readonly names: readonly
 
 const rows = [];
 for (const [layout, { names, ...options }] of Object.entries(layouts)) {
-  if (flag("--only", layout) !== layout) continue;
+  if (stringFlag("--only", layout) !== layout) continue;
   console.error(`${layout}: ${minutes} minutes, and one more for the syncs`);
-  await using cluster = await startNodes({ ...options, hasOwnDisks: true });
+  await using cluster = await startRoutedNodes({ ...options, hasOwnDisks: true });
   await Bun.sleep(numberFlag("--settle-seconds", 90) * 1000);
   rows.push(
     ...(await Promise.all(
@@ -35,7 +35,7 @@ for (const [layout, { names, ...options }] of Object.entries(layouts)) {
 }
 const columns = Object.keys(rows[0]!);
 console.log(
-  isJson
+  isJsonOutput
     ? JSON.stringify(rows)
     : formatTable(
         columns,
@@ -60,7 +60,7 @@ async function measure({ agent, device }: RoutedNode) {
 }
 
 async function countSyncs(pid: number): Promise<number> {
-  const pids = processesOf(pid).flatMap((each) => ["-p", String(each)]);
+  const pids = processTreeOf(pid).flatMap((each) => ["-p", String(each)]);
   const calls = "fsync,fdatasync,sync_file_range,syncfs,sync,msync";
   const { stderr } = await run(["timeout", "60", "strace", "-f", "-qq", "-e", `trace=${calls}`, ...pids]);
   return stderr.match(/sync\w*\(/g)?.length ?? 0;

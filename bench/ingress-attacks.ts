@@ -15,13 +15,13 @@ import { connect, createServer, type Socket } from "node:net";
 import { setPriority } from "node:os";
 import { Readable } from "node:stream";
 import { quantile } from "#lab/bench/figures.ts";
-import { flags, frameTypes, preface, settingIds } from "#lib/http/http2/frames.ts";
+import { frameFlags, frameTypes, connectionPreface, settingIds } from "#lib/http/http2/frames.ts";
 import { type Header, HpackEncoder } from "#lib/http/http2/hpack.ts";
-import { cpuSeconds, enterOwnNetwork } from "./support/agent.ts";
-import { flag, isJson, numberFlag } from "./support/flags.ts";
+import { cpuSeconds, reexecInNetworkNamespace } from "./support/agent.ts";
+import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
 import { startProxy } from "./support/ingress-proxy.ts";
 
-const options = { seconds: numberFlag("--seconds", 5), only: flag("--only", ""), role: flag("--role", "") };
+const options = { seconds: numberFlag("--seconds", 5), only: stringFlag("--only", ""), role: stringFlag("--role", "") };
 const address = "127.0.0.1";
 const attacker = "127.0.0.2";
 const port = 8080;
@@ -77,7 +77,7 @@ const attacks: Readonly<Record<string, () => Promise<string>>> = {
   "HTTP/2: SETTINGS": () => flood(opening(), () => frame(frameTypes.settings, 0, 0)),
 };
 
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 if (options.role === "attacker" || options.role === "backend") setPriority(10);
 if (options.role === "proxy") await serve();
 else if (options.role === "backend") serveBackend();
@@ -120,7 +120,7 @@ async function main(): Promise<void> {
     await proxy.exited;
   }
   backend.kill();
-  if (isJson) console.log(JSON.stringify(rows));
+  if (isJsonOutput) console.log(JSON.stringify(rows));
   else console.table(rows);
   process.exit(0);
 }
@@ -195,7 +195,8 @@ async function smuggle(): Promise<string> {
   const withLength = (line: string) => post(`content-length: ${chunks.length}\r\n${line}`, chunks);
   const overHttp2 = (...frames: readonly Uint8Array[]) => Buffer.concat([opening(), ...frames]);
   const begin = (...headers: readonly Header[]) => request(1, "/", headers, 0);
-  const data = (text: string, bits: number = flags.endStream) => frame(frameTypes.data, bits, 1, Buffer.from(text));
+  const data = (text: string, bits: number = frameFlags.endStream) =>
+    frame(frameTypes.data, bits, 1, Buffer.from(text));
   const encodings = ["transfer-encoding: chunked", "transfer-encoding : chunked", "transfer-encoding:\x0bchunked"];
   const messages = [
     ...[...encodings, "x: y\ntransfer-encoding: chunked", "x: y\rtransfer-encoding: chunked"].map(withLength),
@@ -211,7 +212,7 @@ async function smuggle(): Promise<string> {
     overHttp2(request(1, "/", [["content-length", "50"]])),
     overHttp2(request(1, "/", [["x", `y\r\n\r\n${hidden}`]])),
     overHttp2(request(1, `/ HTTP/1.1\r\n\r\n${hidden}`)),
-    overHttp2(begin(), data("x", 0), headerFrame(1, [["x", `y\r\n\r\n${hidden}`]], flags.endStream)),
+    overHttp2(begin(), data("x", 0), headerFrame(1, [["x", `y\r\n\r\n${hidden}`]], frameFlags.endStream)),
   ];
   for (const message of messages) {
     const socket = await open();
@@ -287,18 +288,18 @@ function frame(type: number, bits: number, stream: number, payload: Uint8Array =
 
 function opening(windowBytes = 65_535): Uint8Array {
   const setting = Uint8Array.of(0, settingIds.initialWindowSize, ...uint32(windowBytes));
-  return Buffer.concat([preface, frame(frameTypes.settings, 0, 0, setting)]);
+  return Buffer.concat([connectionPreface, frame(frameTypes.settings, 0, 0, setting)]);
 }
 
 function headerFrame(stream: number, headers: readonly Header[], bits: number): Uint8Array {
-  return frame(frameTypes.headers, bits | flags.endHeaders, stream, new HpackEncoder().encode(headers, false));
+  return frame(frameTypes.headers, bits | frameFlags.endHeaders, stream, new HpackEncoder().encode(headers, false));
 }
 
 function request(
   stream: number,
   path: string,
   more: readonly Header[] = [],
-  bits: number = flags.endStream,
+  bits: number = frameFlags.endStream,
 ): Uint8Array {
   const pseudo = { ":method": "GET", ":scheme": "http", ":authority": host, ":path": path };
   return headerFrame(stream, [...Object.entries(pseudo), ...more], bits);

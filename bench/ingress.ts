@@ -14,29 +14,35 @@ import { mustRun } from "#scripts/run.ts";
 import { ensureInstalled, ensureTool } from "#scripts/tools.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { backendCommand, caddyCommand, nginxCommand, type Ports, type Setup } from "./ingress/peers.ts";
-import { Routes } from "./ingress/routes.ts";
-import { type Load, workloads } from "./ingress/workloads.ts";
-import { clientOf, cpuSeconds, enterOwnNetwork, processesOf } from "./support/agent.ts";
-import { flag, isJson, numberFlag } from "./support/flags.ts";
+import {
+  backendCommand,
+  caddyCommand,
+  nginxCommand,
+  type ProxyListenPorts,
+  type ProxyBenchSetup,
+} from "./ingress/peers.ts";
+import { BenchRoutes } from "./ingress/routes.ts";
+import { type HttpLoadOptions, ingressWorkloads } from "./ingress/workloads.ts";
+import { adminClientOf, cpuSeconds, reexecInNetworkNamespace, processTreeOf } from "./support/agent.ts";
+import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
 
 interface Proxy {
   readonly name: string;
   readonly pid: number;
-  readonly ports: Ports;
+  readonly ports: ProxyListenPorts;
 }
 
 await Promise.all([ensureTool("nginx"), ensureTool("caddy")]);
 for (const [program, name] of Object.entries({ wrk: "wrk", h2load: "nghttp2-client", curl: "curl" }))
   await ensureInstalled(program, name);
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 const options = {
   seconds: numberFlag("--seconds", 3),
   rounds: numberFlag("--rounds", 3),
   connections: numberFlag("--connections", 32),
   routes: numberFlag("--routes", 1_000),
-  only: flag("--only", ""),
+  only: stringFlag("--only", ""),
 };
 const host = "localhost";
 /** An endpoint cannot have a loopback address. */
@@ -46,7 +52,7 @@ const otherCores = `1-${availableParallelism() - 1}`;
 const onCores = (cores: string, command: readonly string[]) => ["taskset", "--cpu-list", cores, ...command];
 
 const figures = await main();
-if (isJson) console.log(JSON.stringify(figures));
+if (isJsonOutput) console.log(JSON.stringify(figures));
 else for (const rows of Object.values(figures)) console.table(rows);
 process.exit(0);
 
@@ -55,7 +61,7 @@ async function main() {
   const directory = stack.use(temporaryDirectory("kubun-bench-ingress-")).path;
   const tls = await writeCertificate(directory);
   const hosts = [host, ...Array.from({ length: options.routes - 1 }, (_, index) => `r${index}.test`)];
-  const setup: Setup = { directory, hosts, backend: `${backend.address}:${backend.port}` };
+  const setup: ProxyBenchSetup = { directory, hosts, backend: `${backend.address}:${backend.port}` };
   const spawn = (cores: string, command: readonly string[]) =>
     stack.use(Bun.spawn(onCores(cores, command), { stdout: "ignore", stderr: "ignore" })).pid;
   await mustRun(["ip", "address", "add", backend.address, "dev", "lo"]);
@@ -63,7 +69,7 @@ async function main() {
 
   const cluster = stack.use(new Cluster());
   await cluster.start();
-  const routes = new Routes(await clientOf(cluster), { hosts, backend, tls, agentPid: cluster.agent!.pid });
+  const routes = new BenchRoutes(await adminClientOf(cluster), { hosts, backend, tls, agentPid: cluster.agent!.pid });
   const changes = [await routes.measureChanges("HTTPRoute")];
   await routes.deleteAll("HTTPRoute");
   changes.push(await routes.measureChanges("Ingress"));
@@ -77,21 +83,25 @@ async function main() {
   }
   const run = (command: readonly string[]) => mustRun(onCores(otherCores, command));
   const rows = [];
-  for (const workload of Object.keys(workloads) as (keyof typeof workloads)[])
+  for (const workload of Object.keys(ingressWorkloads) as (keyof typeof ingressWorkloads)[])
     if (workload.includes(options.only))
       rows.push(...(await compare(workload, proxies, { ...options, host, directory, run })));
   return { rows, changes };
 }
 
 /** Alternates between the proxies. A rate is in requests or megabytes per second. */
-async function compare(workload: keyof typeof workloads, proxies: readonly Proxy[], load: Omit<Load, "ports">) {
+async function compare(
+  workload: keyof typeof ingressWorkloads,
+  proxies: readonly Proxy[],
+  load: Omit<HttpLoadOptions, "ports">,
+) {
   console.error(workload);
   const samples = [];
   for (let round = 0; round <= options.rounds; round++) {
     for (const { name, pid, ports } of proxies) {
       const isWarmUp = round === 0;
       const cpuBefore = cpuSeconds(pid);
-      const sample = await workloads[workload]({ ...load, ports, seconds: isWarmUp ? 1 : load.seconds });
+      const sample = await ingressWorkloads[workload]({ ...load, ports, seconds: isWarmUp ? 1 : load.seconds });
       const cpuMicroseconds = ((cpuSeconds(pid) - cpuBefore) * 1e6) / sample.count;
       if (!isWarmUp) samples.push({ name, rate: sample.count / sample.seconds, p99Ms: sample.p99Ms, cpuMicroseconds });
     }
@@ -125,5 +135,7 @@ async function writeCertificate(directory: string) {
 }
 
 function ingressPidOf({ agent }: Cluster): number {
-  return processesOf(agent!.pid).find((pid) => readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("part\0ingress"))!;
+  return processTreeOf(agent!.pid).find((pid) =>
+    readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("part\0ingress"),
+  )!;
 }

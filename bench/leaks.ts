@@ -13,12 +13,12 @@ import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
 import * as node from "#test/e2e/node-facts.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { enterOwnNetwork, printFigures } from "./support/agent.ts";
+import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
-import { timeAll } from "./support/timing.ts";
+import { timeConcurrently } from "./support/timing.ts";
 
 await ensureTool("busybox");
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 const podCount = numberFlag("--pods", 1000);
 const killEvery = numberFlag("--kill-every", 20);
@@ -68,7 +68,7 @@ const steps = ["created", "starting", "running", "deleted"] as const;
 await cluster.start();
 await importBusybox(cluster);
 const before = count();
-const { perSecond } = await timeAll(podCount, podsAtOnce, live);
+const { perSecond } = await timeConcurrently(podCount, podsAtOnce, live);
 const isClean = async () => Bun.deepEquals(count(), before);
 const left = await eventually("nothing is left", isClean, 120_000, 500).then(() => count(), count);
 const leaks = Object.entries(left).map(([name, value]) => [`${name}Left`, value - before[name]!] as const);
@@ -114,7 +114,13 @@ async function live(index: number): Promise<void> {
 }
 
 /** Retries a request until `isWanted` accepts the response. */
-function until(what: string, method: string, path: string, isWanted: (answer: node.Answer) => boolean, body?: object) {
+function until(
+  what: string,
+  method: string,
+  path: string,
+  isWanted: (answer: node.AdminApiResponse) => boolean,
+  body?: object,
+) {
   const attempt = () => node.ask(cluster, method, path, body).then((answer) => isWanted(answer) && answer);
   return eventually(what, attempt, waitMsMax, 200);
 }

@@ -6,18 +6,24 @@
  */
 import { availableParallelism } from "node:os";
 import { monitorEventLoopDelay } from "node:perf_hooks";
-import { bridge, deviceOf } from "#lab/chaos/segment.ts";
+import { bridge, bridgeVethName } from "#lab/chaos/segment.ts";
 import { openNeighborDevice } from "#node/announcer/io.ts";
-import { probeFor } from "#node/announcer/packets.ts";
+import { neighborProbeFor } from "#node/announcer/packets.ts";
 import { ThreeMachines } from "#test/e2e/three-machines.ts";
 import { nowMs } from "#test/e2e/traffic.ts";
 import { impairPort } from "#test/hosts/impaired-link.ts";
-import { balancerAddress, failuresIn, prepareBuilds, startApplication, startClients } from "./failover/setup.ts";
-import { enterOwnNetwork } from "./support/agent.ts";
-import { isJson, numberFlag } from "./support/flags.ts";
+import {
+  balancerAddress,
+  countFailedRequests,
+  prepareBuilds,
+  startApplication,
+  startClients,
+} from "./failover/setup.ts";
+import { reexecInNetworkNamespace } from "./support/agent.ts";
+import { isJsonOutput, numberFlag } from "./support/flags.ts";
 
 const builds = await prepareBuilds();
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 const minutes = numberFlag("--minutes", 15);
 /** Each packet between two nodes passes two impaired ports: 100 ms of delay and 1.5% loss in each direction. */
@@ -34,12 +40,12 @@ for (const [build, binary] of builds) {
 }
 const [now, earlier] = rows;
 const additionalFailures = now && earlier && now.failedRequests - earlier.failedRequests;
-if (isJson) console.log(JSON.stringify({ rows, additionalFailures }));
+if (isJsonOutput) console.log(JSON.stringify({ rows, additionalFailures }));
 else console.table(rows);
 
 async function measure(cluster: ThreeMachines) {
   using stack = new DisposableStack();
-  for (const { number } of cluster.machines) stack.use(await impairPort(bridge, deviceOf(number), impairment));
+  for (const { number } of cluster.machines) stack.use(await impairPort(bridge, bridgeVethName(number), impairment));
   for (let core = 0; core < availableParallelism(); core++) {
     const burner = Bun.spawn(["timeout", `${minutes + 1}m`, "sh", "-c", "while :; do :; done"]);
     stack.defer(() => burner.kill());
@@ -53,11 +59,11 @@ async function measure(cluster: ThreeMachines) {
   const longestStallMs = Math.round(stalls.max / 1e6);
   const outcomes = await stop();
   for (const [entrance, own] of Object.entries(outcomes))
-    console.error(`  ${entrance}: ${failuresIn(own)} of ${own.length} requests failed`);
+    console.error(`  ${entrance}: ${countFailedRequests(own)} of ${own.length} requests failed`);
   const requests = Object.values(outcomes).flat();
   return {
     requests: requests.length,
-    failedRequests: failuresIn(requests),
+    failedRequests: countFailedRequests(requests),
     timeouts: requests.filter(({ error }) => error === "timeout").length,
     ejections: cluster.nodes.flatMap(({ output }) => output.match(/no Service traffic.* nodes="?m/g) ?? []).length,
     answeredProbes: holderCounts.filter((count) => count > 0).length,
@@ -72,7 +78,7 @@ async function probeBalancerAddress(): Promise<readonly number[]> {
   const device = stack.adopt(openNeighborDevice(bridge, "IPv4"), (each) => each.close());
   const counts = [];
   for (const endMs = nowMs() + minutes * 60_000; nowMs() < endMs;) {
-    device.send(probeFor(balancerAddress, device.hardwareAddress));
+    device.send(neighborProbeFor(balancerAddress, device.hardwareAddress));
     await Bun.sleep(probeIntervalMs);
     const claims = device.receive().filter(({ sender }) => sender.address === balancerAddress);
     counts.push(new Set(claims.map(({ sender }) => sender.hardwareAddress.toHex())).size);

@@ -7,13 +7,13 @@
 import { readFileSync } from "node:fs";
 import { formatTable } from "#cli/output/table.ts";
 import { Cluster } from "#test/support/cluster.ts";
-import { enterOwnNetwork } from "./support/agent.ts";
-import { flag, isJson } from "./support/flags.ts";
-import { timeAll } from "./support/timing.ts";
+import { reexecInNetworkNamespace } from "./support/agent.ts";
+import { stringFlag, isJsonOutput } from "./support/flags.ts";
+import { timeConcurrently } from "./support/timing.ts";
 import { Client } from "./upstream/client.ts";
-import { configMaps, podOf, pods } from "./upstream/workloads.ts";
+import { benchConfigMapsPath, podOf, benchPodsPath } from "./upstream/workloads.ts";
 
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 const many = <T>(count: number, each: (index: number) => T): T[] =>
   Array.from({ length: count }, (_, index) => each(index));
@@ -28,7 +28,7 @@ const bodies = {
   batch: text({
     items: many(1_000, (index) => ({
       method: "POST",
-      path: pods,
+      path: benchPodsPath,
       body: idlePod(`item-${index}`, { args: [`${index}`] }),
     })),
   }),
@@ -38,28 +38,29 @@ const relabel = { metadata: { labels: { changed: "yes" } } };
 /** Later rows use the objects of earlier ones. */
 const work: Readonly<Record<string, (client: Client) => Promise<unknown>>> = {
   nothing: () => Bun.sleep(500),
-  "100,000 keys: create": (client) => client.send("POST", configMaps, bodies.keys),
+  "100,000 keys: create": (client) => client.send("POST", benchConfigMapsPath, bodies.keys),
   "100,000 keys: get as protobuf": (client) =>
-    client.send("GET", `${configMaps}/keys`, undefined, "application/vnd.kubernetes.protobuf"),
-  "100,000 keys: patch": (client) => client.send("PATCH", `${configMaps}/keys`, relabel),
-  "100,000 keys: replace": (client) => client.send("PUT", `${configMaps}/keys`, bodies.keys),
-  "100,000 keys: delete": (client) => client.send("DELETE", `${configMaps}/keys`),
-  "20,000 variables: create": (client) => client.send("POST", pods, bodies.variables),
-  "20,000 variables: patch": (client) => client.send("PATCH", `${pods}/variables`, relabel),
-  "20,000 variables: delete": (client) => client.send("DELETE", `${pods}/variables`),
+    client.send("GET", `${benchConfigMapsPath}/keys`, undefined, "application/vnd.kubernetes.protobuf"),
+  "100,000 keys: patch": (client) => client.send("PATCH", `${benchConfigMapsPath}/keys`, relabel),
+  "100,000 keys: replace": (client) => client.send("PUT", `${benchConfigMapsPath}/keys`, bodies.keys),
+  "100,000 keys: delete": (client) => client.send("DELETE", `${benchConfigMapsPath}/keys`),
+  "20,000 variables: create": (client) => client.send("POST", benchPodsPath, bodies.variables),
+  "20,000 variables: patch": (client) => client.send("PATCH", `${benchPodsPath}/variables`, relabel),
+  "20,000 variables: delete": (client) => client.send("DELETE", `${benchPodsPath}/variables`),
   "pods: a batch of 1,000": (client) => client.send("POST", "/apis/kubun.dev/v1alpha1/batch", bodies.batch),
   "pods: 3,000 creations, 200 at a time": (client) =>
-    timeAll(3_000, 200, (index) => client.send("POST", pods, idlePod(`pod-${index}`))),
+    timeConcurrently(3_000, 200, (index) => client.send("POST", benchPodsPath, idlePod(`pod-${index}`))),
   // This pod is just below the size that is offloaded to the worker thread.
-  "400 variables: create": (client) => client.send("POST", pods, idlePod("wide", { env: env.slice(0, 400) })),
+  "400 variables: create": (client) => client.send("POST", benchPodsPath, idlePod("wide", { env: env.slice(0, 400) })),
   "400 variables: 400 reads as YAML, 200 at a time": (client) =>
-    timeAll(400, 200, () => client.send("GET", `${pods}/wide`, undefined, "application/yaml")),
+    timeConcurrently(400, 200, () => client.send("GET", `${benchPodsPath}/wide`, undefined, "application/yaml")),
   "400 variables: 400 patches without effect, 200 at a time": (client) =>
-    timeAll(400, 200, () => client.send("PATCH", `${pods}/wide`, { metadata: {} })),
+    timeConcurrently(400, 200, () => client.send("PATCH", `${benchPodsPath}/wide`, { metadata: {} })),
   "pods: 60 lists, 20 at a time": (client) =>
-    timeAll(60, 20, () => client.send("GET", `${pods}?labelSelector=changed`)),
-  "pods: 10,000 reads, 200 at a time": (client) => timeAll(10_000, 200, () => client.send("GET", `${pods}/pod-1`)),
-  "pods: delete all": (client) => client.send("DELETE", pods),
+    timeConcurrently(60, 20, () => client.send("GET", `${benchPodsPath}?labelSelector=changed`)),
+  "pods: 10,000 reads, 200 at a time": (client) =>
+    timeConcurrently(10_000, 200, () => client.send("GET", `${benchPodsPath}/pod-1`)),
+  "pods: delete all": (client) => client.send("DELETE", benchPodsPath),
 };
 
 await using cluster = new Cluster();
@@ -72,12 +73,12 @@ await administrator.send("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/
   roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "cluster-admin" },
   subjects: ["busy", "modest"].map((name) => ({ kind: "User", name })),
 });
-await administrator.send("POST", configMaps, { metadata: { name: "small" } });
+await administrator.send("POST", benchConfigMapsPath, { metadata: { name: "small" } });
 using busy = new Client(cluster.kubeconfig, { "impersonate-user": "busy" });
 using modest = new Client(cluster.kubeconfig, { "impersonate-user": "modest" });
 
 const rows: { work: string; tookMs: number; waitedMs: number; heldMs: number }[] = [];
-for (const [name, run] of Object.entries(work).filter(([each]) => each.includes(flag("--only", "")))) {
+for (const [name, run] of Object.entries(work).filter(([each]) => each.includes(stringFlag("--only", "")))) {
   const startMs = performance.now();
   const row = { work: name, tookMs: 0, waitedMs: 0, heldMs: 0 };
   // Controllers and the history recorder keep working after the response.
@@ -87,7 +88,7 @@ for (const [name, run] of Object.entries(work).filter(([each]) => each.includes(
   });
   while (Bun.peek.status(running) === "pending") {
     const before = { ms: performance.now(), threadMs: threadMs() };
-    await modest.send("GET", `${configMaps}/small`);
+    await modest.send("GET", `${benchConfigMapsPath}/small`);
     row.waitedMs = Math.max(row.waitedMs, Math.round(performance.now() - before.ms));
     row.heldMs = Math.max(row.heldMs, Math.round(threadMs() - before.threadMs));
     await Bun.sleep(2);
@@ -102,7 +103,7 @@ const longest = {
   besideManyMs: longestOf(rows.filter(isParallel)),
 };
 console.log(
-  isJson
+  isJsonOutput
     ? JSON.stringify({ rows, ...longest })
     : formatTable(
         Object.keys(rows[0]!),

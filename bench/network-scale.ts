@@ -14,11 +14,18 @@ import { inNetworkNamespace } from "#lib/linux/io.ts";
 import { UdpSocket } from "#test/netns/netns.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { clientOf, cpuSeconds, enterOwnNetwork, memoryMegabytes, printFigures, processesOf } from "./support/agent.ts";
+import {
+  adminClientOf,
+  cpuSeconds,
+  reexecInNetworkNamespace,
+  memoryMegabytes,
+  printFigures,
+  processTreeOf,
+} from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
-import { buildImage, networkOf, startPod } from "./support/pods.ts";
+import { buildImage, podNetnsPath, startPod } from "./support/pods.ts";
 
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 const options = {
   services: numberFlag("--services", 10_000),
   policies: numberFlag("--policies", 1_000),
@@ -37,7 +44,7 @@ async function main(): Promise<void> {
   await using cluster = new Cluster();
   await cluster.start();
   await buildImage(cluster);
-  const client = await clientOf(cluster);
+  const client = await adminClientOf(cluster);
   const { pid } = cluster.agent!;
   const server = await startPod(client, "server", "app-0");
   const peer = await startPod(client, "client", "app-1");
@@ -68,8 +75,8 @@ async function main(): Promise<void> {
     write: (isOpen) => patch(gatewayResources.httpRoutes, "r0", route(0, isOpen ? "/" : "/other")),
     isOpen: async () => (await statusOf(0, "/")) === 200,
   });
-  using there = inNetworkNamespace(networkOf(server), () => new UdpSocket("0.0.0.0", 5000));
-  using here = inNetworkNamespace(networkOf(peer), () => new UdpSocket("0.0.0.0", 5001));
+  using there = inNetworkNamespace(podNetnsPath(server), () => new UdpSocket("0.0.0.0", 5000));
+  using here = inNetworkNamespace(podNetnsPath(peer), () => new UdpSocket("0.0.0.0", 5001));
   await measure("policy", {
     write: (isOpen) => patch(resources.networkPolicies, "p0", policy(0, isOpen ? 5000 : 9)),
     isOpen: async () => {
@@ -79,7 +86,7 @@ async function main(): Promise<void> {
   });
   figures.idleCpuPercent = await settle(pid);
   figures.memoryMegabytes = memoryMegabytes(pid);
-  for (const part of processesOf(pid).slice(1)) {
+  for (const part of processTreeOf(pid).slice(1)) {
     const [, command, name] = readFileSync(`/proc/${part}/cmdline`, "utf8").split("\0");
     if (command === "part") figures[`${name}Megabytes`] = memoryMegabytes(part);
   }

@@ -18,10 +18,10 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { quantile } from "#lab/bench/figures.ts";
 import { agentPath, Cluster, run } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { clientOf, cpuSeconds, enterOwnNetwork, printFigures, memoryMegabytes } from "./support/agent.ts";
+import { adminClientOf, cpuSeconds, reexecInNetworkNamespace, printFigures, memoryMegabytes } from "./support/agent.ts";
 import { timeMs } from "./support/timing.ts";
 
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 const quick = process.argv.includes("--quick");
 const image = "kubun.local/agent:latest";
 const { pods, deployments } = resourceReferences;
@@ -48,7 +48,7 @@ for (let i = 0; i < samples; i += 1) {
   // The image is now in the data directory, so a second start measures only the time from exec to the first pod.
   const execAt = performance.now();
   await cluster.start();
-  const client = await clientOf(cluster);
+  const client = await adminClientOf(cluster);
   await createPod(client, `first-${i}`);
   await running(client, `first-${i}`);
   starts.execToFirstPodRunning.push(performance.now() - execAt);
@@ -79,7 +79,7 @@ async function measurePods(): Promise<void> {
   await using cluster = newCluster();
   await cluster.start();
   await buildImage(cluster);
-  const client = await clientOf(cluster);
+  const client = await adminClientOf(cluster);
   await startRate(client, { label: "podCreateToRunning1", count: quick ? 10 : 50, parallel: 1 });
   await startRate(client, { label: "podCreateToRunning8", count: quick ? 16 : 80, parallel: 8 });
   figures.deployment100ReadyMs = await deploymentOf(client, 100);

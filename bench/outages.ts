@@ -19,13 +19,13 @@ import { busyboxImage, busyboxTar, importBusybox } from "#test/e2e/images.ts";
 import * as node from "#test/e2e/node-facts.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { enterOwnNetwork, memoryMegabytes, printFigures, processesOf } from "./support/agent.ts";
-import { faults, FaultyRegistry } from "./support/faulty-registry.ts";
+import { reexecInNetworkNamespace, memoryMegabytes, printFigures, processTreeOf } from "./support/agent.ts";
+import { registryFaults, FaultyRegistry } from "./support/faulty-registry.ts";
 import { numberFlag } from "./support/flags.ts";
 import { footprintOf, formatFootprints } from "./support/footprint.ts";
 
 await ensureTool("busybox");
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 const endMs = performance.now() + numberFlag("--minutes", 0) * 60_000;
 const outageMs = numberFlag("--outage-seconds", 120) * 1000;
@@ -91,7 +91,7 @@ async function round(isDiskFull: boolean): Promise<void> {
   note(`round ${rounds + 1}${isDiskFull ? ", with a full disk" : ""}`);
   using registries = new DisposableStack();
   const apps = await Promise.all(
-    Object.entries(faults).map(async ([name, fault]) => {
+    Object.entries(registryFaults).map(async ([name, fault]) => {
       const registry = registries.use(new FaultyRegistry(nextPort++, fault));
       await registry.start(base);
       await deploy(name, registry.image);
@@ -169,7 +169,7 @@ function leftovers() {
   return {
     unfinishedLayers: readdirSync(join(cluster.dataDirectory, "runtime/images/tmp")).length,
     unpackers: node.descendants(pid).filter(({ command }) => command.includes(" unpack")).length,
-    descriptors: processesOf(pid).flatMap((each) => readdirSync(`/proc/${each}/fd`)).length,
+    descriptors: processTreeOf(pid).flatMap((each) => readdirSync(`/proc/${each}/fd`)).length,
     megabytes: memoryMegabytes(pid),
   };
 }

@@ -11,7 +11,7 @@ import { quantile } from "#lab/bench/figures.ts";
 import { buildPlayground, compressedScriptBytes } from "#scripts/playground/site.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureTool } from "#scripts/tools.ts";
-import { servePlainly, Tab } from "#test/playground/tab.ts";
+import { serveStaticFiles, PlaygroundTab } from "#test/playground/tab.ts";
 import { launchBrowser } from "#test/support/browser.ts";
 import { printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
@@ -21,7 +21,7 @@ const starts = numberFlag("--starts", 7);
 
 await mustRun([process.execPath, "scripts/build-descriptions.ts"]);
 const site = await buildPlayground();
-await using server = servePlainly(site);
+await using server = serveStaticFiles(site);
 await using browser = await launchBrowser(await ensureTool("chromium"), ["--js-flags=--expose-gc"]);
 
 printFigures({
@@ -50,7 +50,7 @@ async function measureStart(fragment: string): Promise<number> {
 }
 
 async function measureFrames() {
-  await using tab = await Tab.open(browser, `${server.url}#real-cluster`);
+  await using tab = await PlaygroundTab.open(browser, `${server.url}#real-cluster`);
   await tab.type("kubectl scale deployment shop --replicas 200; kubectl rollout status deployment shop");
   const atRest = await frameGaps(tab);
   await tab.page
@@ -68,7 +68,7 @@ async function measureFrames() {
 }
 
 /** Returns the intervals between frames over ten seconds. */
-function frameGaps({ page }: Tab): Promise<number[]> {
+function frameGaps({ page }: PlaygroundTab): Promise<number[]> {
   return page.evaluate(`(async () => {
     const times = [await new Promise(requestAnimationFrame)];
     while (times.at(-1) - times[0] < 10_000) times.push(await new Promise(requestAnimationFrame));
@@ -80,7 +80,7 @@ function frameGaps({ page }: Tab): Promise<number[]> {
  * Tracks memory while a pod sends ten requests per second. Every minute, replaces all pods and toggles a node's power.
  */
 async function measureMemory() {
-  await using tab = await Tab.open(browser, `${server.url}#autoscaling`);
+  await using tab = await PlaygroundTab.open(browser, `${server.url}#autoscaling`);
   await tab.type("kubectl apply -f autoscaler.yaml; kubectl scale deployment load --replicas 1");
   const megabytes: number[] = [];
   const startMs = performance.now();
@@ -98,7 +98,7 @@ async function measureMemory() {
 }
 
 /** Returns the private memory of the process that runs the page and its worker, after a garbage collection. */
-async function megabytesOf({ page }: Tab): Promise<number> {
+async function megabytesOf({ page }: PlaygroundTab): Promise<number> {
   const collect = "gc({ flavor: 'last-resort' })";
   await Promise.all([page.evaluate(collect), ...page.workers().map((worker) => worker.evaluate(collect))]);
   const session = await browser.newBrowserCDPSession();

@@ -17,7 +17,7 @@ import { createProxy } from "#node/proxy/index.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { isRoot, TestNamespace, timeConnects } from "#test/netns/netns.ts";
 import { service, slice, testNode } from "#test/netns/objects.ts";
-import { flag, isJson, numberFlag } from "./support/flags.ts";
+import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
 
 interface Figures {
   readonly services: number;
@@ -34,10 +34,10 @@ const clusterCidr = "10.42.0.0/16";
 const serviceCidr = "10.43.0.0/16";
 const world = createSystemWorld({ level: "error" });
 const options = {
-  services: flag("--services", "10,1000,10000").split(",").map(Number),
+  services: stringFlag("--services", "10,1000,10000").split(",").map(Number),
   connects: numberFlag("--connects", 5_000),
   changes: numberFlag("--changes", 300),
-  mode: flag("--mode", "nftables") as "nftables" | "iptables",
+  mode: stringFlag("--mode", "nftables") as "nftables" | "iptables",
 };
 
 if (!isRoot) process.exit(1);
@@ -129,7 +129,7 @@ function endpointsOf(index: number, round: number): string[] {
 
 function report(): void {
   const { mode, connects, changes } = options;
-  if (isJson) {
+  if (isJsonOutput) {
     console.log(JSON.stringify({ dataplane: mode, connects, changes, sizes: figures }));
     return;
   }

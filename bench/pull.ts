@@ -14,13 +14,13 @@ import { agentPath, Cluster } from "#test/support/cluster.ts";
 import { Containerd } from "#test/support/containerd.ts";
 import { startRegistry } from "#test/support/docker-registry.ts";
 import { removeTestFolders } from "#test/support/test-folder.ts";
-import { enterOwnNetwork, printFigures } from "./support/agent.ts";
+import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { timeMs } from "./support/timing.ts";
 
 const tools = ["applications", "containerd", "registry", "busybox"] as const;
 const [nginx = "", containerdProgram = ""] = await Promise.all(tools.map(ensureTool));
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 const port = 5000;
 const image = `127.0.0.1:${port}/applications:1`;

@@ -16,7 +16,7 @@ import { ensureInstalled, ensureTool } from "#scripts/tools.ts";
 import { agentPath, Cluster } from "#test/support/cluster.ts";
 import { startRegistry } from "#test/support/docker-registry.ts";
 import { startDocker } from "#test/support/docker.ts";
-import { enterOwnNetwork, printFigures } from "./support/agent.ts";
+import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 
 const megabytes = numberFlag("--megabytes", 1_000);
@@ -25,7 +25,7 @@ const baseLayers = 5;
 const hosts = { kubun: "127.0.0.1:6443", registry: "127.0.0.1:5000" };
 
 await Promise.all([ensureTool("registry"), ensureInstalled("dockerd", "docker.io")]);
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 using folder = temporaryDirectory("kubun-bench-push-");
 await using daemon = await startDocker();
 await using _registry = await startRegistry({ port: 5000, folder: join(folder.path, "registry") });

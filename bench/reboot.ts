@@ -12,10 +12,10 @@ import { ensureTool } from "#scripts/tools.ts";
 import { startTraffic, SystemdCluster, until, untilReady, webServer } from "#test/e2e/systemd-cluster.ts";
 import type { SystemdMachine } from "#test/e2e/systemd-machine.ts";
 import { removeTestFolders } from "#test/support/test-folder.ts";
-import { enterOwnNetwork, printFigures } from "./support/agent.ts";
+import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
 
 await ensureTool("busybox");
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 await using stack = new AsyncDisposableStack();
 stack.defer(removeTestFolders);

@@ -9,7 +9,12 @@
 import { mkdtempSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { quantile, round } from "#lab/bench/figures.ts";
-import { containerConfig, finish, followUntil, sandboxConfig } from "#test/conformance/runtime/contract.ts";
+import {
+  containerConfig,
+  collectProcessOutput,
+  followLogUntil,
+  sandboxConfig,
+} from "#test/conformance/runtime/contract.ts";
 import { createEmbeddedHarness, testImage } from "#test/conformance/runtime/embedded-harness.ts";
 import { cachedTool, debianArchitecture, ensureTool } from "#scripts/tools.ts";
 import { createBusyboxRoot } from "#test/conformance/runtime/packages.ts";
@@ -77,13 +82,13 @@ async function measure(): Promise<Record<string, number>> {
     const parallelMs = performance.now() - begin;
 
     const target = parallel[0]!;
-    await followUntil(runtime, target.containerId, (text) => text.includes("up"));
+    await followLogUntil(runtime, target.containerId, (text) => text.includes("up"));
     const memoryKilobytes = helperKilobytes(directory);
     const execTimes: number[] = [];
     for (let index = 0; index < execs; index++) {
       const start = performance.now();
       const session = await runtime.exec(target.containerId, { command: ["true"], tty: false, stdin: false });
-      await finish(session);
+      await collectProcessOutput(session);
       execTimes.push(performance.now() - start);
     }
     for (const { sandboxId } of parallel) await runtime.removeSandbox(sandboxId);

@@ -9,22 +9,24 @@
  * @see https://github.com/kubernetes/community/blob/master/sig-scalability/slos/slos.md
  */
 import { join } from "node:path";
-import type { Run, RunFigures } from "./scale/run.ts";
-import { flag, isJson, numberFlag } from "./support/flags.ts";
+import type { ScaleRunOptions, ScaleRunResults } from "./scale/run.ts";
+import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
 import { runIsolated } from "./upstream/isolation.ts";
 import { ensureUpstream } from "./upstream/programs.ts";
 
-const sizes = flag("--nodes", "250,1000,2500,5000").split(",").map(Number);
+const sizes = stringFlag("--nodes", "250,1000,2500,5000").split(",").map(Number);
 const seconds = numberFlag("--seconds", 300);
 const script = join(import.meta.dir, "scale/turn-main.ts");
-const allSeries: Readonly<Record<string, { readonly system: Run["system"]; readonly sizes: readonly number[] }>> = {
+const allSeries: Readonly<
+  Record<string, { readonly system: ScaleRunOptions["system"]; readonly sizes: readonly number[] }>
+> = {
   kubun: { system: "kubun", sizes },
   "kubun, external etcd": { system: "kubunWithEtcd", sizes: sizes.slice(0, 1) },
   upstream: { system: "upstream", sizes },
 };
 /** docs/guides/large-clusters.md recommends Lease renewals instead of heartbeats for larger clusters. */
 const heartbeatNodesMax = 250;
-const isChosen = (name: string): boolean => flag("--only", name) === name;
+const isChosen = (name: string): boolean => stringFlag("--only", name) === name;
 
 if (isChosen("upstream") || isChosen("kubun, external etcd")) await ensureUpstream();
 const runs: object[] = [];
@@ -35,8 +37,8 @@ for (const [series, { system, sizes: own }] of Object.entries(allSeries)) {
   for (const nodes of own) {
     console.error(`${series}, ${nodes} nodes`);
     const hasHeartbeats = system !== "upstream" && nodes <= heartbeatNodesMax;
-    const run: Run = { system, hasHeartbeats, nodes, seconds };
-    const figures = await runIsolated<RunFigures>(script, run).catch((error: unknown) => console.error(error));
+    const run: ScaleRunOptions = { system, hasHeartbeats, nodes, seconds };
+    const figures = await runIsolated<ScaleRunResults>(script, run).catch((error: unknown) => console.error(error));
     runs.push({ series, ...run, ...figures, slos: !figures ? "run failed" : figures.holdsSlos ? "held" : "missed" });
     if (figures?.holdsSlos) largest[series] = nodes;
     if (!figures || (system === "upstream" ? !figures.holdsSlos : figures.isOverloaded)) break;
@@ -44,4 +46,4 @@ for (const [series, { system, sizes: own }] of Object.entries(allSeries)) {
 }
 const watchKilobytes = isChosen("idle watches") ? await runIsolated<number>(script, { system: "kubun" }) : undefined;
 
-console.log(JSON.stringify({ runs, largest, watchKilobytes }, undefined, isJson ? 0 : 2));
+console.log(JSON.stringify({ runs, largest, watchKilobytes }, undefined, isJsonOutput ? 0 : 2));

@@ -8,24 +8,24 @@
  */
 import { parseArgs } from "node:util";
 import type { PersistentVolume, PersistentVolumeClaim, Pod, PodSpec } from "#api/types/core.v1.ts";
-import { evicted } from "#control/scheduler/preemption/evict.ts";
+import { asEvictedPod } from "#control/scheduler/preemption/evict.ts";
 import type { PodInfo } from "#control/scheduler/state/pod-template.ts";
 import { WorkloadSelectors } from "#control/scheduler/state/workload-selectors.ts";
 import { noStorage, testState } from "#control/scheduler/test-objects.ts";
-import { csiNodeOf, nodeOf, podOf, storageOf } from "#lab/bench/scheduler/objects.ts";
+import { csiNodeOf, nodeOf, podOf, boundClaimAndVolume } from "#lab/bench/scheduler/objects.ts";
 import {
-  before,
-  type Group,
+  initPodBatch,
+  type PodBatch,
   hostKey,
   inZone,
-  measured,
-  requesting,
-  setUp,
-  test,
-  type Workload,
+  measuredPodBatch,
+  podRequestingCpu,
+  initPodsNamespace,
+  measuredPodsNamespace,
+  type SchedulerWorkload,
   zoneKey,
 } from "#lab/bench/scheduler/workload.ts";
-import { workloads } from "#lab/bench/scheduler/workloads.ts";
+import { schedulerWorkloads } from "#lab/bench/scheduler/workloads.ts";
 import { nodeObject } from "#lab/hollow/index.ts";
 
 interface Result {
@@ -40,21 +40,29 @@ interface Result {
 const burst = 100;
 
 const size = { nodes: 5_000, initPods: 20_000, pods: 1_000 };
-const filled = { size, node: inZone("a", "b", "c"), before: [before(requesting("900m", {}, { app: "batch" }))] };
+const filled = {
+  size,
+  node: inZone("a", "b", "c"),
+  before: [initPodBatch(podRequestingCpu("900m", {}, { app: "batch" }))],
+};
 const important = (spec: Partial<PodSpec>) =>
-  measured(requesting("3", { priorityClassName: "high", ...spec }, { app: "web" }));
+  measuredPodBatch(podRequestingCpu("3", { priorityClassName: "high", ...spec }, { app: "web" }));
 const awayFrom = (app: string): Partial<PodSpec> => ({
   affinity: {
     podAntiAffinity: {
       requiredDuringSchedulingIgnoredDuringExecution: [
-        { labelSelector: { matchLabels: { app } }, topologyKey: hostKey, namespaces: [setUp, test] },
+        {
+          labelSelector: { matchLabels: { app } },
+          topologyKey: hostKey,
+          namespaces: [initPodsNamespace, measuredPodsNamespace],
+        },
       ],
     },
   },
 });
 
 /** Preemption with anti-affinity and topology spread constraints. Upstream has no such workloads. */
-const preemptions: readonly Workload[] = [
+const preemptions: readonly SchedulerWorkload[] = [
   { name: "Preemption, away from each other", ...filled, measured: important(awayFrom("web")) },
   { name: "Preemption, away from the victims", ...filled, measured: important(awayFrom("batch")) },
   {
@@ -78,7 +86,7 @@ const { values } = parseArgs({
 });
 const sizes = (values.nodes ?? "500,5000,15000").split(",").map(Number);
 const results: Result[] = [];
-for (const workload of [...workloads, ...preemptions].filter(
+for (const workload of [...schedulerWorkloads, ...preemptions].filter(
   (each) => !values.only || each.name.includes(values.only),
 )) {
   // These workloads need the ResourceClaim controller, which does not run here.
@@ -96,7 +104,10 @@ for (const workload of [...workloads, ...preemptions].filter(
 if (values.output === "json") console.log(JSON.stringify({ results }));
 
 /** Returns in-memory listers for PVCs, PersistentVolumes and Services, which replace the informers. */
-function listersFor({ service, measured, namespaceLabels, attachable }: Workload, nodeNames: readonly string[]) {
+function listersFor(
+  { service, measured, namespaceLabels, attachable }: SchedulerWorkload,
+  nodeNames: readonly string[],
+) {
   const claims = new Map<string, PersistentVolumeClaim>();
   const volumes = new Map<string, PersistentVolume>();
   const csiNodes = new Map(attachable ? nodeNames.map((name) => [name, csiNodeOf(attachable, name)]) : []);
@@ -124,7 +135,7 @@ function listersFor({ service, measured, namespaceLabels, attachable }: Workload
   };
 }
 
-function run(workload: Workload, nodes: number): Result {
+function run(workload: SchedulerWorkload, nodes: number): Result {
   const { name, size, before = [], measured } = workload;
   const scale = nodes / size.nodes;
   const hollow = Array.from({ length: nodes }, (_, at) => nodeOf(workload, at));
@@ -146,7 +157,7 @@ function run(workload: Workload, nodes: number): Result {
     if (!decision.preemption) return;
     cluster.nominate(info, decision.preemption.nodeName);
     for (const each of decision.preemption.victims) {
-      cluster.assumeUpdate(evicted(each.pod, { scheduler: "", nowMs: 0 }));
+      cluster.assumeUpdate(asEvictedPod(each.pod, { scheduler: "", nowMs: 0 }));
       victims.push(each);
     }
     awaiting.push(info);
@@ -158,9 +169,9 @@ function run(workload: Workload, nodes: number): Result {
       if (second.type === "bind") cluster.assume(each, second.nodeName);
     }
   };
-  const podsOf = (group: Group, count: number): readonly Pod[] =>
+  const podsOf = (group: PodBatch, count: number): readonly Pod[] =>
     Array.from({ length: Math.max(1, Math.round(count * scale)) }, (_, at) => {
-      const storage = storageOf(group, at);
+      const storage = boundClaimAndVolume(group, at);
       if (storage) add(storage);
       const { metadata, spec } = podOf(group, at);
       const priority = spec?.priorityClassName ? 1_000 : 0;

@@ -5,24 +5,24 @@
  *     bun bench/sites.ts [--only exec|idle|tunnels] [--rounds 5] [--idle-seconds 300] [-o json]        needs root
  */
 import { join } from "node:path";
-import { paceOf } from "#app/config/network/pace.ts";
+import { connectionTimingsOf } from "#app/config/network/pace.ts";
 import { kubernetesVersion } from "#app/config/version.ts";
 import { joiningKeys } from "#cluster/certificates/index.ts";
 import { joinCluster } from "#cluster/membership/index.ts";
-import { accepts, TunnelClient, upgradeAt } from "#cluster/reverse-tunnel/index.ts";
+import { acceptsTcp, TunnelClient, dialTunnel } from "#cluster/reverse-tunnel/index.ts";
 import { quantile } from "#lab/bench/figures.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import type { Host } from "#test/hosts/host.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { cpuSeconds, enterOwnNetwork, printFigures, pssKilobytes } from "./support/agent.ts";
-import { flag, numberFlag } from "./support/flags.ts";
+import { cpuSeconds, reexecInNetworkNamespace, printFigures, pssKilobytes } from "./support/agent.ts";
+import { stringFlag, numberFlag } from "./support/flags.ts";
 import { timeMs } from "./support/timing.ts";
 
 process.env.KUBUN_KUBECTL ??= await ensureTool("kubectl");
 await ensureTool("busybox");
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 // The test support module reads the kubectl path on import.
 const { Sites } = await import("#test/hosts/sites.ts");
 
@@ -33,7 +33,7 @@ const tunnelCount = 1_000;
 
 const figures: Figures = {};
 for (const [name, measure] of Object.entries({ exec, idle, tunnels })) {
-  if (flag("--only", name) !== name) continue;
+  if (stringFlag("--only", name) !== name) continue;
   console.error(`measuring: ${name}`);
   Object.assign(figures, await measure());
 }
@@ -152,10 +152,10 @@ async function tunnels(): Promise<Figures> {
         world,
         nodeName,
         serverName: server.machine.name,
-        pace: paceOf({ isRemote: false }),
-        accepts,
+        pace: connectionTimingsOf({ isRemote: false }),
+        accepts: acceptsTcp,
         locate: async () => peer,
-        upgrade: (endpoint, path) => upgradeAt(endpoint, path, tls),
+        upgrade: (endpoint, path) => dialTunnel(endpoint, path, tls),
         connectLocally: () => Promise.reject(new Error("this worker has no kubelet")),
         describeNode: async () => undefined,
         onLost: () => undefined,

@@ -21,14 +21,20 @@ import { ensureTool } from "#scripts/tools.ts";
 import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { enterOwnNetwork, printFigures } from "./support/agent.ts";
+import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
-import { agentOf, frozenMsOf, statefulSetWith, takeSnapshot, volumePathOf } from "./support/volumes.ts";
+import {
+  agentRunnerOf,
+  readFreezeDurationsMs,
+  statefulSetWith,
+  takeSnapshot,
+  waitForVolumePath,
+} from "./support/volumes.ts";
 
 const versions = existsSync("/usr/lib/postgresql") ? readdirSync("/usr/lib/postgresql") : [];
 if (versions.length === 0) throw new Error("PostgreSQL is missing; run: apt-get install postgresql");
 await ensureTool("busybox");
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 const rounds = numberFlag("--rounds", 100);
 const programs = `/usr/lib/postgresql/${versions.toSorted().at(-1)}/bin`;
@@ -71,7 +77,7 @@ const workloadOf = (name: string, command: string[]) => {
 
 using backups = temporaryDirectory("kubun-backups-");
 await using cluster = new Cluster(["--node-name", "m1", "--log-level", "warn"]);
-const agent = agentOf(cluster);
+const agent = agentRunnerOf(cluster);
 await cluster.start();
 await importBusybox(cluster);
 
@@ -84,7 +90,7 @@ const figures = { rounds, damaged: 0, withoutNewWrites: 0 };
 for (const [name, check] of Object.entries(checks)) {
   const claim = `data-${name}-0`;
   await agent(["apply", "-f", "-"], workloadOf(name, commands[name]!));
-  const path = await volumePathOf([cluster], claim);
+  const path = await waitForVolumePath([cluster], claim);
   await eventually(`${name} has its data`, async () => existsSync(join(path, "ready")), 300_000, 200);
   for (let round = 0, last = -1; round < rounds; round++) {
     using restored = await (round % 2 === 0 ? fromSnapshot(claim) : fromBackup(claim));
@@ -100,7 +106,7 @@ for (const [name, check] of Object.entries(checks)) {
   await agent(["delete", "statefulset", name]);
   await agent(["delete", "pvc", claim]);
 }
-printFigures({ ...figures, freezeMaxMs: Math.max(...(await frozenMsOf(cluster))) });
+printFigures({ ...figures, freezeMaxMs: Math.max(...(await readFreezeDurationsMs(cluster))) });
 // A run in which the databases did not write proves nothing.
 if (figures.damaged > 0 || figures.withoutNewWrites > rounds / 10) process.exitCode = 1;
 
@@ -120,7 +126,7 @@ async function fromSnapshot(claim: string) {
 async function fromBackup(claim: string) {
   await agent(["backup", "create", "--to", backups.path]);
   await agent(["backup", "restore", "--claim", claim, "--as", "checked"]);
-  const restored = takeAway(await volumePathOf([cluster], "checked"));
+  const restored = takeAway(await waitForVolumePath([cluster], "checked"));
   const volumeName = JSON.parse(await agent(["get", "pvc", "checked", "-o", "json"])).spec.volumeName;
   await agent(["delete", "pvc", "checked"]);
   await agent(["wait", "--for=delete", `pv/${volumeName}`]);

@@ -22,12 +22,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { runStore } from "#lab/bench/index.ts";
+import { runStoreBench } from "#lab/bench/index.ts";
 import { startEtcd, startKubun, world } from "./store/clusters.ts";
 import type { StartCluster } from "./store/clusters.ts";
 import { measureFailover } from "./store/failover.ts";
-import { medians, ratios, table } from "./store/figures.ts";
-import type { Figures } from "./store/figures.ts";
+import { medianResults, speedupRatios, formatResultsTable } from "./store/figures.ts";
+import type { StoreBenchResults } from "./store/figures.ts";
 import type { ClientPlan } from "./store/load-main.ts";
 import type { LoadPlan } from "./store/load.ts";
 import { measureMemory, measureRecovery } from "./store/recovery.ts";
@@ -54,24 +54,24 @@ const plan: ClientPlan = {
 const root = mkdtempSync(join(process.env["TMPDIR"] ?? "/var/tmp", "kubun-bench-store-"));
 try {
   const machine = { machine: `${cpus().length} × ${cpus()[0]?.model ?? "unknown"}`, bun: Bun.version };
-  const alone = has("alone") ? await runStore(world, root) : {};
+  const alone = has("alone") ? await runStoreBench(world, root) : {};
   const inProcess = has("writes") ? await measureInProcess() : {};
-  const rounds: { readonly kubun: Figures; readonly etcd: Figures }[] = [];
+  const rounds: { readonly kubun: StoreBenchResults; readonly etcd: StoreBenchResults }[] = [];
   if (has("writes") || has("reads") || has("watches")) {
     for (let i = 0; i < Number(values.rounds); i++) {
       rounds.push({ kubun: await measureLoad(startKubun), etcd: await measureLoad(startEtcd) });
     }
   }
-  const kubun = { ...medians(rounds.map((round) => round.kubun)), ...(await measureOnce(startKubun)) };
-  const etcd = { ...medians(rounds.map((round) => round.etcd)), ...(await measureOnce(startEtcd)) };
-  const ratio = ratios(kubun, etcd);
+  const kubun = { ...medianResults(rounds.map((round) => round.kubun)), ...(await measureOnce(startKubun)) };
+  const etcd = { ...medianResults(rounds.map((round) => round.etcd)), ...(await measureOnce(startEtcd)) };
+  const ratio = speedupRatios(kubun, etcd);
   if (values.output === "json") console.log(JSON.stringify({ ...machine, alone, inProcess, kubun, etcd, ratio }));
-  else console.log(table({ alone, "in process": inProcess, kubun, etcd, ratio }));
+  else console.log(formatResultsTable({ alone, "in process": inProcess, kubun, etcd, ratio }));
 } finally {
   rmSync(root, { recursive: true });
 }
 
-async function measureLoad(start: StartCluster): Promise<Figures> {
+async function measureLoad(start: StartCluster): Promise<StoreBenchResults> {
   await using cluster = await start({ count: 3, parent: root });
   const { endpoint } = await cluster.leader();
   const child = Bun.spawn(
@@ -83,16 +83,16 @@ async function measureLoad(start: StartCluster): Promise<Figures> {
   return JSON.parse(output);
 }
 
-async function measureInProcess(): Promise<Figures> {
+async function measureInProcess(): Promise<StoreBenchResults> {
   await using cluster = await startKubun({ count: 3, parent: root });
   const leader = await cluster.leader();
   const puts: LoadPlan = { puts: plan.puts, reads: false, secondsPerRun };
-  return (await leader.ask!(`load ${JSON.stringify(puts)}`)) as Figures;
+  return (await leader.ask!(`load ${JSON.stringify(puts)}`)) as StoreBenchResults;
 }
 
 /** Runs the benchmarks that have no rounds, because they are slow or repeat their own measurements. */
-async function measureOnce(start: StartCluster): Promise<Figures> {
-  const figures: Figures[] = [];
+async function measureOnce(start: StartCluster): Promise<StoreBenchResults> {
+  const figures: StoreBenchResults[] = [];
   if (has("failover")) {
     await using cluster = await start({ count: 3, parent: root });
     figures.push(await measureFailover(cluster, Number(values.kills)));

@@ -7,13 +7,13 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { ensureInstalled } from "#scripts/tools.ts";
 import { run } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { enterOwnNetwork } from "./support/agent.ts";
-import { isJson } from "./support/flags.ts";
-import { networkOf } from "./support/pods.ts";
+import { reexecInNetworkNamespace } from "./support/agent.ts";
+import { isJsonOutput } from "./support/flags.ts";
+import { podNetnsPath } from "./support/pods.ts";
 import { type RoutedNode, startRoutedCluster } from "./support/routed-cluster.ts";
 
 await ensureInstalled("iperf3", "iperf3");
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 await main();
 process.exit(0);
 
@@ -23,7 +23,7 @@ async function main(): Promise<void> {
   await near.agent.must(["apply", "-f", "examples/web.yaml"]);
   await eventually("a pod on each node", () => isSpread(near), 300_000);
   const throughput = await measureThroughput(near, far);
-  if (isJson) console.log(JSON.stringify({ throughput }));
+  if (isJsonOutput) console.log(JSON.stringify({ throughput }));
   else console.table(throughput);
 }
 
@@ -47,7 +47,7 @@ async function isSpread(node: RoutedNode): Promise<boolean> {
 async function measureThroughput(near: RoutedNode, far: RoutedNode): Promise<readonly object[]> {
   const pods = await podsOf(near);
   const podOn = (name: string) => pods.find(({ spec }) => spec!.nodeName === name)!;
-  const inside = (pod: Pod) => (command: readonly string[]) => ["nsenter", `--net=${networkOf(pod)}`, ...command];
+  const inside = (pod: Pod) => (command: readonly string[]) => ["nsenter", `--net=${podNetnsPath(pod)}`, ...command];
   const own = podOn(near.machine.name);
   const remote = podOn(far.machine.name);
   const beside = pods.find((pod) => pod !== own && pod !== remote)!;

@@ -9,23 +9,29 @@
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { saveRecording } from "#scripts/bench/io.ts";
-import { describeMachine, refusalOf } from "#scripts/recording/conditions.ts";
-import { readConditions } from "#scripts/recording/io.ts";
-import { flag, numberFlag } from "./support/flags.ts";
+import { saveBenchmarkRecord } from "#scripts/bench/io.ts";
+import { describeMachine, reasonNotToRecord } from "#scripts/recording/conditions.ts";
+import { readRunConditions } from "#scripts/recording/io.ts";
+import { stringFlag, numberFlag } from "./support/flags.ts";
 import { drawChart } from "./upstream/chart.ts";
-import { runIsolated, type Turn } from "./upstream/isolation.ts";
+import { runIsolated, type IsolatedRun } from "./upstream/isolation.ts";
 import { ensureUpstream } from "./upstream/programs.ts";
-import { type Comparison, formatTables, reportOf, type SystemName, systemNames } from "./upstream/report.ts";
-import { fullSizes, groupNames, quickSizes, type TurnFigures } from "./upstream/rows.ts";
+import {
+  type UpstreamComparison,
+  formatComparisonTables,
+  comparisonReportOf,
+  type SystemName,
+  systemNames,
+} from "./upstream/report.ts";
+import { fullSizes, benchmarkGroups, quickSizes, type ColdAndWarmResults } from "./upstream/rows.ts";
 
 const sizes = process.argv.includes("--quick") ? quickSizes : fullSizes;
 const rounds = numberFlag("--rounds", sizes.rounds);
 const upstreamVersions = await ensureUpstream();
-const conditions = await readConditions();
+const conditions = await readRunConditions();
 const isRecording = process.argv.includes("--record");
 const flags = process.argv.slice(2).filter((word) => word !== "--record");
-const refusal = isRecording ? refusalOf(flags, conditions) : undefined;
+const refusal = isRecording ? reasonNotToRecord(flags, conditions) : undefined;
 if (refusal !== undefined) {
   console.error(refusal);
   process.exit(1);
@@ -33,8 +39,8 @@ if (refusal !== undefined) {
 
 const finishedTurns = join(".cache", "bench", `upstream-${conditions.commit}`);
 const isResumable = isRecording && !conditions.commit.endsWith("-dirty");
-const turns: Record<SystemName, TurnFigures[]> = { kubun: [], upstream: [], baseline: [] };
-for (const group of groupNames.filter((name) => flag("--groups", name).split(",").includes(name))) {
+const turns: Record<SystemName, ColdAndWarmResults[]> = { kubun: [], upstream: [], baseline: [] };
+for (const group of benchmarkGroups.filter((name) => stringFlag("--groups", name).split(",").includes(name))) {
   for (let round = 1; round <= rounds; round++) {
     // The baseline server cannot run containers.
     for (const system of systemNames.filter((name) => name !== "baseline" || group !== "node")) {
@@ -45,26 +51,26 @@ for (const group of groupNames.filter((name) => flag("--groups", name).split(","
 }
 
 const setup = `${upstreamVersions}; kubeadm's flags; ${rounds} rounds`;
-const comparison: Comparison = {
+const comparison: UpstreamComparison = {
   sizes,
   turns,
   conditions: [`kubun ${conditions.commit}; ${setup}`, describeMachine(conditions)],
 };
-const report = reportOf(comparison);
+const report = comparisonReportOf(comparison);
 const chart = drawChart(comparison);
-console.log(`\n${formatTables(report)}\n\n${comparison.conditions.join("\n")}`);
+console.log(`\n${formatComparisonTables(report)}\n\n${comparison.conditions.join("\n")}`);
 mkdirSync("dist", { recursive: true });
 writeFileSync("dist/beside-upstream.svg", chart);
 if (isRecording) {
   writeFileSync("docs/pictures/beside-upstream.svg", chart);
-  await saveRecording("upstream", { conditions, setup, figures: report });
+  await saveBenchmarkRecord("upstream", { conditions, setup, figures: report });
   rmSync(finishedTurns, { recursive: true, force: true });
 }
 
-async function measure(turn: Turn, round: number): Promise<TurnFigures> {
-  const run = () => runIsolated<TurnFigures>(join(import.meta.dir, "upstream/turn-main.ts"), turn);
+async function measure(turn: IsolatedRun, round: number): Promise<ColdAndWarmResults> {
+  const run = () => runIsolated<ColdAndWarmResults>(join(import.meta.dir, "upstream/turn-main.ts"), turn);
   if (!isResumable) return run();
   const path = join(finishedTurns, `${turn.group}-${round}-${turn.system}.json`);
   if (!existsSync(path)) await Bun.write(path, JSON.stringify(await run()));
-  return JSON.parse(readFileSync(path, "utf8")) as TurnFigures;
+  return JSON.parse(readFileSync(path, "utf8")) as ColdAndWarmResults;
 }

@@ -11,25 +11,25 @@
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync, writeSync } from "node:fs";
 import { randomFillSync } from "node:crypto";
 import { join } from "node:path";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { enterOwnNetwork, printFigures } from "./support/agent.ts";
+import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { timeMs } from "./support/timing.ts";
 import {
-  agentOf,
+  agentRunnerOf,
   extraMegabytesDuring,
-  frozenMsOf,
+  readFreezeDurationsMs,
   startNodes,
   statefulSetWith,
   takeSnapshot,
-  volumePathOf,
+  waitForVolumePath,
 } from "./support/volumes.ts";
 
 await ensureTool("busybox");
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 const megabytes = numberFlag("--megabytes", 2000);
 const files = numberFlag("--files", 10_000);
@@ -47,14 +47,14 @@ while :; do
   sleep 0.05
 done`;
 
-using segment = new Segment(2);
+using segment = new NetworkSegment(2);
 await using stack = new AsyncDisposableStack();
 const nodes = await startNodes(segment, stack);
 const server = nodes[0]!;
-const agent = agentOf(server);
+const agent = agentRunnerOf(server);
 await importBusybox(server);
 await agent(["apply", "-f", "-"], statefulSetWith("db", { image: busyboxImage, command: ["sh", "-c", writing] }));
-const currentPath = () => volumePathOf(nodes, "data-db-0");
+const currentPath = () => waitForVolumePath(nodes, "data-db-0");
 fill(await currentPath());
 
 const snapshotMs: number[] = [];
@@ -63,7 +63,7 @@ for (let round = 0; round < rounds; round++) {
   snapshotMs.push(await timeMs(() => takeSnapshot(server, "data-db-0", `round-${round}`)));
   await agent(["delete", "volumesnapshot", `round-${round}`]);
 }
-const freezeMs = await frozenMsOf(server);
+const freezeMs = await readFreezeDurationsMs(server);
 
 const moveMs: number[] = [];
 const interruptionMs: number[] = [];

@@ -5,12 +5,12 @@
  * `--record` stores each result in bench/results.json, and regenerates the documents that quote it. Without names, it
  * skips the benchmarks already recorded for this commit, so that an interrupted run resumes.
  */
-import { parseFigures } from "./bench/figures.ts";
-import { readRecordings, saveRecording } from "./bench/io.ts";
-import { type Benchmark, benchmarks, commandOf } from "./bench/list.ts";
-import { formatRecording } from "./bench/results.ts";
-import { refusalOf } from "./recording/conditions.ts";
-import { readConditions } from "./recording/io.ts";
+import { parseBenchmarkOutput } from "./bench/figures.ts";
+import { readBenchmarkRecords, saveBenchmarkRecord } from "./bench/io.ts";
+import { type Benchmark, benchmarks, benchmarkCommandOf } from "./bench/list.ts";
+import { formatBenchmarkRecord } from "./bench/results.ts";
+import { reasonNotToRecord } from "./recording/conditions.ts";
+import { readRunConditions } from "./recording/io.ts";
 
 const words = process.argv.slice(2).filter((word) => word !== "--record" && word !== "--headline");
 const candidates = benchmarks.filter(({ isHeadline }) => isHeadline || !process.argv.includes("--headline"));
@@ -28,7 +28,7 @@ if (names.length === 0 && flags.length > 0 && flags[0] !== "-o") {
 if (!(await succeeds(["bun", "scripts/build.ts"]))) process.exit(1);
 for (const benchmark of chosen) {
   console.log(`\n── ${benchmark.name}`);
-  const isDone = isRecording ? await record(benchmark) : await succeeds([...commandOf(benchmark), ...flags]);
+  const isDone = isRecording ? await record(benchmark) : await succeeds([...benchmarkCommandOf(benchmark), ...flags]);
   if (!isDone) process.exitCode = 1;
 }
 
@@ -40,8 +40,8 @@ function benchmarkNamed(word: string): Benchmark {
 }
 
 async function unrecorded(): Promise<readonly Benchmark[]> {
-  const { commit } = await readConditions();
-  const recordings = readRecordings();
+  const { commit } = await readRunConditions();
+  const recordings = readBenchmarkRecords();
   return candidates.filter(({ name }) => commit.endsWith("-dirty") || recordings[name]?.conditions.commit !== commit);
 }
 
@@ -51,21 +51,21 @@ async function succeeds(command: readonly string[]): Promise<boolean> {
 
 /** Prints the reason and returns false if nothing is recorded. */
 async function record(benchmark: Benchmark): Promise<boolean> {
-  if (benchmark.recordsItself) return succeeds([...commandOf(benchmark), "--record", ...flags]);
-  const conditions = await readConditions();
-  const refusal = refusalOf(flags, conditions);
+  if (benchmark.recordsItself) return succeeds([...benchmarkCommandOf(benchmark), "--record", ...flags]);
+  const conditions = await readRunConditions();
+  const refusal = reasonNotToRecord(flags, conditions);
   if (refusal !== undefined) {
     console.error(refusal);
     return false;
   }
-  const child = Bun.spawn([...commandOf(benchmark), "-o", "json"], { stdio: ["ignore", "pipe", "inherit"] });
+  const child = Bun.spawn([...benchmarkCommandOf(benchmark), "-o", "json"], { stdio: ["ignore", "pipe", "inherit"] });
   const output = await child.stdout.text();
   if ((await child.exited) !== 0) {
     console.error(`${output}The benchmark failed, so nothing was recorded.`);
     return false;
   }
-  const recording = { conditions, figures: parseFigures(output, benchmark.omitted) };
-  console.log(formatRecording(benchmark, recording));
-  await saveRecording(benchmark.name, recording);
+  const recording = { conditions, figures: parseBenchmarkOutput(output, benchmark.omitted) };
+  console.log(formatBenchmarkRecord(benchmark, recording));
+  await saveBenchmarkRecord(benchmark.name, recording);
   return true;
 }

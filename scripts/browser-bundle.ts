@@ -24,7 +24,7 @@ export async function bundleForBrowser(entrypoints: string[], options: Partial<B
 }
 
 /** Returns the entry and its static imports. */
-export function firstChunks(files: Bundle["files"], entry: string): readonly string[] {
+export function initialChunks(files: Bundle["files"], entry: string): readonly string[] {
   const chunks = new Set([entry]);
   for (const name of chunks) {
     const imports = new Bun.Transpiler({ loader: "js" }).scanImports(files.get(name)!);

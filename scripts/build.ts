@@ -2,7 +2,7 @@
 import { Command, Option } from "commander";
 import { compile, prepareAssets } from "./release/compile.ts";
 import { emptyReleaseFolder, finishReleaseFolder, releaseFolder } from "./release/folder.ts";
-import { linuxPlatforms, platforms, programNameOf } from "./release/platforms.ts";
+import { linuxPlatforms, platforms, binaryNameOf } from "./release/platforms.ts";
 
 const options = new Command("npm run build --")
   .description(
@@ -22,11 +22,11 @@ await prepareAssets();
 if (options.release) {
   emptyReleaseFolder(releaseFolder);
   for (const platform of linuxPlatforms)
-    await compile(`${releaseFolder}/${programNameOf(platform)}`, { platform, isBytecode });
+    await compile(`${releaseFolder}/${binaryNameOf(platform)}`, { platform, isBytecode });
   console.log(await finishReleaseFolder(releaseFolder));
 } else if (options.for !== undefined) {
   const platform = platforms.find(({ name }) => name === options.for)!;
-  await compile(`dist/${programNameOf(platform)}`, { platform, isBytecode });
+  await compile(`dist/${binaryNameOf(platform)}`, { platform, isBytecode });
 } else {
   await compile(process.platform === "win32" ? "dist/agent.exe" : "dist/agent", { isBytecode });
   // Tests, benchmarks and the demo also build, and need no next steps.

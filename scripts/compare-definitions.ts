@@ -5,13 +5,13 @@
  *     bun scripts/compare-definitions.ts [DIRECTORY]    needs root; the first run builds kube-apiserver and etcd
  */
 import { readFileSync } from "node:fs";
-import { parseYamlDocuments, typeOf } from "#api/index.ts";
+import { parseYamlDocuments, resolveStructType } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { ask } from "#test/e2e/node-facts.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { type Difference, differencesOf, kindOf } from "./compare/documents.ts";
-import { askUpstream, startServers } from "./compare/servers.ts";
-import { variantsOf } from "./compare/variants.ts";
+import { type DocumentDifference, diffDocuments, differenceGroupKey } from "./compare/documents.ts";
+import { requestUpstream, startServers } from "./compare/servers.ts";
+import { fieldVariantsOf } from "./compare/variants.ts";
 
 const collection = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const text = { type: "string" };
@@ -48,7 +48,7 @@ function definitionsIn(folder: string | undefined): readonly CustomResourceDefin
 async function definitionOfKeywords(): Promise<CustomResourceDefinition> {
   const accepted: unknown[] = [];
   for (const schema of schemas) {
-    for (const { whole } of variantsOf(typeOf("apiextensions/v1.JSONSchemaProps"), schema)) {
+    for (const { whole } of fieldVariantsOf(resolveStructType("apiextensions/v1.JSONSchemaProps"), schema)) {
       if (await isAcceptedByBoth(brief(whole), `${collection}?dryRun=All`, definitionOf([whole]))) accepted.push(whole);
     }
   }
@@ -70,7 +70,10 @@ function definitionOf(fields: readonly unknown[]): CustomResourceDefinition {
 }
 
 async function isAcceptedByBoth(name: string, url: string, definition: object): Promise<boolean> {
-  const [theirs, ours] = await Promise.all([askUpstream("POST", url, definition), ask(kubun, "POST", url, definition)]);
+  const [theirs, ours] = await Promise.all([
+    requestUpstream("POST", url, definition),
+    ask(kubun, "POST", url, definition),
+  ]);
   counts.definitions += 1;
   if (theirs.code === ours.code) return ours.code === 201;
   counts.differences += 1;
@@ -82,28 +85,31 @@ async function isAcceptedByBoth(name: string, url: string, definition: object): 
 async function compareDocuments(): Promise<void> {
   const { group, names } = installed.at(-1)!.spec;
   await eventually("kube-apiserver has published the last definition", async () => {
-    const paths = Object.keys((await askUpstream("GET", "/openapi/v2")).body.paths);
+    const paths = Object.keys((await requestUpstream("GET", "/openapi/v2")).body.paths);
     return paths.some((path) => path.startsWith(`/apis/${group}/`) && path.endsWith(`/${names.plural}`));
   });
   report("v2", await differencesAt("/openapi/v2"));
-  const found: (readonly Difference[])[] = [];
-  for (const path of Object.keys((await askUpstream("GET", "/openapi/v3")).body.paths)) {
+  const found: (readonly DocumentDifference[])[] = [];
+  for (const path of Object.keys((await requestUpstream("GET", "/openapi/v3")).body.paths)) {
     found.push(await differencesAt(`/openapi/v3/${path}`));
   }
   report("v3", found.flat());
 }
 
-async function differencesAt(url: string): Promise<readonly Difference[]> {
-  const theirs = await askUpstream("GET", url);
+async function differencesAt(url: string): Promise<readonly DocumentDifference[]> {
+  const theirs = await requestUpstream("GET", url);
   const ours = await ask(kubun, "GET", url);
-  return differencesOf(theirs.body, ours.body);
+  return diffDocuments(theirs.body, ours.body);
 }
 
-function report(version: string, differences: readonly Difference[]): void {
+function report(version: string, differences: readonly DocumentDifference[]): void {
   const groups = installed.map(({ spec }) => spec.group);
   const prefixes = groups.flatMap((group) => [`/apis/${group}/`, `${group.split(".").toReversed().join(".")}.v`]);
-  const isCustom = ({ path }: Difference) => prefixes.some((prefix) => path[1]?.startsWith(prefix));
-  const kinds = Map.groupBy(differences, (each) => `${isCustom(each) ? "custom" : "built in"}: ${kindOf(each)}`);
+  const isCustom = ({ path }: DocumentDifference) => prefixes.some((prefix) => path[1]?.startsWith(prefix));
+  const kinds = Map.groupBy(
+    differences,
+    (each) => `${isCustom(each) ? "custom" : "built in"}: ${differenceGroupKey(each)}`,
+  );
   for (const kind of [...kinds.keys()].sort()) {
     const all = kinds.get(kind)!;
     const { path, theirs, ours } = all[0]!;

@@ -9,14 +9,14 @@
  * ```
  */
 import { groupVersion } from "#api/index.ts";
-import { typeOf } from "#api/schema/index.ts";
-import { changesBetween } from "#cli/history/fields.ts";
-import type { Loose } from "#test/conformance/kinds/harness.ts";
-import { samples } from "#test/conformance/kinds/samples/index.ts";
-import { type KindSample, withType } from "#test/conformance/kinds/samples/sample.ts";
-import { type Answer, ask } from "#test/e2e/node-facts.ts";
-import { askUpstream, startServers } from "./compare/servers.ts";
-import { type Variant, variantsOf } from "./compare/variants.ts";
+import { resolveStructType } from "#api/schema/index.ts";
+import { fieldChangesBetween } from "#cli/history/fields.ts";
+import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
+import { kindSamples } from "#test/conformance/kinds/samples/index.ts";
+import { type KindSample, withTypeMetaDefaults } from "#test/conformance/kinds/samples/sample.ts";
+import { type AdminApiResponse, ask } from "#test/e2e/node-facts.ts";
+import { requestUpstream, startServers } from "./compare/servers.ts";
+import { type FieldVariant, fieldVariantsOf } from "./compare/variants.ts";
 
 /** Fields that are not varied, because their rules are the same for all kinds or they are ignored on create. */
 const unchanged = /^\.(apiVersion|kind|status|metadata(?!\.name$))/;
@@ -26,12 +26,12 @@ const chosen =
 
 await using stack = new AsyncDisposableStack();
 const kubun = await startServers(stack);
-type Server = typeof askUpstream;
-const servers: readonly [upstream: Server, kubun: Server] = [askUpstream, (...request) => ask(kubun, ...request)];
+type Server = typeof requestUpstream;
+const servers: readonly [upstream: Server, kubun: Server] = [requestUpstream, (...request) => ask(kubun, ...request)];
 
 const kinds = process.argv.slice(2);
 const counts = { requests: 0, differences: 0 };
-for (const sample of samples) {
+for (const sample of kindSamples) {
   if (!sample.resource.custom && (kinds.length === 0 || kinds.includes(sample.resource.kind)))
     await compareKind(sample);
 }
@@ -40,10 +40,10 @@ console.log(`${counts.differences} of ${counts.requests} requests were treated d
 async function compareKind({ resource, valid, status }: KindSample): Promise<void> {
   const root = `${resource.group === "" ? "/api" : "/apis"}/${groupVersion(resource)}`;
   const collection = `${root}${resource.namespaced ? "/namespaces/default" : ""}/${resource.plural}`;
-  const sample = withType(resource, valid);
-  const variants = (object: unknown) => variantsOf(typeOf(resource.type), object);
+  const sample = withTypeMetaDefaults(resource, valid);
+  const variants = (object: unknown) => fieldVariantsOf(resolveStructType(resource.type), object);
   const ofSpec = () => variants(sample).filter(({ path }) => !unchanged.test(path));
-  if ((await askUpstream("POST", `${collection}?dryRun=All`, sample)).code === 404)
+  if ((await requestUpstream("POST", `${collection}?dryRun=All`, sample)).code === 404)
     return console.log(`${resource.kind}: off upstream`);
   await compareRequests(`create ${resource.kind}`, ofSpec(), (server, body) =>
     server("POST", `${collection}?dryRun=All`, body),
@@ -51,7 +51,7 @@ async function compareKind({ resource, valid, status }: KindSample): Promise<voi
 
   const url = `${collection}/${valid.metadata.name}`;
   const created = await Promise.all(servers.map((server) => server("POST", collection, sample)));
-  const replace = (path: string) => (server: Server, body: Loose) => {
+  const replace = (path: string) => (server: Server, body: UntypedJson) => {
     const { resourceVersion } = created[servers.indexOf(server)]!.body.metadata;
     return server("PUT", `${path}?dryRun=All`, { ...body, metadata: { ...body.metadata, resourceVersion } });
   };
@@ -69,8 +69,8 @@ async function compareKind({ resource, valid, status }: KindSample): Promise<voi
 
 async function compareRequests(
   title: string,
-  variants: Iterable<Variant>,
-  send: (server: Server, body: Loose) => Promise<Answer>,
+  variants: Iterable<FieldVariant>,
+  send: (server: Server, body: UntypedJson) => Promise<AdminApiResponse>,
 ): Promise<void> {
   const shown = new Set<string>();
   for (const { path, value, whole } of variants) {
@@ -88,11 +88,11 @@ async function compareRequests(
   }
 }
 
-function differenceOf(theirs: Answer, ours: Answer): string | undefined {
+function differenceOf(theirs: AdminApiResponse, ours: AdminApiResponse): string | undefined {
   if (ours.code === 0 || ours.code >= 500) return `kubun FAILS: ${ours.body?.message}`;
   if (theirs.code >= 300) return ours.code >= 300 ? undefined : `only upstream refuses: ${theirs.body.message}`;
   if (ours.code >= 300) return `only kubun refuses: ${ours.body.message}`;
-  const changes = changesBetween(theirs.body, ours.body)
+  const changes = fieldChangesBetween(theirs.body, ours.body)
     // Go serializes zero values that kubun omits.
     .filter(({ before, after }) => ![before, after].every((text) => ["", "0", "{}", "[]", "null"].includes(text ?? "")))
     .filter(({ path }) => !chosen.test(path))

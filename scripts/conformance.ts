@@ -10,15 +10,21 @@ import type { IpFamily } from "#lib/base/index.ts";
 import { type Cluster, startCluster } from "./conformance/cluster.ts";
 import { ensureLayers } from "./conformance/layers.ts";
 import { startLibraryCluster } from "./conformance/library-cluster.ts";
-import { commonPrograms, ensurePrograms, programPath, suiteCache, suiteVersion } from "./conformance/programs.ts";
-import { formatRecording, recordingPath, writerOf } from "./conformance/recording.ts";
-import { summarize } from "./conformance/report.ts";
-import type { SelectionOptions } from "./conformance/selections.ts";
+import {
+  commonBinaries,
+  ensureUpstreamBinaries,
+  upstreamBinaryPath,
+  suiteCache,
+  suiteVersion,
+} from "./conformance/programs.ts";
+import { formatConformanceRun, conformanceReportPath, sectionMarkerOf } from "./conformance/recording.ts";
+import { summarizeSpecs } from "./conformance/report.ts";
+import type { SpecSelectionOptions } from "./conformance/selections.ts";
 import * as suites from "./conformance/suites/list.ts";
-import { logPath, type Outcome } from "./conformance/suites/suite.ts";
-import { readConditions, writeSection } from "./recording/io.ts";
+import { suiteLogPath, type SuiteResult } from "./conformance/suites/suite.ts";
+import { readRunConditions, writeSection } from "./recording/io.ts";
 
-interface Options extends SelectionOptions {
+interface Options extends SpecSelectionOptions {
   readonly suite: keyof typeof suites;
   readonly nodes: number;
   readonly procs: number;
@@ -109,15 +115,10 @@ const program = new Command("npm run conformance --")
   .option("--procs <number>", "number of specs to run in parallel", count, 8)
   .option("--results <dir>", "directory for e2e.log, junit_01.xml and the agent logs", "dist/conformance")
   .addOption(
-    new Option("--record", `write the results of a whole suite, or of --beyond, into ${recordingPath}`).conflicts([
-      "quick",
-      "focus",
-      "skip",
-      "labels",
-      "failed",
-      "ipFamilies",
-      "specs",
-    ]),
+    new Option(
+      "--record",
+      `write the results of a whole suite, or of --beyond, into ${conformanceReportPath}`,
+    ).conflicts(["quick", "focus", "skip", "labels", "failed", "ipFamilies", "specs"]),
   )
   .option("--keep", "keep the cluster running afterwards, until Ctrl-C")
   .option("--no-specs", "run no specs; for --keep")
@@ -130,7 +131,7 @@ if (options.record && program.args.length > 0)
 if (options.inDocker && program.args.length > 0) program.error("--in-docker takes no flags for the agents.");
 
 if (options.step === "prepare") {
-  await ensurePrograms([...commonPrograms, ...suite.programs]);
+  await ensureUpstreamBinaries([...commonBinaries, ...suite.programs]);
   await ensureLayers();
 } else {
   process.exit(options.step === "run" ? await runInNamespaces() : await prepareAndRun());
@@ -152,7 +153,7 @@ async function prepareAndRun(): Promise<number> {
     detached: true,
   });
   for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => void child.stdin.end());
-  const kubectl = `${programPath("kubectl")} --kubeconfig ${resolve(options.results, "kubeconfig")}`;
+  const kubectl = `${upstreamBinaryPath("kubectl")} --kubeconfig ${resolve(options.results, "kubeconfig")}`;
   console.log(`to look into the cluster:\n  nsenter --target ${child.pid} --net ${kubectl} get nodes`);
   console.log(`to stop it: Ctrl-C or kill ${process.pid}`);
   return child.exited;
@@ -194,19 +195,19 @@ async function runInNamespaces(): Promise<number> {
 }
 
 /** Captures the commit and start time, and returns a function that records the outcome. */
-async function beginRecording(): Promise<(outcome: Outcome) => Promise<void>> {
-  const conditions = await readConditions();
+async function beginRecording(): Promise<(outcome: SuiteResult) => Promise<void>> {
+  const conditions = await readRunConditions();
   const beganMs = performance.now();
   return ({ specs }) => {
     const minutes = Math.round((performance.now() - beganMs) / 60_000);
-    const recording = formatRecording(specs, { ...conditions, nodes: options.nodes, minutes });
-    return writeSection(recordingPath, writerOf(options), recording);
+    const recording = formatConformanceRun(specs, { ...conditions, nodes: options.nodes, minutes });
+    return writeSection(conformanceReportPath, sectionMarkerOf(options), recording);
   };
 }
 
 /** Prints the summary. Returns true if specs ran, all passed, and all agents are still running. */
-async function report({ isSuccess, specs }: Outcome, cluster: Cluster, results: string): Promise<boolean> {
-  console.log(specs.length > 0 ? summarize(specs) : `No spec ran. See ${logPath(results)}.`);
+async function report({ isSuccess, specs }: SuiteResult, cluster: Cluster, results: string): Promise<boolean> {
+  console.log(specs.length > 0 ? summarizeSpecs(specs) : `No spec ran. See ${suiteLogPath(results)}.`);
   const crashed = await cluster.crashed();
   for (const name of crashed) console.log(`The agent on ${name} exited. See ${join(results, `${name}.log`)}.`);
   return isSuccess && specs.length > 0 && specs.every(({ hasPassed }) => hasPassed) && crashed.length === 0;

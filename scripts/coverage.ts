@@ -5,9 +5,9 @@ import { Command } from "@commander-js/extra-typings";
 import { formatLcov, mergeLcov, summarizeCoverage } from "./coverage/lcov.ts";
 import { prepareAssets } from "./release/compile.ts";
 import { planJobs } from "./test/plan.ts";
-import { defaultWidth, runJobs } from "./test/runner.ts";
-import { filesAt, findModules } from "./test/source-tree.ts";
-import { findTestFiles, isInTier, placementOf, usesBinary } from "./test/tiers.ts";
+import { defaultJobConcurrency, runJobs } from "./test/runner.ts";
+import { filesUnderPaths, findModules } from "./test/source-tree.ts";
+import { findTestFiles, isInTier, testFileConfigOf, usesBinary } from "./test/tiers.ts";
 
 const output = "dist/coverage";
 
@@ -16,11 +16,11 @@ const program = new Command("npm run coverage --")
   .argument("[paths...]", "run only these test files and directories")
   .parse();
 
-const inProcess = findTestFiles().filter((file) => !usesBinary(placementOf(file).environment));
+const inProcess = findTestFiles().filter((file) => !usesBinary(testFileConfigOf(file).environment));
 const files =
   program.args.length === 0
     ? inProcess.filter((file) => isInTier(file, "default"))
-    : filesAt(program.args, inProcess, (path) => program.error(`${path} has no in-process test`));
+    : filesUnderPaths(program.args, inProcess, (path) => program.error(`${path} has no in-process test`));
 
 rmSync(output, { recursive: true, force: true });
 console.log("Building the assets that tests read …");
@@ -28,7 +28,7 @@ await prepareAssets();
 const coverageDirectory = join(output, "jobs");
 const jobs = planJobs({ files, checks: [], withBuild: false, isRoot: process.getuid?.() === 0 });
 const hasPassed = await runJobs(jobs, {
-  width: defaultWidth,
+  width: defaultJobConcurrency,
   notes: [],
   testArguments: [],
   isVerbose: false,

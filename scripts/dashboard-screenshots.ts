@@ -6,16 +6,16 @@
  * bun scripts/build.ts && bun scripts/dashboard-screenshots.ts [--minutes 10]
  * ```
  */
-import { enterOwnNetwork } from "../bench/support/agent.ts";
+import { reexecInNetworkNamespace } from "../bench/support/agent.ts";
 import { numberFlag } from "../bench/support/flags.ts";
-import { goTo, startCommand, startShop, visit } from "#test/e2e/dashboard/sample.ts";
+import { goTo, startDashboardCommand, startShop, openBrowserPage } from "#test/e2e/dashboard/sample.ts";
 import { busyboxImage } from "#test/e2e/images.ts";
 import { launchBrowser } from "#test/support/browser.ts";
 import { ensureTool } from "./tools.ts";
 
 const [chromium, kubectl] = await Promise.all([ensureTool("chromium"), ensureTool("kubectl"), ensureTool("busybox")]);
 process.env.KUBUN_KUBECTL = kubectl;
-await enterOwnNetwork();
+await reexecInNetworkNamespace();
 
 /** For each screenshot, the URL path and a selector for the element that loads last. */
 const pictures = {
@@ -41,8 +41,8 @@ await cluster.cli(["compose", "-f", "-", "-p", "blog", "up", "-d"], { stdin: blo
 await cluster.must(["-n", "shop", "rollout", "restart", "deploy/web"]);
 await Bun.sleep(numberFlag("--minutes", 10) * 60_000);
 await using browser = await launchBrowser(chromium);
-await using command = await startCommand(cluster.kubeconfig);
-const { page } = await visit(browser, command.link, { viewport: { width: 1200, height: 860 } });
+await using command = await startDashboardCommand(cluster.kubeconfig);
+const { page } = await openBrowserPage(browser, command.link, { viewport: { width: 1200, height: 860 } });
 for (const [name, [path, last]] of Object.entries(pictures)) {
   await goTo(page, path);
   await page.locator(last).first().waitFor();

@@ -3,7 +3,7 @@ import { dirname, resolve } from "node:path";
 import type { BuildConfig, BunPlugin } from "bun";
 import { logoUrl } from "#dashboard/model/logo.ts";
 import type { WebAssets } from "#lib/web-assets/index.ts";
-import { bundleForBrowser, firstChunks } from "./browser-bundle.ts";
+import { bundleForBrowser, initialChunks } from "./browser-bundle.ts";
 
 const sources = resolve(import.meta.dir, "../src");
 const assets = "/ui/assets/";
@@ -36,7 +36,7 @@ export async function buildDashboard(): Promise<WebAssets> {
     [...each.files].map(([name, text]) => [`assets/${name}`, text] as const),
   );
   return {
-    files: new Map([["index.html", indexPage(firstChunks(page.files, page.entry), styles.entry)], ...files]),
+    files: new Map([["index.html", indexPage(initialChunks(page.files, page.entry), styles.entry)], ...files]),
     contentSecurityPolicy,
     fallback: { file: "index.html", status: 200 },
   };
@@ -44,7 +44,7 @@ export async function buildDashboard(): Promise<WebAssets> {
 
 async function bundle(entry: string, options: Partial<BuildConfig> = {}) {
   const path = resolve(sources, entry);
-  const { entries, files } = await bundleForBrowser([path], { plugins: [onlyWhatIsUsed], ...options });
+  const { entries, files } = await bundleForBrowser([path], { plugins: [treeShakingPlugin], ...options });
   return { entry: entries[0]!, files };
 }
 
@@ -52,7 +52,7 @@ async function bundle(entry: string, options: Partial<BuildConfig> = {}) {
  * Other layers' index files export all kinds, and modules that need a server. None has import side effects, so the
  * bundler may drop the unused ones.
  */
-export const onlyWhatIsUsed: BunPlugin = {
+export const treeShakingPlugin: BunPlugin = {
   name: "only what is used",
   setup(build) {
     // The bundler provides a browser polyfill for node:path.

@@ -6,13 +6,13 @@ import { readFileSync } from "node:fs";
 import { Command } from "commander";
 import { architecture } from "#app/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import type { CommandLine, DemoCluster } from "./demo/cluster.ts";
+import type { AgentCli, DemoCluster } from "./demo/cluster.ts";
 import { killOneContainer } from "./demo/containers.ts";
 import { DockerCluster } from "./demo/docker-cluster.ts";
-import { chooseMode } from "./demo/mode.ts";
+import { chooseDemoMode } from "./demo/mode.ts";
 import { ProcessCluster } from "./demo/process-cluster.ts";
-import { showAnswers, showSite, withRequests } from "./demo/requests.ts";
-import { bold, red, secondsSince, step, waitFor } from "./demo/terminal.ts";
+import { showPodResponses, showSite, withBackgroundRequests } from "./demo/requests.ts";
+import { bold, red, secondsSince, printStepTitle, waitFor } from "./demo/terminal.ts";
 import { run } from "./run.ts";
 
 const options = new Command("npm run demo --")
@@ -26,7 +26,7 @@ const options = new Command("npm run demo --")
   .parse()
   .opts<{ keep: boolean; simulated: boolean; baseImage?: string; build: boolean }>();
 
-const mode = chooseMode({
+const mode = chooseDemoMode({
   platform: process.platform,
   capabilities: process.platform === "linux" ? readFileSync("/proc/self/status", "utf8") : "",
   hasDocker: Bun.which("docker") !== null && (await run(["docker", "version"], { timeoutMs: 10_000 })).code === 0,
@@ -53,7 +53,7 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
 }
 try {
   if (options.build) await build();
-  step(`Start a cluster of ${isInDocker ? "three nodes" : "one node"}`);
+  printStepTitle(`Start a cluster of ${isInDocker ? "three nodes" : "one node"}`);
   const agent = await cluster.up();
   await runApplication(agent);
   await changeApplication(agent);
@@ -68,36 +68,36 @@ try {
 }
 
 async function build(): Promise<void> {
-  step("Build dist/agent, the only file that a node needs");
+  printStepTitle("Build dist/agent, the only file that a node needs");
   for (const flags of isLinux ? [[]] : [[], ["--for", nodePlatform]]) {
     building = Bun.spawn([process.execPath, "scripts/build.ts", ...flags], { stdio: ["ignore", "inherit", "inherit"] });
     if ((await building.exited) !== 0) throw new Error("the build failed");
   }
 }
 
-async function runApplication(agent: CommandLine): Promise<void> {
+async function runApplication(agent: AgentCli): Promise<void> {
   if (isReal) {
-    step("Build an image from the binary itself");
+    printStepTitle("Build an image from the binary itself");
     await cluster.nodes[0]!.agent.show(["image", "build-self"]);
   }
-  step("Run three web servers");
+  printStepTitle("Run three web servers");
   const appliedMs = performance.now();
   await agent.show(["apply", "-f", "examples/web.yaml"]);
   await agent.show(["rollout", "status", "deployment/web"]);
   console.log(`Three pods were ready after ${secondsSince(appliedMs)}.`);
   await agent.show(["get", "pods", "-o", "wide"]);
   if (isReal) {
-    step(`Send requests to their Service at ${url}`);
-    await showAnswers(url, 3);
-    step("Expose them over HTTPS");
+    printStepTitle(`Send requests to their Service at ${url}`);
+    await showPodResponses(url, 3);
+    printStepTitle("Expose them over HTTPS");
     await showSite(agent, cluster.httpsPort);
   }
   // Docker may run in a virtual machine, whose processes this host cannot see.
   if (isReal && !isInDocker) {
-    step("Kill one container, and watch it restart");
+    printStepTitle("Kill one container, and watch it restart");
     await killOneContainer(agent);
   } else {
-    step("Delete one pod, and watch it be replaced");
+    printStepTitle("Delete one pod, and watch it be replaced");
     const [pod = ""] = (await agent.read(["get", "pods", "-o", "name"])).split("\n");
     await agent.show(["delete", pod]);
     await agent.show(["rollout", "status", "deployment/web"]);
@@ -105,13 +105,13 @@ async function runApplication(agent: CommandLine): Promise<void> {
   await agent.show(["get", "pods"]);
 }
 
-async function changeApplication(agent: CommandLine): Promise<void> {
-  step("Scale to five");
+async function changeApplication(agent: AgentCli): Promise<void> {
+  printStepTitle("Scale to five");
   await agent.show(["scale", "deployment/web", "--replicas=5"]);
   await agent.show(["rollout", "status", "deployment/web"]);
-  if (isReal) await showAnswers(url, 5);
+  if (isReal) await showPodResponses(url, 5);
 
-  step("Roll out version 2 without downtime");
+  printStepTitle("Roll out version 2 without downtime");
   const manifest = readFileSync("examples/web.yaml", "utf8")
     .replace('value: "1"', 'value: "2"')
     .replace("replicas: 3", "replicas: 5");
@@ -120,15 +120,15 @@ async function changeApplication(agent: CommandLine): Promise<void> {
     await agent.show(["rollout", "status", "deployment/web"]);
   });
 
-  step("Roll back");
+  printStepTitle("Roll back");
   await whileServing(async () => {
     await agent.show(["rollout", "undo", "deployment/web"]);
     await agent.show(["rollout", "status", "deployment/web"]);
   });
 }
 
-async function formQuorum(agent: CommandLine): Promise<void> {
-  step(isInDocker ? "Check that all three nodes are voters" : "Join two more nodes");
+async function formQuorum(agent: AgentCli): Promise<void> {
+  printStepTitle(isInDocker ? "Check that all three nodes are voters" : "Join two more nodes");
   await cluster.grow();
   await waitFor("all three nodes vote", async () => (await cluster.nodes[0]!.agent.replica()).voters.length === 3);
   await agent.show(["member", "list"]);
@@ -140,7 +140,7 @@ async function killLeader(): Promise<void> {
     return cluster.nodes.find(({ name }) => name === members.find((member) => member.id === id)?.name);
   });
   const survivor = cluster.nodes.find((node) => node !== leader)!;
-  step(`Kill the leader, ${leader.name}, and keep writing through ${survivor.name}`);
+  printStepTitle(`Kill the leader, ${leader.name}, and keep writing through ${survivor.name}`);
   const write = (name: string) =>
     survivor.agent.read(["apply", "-f", "-"], {
       stdin: JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name } }),
@@ -155,7 +155,7 @@ async function killLeader(): Promise<void> {
     await survivor.agent.show(["get", "configmap", "before-the-kill", "after-the-kill"]);
     await survivor.agent.show(["member", "list"]);
 
-    step(`Restart ${leader.name}, and check that it has the write that it missed`);
+    printStepTitle(`Restart ${leader.name}, and check that it has the write that it missed`);
     await leader.restart();
     await leader.agent.show(["get", "configmap", "after-the-kill"]);
     await leader.agent.show(["wait", "nodes", "--all", "--for=condition=Ready", "--timeout=60s"]);
@@ -167,7 +167,7 @@ async function killLeader(): Promise<void> {
 
 /** Simulated containers cannot answer requests. */
 function whileServing(work: () => Promise<void>): Promise<void> {
-  return isReal ? withRequests(url, work) : work();
+  return isReal ? withBackgroundRequests(url, work) : work();
 }
 
 function printNextSteps(): void {

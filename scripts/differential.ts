@@ -6,8 +6,8 @@
  */
 import { parseArgs } from "node:util";
 import fc from "fast-check";
-import { compare } from "#test/scheduler/compare.ts";
-import { randomCase } from "#test/scheduler/random-cluster.ts";
+import { compareWithReference } from "#test/scheduler/compare.ts";
+import { randomSchedulerCase } from "#test/scheduler/random-cluster.ts";
 
 /** Number of clusters generated from each seed. */
 const clustersPerRound = 1_000;
@@ -25,10 +25,10 @@ let done = 0;
 
 for (let seed = firstSeed; done < decisions; seed++) {
   const outcome = fc.check(
-    fc.property(randomCase(turnsMax), (example) => {
+    fc.property(randomSchedulerCase(turnsMax), (example) => {
       clusters += 1;
       done += example.turns.reduce((sum, { asks }) => sum + asks.length, 0);
-      return compare(example) === undefined;
+      return compareWithReference(example) === undefined;
     }),
     { numRuns: clustersPerRound, seed },
   );
@@ -37,7 +37,7 @@ for (let seed = firstSeed; done < decisions; seed++) {
     console.log(`the engine and the reference implementation differ, or one threw: ${String(outcome.errorInstance)}`);
     console.log(`to reproduce: bun scripts/differential.ts --seed ${seed}`);
     console.log(JSON.stringify(example, undefined, 2));
-    if (example) console.log(JSON.stringify(compare(example), undefined, 2));
+    if (example) console.log(JSON.stringify(compareWithReference(example), undefined, 2));
     process.exit(1);
   }
   const nowMs = performance.now();

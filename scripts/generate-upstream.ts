@@ -5,7 +5,7 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kubernetesRelease, kubernetesTag } from "#api/release.ts";
-import { readFacts } from "./upstream/facts.ts";
+import { readUpstreamData } from "./upstream/facts.ts";
 import { downloadModules } from "./upstream/modules.ts";
 import { generateTypeData } from "./upstream/type-data.ts";
 
@@ -33,7 +33,7 @@ function runBun(words: readonly string[], env: Readonly<Record<string, string>> 
 
 async function main(): Promise<void> {
   const locate = await downloadModules(kubernetesTag, modules);
-  const facts = readFacts(locate, await downloadModules(`v1.${kubernetesRelease.minor - 1}.0`, ["api"]));
+  const facts = readUpstreamData(locate, await downloadModules(`v1.${kubernetesRelease.minor - 1}.0`, ["api"]));
   writeFileSync(join(root, "test/testdata/upstream.json"), `${JSON.stringify(facts, undefined, 2)}\n`);
   writeFileSync(join(root, "src/api/data/kubernetes-types.jsonl"), generateTypeData(locate, facts.featureGates.off));
   runBun([import.meta.path, "--types"]);

@@ -6,13 +6,13 @@ import { errorMessage, Semaphore } from "#lib/base/index.ts";
 import { criticalGlobs } from "./mutation/areas.ts";
 import { runBaseline } from "./mutation/baseline.ts";
 import { instrument, type Mutant } from "./mutation/instrument.ts";
-import { executes, sampleMutants, type TestFile, testsFor } from "./mutation/plan.ts";
+import { coversMutant, sampleMutants, type TestFile, testsCoveringMutant } from "./mutation/plan.ts";
 import { createSandbox } from "./mutation/sandbox.ts";
-import { isDetected, mutantMsMax, testMutant, type Verdict } from "./mutation/verdict.ts";
+import { isDetected, mutantMsMax, testMutant, type MutantResult } from "./mutation/verdict.ts";
 import { importsAny } from "./test/imports.ts";
-import { groupFiles } from "./test/plan.ts";
-import { filesAt, findModules, listSourceTree } from "./test/source-tree.ts";
-import { findTestFiles, isInTier, placementOf } from "./test/tiers.ts";
+import { groupTestFiles } from "./test/plan.ts";
+import { filesUnderPaths, findModules, listSourceTree } from "./test/source-tree.ts";
+import { findTestFiles, isInTier, testFileConfigOf } from "./test/tiers.ts";
 
 const reportPath = "dist/mutation.json";
 const minutesMax = 90;
@@ -29,14 +29,14 @@ const { sample: size, seed = randomInt(1, 1_000_000_000), tests: testPaths } = p
 const modules =
   program.args.length === 0
     ? findModules().filter((file) => criticalGlobs.some((glob) => new Bun.Glob(glob).match(file)))
-    : filesAt(program.args, findModules(), (path) =>
+    : filesUnderPaths(program.args, findModules(), (path) =>
         program.error(`${path} is neither a module nor a directory in src`),
       );
 const inProcess = findTestFiles().filter(
-  (file) => isInTier(file, "default") && placementOf(file).environment === "shared",
+  (file) => isInTier(file, "default") && testFileConfigOf(file).environment === "shared",
 );
 const testFiles = testPaths
-  ? filesAt(testPaths, inProcess, (path) => program.error(`${path} has no in-process test of the default tier`))
+  ? filesUnderPaths(testPaths, inProcess, (path) => program.error(`${path} has no in-process test of the default tier`))
   : inProcess.filter((file) => importsAny(file, modules));
 
 const deadlineMs = performance.now() + minutesMax * 60_000;
@@ -55,7 +55,7 @@ console.log(`The seed ${seed} selects ${sample.length} of ${mutants.length} muta
 
 const tests = await findPassingTests();
 const results = await testSample();
-const uncovered = mutants.filter((mutant) => !tests.some((test) => executes(test, mutant)));
+const uncovered = mutants.filter((mutant) => !tests.some((test) => coversMutant(test, mutant)));
 await Bun.write(reportPath, JSON.stringify({ seed, results, uncovered }, undefined, 2));
 
 const missed = results.filter((result) => !isDetected(result));
@@ -73,7 +73,7 @@ console.log(`The tests detected ${results.length - missed.length} of ${results.l
 
 async function findPassingTests(): Promise<readonly TestFile[]> {
   console.log(`Running ${testFiles.length} test files without a mutant …`);
-  const groups = groupFiles(testFiles);
+  const groups = groupTestFiles(testFiles);
   let done = 0;
   const runs = groups.map(({ name, files }) =>
     cpus.run(async () => {
@@ -87,13 +87,13 @@ async function findPassingTests(): Promise<readonly TestFile[]> {
   return (await Promise.all(runs)).flat();
 }
 
-async function testSample(): Promise<readonly (Mutant & Verdict)[]> {
+async function testSample(): Promise<readonly (Mutant & MutantResult)[]> {
   const byModule = Map.groupBy(mutants, ({ file }) => file);
-  const tested: (Mutant & Verdict)[] = [];
+  const tested: (Mutant & MutantResult)[] = [];
   const runs = sample.map((mutant) =>
     cpus.run(async () => {
       if (remainingMs() < mutantMsMax) return;
-      const verdict = await testMutant(sandbox, mutant, testsFor(mutant, byModule.get(mutant.file)!, tests));
+      const verdict = await testMutant(sandbox, mutant, testsCoveringMutant(mutant, byModule.get(mutant.file)!, tests));
       tested.push({ ...mutant, ...verdict });
       const change = `${locationOf(mutant)}  ${oneLine(mutant.replacement)}`;
       console.log(`${`${tested.length}/${sample.length}`.padStart(7)} ${verdict.status.padEnd(11)} ${change}`);

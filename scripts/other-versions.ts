@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { join, resolve } from "node:path";
 import { kubernetesRelease } from "#api/index.ts";
-import { assert, formats, isWithin } from "#lib/base/index.ts";
+import { assert, formatVersions, isWithin } from "#lib/base/index.ts";
 import { mustRun } from "./run.ts";
 
 const builds = resolve(import.meta.dir, "..", ".cache", "tools", "agents");
@@ -35,13 +35,13 @@ export function gitSkipReason(): string | undefined {
 }
 
 /** Returns the path of the binary, which exists after `ensureFutureReleases`. */
-export const binaryOf = ({ version }: FutureRelease): string =>
+export const futureReleaseBinaryPath = ({ version }: FutureRelease): string =>
   join(builds, `${git("log", "-1", "--format=%H", "--", "src", "cmd")}-${version}`);
 
 /** Builds the future releases unless they are cached. Rejects with the failed step's output. */
 export async function ensureFutureReleases(): Promise<void> {
   for (const release of Object.values(futureReleases)) {
-    const path = binaryOf(release);
+    const path = futureReleaseBinaryPath(release);
     if (!existsSync(path)) await build("HEAD", { path, edit: (sources) => editInto(release, sources) });
   }
 }
@@ -52,7 +52,7 @@ function editInto({ version, kubernetesMinor, writesNewFormat }: FutureRelease, 
     assert(pattern.test(text), `${file} does not match ${pattern}`);
     writeFileSync(join(sources, file), text.replace(pattern, replacement));
   };
-  const { writes } = formats.upgradeState;
+  const { writes } = formatVersions.upgradeState;
   const versions = { writes: writesNewFormat ? writes + 1 : writes, readsMin: writes, readsMax: writes + 1 };
   replace("package.json", /"version": ".*"/, `"version": "${version}"`);
   replace("src/api/release.ts", /minor: \d+/, `minor: ${kubernetesMinor}`);

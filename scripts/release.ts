@@ -5,19 +5,19 @@ import { Command, Option } from "commander";
 import { formatPublicKey } from "#cli/arguments/release-signature.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
-import { fullName } from "#node/runtime/images/index.ts";
+import { normalizeImageName } from "#node/runtime/images/index.ts";
 import { version } from "../package.json";
 import { checkPrebuilt, compile, prepareAssets } from "./release/compile.ts";
-import { findComponents, formatCycloneDx, formatNotices } from "./release/components.ts";
+import { findSbomComponents, formatCycloneDx, formatNotices } from "./release/components.ts";
 import { emptyReleaseFolder, finishReleaseFolder, releaseFolder } from "./release/folder.ts";
-import { makeImage } from "./release/image.ts";
+import { makeReleaseImage } from "./release/image.ts";
 import { readSigningKey } from "./release/key.ts";
 import { makeLibraryPackage } from "./release/library-package.ts";
 import { makeLinuxPackages } from "./release/linux-packages.ts";
 import { releaseNotes } from "./release/notes.ts";
 import { makeNpmPackages } from "./release/npm-packages.ts";
 import { noticesName, type ReleasePlan } from "./release/plan.ts";
-import { type Platform, platforms, programNameOf } from "./release/platforms.ts";
+import { type Platform, platforms, binaryNameOf } from "./release/platforms.ts";
 import { mustRun } from "./run.ts";
 
 const platformNames = platforms.map(({ name }) => name);
@@ -43,7 +43,7 @@ const options = new Command("npm run release --")
 
 /** Each step adds its files to the release directory. */
 const parts: Readonly<Record<string, (plan: ReleasePlan) => Promise<void>>> = {
-  "the image": makeImage,
+  "the image": makeReleaseImage,
   "the .deb and .rpm packages": makeLinuxPackages,
   "the npm packages": makeNpmPackages,
   "the library": makeLibraryPackage,
@@ -61,7 +61,7 @@ async function release(): Promise<void> {
   using work = temporaryDirectory("kubun-release-");
   const plan = await planRelease(work.path, formatPublicKey(key));
   const notes = releaseNotes(readFileSync("CHANGELOG.md", "utf8"), plan);
-  const components = findComponents();
+  const components = findSbomComponents();
   if (options.tests) await runTests();
 
   const { folder } = plan;
@@ -82,16 +82,16 @@ async function release(): Promise<void> {
 async function makeBinaries(plan: ReleasePlan): Promise<void> {
   const { prebuilt } = options;
   const isPrebuilt = (platform: Platform) =>
-    prebuilt !== undefined && existsSync(join(prebuilt, programNameOf(platform)));
+    prebuilt !== undefined && existsSync(join(prebuilt, binaryNameOf(platform)));
   if (prebuilt !== undefined && !plan.platforms.some(isPrebuilt))
     throw new Error(`${prebuilt} contains no binary; it must be outside ${releaseFolder}, which is emptied first`);
   for (const platform of plan.platforms.filter(isPrebuilt))
-    await checkPrebuilt(join(prebuilt!, programNameOf(platform)), plan);
+    await checkPrebuilt(join(prebuilt!, binaryNameOf(platform)), plan);
   await prepareAssets();
   const isBytecode = process.env.KUBUN_BUILD === "bytecode";
   for (const platform of plan.platforms) {
-    const path = join(plan.folder, programNameOf(platform));
-    if (isPrebuilt(platform)) copyFileSync(join(prebuilt!, programNameOf(platform)), path);
+    const path = join(plan.folder, binaryNameOf(platform));
+    if (isPrebuilt(platform)) copyFileSync(join(prebuilt!, binaryNameOf(platform)), path);
     else await compile(path, { platform, isBytecode, release: plan });
     // A workflow artifact does not preserve file modes.
     chmodSync(path, 0o755);
@@ -103,7 +103,7 @@ async function planRelease(work: string, publicKey: string): Promise<ReleasePlan
   if (repository !== undefined && !/^[\w.-]+\/[\w.-]+$/.test(repository))
     throw new Error("--repository takes OWNER/NAME");
   const { image = repository ? `ghcr.io/${repository.toLowerCase()}` : "kubun.local/kubun" } = options;
-  const imageName = fullName(`${image}:${version}`);
+  const imageName = normalizeImageName(`${image}:${version}`);
   if (imageName === undefined) throw new Error(`${image} must be an image name without a tag`);
   return {
     version,

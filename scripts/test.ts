@@ -2,12 +2,12 @@
 import { randomInt } from "node:crypto";
 import { Command, Option } from "@commander-js/extra-typings";
 import { checkSteps } from "./check.ts";
-import { openJournal } from "./test/journal.ts";
+import { openTestResultCache } from "./test/journal.ts";
 import { planJobs } from "./test/plan.ts";
-import { defaultWidth, runJobs } from "./test/runner.ts";
+import { defaultJobConcurrency, runJobs } from "./test/runner.ts";
 import { filesOfShard, parseShard } from "./test/shard.ts";
-import { filesAt } from "./test/source-tree.ts";
-import { findTestFiles, isInTier, placementOf, tiers, usesBinary } from "./test/tiers.ts";
+import { filesUnderPaths } from "./test/source-tree.ts";
+import { findTestFiles, isInTier, testFileConfigOf, tiers, usesBinary } from "./test/tiers.ts";
 
 const program = new Command("npm test --")
   .description("Runs the checks and the tests of a tier, or only the given test files and directories.")
@@ -16,7 +16,7 @@ const program = new Command("npm test --")
   .option("-t, --test-name-pattern <regexp>", "run only tests whose name matches")
   .option("--shard <I/N>", "run only part I of N; the first part includes the checks", parseShard)
   .option("--resume", "skip the files that have already passed on the same source tree")
-  .option("--width <number>", "number of parallel jobs of each kind", Number, defaultWidth)
+  .option("--width <number>", "number of parallel jobs of each kind", Number, defaultJobConcurrency)
   .option("--no-build", "use dist/agent as it is")
   .parse();
 const { tier, testNamePattern, shard = { index: 1, count: 1 }, resume, width, build } = program.opts();
@@ -25,14 +25,17 @@ if (!(width >= 1)) program.error("--width must be at least 1");
 if (tier === "long") process.env.KUBUN_LONG_TESTS = "1";
 const settings = Object.entries(process.env).filter(([name]) => /^(KUBUN|FUZZ)_/.test(name));
 // A file has not passed if only some of its tests ran, or if they ran against a binary from other sources.
-const journal = build && testNamePattern === undefined ? openJournal(settings.map(String).toSorted()) : undefined;
+const journal =
+  build && testNamePattern === undefined ? openTestResultCache(settings.map(String).toSorted()) : undefined;
 if (resume && !journal) program.error("--resume needs a Git repository, and cannot be combined with -t or --no-build");
 
 const allFiles = findTestFiles();
 const isWholeTier = program.args.length === 0;
 const selected = isWholeTier
   ? allFiles.filter((file) => isInTier(file, tier))
-  : filesAt(program.args, allFiles, (path) => program.error(`${path} is neither a test file nor a directory of them`));
+  : filesUnderPaths(program.args, allFiles, (path) =>
+      program.error(`${path} is neither a test file nor a directory of them`),
+    );
 const inShard = filesOfShard(selected, shard);
 const passedFiles = resume ? journal?.passedFiles() : undefined;
 const files = inShard.filter((file) => !passedFiles?.has(file));
@@ -52,7 +55,7 @@ const jobs = planJobs({
   files,
   // The step "layers" is a test file, and runs with the other files.
   checks: withChecks ? checkSteps.filter(({ name }) => name !== "layers") : [],
-  withBuild: build && files.length > 0 && selected.some((file) => usesBinary(placementOf(file).environment)),
+  withBuild: build && files.length > 0 && selected.some((file) => usesBinary(testFileConfigOf(file).environment)),
   isRoot: process.getuid?.() === 0,
 });
 const hasPassed = await runJobs(jobs, {

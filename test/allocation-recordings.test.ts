@@ -11,7 +11,7 @@ import type {
   ResourceClaim,
   ResourceSlice,
 } from "#api/types/resource.v1.ts";
-import { allocate } from "#control/scheduler/devices/allocator.ts";
+import { allocateDevices } from "#control/scheduler/devices/allocator.ts";
 import { testClaim, testDevices } from "#control/scheduler/devices/test-devices.ts";
 import classes from "./testdata/devices/classes.json";
 import text from "./testdata/devices/upstream.jsonl" with { type: "text" };
@@ -35,7 +35,7 @@ test.each(recordings.map((each, at) => [at + 1, each] as const))("matches record
     return { ...testClaim(`other-${at}`), status: { allocation: { devices: { results: [each] } } } };
   });
   const { lister } = testDevices(slices, classes as readonly DeviceClass[], others);
-  const found = allocate(claims, node, lister);
+  const found = allocateDevices(claims, node, lister);
   if (then.results) expect(found).toEqual(then.results.map(plain));
   // kubun's messages have more detail.
   else if (then.error) expect(found).toContain(then.error.split(": ").at(-1)!);

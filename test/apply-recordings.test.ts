@@ -6,13 +6,13 @@
 import { expect, test } from "bun:test";
 import {
   applyConfiguration,
-  decide,
+  runWithConversions,
   decodeParsed,
   groupVersion,
   isReason,
   managedFieldsOf,
   ownersAfterUpdate,
-  ownersBefore,
+  ownersBeforeUpdate,
   typeOfKind,
   type ApiError,
   type KubeObject,
@@ -86,7 +86,7 @@ function take(live: KubeObject, step: Step): { readonly outcome: Outcome; readon
   }
   const next = decodeParsed<KubeObject>(structuredClone(object), type).object;
   const { managedFields: stored, ...metadata } = live.metadata;
-  const owners = ownersBefore(stored, subresource === "" ? next.metadata.managedFields : undefined);
+  const owners = ownersBeforeUpdate(stored, subresource === "" ? next.metadata.managedFields : undefined);
   delete next.metadata.managedFields;
   if (owners.size > 0 || !metadata.uid) {
     const old = { ...live, metadata };
@@ -97,7 +97,8 @@ function take(live: KubeObject, step: Step): { readonly outcome: Outcome; readon
 }
 
 /** One version is served, so nothing is converted. */
-const decided = <T>(decision: Parameters<typeof decide<T>>[0]): T => decide(decision, ({ object }) => object) as T;
+const decided = <T>(decision: Parameters<typeof runWithConversions<T>>[0]): T =>
+  runWithConversions(decision, ({ object }) => object) as T;
 
 const ownersOf = ({ metadata }: KubeObject): Record<string, object> =>
   Object.fromEntries(

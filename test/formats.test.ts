@@ -5,23 +5,23 @@
 import { describe, expect, test } from "bun:test";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { decodeRecords, ringKey } from "#apiserver/encryption/key-records.ts";
+import { decodeEncryptionRecords, keyRingStoreKey } from "#apiserver/encryption/key-records.ts";
 import { readNodeFile } from "#app/config/data-directory/node-file.ts";
 import { kubernetesVersion } from "#app/index.ts";
 import { versionIncompatibility } from "#cluster/upgrade/binaries.ts";
-import { readState } from "#cluster/upgrade/state.ts";
-import { cidrOf, formats } from "#lib/base/index.ts";
+import { readUpgradeState } from "#cluster/upgrade/state.ts";
+import { cidrOf, formatVersions } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { AddressPool } from "#node/network/pool.ts";
 import { ImageStore } from "#node/runtime/images/store.ts";
-import { clusterPaths, decodeRecord, encodeRecord, nodeRecordSchema } from "#store/cluster/index.ts";
+import { clusterApiPaths, decodeRecord, encodeRecord, nodeRecordSchema } from "#store/cluster/index.ts";
 import type { KeyValue } from "#store/mvcc/index.ts";
 import { testFolder } from "./support/test-folder.ts";
 
 test("docs/guides/upgrade.md lists every format with its versions", () => {
   const rows = readFileSync("docs/guides/upgrade.md", "utf8").matchAll(/^\| `(\w+)` +\| (\d+) +\| (\d+)(?:–(\d+))? /gm);
   const listed = [...rows].map(([, name, writes, min, max = min]) => [name, ...[writes, min, max].map(Number)]);
-  expect(listed).toEqual(Object.entries(formats).map(([name, each]) => [name, ...Object.values(each)]));
+  expect(listed).toEqual(Object.entries(formatVersions).map(([name, each]) => [name, ...Object.values(each)]));
 });
 
 test("the code takes every version from the table", () => {
@@ -31,8 +31,9 @@ test("the code takes every version from the table", () => {
     ...text.matchAll(/\bformats\.(\w+)\.writes|(?:checkFormat|decodeVersionedJson)\(\s*"(\w+)"/g),
   ]);
   const names = new Set(["clusterApi", ...used.map(([, written, checked]) => written ?? checked)]);
-  expect(names).toEqual(new Set(Object.keys(formats)));
-  for (const path of Object.values(clusterPaths)) expect(path).toStartWith(`/kubun/v${formats.clusterApi.writes}/`);
+  expect(names).toEqual(new Set(Object.keys(formatVersions)));
+  for (const path of Object.values(clusterApiPaths))
+    expect(path).toStartWith(`/kubun/v${formatVersions.clusterApi.writes}/`);
   const literals = /new PackedFormat.*, \d+\)|(?<!readonly )\bformat: \d/g;
   expect(sources.flatMap((text) => text.match(literals) ?? [])).toEqual([]);
 });
@@ -44,7 +45,7 @@ describe("a newer version is refused", () => {
 
   test.each<[string, (folder: string) => unknown]>([
     ["node.json", (folder) => readNodeFile(join(folder, "node.json"))],
-    ["state.json", readState],
+    ["state.json", readUpgradeState],
     ["10.42.0.5", (folder) => new AddressPool(folder, [cidrOf("10.42.0.0/24")]).load()],
     ["records/image.json", loadImages],
   ])("in %s, and the file is unchanged", (name, read) => {
@@ -57,9 +58,9 @@ describe("a newer version is refused", () => {
   });
 
   test("in the store", () => {
-    const kv = { key: ringKey, value: encodeRecord(newer), modRevision: 1 };
+    const kv = { key: keyRingStoreKey, value: encodeRecord(newer), modRevision: 1 };
     expect(() => decodeRecord(nodeRecordSchema, kv as KeyValue)).toThrow("newer version");
-    expect(() => decodeRecords([kv])).toThrow("newer version");
+    expect(() => decodeEncryptionRecords([kv])).toThrow("newer version");
   });
 });
 
@@ -76,13 +77,15 @@ test("a data directory from before release 0.1.0 is refused, and left untouched"
 });
 
 describe("a new binary is compatible", () => {
-  const same = { kubun: "9", commit: "", kubernetes: kubernetesVersion, formats };
+  const same = { kubun: "9", commit: "", kubernetes: kubernetesVersion, formats: formatVersions };
   const withLog = (writes: number, readsMin: number, readsMax: number) =>
-    versionIncompatibility({ ...same, formats: { ...formats, raftLog: { writes, readsMin, readsMax } } });
+    versionIncompatibility({ ...same, formats: { ...formatVersions, raftLog: { writes, readsMin, readsMax } } });
 
   test("if it only learns to read a format, or adds a new format", () => {
     expect(withLog(1, 1, 2)).toBeUndefined();
-    expect(versionIncompatibility({ ...same, formats: { ...formats, other: formats.backup } })).toBeUndefined();
+    expect(
+      versionIncompatibility({ ...same, formats: { ...formatVersions, other: formatVersions.backup } }),
+    ).toBeUndefined();
   });
 
   test("unless either binary cannot read the other's formats", () => {

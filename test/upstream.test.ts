@@ -6,7 +6,7 @@ import { expect, test } from "bun:test";
 import { groupVersion, kubernetesRelease, kubernetesTag, resources } from "#api/index.ts";
 import { typeData } from "#api/schema/type-data.ts";
 import { bootstrapPolicy } from "#apiserver/authz/bootstrap-policy.ts";
-import { unstoredResources } from "#apiserver/handlers/unstored-kinds.ts";
+import { virtualResources } from "#apiserver/handlers/unstored-kinds.ts";
 import upstream from "./testdata/upstream.json";
 
 type Notes = Readonly<Record<string, string>>;
@@ -84,7 +84,7 @@ test("the recorded upstream data matches the served Kubernetes release", () => {
 
 test("each stable resource and subresource is served with upstream's verbs", () => {
   const served = new Map<string, readonly string[]>();
-  for (const each of [...resources, ...unstoredResources.map(({ definition }) => definition)]) {
+  for (const each of [...resources, ...virtualResources.map(({ definition }) => definition)]) {
     const name = `${groupVersion(each)} ${each.plural}`;
     served.set(name, each.verbs);
     for (const subresource of each.subresources) served.set(`${name}/${subresource.name}`, subresource.verbs);

@@ -3,26 +3,26 @@ import type { SegmentMachine } from "#lab/chaos/segment.ts";
 import { ensureBinaryOfCommit } from "#scripts/other-versions.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import type { ThreeMachines } from "#test/e2e/three-machines.ts";
-import type { Outcome, TrafficOptions } from "#test/e2e/traffic.ts";
+import type { TrafficResult, TrafficOptions } from "#test/e2e/traffic.ts";
 import { agentPath } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { flag } from "../support/flags.ts";
+import { stringFlag } from "../support/flags.ts";
 
-export type Entrance = "clusterIp" | "nodePort" | "balancer" | "ingress";
+export type TrafficPath = "clusterIp" | "nodePort" | "balancer" | "ingress";
 
 export const balancerAddress = "192.168.78.200";
-export const waitMs = 120_000;
+export const failoverTimeoutMs = 120_000;
 
 const commitWithoutOutlierDetection = "3dbbe6f3dd2145c9b7ad430011221e053aee417d";
 /** Together, the four clients send 200 requests a second. */
 const client = { perSecond: 50, timeoutMs: 10_000 };
 
-/** Returns the builds that `--only` selects. Downloads tools, so call it before `enterOwnNetwork`. */
+/** Returns the builds that `--only` selects. Downloads tools, so call it before `reexecInNetworkNamespace`. */
 export async function prepareBuilds(): Promise<readonly (readonly [name: string, binary: string])[]> {
   const builds = { now: agentPath, earlier: await ensureBinaryOfCommit(commitWithoutOutlierDetection) };
   await ensureTool("busybox");
   process.env.KUBUN_KUBECTL ??= await ensureTool("kubectl");
-  return Object.entries(builds).filter(([name]) => name === flag("--only", name));
+  return Object.entries(builds).filter(([name]) => name === stringFlag("--only", name));
 }
 
 /** Starts the cluster, and exposes its web server through a load balancer address and an Ingress. */
@@ -34,7 +34,7 @@ export async function startApplication(cluster: ThreeMachines): Promise<void> {
   await cluster.first.must(["expose", "deployment/web", "--name=balancer", "--type=LoadBalancer", "--port=8080"]);
   await cluster.first.must(["create", "ingress", "web", "--rule=/*=web:80"]);
   for (const host of [`${balancerAddress}:8080`, ...cluster.machines.map(({ address }) => address)])
-    await eventually(host, async () => (await fetch(`http://${host}/`, { keepalive: false })).ok, waitMs);
+    await eventually(host, async () => (await fetch(`http://${host}/`, { keepalive: false })).ok, failoverTimeoutMs);
 }
 
 /** Starts a client for each entrance, through the node `via`. Returns a function that stops the clients. */
@@ -56,10 +56,10 @@ export async function startClients({ first }: ThreeMachines, via: SegmentMachine
       await stdin.end();
       return [entrance, await stdout.json()] as const;
     });
-    return Object.fromEntries(await Promise.all(entries)) as Record<Entrance, readonly Outcome[]>;
+    return Object.fromEntries(await Promise.all(entries)) as Record<TrafficPath, readonly TrafficResult[]>;
   };
 }
 
-export function failuresIn(outcomes: readonly Outcome[]): number {
+export function countFailedRequests(outcomes: readonly TrafficResult[]): number {
   return outcomes.filter(({ error }) => error).length;
 }

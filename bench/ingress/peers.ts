@@ -3,7 +3,7 @@ import { closeSync, ftruncateSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ensureTool } from "#scripts/tools.ts";
 
-export interface Setup {
+export interface ProxyBenchSetup {
   /** Holds `tls.crt` and `tls.key`, and receives the configuration files. */
   readonly directory: string;
   /** `address:port`. */
@@ -11,7 +11,7 @@ export interface Setup {
   readonly hosts: readonly string[];
 }
 
-export interface Ports {
+export interface ProxyListenPorts {
   readonly http: number;
   readonly https: number;
 }
@@ -19,7 +19,7 @@ export interface Ports {
 export const downloadBytes = 1_000_000_000;
 
 /** Returns the command for a server with 60 bytes at `/`, and a sparse file at `/download`. */
-export function backendCommand({ directory, backend }: Setup): Promise<readonly string[]> {
+export function backendCommand({ directory, backend }: ProxyBenchSetup): Promise<readonly string[]> {
   const fd = openSync(join(directory, "download"), "w");
   ftruncateSync(fd, downloadBytes);
   closeSync(fd);
@@ -31,7 +31,10 @@ export function backendCommand({ directory, backend }: Setup): Promise<readonly 
   return nginxWith(directory, "backend", server);
 }
 
-export function nginxCommand({ directory, backend, hosts }: Setup, ports: Ports): Promise<readonly string[]> {
+export function nginxCommand(
+  { directory, backend, hosts }: ProxyBenchSetup,
+  ports: ProxyListenPorts,
+): Promise<readonly string[]> {
   const servers = `
     upstream backend { server ${backend}; keepalive 256; keepalive_requests 1000000000; }
     server_names_hash_max_size ${4 * hosts.length};
@@ -61,7 +64,10 @@ async function nginxWith(directory: string, name: string, servers: string): Prom
 }
 
 /** One route lists all hosts, because Caddy would try separate routes one by one. */
-export async function caddyCommand({ directory, backend, hosts }: Setup, ports: Ports): Promise<readonly string[]> {
+export async function caddyCommand(
+  { directory, backend, hosts }: ProxyBenchSetup,
+  ports: ProxyListenPorts,
+): Promise<readonly string[]> {
   const proxy = {
     handler: "reverse_proxy",
     upstreams: [{ dial: backend }],

@@ -40,7 +40,7 @@ const kinds = {
 };
 type Kind = keyof typeof kinds;
 
-export class Routes {
+export class BenchRoutes {
   readonly #client: Client;
   readonly #options: RoutesOptions;
   readonly #prepared: Promise<void>;

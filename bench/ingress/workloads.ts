@@ -2,12 +2,12 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { quantile } from "#lab/bench/figures.ts";
-import { downloadBytes, type Ports } from "./peers.ts";
+import { downloadBytes, type ProxyListenPorts } from "./peers.ts";
 
-export interface Load {
+export interface HttpLoadOptions {
   /** Resolves to the loopback address, so that every client sends it in SNI. */
   readonly host: string;
-  readonly ports: Ports;
+  readonly ports: ProxyListenPorts;
   readonly seconds: number;
   readonly connections: number;
   readonly directory: string;
@@ -15,7 +15,7 @@ export interface Load {
   readonly run: (command: readonly string[]) => Promise<string>;
 }
 
-export interface Sample {
+export interface ThroughputSample {
   /** Requests, or megabytes for a download. */
   readonly count: number;
   readonly seconds: number;
@@ -26,7 +26,7 @@ const streamsPerConnection = 4;
 /** A rough estimate, which only determines how long the workload runs. */
 const handshakesPerSecond = 600;
 
-export const workloads = {
+export const ingressWorkloads = {
   "HTTP/1.1 keep-alive": (load) => wrk(load, [`http://${load.host}:${load.ports.http}/`]),
   "TLS with HTTP/2"({ connections, seconds, ...load }) {
     const sizes = [`-c${Math.ceil(connections / streamsPerConnection)}`, `-m${streamsPerConnection}`];
@@ -36,9 +36,12 @@ export const workloads = {
   "new TLS connections": ({ connections, seconds, ...load }) =>
     h2load(load, "http/1.1", [`-c${connections}`, `-n${seconds * handshakesPerSecond}`, "-H", "Connection: close"]),
   "1 GB download": download,
-} satisfies Record<string, (load: Load) => Promise<Sample>>;
+} satisfies Record<string, (load: HttpLoadOptions) => Promise<ThroughputSample>>;
 
-async function wrk({ seconds, connections, run }: Load, target: readonly string[]): Promise<Sample> {
+async function wrk(
+  { seconds, connections, run }: HttpLoadOptions,
+  target: readonly string[],
+): Promise<ThroughputSample> {
   const text = await run(["wrk", "-t1", `-c${connections}`, `-d${seconds}s`, "--latency", ...target]);
   if (/Non-2xx/.test(text)) throw new Error(text);
   const [, p99 = "", unit = ""] = /^\s+99%\s+([\d.]+)(\w+)/m.exec(text) ?? [];
@@ -47,10 +50,10 @@ async function wrk({ seconds, connections, run }: Load, target: readonly string[
 }
 
 async function h2load(
-  load: Omit<Load, "connections" | "seconds">,
+  load: Omit<HttpLoadOptions, "connections" | "seconds">,
   protocol: string,
   flags: readonly string[],
-): Promise<Sample> {
+): Promise<ThroughputSample> {
   const { host, ports, directory, run } = load;
   const log = join(directory, "h2load.tsv");
   const common = [`--npn-list=${protocol}`, `--log-file=${log}`];
@@ -67,7 +70,7 @@ async function h2load(
   return { count: rows.length, seconds: Number(time) / (unit === "ms" ? 1000 : 1), p99Ms: quantile(timesMs, 0.99) };
 }
 
-async function download({ host, ports, run }: Load): Promise<Sample> {
+async function download({ host, ports, run }: HttpLoadOptions): Promise<ThroughputSample> {
   const flags = ["--silent", "--fail", "--noproxy", "*", "--output", "/dev/null"];
   const url = `http://${host}:${ports.http}/download`;
   const text = await run(["curl", ...flags, "--write-out", "%{size_download} %{time_total}", url]);

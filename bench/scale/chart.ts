@@ -1,9 +1,11 @@
 import { lineCharts } from "#lab/bench/index.ts";
-import type { RunFigures } from "./run.ts";
+import type { ScaleRunResults } from "./run.ts";
 
 /** Draws kubun's runs from the output of bench/scale.ts. */
-export function drawScale(figures: unknown): string {
-  const runs = (figures as { readonly runs: readonly RunFigures[] }).runs.filter(({ system }) => system === "kubun");
+export function drawScaleChart(figures: unknown): string {
+  const runs = (figures as { readonly runs: readonly ScaleRunResults[] }).runs.filter(
+    ({ system }) => system === "kubun",
+  );
   const pointsOf = (field: "cpuPercent" | "memoryMegabytes" | "podsPerSecond") =>
     runs.flatMap((each) => (field in each ? { x: each.nodes, y: each[field] } : []));
   return lineCharts("One server by cluster size", "nodes", [

@@ -4,12 +4,12 @@
  */
 import { readFileSync } from "node:fs";
 import { parseYamlDocuments } from "#api/index.ts";
-import type { Header, ResponseEvents, Server } from "#lib/http/index.ts";
+import type { Header, ResponseEvents, UpstreamServer } from "#lib/http/index.ts";
 import { ConnectionPool, loadTlsContext } from "#lib/http/io.ts";
 import { mustRun } from "#scripts/run.ts";
 import type { Kubeconfig } from "../upstream/client.ts";
 
-export interface Call {
+export interface BenchRequest {
   readonly method: string;
   readonly path: string;
   /** Impersonation headers. The default is the kubeconfig's user. */
@@ -18,15 +18,15 @@ export interface Call {
   readonly body?: object;
 }
 
-export interface Reply {
+export interface BenchResponse {
   /** 0 if the connection failed. */
   readonly status: number;
   readonly text: string;
 }
 
-export const isSuccess = ({ status }: Reply): boolean => status >= 200 && status < 300;
+export const isSuccess = ({ status }: BenchResponse): boolean => status >= 200 && status < 300;
 
-export function serverOf(kubeconfig: string): Server {
+export function serverFromKubeconfig(kubeconfig: string): UpstreamServer {
   const [{ clusters, users }] = parseYamlDocuments(readFileSync(kubeconfig, "utf8")) as [Kubeconfig];
   const { hostname, port } = new URL(clusters[0].cluster["server"]!);
   const { user } = users[0];
@@ -38,22 +38,25 @@ export function serverOf(kubeconfig: string): Server {
  * Returns connections from distinct source addresses, because kubun shares its time fairly among addresses. The server
  * must listen on all addresses: a connection to an address of a local route also comes from that address.
  */
-export async function connectFromOwnAddresses(server: Server, count: number): Promise<readonly Connection[]> {
+export async function connectFromDistinctIps(
+  server: UpstreamServer,
+  count: number,
+): Promise<readonly ApiServerConnection[]> {
   await mustRun(["ip", "route", "replace", "local", "172.20.0.0/16", "dev", "lo"]);
   const addressOf = (index: number) => `172.20.${index >> 7}.${1 + (index & 127)}`;
-  return Array.from({ length: count }, (_, index) => new Connection({ ...server, address: addressOf(index) }));
+  return Array.from({ length: count }, (_, index) => new ApiServerConnection({ ...server, address: addressOf(index) }));
 }
 
-export class Connection {
-  readonly #server: Server;
+export class ApiServerConnection {
+  readonly #server: UpstreamServer;
   readonly #pool = new ConnectionPool();
 
-  constructor(server: Server) {
+  constructor(server: UpstreamServer) {
     this.#server = server;
   }
 
   /** Never rejects. */
-  async send(call: Call): Promise<Reply> {
+  async send(call: BenchRequest): Promise<BenchResponse> {
     let text = "";
     const status = await this.#request(
       call,
@@ -64,7 +67,7 @@ export class Connection {
   }
 
   /** Passes each line of a successful response to `onLine`. Resolves when the watch ends or fails. */
-  async watch(call: Omit<Call, "method">, onOpen: () => void, onLine: (line: string) => void): Promise<void> {
+  async watch(call: Omit<BenchRequest, "method">, onOpen: () => void, onLine: (line: string) => void): Promise<void> {
     let rest = "";
     let isOpen = false;
     const onStatus = (status: number): void => {
@@ -78,7 +81,7 @@ export class Connection {
     });
   }
 
-  #request(call: Call, onStatus: (status: number) => void, onText: (piece: string) => void): Promise<number> {
+  #request(call: BenchRequest, onStatus: (status: number) => void, onText: (piece: string) => void): Promise<number> {
     const { method, path: target, as = [], body } = call;
     const { promise, resolve } = Promise.withResolvers<number>();
     const type = method === "PATCH" ? "application/strategic-merge-patch+json" : "application/json";

@@ -1,8 +1,8 @@
 /** Measures the memory of an idle watch. */
 import { inParallel } from "#lab/bench/in-parallel.ts";
 import { memoryMegabytes } from "../upstream/node-measurements.ts";
-import type { System } from "../upstream/systems.ts";
-import { Connection } from "./connection.ts";
+import type { SystemUnderTest } from "../upstream/systems.ts";
+import { ApiServerConnection } from "./connection.ts";
 import { startControlPlane } from "./run.ts";
 
 const connections = 500;
@@ -11,9 +11,9 @@ const watchesPerConnection = 80;
 const settleSeconds = 135;
 
 /** Returns the kilobytes per watch. The connections, and one watch on each, are open before the first sample. */
-export async function measureIdleWatches(system: System): Promise<number> {
+export async function measureIdleWatches(system: SystemUnderTest): Promise<number> {
   const server = await startControlPlane(system);
-  const all = Array.from({ length: connections }, () => new Connection(server));
+  const all = Array.from({ length: connections }, () => new ApiServerConnection(server));
   let count = 0;
   const open = (index: number) =>
     new Promise<void>((resolve, reject) => {

@@ -11,16 +11,16 @@ import { leaseNamespace, leaseObject, nodeObject, readyCondition } from "#lab/ho
 import { podAddress, runningStatus } from "#lab/hollow/pod.ts";
 import { exactBackoffMs } from "#lib/base/index.ts";
 import type { Header } from "#lib/http/index.ts";
-import { type Call, type Connection, isSuccess, type Reply } from "./connection.ts";
-import type { Observations } from "./observations.ts";
+import { type BenchRequest, type ApiServerConnection, isSuccess, type BenchResponse } from "./connection.ts";
+import type { ScaleRunStats } from "./observations.ts";
 
-export interface NodeOptions {
-  readonly observations: Observations;
+export interface HollowNodeOptions {
+  readonly observations: ScaleRunStats;
   /** Whether to send kubun's heartbeat every second, and to renew the Lease less often (decision 0110). */
   readonly hasHeartbeats: boolean;
 }
 
-export const nodeLabels = { hollow: "true" };
+export const hollowNodeLabels = { hollow: "true" };
 export const watchesPerNode = 8;
 
 const resources = { cpu: "32", memory: "128Gi", pods: "110" };
@@ -33,15 +33,15 @@ const leases = `/apis/coordination.k8s.io/v1/namespaces/${leaseNamespace}/leases
 
 export class HollowNode {
   readonly #name: string;
-  readonly #options: NodeOptions;
-  readonly #connection: Connection;
+  readonly #options: HollowNodeOptions;
+  readonly #connection: ApiServerConnection;
   readonly #asKubelet: readonly Header[];
   /** The last known phase of each pod, by UID. */
   readonly #pods = new Map<string, "starting" | "running" | "stopping">();
   #lease: Lease | undefined;
   #podsVersion = "0";
 
-  constructor(name: string, connection: Connection, options: NodeOptions) {
+  constructor(name: string, connection: ApiServerConnection, options: HollowNodeOptions) {
     this.#name = name;
     this.#options = options;
     this.#connection = connection;
@@ -55,7 +55,7 @@ export class HollowNode {
   async start(): Promise<void> {
     const name = this.#name;
     const { hasHeartbeats } = this.#options;
-    const body = nodeObject({ name, resources, labels: nodeLabels }, Date.now());
+    const body = nodeObject({ name, resources, labels: hollowNodeLabels }, Date.now());
     const { uid = "" } = (await this.#create<Node>("/api/v1/nodes", body)).metadata;
     const periodMs = hasHeartbeats ? 30_000 : 10_000;
     const lease = leaseObject({ name, uid, periodMs, nowMs: Date.now() });
@@ -96,7 +96,7 @@ export class HollowNode {
     return JSON.parse(reply.text) as T;
   }
 
-  #sendHeartbeat(): Promise<Reply> {
+  #sendHeartbeat(): Promise<BenchResponse> {
     return this.#send("heartbeats", { method: "POST", path: `${heartbeatPath}?instance=${this.#name}` });
   }
 
@@ -110,7 +110,7 @@ export class HollowNode {
     if (isSuccess(reply)) this.#lease = JSON.parse(reply.text) as Lease;
   }
 
-  #reportStatus(): Promise<Reply> {
+  #reportStatus(): Promise<BenchResponse> {
     const { lastTransitionTime: _, ...ready } = readyCondition(Date.now());
     const body = { status: { conditions: [ready] } };
     return this.#write({ method: "PATCH", path: `/api/v1/nodes/${this.#name}/status`, body });
@@ -158,7 +158,7 @@ export class HollowNode {
   }
 
   /** Retries while the server is unavailable. */
-  async #write(call: Call): Promise<Reply> {
+  async #write(call: BenchRequest): Promise<BenchResponse> {
     for (let failures = 0; ; failures++) {
       const reply = await this.#send("writes", call);
       if (!isUnavailable(reply)) return reply;
@@ -167,7 +167,7 @@ export class HollowNode {
     }
   }
 
-  async #send(kind: "reads" | "writes" | "heartbeats", call: Call): Promise<Reply> {
+  async #send(kind: "reads" | "writes" | "heartbeats", call: BenchRequest): Promise<BenchResponse> {
     const startMs = performance.now();
     const reply = await this.#connection.send({ ...call, as: this.#asKubelet });
     const { observations } = this.#options;
@@ -178,7 +178,8 @@ export class HollowNode {
 }
 
 /** A starting server may return 403 until it has loaded its roles. */
-const isUnavailable = ({ status }: Reply): boolean => status === 0 || status === 403 || status === 429 || status >= 500;
+const isUnavailable = ({ status }: BenchResponse): boolean =>
+  status === 0 || status === 403 || status === 429 || status >= 500;
 
 const pauseBeforeRetry = (failures: number): Promise<void> =>
   Bun.sleep(exactBackoffMs(backoff, failures) * (1 + Math.random()));

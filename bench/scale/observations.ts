@@ -7,7 +7,7 @@ const noTimes = (): Record<Kind, number[]> => ({ reads: [], writes: [], heartbea
 /** Stands for the infinite latency of a failed request, because JSON has no Infinity. */
 const failureMs = 60_000;
 
-export class Observations {
+export class ScaleRunStats {
   openWatches = 0;
   runningPods = 0;
   stoppedPods = 0;

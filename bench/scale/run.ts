@@ -1,23 +1,29 @@
 /** Fills one cluster, measures its steady state, and restarts kubun's server. */
 import { quantile } from "#lab/bench/figures.ts";
 import { inParallel } from "#lab/bench/in-parallel.ts";
-import type { Server } from "#lib/http/index.ts";
+import type { UpstreamServer } from "#lib/http/index.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { processorTicks } from "../support/agent.ts";
-import { memoryMegabytes, sumOverSystem } from "../upstream/node-measurements.ts";
-import type { ControlPlaneName, System } from "../upstream/systems.ts";
-import { type Call, connectFromOwnAddresses, Connection, isSuccess, serverOf } from "./connection.ts";
-import { HollowNode, nodeLabels, watchesPerNode } from "./node.ts";
-import { Observations } from "./observations.ts";
+import { memoryMegabytes, sumOverProcesses } from "../upstream/node-measurements.ts";
+import type { ControlPlaneName, SystemUnderTest } from "../upstream/systems.ts";
+import {
+  type BenchRequest,
+  connectFromDistinctIps,
+  ApiServerConnection,
+  isSuccess,
+  serverFromKubeconfig,
+} from "./connection.ts";
+import { HollowNode, hollowNodeLabels, watchesPerNode } from "./node.ts";
+import { ScaleRunStats } from "./observations.ts";
 
-export interface Run {
+export interface ScaleRunOptions {
   readonly system: ControlPlaneName;
   readonly nodes: number;
   readonly seconds: number;
   readonly hasHeartbeats: boolean;
 }
 
-export type RunFigures = Awaited<ReturnType<typeof measureRun>>;
+export type ScaleRunResults = Awaited<ReturnType<typeof measureScaleRun>>;
 
 const podsPerNode = 30;
 const replicas = 50;
@@ -30,12 +36,12 @@ const patienceMs = 600_000;
 /** Longer than kubun and upstream wait before they mark a silent node as unready. */
 const afterRestartMs = 60_000;
 
-export async function measureRun(system: System, run: Run) {
+export async function measureScaleRun(system: SystemUnderTest, run: ScaleRunOptions) {
   const server = await startControlPlane(system);
-  const connections = await connectFromOwnAddresses(server, run.nodes);
+  const connections = await connectFromDistinctIps(server, run.nodes);
   // With a limit of 20,000 open files, kubun accepts exactly 5,000 connections.
   const admin = connections[0]!;
-  const observations = new Observations();
+  const observations = new ScaleRunStats();
   const options = { observations, hasHeartbeats: run.hasHeartbeats };
   const nodes = connections.map((each, index) => new HollowNode(`node-${index}`, each, options));
   const allWatch = () => observations.openWatches === nodes.length * watchesPerNode;
@@ -55,7 +61,7 @@ export async function measureRun(system: System, run: Run) {
   });
 
   console.error(`  changing ${changedPodsPerSecond} pods a second for ${run.seconds} s`);
-  const before = { system: sumOverSystem(processorTicks), generator: processorTicks(process.pid) };
+  const before = { system: sumOverProcesses(processorTicks), generator: processorTicks(process.pid) };
   const megabytes: number[] = [];
   const latencies = await observations.measure(async () => {
     const rollOut = async (count: number) => {
@@ -72,7 +78,7 @@ export async function measureRun(system: System, run: Run) {
     ]);
   });
   // A tick is one percent of a second.
-  const cpuPercent = Math.round((sumOverSystem(processorTicks) - before.system) / run.seconds);
+  const cpuPercent = Math.round((sumOverProcesses(processorTicks) - before.system) / run.seconds);
   const generatorCpuPercent = Math.round((processorTicks(process.pid) - before.generator) / run.seconds);
   const { writeP99Ms, readP99Ms, podStartP99Ms, podsPerSecond } = latencies;
   const keepsUp = podsPerSecond >= 0.9 * changedPodsPerSecond;
@@ -100,12 +106,12 @@ export async function measureRun(system: System, run: Run) {
   return { ...figures, ...restart };
 }
 
-export function startControlPlane(system: System): Promise<Server> {
+export function startControlPlane(system: SystemUnderTest): Promise<UpstreamServer> {
   system.start();
   const path = "/api/v1/namespaces/default/serviceaccounts/default";
   const probe = async () => {
-    const server = serverOf(system.kubeconfig);
-    return isSuccess(await new Connection(server).send({ method: "GET", path })) && server;
+    const server = serverFromKubeconfig(system.kubeconfig);
+    return isSuccess(await new ApiServerConnection(server).send({ method: "GET", path })) && server;
   };
   return eventually("the control plane is ready", probe, patienceMs, 500);
 }
@@ -114,8 +120,8 @@ const namespaceOf = (index: number): string => `team-${Math.floor(index / deploy
 const deploymentsOf = (index: number): string => `/apis/apps/v1/namespaces/${namespaceOf(index)}/deployments`;
 const deploymentPath = (index: number): string => `${deploymentsOf(index)}/app-${index}`;
 
-async function createDeployment(admin: Connection, index: number): Promise<void> {
-  const create = (path: string, body: Call["body"] & object) =>
+async function createDeployment(admin: ApiServerConnection, index: number): Promise<void> {
+  const create = (path: string, body: BenchRequest["body"] & object) =>
     until(`POST ${path}`, async () => {
       const reply = await admin.send({ method: "POST", path, body });
       if (isSuccess(reply) || reply.status === 409) return true;
@@ -125,7 +131,7 @@ async function createDeployment(admin: Connection, index: number): Promise<void>
     await create("/api/v1/namespaces", { metadata: { name: namespaceOf(index) } });
   const labels = { app: `app-${index}` };
   const container = { name: "main", image: "app:1", resources: { requests: { cpu: "10m", memory: "16Mi" } } };
-  const template = { metadata: { labels }, spec: { nodeSelector: nodeLabels, containers: [container] } };
+  const template = { metadata: { labels }, spec: { nodeSelector: hollowNodeLabels, containers: [container] } };
   const spec = { replicas, revisionHistoryLimit: 1, selector: { matchLabels: labels }, template };
   await create(deploymentsOf(index), { metadata: { name: labels.app }, spec });
 }
@@ -141,7 +147,7 @@ async function atRate(perSecond: number, seconds: number, work: (count: number) 
   await Promise.all(running);
 }
 
-async function untilRolloutsEnd(observations: Observations): Promise<void> {
+async function untilRolloutsEnd(observations: ScaleRunStats): Promise<void> {
   for (let last = -1; last !== observations.stoppedPods; await Bun.sleep(5_000)) last = observations.stoppedPods;
 }
 

@@ -26,7 +26,7 @@ export type StartCluster = (options: { readonly count: number; readonly parent: 
 
 export const world = createSystemWorld({ level: "warn" });
 
-export function connect(...members: readonly MeasuredMember[]): Promise<EtcdStorage> {
+export function connectToMembers(...members: readonly MeasuredMember[]): Promise<EtcdStorage> {
   return createEtcdStorage({ world, endpoints: members.map(({ endpoint }) => endpoint) });
 }
 

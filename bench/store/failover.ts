@@ -4,15 +4,15 @@
  * leader (SIGSTOP), whose connections stay open, so the other members notice only the missing heartbeats.
  */
 import type { Storage } from "#store/mvcc/index.ts";
-import { connect } from "./clusters.ts";
+import { connectToMembers } from "./clusters.ts";
 import type { MeasuredCluster, MeasuredMember } from "./clusters.ts";
 import { percentile } from "./figures.ts";
-import type { Figures } from "./figures.ts";
+import type { StoreBenchResults } from "./figures.ts";
 
 const everyMs = 5;
 const giveUpMs = 30_000;
 
-export async function measureFailover(cluster: MeasuredCluster, kills: number): Promise<Figures> {
+export async function measureFailover(cluster: MeasuredCluster, kills: number): Promise<StoreBenchResults> {
   const killed = await measureGaps(cluster, kills, {
     strike: (leader) => leader.kill(),
     heal: (leader) => leader.start(),
@@ -42,13 +42,13 @@ async function measureGaps(cluster: MeasuredCluster, count: number, fault: Fault
   for (let i = 0; i < count; i++) {
     const victim = await cluster.leader();
     const survivors = await Promise.all(
-      cluster.members.filter((member) => member !== victim).map((member) => connect(member)),
+      cluster.members.filter((member) => member !== victim).map((member) => connectToMembers(member)),
     );
     // Make sure that all members receive heartbeats and that their clients are connected.
     for (const survivor of survivors) await put(survivor, "before");
     gaps.push(await measureGap(survivors, () => fault.strike(victim)));
     await fault.heal(victim);
-    const returned = await connect(victim);
+    const returned = await connectToMembers(victim);
     // After this write, the member has caught up and no election is expected.
     await put(returned, "returned");
     for (const storage of [...survivors, returned]) await storage.close();

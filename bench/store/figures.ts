@@ -1,11 +1,12 @@
 /** Statistics and table output for store benchmark results. Each result's name includes its unit. */
-import { quantile, significant } from "#lab/bench/figures.ts";
+import { quantile, roundToSignificant } from "#lab/bench/figures.ts";
 
-export type Figures = Readonly<Record<string, number>>;
+export type StoreBenchResults = Readonly<Record<string, number>>;
 
-export const percentile = (values: readonly number[], share: number): number => significant(quantile(values, share));
+export const percentile = (values: readonly number[], share: number): number =>
+  roundToSignificant(quantile(values, share));
 
-export function medians(runs: readonly Figures[]): Figures {
+export function medianResults(runs: readonly StoreBenchResults[]): StoreBenchResults {
   return Object.fromEntries(
     Object.keys(runs[0] ?? {}).map((name) => [
       name,
@@ -18,11 +19,11 @@ export function medians(runs: readonly Figures[]): Figures {
 }
 
 /** Returns the factor by which kubun is better. Lower is better for times, and higher for rates. */
-export function ratios(ours: Figures, theirs: Figures): Figures {
+export function speedupRatios(ours: StoreBenchResults, theirs: StoreBenchResults): StoreBenchResults {
   const ratio = (name: string): number => {
     const our = ours[name]!;
     const their = theirs[name]!;
-    return significant(name.endsWith("PerSecond") ? our / their : their / our);
+    return roundToSignificant(name.endsWith("PerSecond") ? our / their : their / our);
   };
   return Object.fromEntries(
     Object.keys(ours)
@@ -31,7 +32,7 @@ export function ratios(ours: Figures, theirs: Figures): Figures {
   );
 }
 
-export function table(columns: Readonly<Record<string, Figures>>): string {
+export function formatResultsTable(columns: Readonly<Record<string, StoreBenchResults>>): string {
   const names = [...new Set(Object.values(columns).flatMap((column) => Object.keys(column)))];
   const rows = names.map((name) => [name, ...Object.values(columns).map((column) => column[name] ?? "")]);
   return [["", ...Object.keys(columns)], ...rows]

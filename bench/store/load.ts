@@ -1,7 +1,7 @@
 /** Closed-loop load generator: each client sends its next request after the previous response. */
 import type { Storage } from "#store/mvcc/index.ts";
 import { percentile } from "./figures.ts";
-import type { Figures } from "./figures.ts";
+import type { StoreBenchResults } from "./figures.ts";
 
 export interface LoadPlan {
   readonly puts: readonly number[];
@@ -14,14 +14,14 @@ const keyCount = 10_000;
 /** Number of clients for reads and transactions. */
 const readers = 64;
 
-export async function runLoad(storage: Storage, plan: LoadPlan): Promise<Figures> {
+export async function runLoad(storage: Storage, plan: LoadPlan): Promise<StoreBenchResults> {
   const figures: Record<string, number> = {};
   const runMs = plan.secondsPerRun * 1_000;
   // Create all keys before measuring, which also warms up the JIT.
   let next = 0;
-  await repeat(64, () => (next < keyCount ? put(storage, next++) : undefined));
+  await repeatConcurrently(64, () => (next < keyCount ? putBenchKey(storage, next++) : undefined));
   for (const clients of plan.puts) {
-    const run = await timed(clients, runMs, () => put(storage, next++));
+    const run = await timed(clients, runMs, () => putBenchKey(storage, next++));
     figures[`put${clients}ClientsPerSecond`] = run.perSecond;
     figures[`put${clients}ClientsP50Ms`] = run.p50Ms;
     figures[`put${clients}ClientsP99Ms`] = run.p99Ms;
@@ -43,7 +43,7 @@ function keyOf(i: number): string {
   return `bench/${i % keyCount}`;
 }
 
-export function put(storage: Storage, i: number): Promise<unknown> {
+export function putBenchKey(storage: Storage, i: number): Promise<unknown> {
   const value = new Uint8Array(valueBytes).fill(i);
   return storage.txn({ compare: [], success: [{ type: "put", key: keyOf(i), value }], failure: [] });
 }
@@ -66,7 +66,7 @@ async function timed(
 ): Promise<{ readonly perSecond: number; readonly p50Ms: number; readonly p99Ms: number }> {
   const latencies: number[] = [];
   const start = performance.now();
-  await repeat(
+  await repeatConcurrently(
     clients,
     async () => {
       const begin = performance.now();
@@ -83,7 +83,7 @@ async function timed(
   };
 }
 
-export async function repeat(
+export async function repeatConcurrently(
   clients: number,
   action: () => Promise<unknown> | undefined,
   goesOn: () => boolean = () => true,

@@ -1,9 +1,9 @@
 /** Time to restart a killed member with a long history or with many keys, and its memory with many keys. */
 import type { Storage } from "#store/mvcc/index.ts";
 import { memoryMegabytes } from "../support/agent.ts";
-import { connect } from "./clusters.ts";
+import { connectToMembers } from "./clusters.ts";
 import type { MeasuredCluster, MeasuredMember } from "./clusters.ts";
-import type { Figures } from "./figures.ts";
+import type { StoreBenchResults } from "./figures.ts";
 
 const historyBytes = 1024 ** 3;
 const historyValueBytes = 4_096;
@@ -16,19 +16,19 @@ const writers = 16;
 const patienceMs = 60_000;
 
 /** Expects a single-member cluster. */
-export async function measureRecovery(cluster: MeasuredCluster): Promise<Figures> {
+export async function measureRecovery(cluster: MeasuredCluster): Promise<StoreBenchResults> {
   const member = cluster.members[0]!;
-  const loading = await connect(member);
+  const loading = await connectToMembers(member);
   await fill(loading, historyBytes / historyValueBytes, (i) => `history/${i % historyKeys}`, historyValueBytes);
   await loading.close();
   return { recovery1GbHistoryMs: await measureRestart(member) };
 }
 
 /** Expects an empty single-member cluster. */
-export async function measureMemory(cluster: MeasuredCluster): Promise<Figures> {
+export async function measureMemory(cluster: MeasuredCluster): Promise<StoreBenchResults> {
   const member = cluster.members[0]!;
   const before = Math.round(memoryMegabytes(member.pid));
-  const storage = await connect(member);
+  const storage = await connectToMembers(member);
   await fill(storage, memoryKeys, (i) => `/registry/pods/namespace-${i % 100}/pod-${i}`, memoryValueBytes);
   const memory = Math.round(memoryMegabytes(member.pid));
   await storage.close();
@@ -47,7 +47,7 @@ async function measureRestart(member: MeasuredMember): Promise<number> {
   const start = performance.now();
   await member.start();
   await persist(
-    () => connect(member),
+    () => connectToMembers(member),
     async (storage) => {
       await put(storage, ["recovered"], 1);
       await storage.close();

@@ -8,8 +8,8 @@ import { WireWatchRequest } from "#store/etcd/messages.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { world } from "./clusters.ts";
 import { percentile } from "./figures.ts";
-import type { Figures } from "./figures.ts";
-import { put, repeat } from "./load.ts";
+import type { StoreBenchResults } from "./figures.ts";
+import { putBenchKey, repeatConcurrently } from "./load.ts";
 
 /** Target number of events per run. `putsMax` caps the puts that produce them. */
 const deliveries = 3_000_000;
@@ -20,7 +20,7 @@ const lagPuts = 1_000;
 export async function measureWatches(
   storage: Storage,
   { endpoint, watchers }: { readonly endpoint: string; readonly watchers: readonly number[] },
-): Promise<Figures> {
+): Promise<StoreBenchResults> {
   const figures: Record<string, number> = {};
   for (const count of watchers) {
     figures[`watch${count}DeliveriesPerSecond`] = Math.round(await fanOut(storage, endpoint, count));
@@ -34,7 +34,7 @@ async function fanOut(storage: Storage, endpoint: string, count: number): Promis
   const delivered = watchers.delivered(puts * count);
   let next = 0;
   const start = performance.now();
-  await repeat(writers, () => (next < puts ? put(storage, next++) : undefined));
+  await repeatConcurrently(writers, () => (next < puts ? putBenchKey(storage, next++) : undefined));
   await delivered;
   const seconds = (performance.now() - start) / 1_000;
   watchers.close();
@@ -42,7 +42,7 @@ async function fanOut(storage: Storage, endpoint: string, count: number): Promis
 }
 
 /** Time from a put to its event, without other load. */
-async function measureLag(storage: Storage): Promise<Figures> {
+async function measureLag(storage: Storage): Promise<StoreBenchResults> {
   const lags: number[] = [];
   let onEvent: () => void = () => {};
   const handle = storage.watch(
@@ -53,7 +53,7 @@ async function measureLag(storage: Storage): Promise<Figures> {
   for (let i = 0; i < lagPuts; i++) {
     const arrived = new Promise<number>((resolve) => (onEvent = () => resolve(performance.now())));
     const sent = performance.now();
-    await put(storage, i);
+    await putBenchKey(storage, i);
     lags.push((await arrived) - sent);
   }
   handle.cancel();

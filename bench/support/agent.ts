@@ -3,10 +3,10 @@ import { readFileSync } from "node:fs";
 import { bringLoopbackUp } from "#scripts/loopback.ts";
 import { type Client, createClientFromKubeconfig } from "#api/client/index.ts";
 import type { Cluster } from "#test/support/cluster.ts";
-import { isJson } from "./flags.ts";
+import { isJsonOutput } from "./flags.ts";
 
 /** Re-executes this script in a new network namespace, where all ports are free. Returns only in the child. */
-export async function enterOwnNetwork(): Promise<void> {
+export async function reexecInNetworkNamespace(): Promise<void> {
   if (process.env.KUBUN_BENCH_NETNS === "1") return bringLoopbackUp();
   const child = Bun.spawn(["unshare", "--net", "--", process.execPath, ...process.argv.slice(1)], {
     stdio: ["inherit", "inherit", "inherit"],
@@ -15,17 +15,17 @@ export async function enterOwnNetwork(): Promise<void> {
   process.exit(await child.exited);
 }
 
-export const clientOf = ({ kubeconfig }: Cluster): Promise<Client> =>
+export const adminClientOf = ({ kubeconfig }: Cluster): Promise<Client> =>
   createClientFromKubeconfig(kubeconfig, { userAgent: "bench" });
 
 /** Returns the PSS of the agent and its subprocesses, which counts shared pages once. */
 export function memoryMegabytes(pid: number): number {
-  return sum(processesOf(pid).map(pssKilobytes)) / 1024;
+  return sum(processTreeOf(pid).map(pssKilobytes)) / 1024;
 }
 
 /** Returns only the anonymous part of that memory, which the kernel cannot reclaim. */
 export function anonymousMegabytes(pid: number): number {
-  return sum(processesOf(pid).map((each) => kilobytesOf(each, "Pss_Anon"))) / 1024;
+  return sum(processTreeOf(pid).map((each) => kilobytesOf(each, "Pss_Anon"))) / 1024;
 }
 
 export const pssKilobytes = (pid: number): number => kilobytesOf(pid, "Pss");
@@ -38,7 +38,7 @@ function kilobytesOf(pid: number, field: string): number {
 
 /** Returns the user and system CPU time of the agent and its subprocesses. Assumes Linux's 100 ticks per second. */
 export function cpuSeconds(pid: number): number {
-  return sum(processesOf(pid).map(processorTicks)) / 100;
+  return sum(processTreeOf(pid).map(processorTicks)) / 100;
 }
 
 export function processorTicks(pid: number): number {
@@ -46,7 +46,7 @@ export function processorTicks(pid: number): number {
   return Number(fields[11]) + Number(fields[12]);
 }
 
-export function processesOf(pid: number): readonly number[] {
+export function processTreeOf(pid: number): readonly number[] {
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim();
   return [pid, ...children.split(" ").filter(Boolean).map(Number)];
 }
@@ -56,6 +56,6 @@ const sum = (values: readonly number[]): number => values.reduce((total, each) =
 /** Prints the figures with one decimal: as a line of JSON with `-o json`, else one per line. */
 export function printFigures(figures: Readonly<Record<string, number>>): void {
   const rounded = Object.fromEntries(Object.entries(figures).map(([key, value]) => [key, Math.round(value * 10) / 10]));
-  if (isJson) console.log(JSON.stringify(rounded));
+  if (isJsonOutput) console.log(JSON.stringify(rounded));
   else for (const [key, value] of Object.entries(rounded)) console.log(`${key.padEnd(32)} ${value}`);
 }

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { fileEntry, writeTar } from "#lib/tar/index.ts";
 
-export interface Fault {
+export interface RegistryFault {
   /** Must match the status message of a waiting pod. */
   readonly reason: RegExp;
   /** The kind of request that `send` handles. If unset, the registry does not listen. */
@@ -15,7 +15,7 @@ export interface Fault {
 const half = (body: Uint8Array) => body.subarray(0, body.length >> 1);
 const refuse = (code: number) => (response: ServerResponse) => response.writeHead(code).end();
 
-export const faults: Readonly<Record<string, Fault>> = {
+export const registryFaults: Readonly<Record<string, RegistryFault>> = {
   down: { reason: /connection refused/ },
   silent: { reason: /no response within/, affects: "manifest", send: () => undefined },
   unavailable: { reason: /503/, affects: "manifest", send: refuse(503) },
@@ -55,7 +55,7 @@ export const faults: Readonly<Record<string, Fault>> = {
 export class FaultyRegistry implements Disposable {
   readonly image: string;
   readonly #port: number;
-  #fault: Fault | undefined;
+  #fault: RegistryFault | undefined;
   readonly #documents = new Map<string, { readonly kind: string; readonly body: Uint8Array }>();
   readonly #server = createServer((request, response) => {
     const found = this.#documents.get(request.url!.split("/").at(-1)!);
@@ -64,7 +64,7 @@ export class FaultyRegistry implements Disposable {
     else response.end(found.body);
   });
 
-  constructor(port: number, fault: Fault) {
+  constructor(port: number, fault: RegistryFault) {
     this.image = `127.0.0.1:${port}/app:1`;
     this.#port = port;
     this.#fault = fault;

@@ -1,9 +1,9 @@
 /** Returns the value of a command-line flag, such as `--objects 10`. */
-export function flag(name: string, preset: string): string {
+export function stringFlag(name: string, preset: string): string {
   const index = process.argv.indexOf(name);
   return index < 0 ? preset : (process.argv[index + 1] ?? preset);
 }
 
-export const numberFlag = (name: string, preset: number): number => Number(flag(name, String(preset)));
+export const numberFlag = (name: string, preset: number): number => Number(stringFlag(name, String(preset)));
 
-export const isJson = flag("-o", "table") === "json";
+export const isJsonOutput = stringFlag("-o", "table") === "json";

@@ -1,7 +1,7 @@
 /** Measures each node process's memory and open file descriptors by type. */
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { formatTable } from "#cli/output/table.ts";
-import { processesOf } from "./agent.ts";
+import { processTreeOf } from "./agent.ts";
 
 /** Measurements keyed by `<process>: <metric>`, such as `kubelet: unix sockets`. */
 export type Footprint = ReadonlyMap<string, number>;
@@ -9,7 +9,7 @@ export type Footprint = ReadonlyMap<string, number>;
 /** Covers the agent and its child processes. */
 export function footprintOf(agentPid: number): Footprint {
   const figures = new Map<string, number>();
-  for (const pid of processesOf(agentPid)) {
+  for (const pid of processTreeOf(agentPid)) {
     const name = pid === agentPid ? "server" : nameOf(pid);
     const add = (what: string, value: number) =>
       figures.set(`${name}: ${what}`, (figures.get(`${name}: ${what}`) ?? 0) + value);

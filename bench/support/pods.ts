@@ -13,7 +13,7 @@ export async function buildImage({ dataDirectory }: Cluster): Promise<void> {
 }
 
 /** Returns the path of the pod's network namespace. */
-export function networkOf({ metadata: { uid } }: Pod): string {
+export function podNetnsPath({ metadata: { uid } }: Pod): string {
   const pid = readdirSync("/proc").find((entry) => {
     if (!/^\d+$/.test(entry)) return false;
     try {

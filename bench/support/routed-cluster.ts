@@ -2,7 +2,7 @@
  * Starts nodes in network namespaces. This process is a client on their segment, and can route to a node on another.
  */
 import { rmSync } from "node:fs";
-import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
+import { NetworkSegment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { mustRun } from "#scripts/run.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { buildImage } from "./pods.ts";
@@ -14,9 +14,9 @@ export interface RoutedNode {
   readonly device: string | undefined;
 }
 
-export type Nodes = { readonly nodes: readonly RoutedNode[] } & AsyncDisposable;
+export type RoutedCluster = { readonly nodes: readonly RoutedNode[] } & AsyncDisposable;
 
-export interface NodesOptions {
+export interface RoutedClusterOptions {
   readonly servers: number;
   readonly workers?: number;
   /** Number of the machine that is placed on a separate network segment. */
@@ -26,9 +26,14 @@ export interface NodesOptions {
 }
 
 /** Starts a cluster. Servers come first in `nodes`, and the first server is the leader. */
-export async function startNodes({ servers, workers = 0, behindRouter, hasOwnDisks }: NodesOptions): Promise<Nodes> {
+export async function startRoutedNodes({
+  servers,
+  workers = 0,
+  behindRouter,
+  hasOwnDisks,
+}: RoutedClusterOptions): Promise<RoutedCluster> {
   await using stack = new AsyncDisposableStack();
-  const { machines } = stack.use(new Segment(servers + workers, behindRouter ? { behindRouter } : {}));
+  const { machines } = stack.use(new NetworkSegment(servers + workers, behindRouter ? { behindRouter } : {}));
   const nodes: RoutedNode[] = [];
   for (const machine of machines) {
     const agent = new Cluster(["--node-name", machine.name], { bind: "0.0.0.0", wrap: machine.inside });
@@ -46,8 +51,8 @@ export async function startNodes({ servers, workers = 0, behindRouter, hasOwnDis
 }
 
 /** Starts three servers, the third behind the router, and builds the `kubun.local/agent` image on each. */
-export async function startRoutedCluster(): Promise<Nodes> {
-  const cluster = await startNodes({ servers: 3, behindRouter: 3 });
+export async function startRoutedCluster(): Promise<RoutedCluster> {
+  const cluster = await startRoutedNodes({ servers: 3, behindRouter: 3 });
   for (const { agent } of cluster.nodes) await buildImage(agent);
   return cluster;
 }

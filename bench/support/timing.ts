@@ -6,7 +6,7 @@ export interface Timings {
 }
 
 /** Times `work` for each index from 0 to `count - 1`, with up to `atOnce` concurrent calls. */
-export async function timeAll(
+export async function timeConcurrently(
   count: number,
   atOnce: number,
   work: (index: number) => Promise<unknown>,

@@ -2,14 +2,14 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Container, Event, Volume } from "#api/types/core.v1.ts";
-import type { Segment } from "#lab/chaos/segment.ts";
+import type { NetworkSegment } from "#lab/chaos/segment.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
 
 /**
  * Returns a function that runs `agent` against the cluster with an object on stdin, and rejects if the command fails.
  */
-export const agentOf =
+export const agentRunnerOf =
   (cluster: Cluster) =>
   async (words: readonly string[], input?: object): Promise<string> => {
     const { code, stdout, stderr } = await cluster.cli(words, input && { stdin: JSON.stringify(input) });
@@ -35,9 +35,11 @@ export function statefulSetWith(name: string, container: Partial<Container>, vol
 }
 
 /** Waits for a claim's directory and returns its path. Node `mN` is `nodes[N - 1]`, and the first is a server. */
-export function volumePathOf(nodes: readonly Cluster[], claim: string): Promise<string> {
+export function waitForVolumePath(nodes: readonly Cluster[], claim: string): Promise<string> {
   const find = async () => {
-    const listed: Record<string, string>[] = JSON.parse(await agentOf(nodes[0]!)(["volume", "list", "-o", "json"]));
+    const listed: Record<string, string>[] = JSON.parse(
+      await agentRunnerOf(nodes[0]!)(["volume", "list", "-o", "json"]),
+    );
     const volume = listed.find((each) => each["claim"] === `default/${claim}` && each["state"] === "Present");
     return (
       volume &&
@@ -49,7 +51,7 @@ export function volumePathOf(nodes: readonly Cluster[], claim: string): Promise<
 
 /** Creates a VolumeSnapshot, and waits until it is ready to use. */
 export async function takeSnapshot(cluster: Cluster, claim: string, name: string): Promise<void> {
-  const agent = agentOf(cluster);
+  const agent = agentRunnerOf(cluster);
   const spec = { source: { persistentVolumeClaimName: claim } };
   await agent(["apply", "-f", "-"], {
     apiVersion: "snapshot.storage.k8s.io/v1",
@@ -61,9 +63,9 @@ export async function takeSnapshot(cluster: Cluster, claim: string, name: string
 }
 
 /** Returns the freeze durations reported in Events. Kubelets report only some freezes if there are many. */
-export async function frozenMsOf(cluster: Cluster): Promise<readonly number[]> {
+export async function readFreezeDurationsMs(cluster: Cluster): Promise<readonly number[]> {
   const read = async () => {
-    const { items } = JSON.parse(await agentOf(cluster)(["get", "events", "-o", "json"])) as { items: Event[] };
+    const { items } = JSON.parse(await agentRunnerOf(cluster)(["get", "events", "-o", "json"])) as { items: Event[] };
     const lengths = items.flatMap(({ reason, message }) =>
       reason === "Frozen" ? [Number(/(\d+) ms/.exec(message!)![1])] : [],
     );
@@ -73,12 +75,15 @@ export async function frozenMsOf(cluster: Cluster): Promise<readonly number[]> {
 }
 
 /** Starts a server on the first machine and workers on the others. Disposing `stack` stops them. */
-export async function startNodes({ machines }: Segment, stack: AsyncDisposableStack): Promise<readonly Cluster[]> {
+export async function startNodes(
+  { machines }: NetworkSegment,
+  stack: AsyncDisposableStack,
+): Promise<readonly Cluster[]> {
   const nodes = machines.map(({ name, inside }) =>
     stack.use(new Cluster(["--node-name", name, "--log-level", "warn"], { bind: "0.0.0.0", wrap: inside })),
   );
   await nodes[0]!.start();
-  const token = (await agentOf(nodes[0]!)(["token", "create", "--role", "worker"])).trim();
+  const token = (await agentRunnerOf(nodes[0]!)(["token", "create", "--role", "worker"])).trim();
   for (const node of nodes.slice(1)) await node.join(machines[0]!.address, token);
   return nodes;
 }

@@ -4,22 +4,22 @@
  */
 import * as Plot from "@observablehq/plot";
 import { parseHTML } from "linkedom";
-import { type Comparison, formatNumber, formatValue, resultsOf } from "./report.ts";
+import { type UpstreamComparison, formatNumber, formatWithUnit, comparisonResultsOf } from "./report.ts";
 
 const colors = { ahead: "#2f81f7", behind: "#d1242f", text: "#1f2328", faint: "#656d76" };
 const heading = "kubun compared with upstream Kubernetes: how many times faster or smaller";
 const legend =
   "Lines span the worst to the best round. Rings mark the baseline: an ideal server that only handles TLS and syncs to disk.";
 
-export function drawChart(comparison: Comparison): string {
-  const rows = resultsOf(comparison)
+export function drawChart(comparison: UpstreamComparison): string {
+  const rows = comparisonResultsOf(comparison)
     .filter(({ isInChart }) => isInChart)
     .map(({ title, unit, values, lead, share }) => ({
       title,
       ...lead,
       baseline: share && lead.median / share,
-      kubun: formatValue(values.kubun.median, unit.replace(" of a core", "")),
-      upstream: formatValue(values.upstream.median, unit.replace(" of a core", "")),
+      kubun: formatWithUnit(values.kubun.median, unit.replace(" of a core", "")),
+      upstream: formatWithUnit(values.upstream.median, unit.replace(" of a core", "")),
       label: `${formatNumber(lead.median)}×`,
       color: lead.median < 1 ? colors.behind : colors.ahead,
     }));

@@ -18,12 +18,12 @@ import { mustRun } from "#scripts/run.ts";
 import { mount } from "#lib/linux/io.ts";
 import { MS } from "#lib/linux/index.ts";
 import type { SystemName } from "./report.ts";
-import type { GroupName, Sizes } from "./rows.ts";
+import type { BenchmarkGroup, BenchmarkSizes } from "./rows.ts";
 
-export interface Turn {
+export interface IsolatedRun {
   readonly system: SystemName;
-  readonly sizes: Sizes;
-  readonly group: GroupName;
+  readonly sizes: BenchmarkSizes;
+  readonly group: BenchmarkGroup;
 }
 
 export const nodeName = "bench";
@@ -74,7 +74,7 @@ const kernelSettings = {
 };
 
 /** Sets up mounts, sysctls and networking. Call it only inside the new namespaces. */
-export async function furnish(folder: string): Promise<void> {
+export async function setUpNamespaces(folder: string): Promise<void> {
   const own = (path: string) => {
     mkdirSync(join(folder, path), { recursive: true });
     return join(folder, path);

@@ -5,18 +5,18 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { quantile } from "#lab/bench/figures.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { processorTicks, pssKilobytes } from "../support/agent.ts";
-import { timeAll, timeMs } from "../support/timing.ts";
+import { timeConcurrently, timeMs } from "../support/timing.ts";
 import { Client } from "./client.ts";
 import { workloadCommand } from "./images.ts";
-import { type Figures, podsAtOnce, type Sizes } from "./rows.ts";
-import type { System } from "./systems.ts";
-import { configMaps, podOf, pods, podSpec } from "./workloads.ts";
+import { type BenchmarkValues, podConcurrency, type BenchmarkSizes } from "./rows.ts";
+import type { SystemUnderTest } from "./systems.ts";
+import { benchConfigMapsPath, podOf, benchPodsPath, podSpec } from "./workloads.ts";
 
 const deployments = "/apis/apps/v1/namespaces/default/deployments";
 const settleMs = 5_000;
 const waitMsMax = 300_000;
 
-export async function measureStart(system: System): Promise<Figures> {
+export async function measureStart(system: SystemUnderTest): Promise<BenchmarkValues> {
   const elapsed = stopwatch();
   system.start();
   await retry(system, (client) => client.send("GET", "/readyz"));
@@ -32,16 +32,16 @@ export async function measureStart(system: System): Promise<Figures> {
 }
 
 /** Starts the system, and waits until it admits pods and its startup work has settled. */
-export async function startWithoutPods(system: System): Promise<void> {
+export async function startWithoutPods(system: SystemUnderTest): Promise<void> {
   system.start();
   await retry(system, (client) => client.send("GET", "/readyz"));
   await retry(system, (client) => client.send("GET", "/api/v1/namespaces/default/serviceaccounts/default"));
   await Bun.sleep(settleMs);
 }
 
-export async function measureIdle(_: System, { idleSeconds }: Sizes): Promise<Figures> {
+export async function measureIdle(_: SystemUnderTest, { idleSeconds }: BenchmarkSizes): Promise<BenchmarkValues> {
   await Bun.sleep((idleSeconds * 1000) / 2);
-  const ticks = () => sumOverSystem(processorTicks);
+  const ticks = () => sumOverProcesses(processorTicks);
   const before = ticks();
   const elapsed = stopwatch();
   await Bun.sleep((idleSeconds * 1000) / 2);
@@ -49,11 +49,13 @@ export async function measureIdle(_: System, { idleSeconds }: Sizes): Promise<Fi
   return { idleCpu: (ticks() - before) / elapsed(), idleMemory: memoryMegabytes() };
 }
 
-export async function measurePodStarts(system: System, sizes: Sizes): Promise<Figures> {
+export async function measurePodStarts(system: SystemUnderTest, sizes: BenchmarkSizes): Promise<BenchmarkValues> {
   using client = new Client(system.kubeconfig);
   using starter = await watchPods(client);
-  const serial = await timeAll(sizes.serialPods, 1, (index) => starter.run(`serial-${index}`));
-  const parallel = await timeAll(sizes.parallelPods, podsAtOnce, (index) => starter.run(`parallel-${index}`));
+  const serial = await timeConcurrently(sizes.serialPods, 1, (index) => starter.run(`serial-${index}`));
+  const parallel = await timeConcurrently(sizes.parallelPods, podConcurrency, (index) =>
+    starter.run(`parallel-${index}`),
+  );
   await removePods(system);
   return {
     serialPodP50: quantile(serial.eachMs, 0.5),
@@ -63,7 +65,10 @@ export async function measurePodStarts(system: System, sizes: Sizes): Promise<Fi
   };
 }
 
-export async function measureDeployment(system: System, { replicas, idleSeconds }: Sizes): Promise<Figures> {
+export async function measureDeployment(
+  system: SystemUnderTest,
+  { replicas, idleSeconds }: BenchmarkSizes,
+): Promise<BenchmarkValues> {
   using client = new Client(system.kubeconfig);
   const path = `${deployments}/many`;
   const createdMs = await untilAvailable(client, () =>
@@ -78,11 +83,13 @@ export async function measureDeployment(system: System, { replicas, idleSeconds 
   return { deployment: createdMs / 1000, podsMemory, rollout: rolloutMs / 1000 };
 }
 
-export async function measureRecovery(system: System): Promise<Figures> {
+export async function measureRecovery(system: SystemUnderTest): Promise<BenchmarkValues> {
   await system.killControlPlane();
   const elapsed = stopwatch();
   system.startControlPlane();
-  await retry(system, (client) => client.send("POST", configMaps, { metadata: { generateName: "recovered-" } }));
+  await retry(system, (client) =>
+    client.send("POST", benchConfigMapsPath, { metadata: { generateName: "recovered-" } }),
+  );
   const recoveredApi = elapsed();
   await retry(system, (client) =>
     untilAvailable(client, () => client.send("POST", deployments, deploymentOf("recovered", 1))),
@@ -93,13 +100,13 @@ export async function measureRecovery(system: System): Promise<Figures> {
 /** Watches pods. The returned `run` creates a pod and waits until it is Running. */
 async function watchPods(client: Client): Promise<Disposable & { run(name: string): Promise<void> }> {
   const waiting = new Map<string | undefined, () => void>();
-  const watch = await client.watch(pods, (line) => {
+  const watch = await client.watch(benchPodsPath, (line) => {
     const { metadata, status } = (JSON.parse(line) as { object: Pod }).object;
     if (status?.phase === "Running") waiting.get(metadata.name)?.();
   });
   async function run(name: string): Promise<void> {
     const isRunning = new Promise<void>((resolve) => waiting.set(name, resolve));
-    await client.send("POST", pods, podOf(name));
+    await client.send("POST", benchPodsPath, podOf(name));
     await isRunning;
   }
   return { ...watch, run };
@@ -124,15 +131,15 @@ function deploymentOf(name: string, replicas: number) {
 }
 
 /** Also waits for the pods' processes to exit, so that they do not disturb the next measurement. */
-async function removePods(system: System): Promise<void> {
-  await retry(system, (client) => client.send("DELETE", pods));
+async function removePods(system: SystemUnderTest): Promise<void> {
+  await retry(system, (client) => client.send("DELETE", benchPodsPath));
   const isOfPod = (command: string) =>
     command === workloadCommand.join(" ") || /^\/pause|containerd-shim/.test(command);
   await eventually("all pods have ended", async () => !commands().values().some(isOfPod), waitMsMax, 200);
 }
 
 /** Retries `attempt` until it succeeds, with a new connection each time. */
-async function retry(system: System, attempt: (client: Client) => Promise<unknown>): Promise<void> {
+async function retry(system: SystemUnderTest, attempt: (client: Client) => Promise<unknown>): Promise<void> {
   const once = async () => {
     using client = new Client(system.kubeconfig);
     return await attempt(client).then(() => true);
@@ -147,10 +154,10 @@ function stopwatch(): () => number {
 }
 
 /** Uses PSS, which counts shared pages once. */
-export const memoryMegabytes = (): number => sumOverSystem(pssKilobytes) / 1024;
+export const memoryMegabytes = (): number => sumOverProcesses(pssKilobytes) / 1024;
 
 /** Sums over all processes in the PID namespace, except the client, its shell and the containers. */
-export function sumOverSystem(measure: (pid: number) => number): number {
+export function sumOverProcesses(measure: (pid: number) => number): number {
   const own = [...commands()].filter(
     ([pid, command]) => pid !== 1 && pid !== process.pid && command !== workloadCommand.join(" "),
   );

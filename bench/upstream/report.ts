@@ -1,62 +1,77 @@
 /** Compares the systems' measurements, and formats them as tables. Pure. */
 import { quantile } from "#lab/bench/figures.ts";
 import { markdownTable } from "#scripts/recording/sections.ts";
-import { type Row, type RowName, rowsOf, type Sizes, type TurnFigures } from "./rows.ts";
+import {
+  type BenchmarkMetric,
+  type BenchmarkMetricName,
+  benchmarkMetricsOf,
+  type BenchmarkSizes,
+  type ColdAndWarmResults,
+} from "./rows.ts";
 
 /** `baseline` is the ideal server in baseline.go. */
 export const systemNames = ["kubun", "upstream", "baseline"] as const;
 export type SystemName = (typeof systemNames)[number];
 
-export interface Comparison {
-  readonly sizes: Sizes;
+export interface UpstreamComparison {
+  readonly sizes: BenchmarkSizes;
   /** Each system's measurements, in round order. */
-  readonly turns: Readonly<Record<SystemName, readonly TurnFigures[]>>;
+  readonly turns: Readonly<Record<SystemName, readonly ColdAndWarmResults[]>>;
   /** Caption lines with the versions, machine and date. */
   readonly conditions: readonly string[];
 }
 
-export interface Spread {
+export interface MedianAndRange {
   readonly median: number;
   readonly least: number;
   readonly most: number;
 }
 
-export interface Result extends Row {
-  readonly name: RowName;
+export interface ComparisonResult extends BenchmarkMetric {
+  readonly name: BenchmarkMetricName;
   /** Measurements that need containers or a scheduler have no baseline. */
-  readonly values: { readonly kubun: Spread; readonly upstream: Spread; readonly baseline: Spread | undefined };
+  readonly values: {
+    readonly kubun: MedianAndRange;
+    readonly upstream: MedianAndRange;
+    readonly baseline: MedianAndRange | undefined;
+  };
   /** How many times better kubun is than upstream in the same round. Below 1, kubun is worse. */
-  readonly lead: Spread;
+  readonly lead: MedianAndRange;
   /** kubun's speed as a fraction of the baseline's speed in the same round; the median over all rounds. */
   readonly share: number | undefined;
   readonly isMet: boolean;
 }
 
-export const leadGoal = 5;
+export const speedupGoal = 5;
 const shareGoal = 0.7;
 
 /** Returns one result per measured row. */
-export function resultsOf({ sizes, turns }: Comparison, state: keyof TurnFigures = "cold"): readonly Result[] {
-  return (Object.entries(rowsOf(sizes)) as [RowName, Row][]).flatMap(([name, row]) => {
-    const [kubun = [], upstream = [], baseline = []] = systemNames.map((system) =>
-      turns[system].flatMap((figures) => figures[state]?.[name] ?? []),
-    );
-    if (kubun.length === 0) return [];
-    const over = (others: readonly number[]) =>
-      spreadOf(kubun.map((own, round) => (row.unit === "/s" ? own / others[round]! : others[round]! / own)));
-    const lead = over(upstream);
-    const share = baseline.length > 0 ? over(baseline).median : undefined;
-    const isMet = lead.least >= 1 && (lead.median >= leadGoal || (share ?? 0) >= shareGoal);
-    const values = {
-      kubun: spreadOf(kubun),
-      upstream: spreadOf(upstream),
-      baseline: share ? spreadOf(baseline) : undefined,
-    };
-    return { name, ...row, values, lead, share, isMet };
-  });
+export function comparisonResultsOf(
+  { sizes, turns }: UpstreamComparison,
+  state: keyof ColdAndWarmResults = "cold",
+): readonly ComparisonResult[] {
+  return (Object.entries(benchmarkMetricsOf(sizes)) as [BenchmarkMetricName, BenchmarkMetric][]).flatMap(
+    ([name, row]) => {
+      const [kubun = [], upstream = [], baseline = []] = systemNames.map((system) =>
+        turns[system].flatMap((figures) => figures[state]?.[name] ?? []),
+      );
+      if (kubun.length === 0) return [];
+      const over = (others: readonly number[]) =>
+        spreadOf(kubun.map((own, round) => (row.unit === "/s" ? own / others[round]! : others[round]! / own)));
+      const lead = over(upstream);
+      const share = baseline.length > 0 ? over(baseline).median : undefined;
+      const isMet = lead.least >= 1 && (lead.median >= speedupGoal || (share ?? 0) >= shareGoal);
+      const values = {
+        kubun: spreadOf(kubun),
+        upstream: spreadOf(upstream),
+        baseline: share ? spreadOf(baseline) : undefined,
+      };
+      return { name, ...row, values, lead, share, isMet };
+    },
+  );
 }
 
-const spreadOf = (values: readonly number[]): Spread => ({
+const spreadOf = (values: readonly number[]): MedianAndRange => ({
   median: quantile(values, 0.5),
   least: Math.min(...values),
   most: Math.max(...values),
@@ -67,34 +82,34 @@ export function formatNumber(value: number): string {
   return (value < 10 ? Number(value.toPrecision(2)) : Math.round(value)).toLocaleString("en");
 }
 
-export const formatValue = (value: number, unit: string): string =>
+export const formatWithUnit = (value: number, unit: string): string =>
   `${formatNumber(value)}${unit === "/s" ? "" : " "}${unit}`;
 
-function formatSpread({ median, least, most }: Spread, unit: string): string {
-  return formatValue(median, unit) + (least === most ? "" : ` (${formatNumber(least)}–${formatNumber(most)})`);
+function formatSpread({ median, least, most }: MedianAndRange, unit: string): string {
+  return formatWithUnit(median, unit) + (least === most ? "" : ` (${formatNumber(least)}–${formatNumber(most)})`);
 }
 
 /** The part of a comparison that is stored in bench/results.json. */
-export interface Report {
+export interface ComparisonReport {
   /** Measured on freshly started processes. */
-  readonly cold: readonly Result[];
+  readonly cold: readonly ComparisonResult[];
   /** Measured again after the warm-up requests. */
-  readonly warm: readonly Result[];
+  readonly warm: readonly ComparisonResult[];
 }
 
-export const reportOf = (comparison: Comparison): Report => ({
-  cold: resultsOf(comparison),
-  warm: resultsOf(comparison, "warm"),
+export const comparisonReportOf = (comparison: UpstreamComparison): ComparisonReport => ({
+  cold: comparisonResultsOf(comparison),
+  warm: comparisonResultsOf(comparison, "warm"),
 });
 
-export function formatTables({ cold, warm }: Report): string {
+export function formatComparisonTables({ cold, warm }: ComparisonReport): string {
   return [
     ...formatTable(cold),
     ...(warm.length > 0 ? ["After a warm-up of 20,000 requests:", ...formatTable(warm)] : []),
   ].join("\n\n");
 }
 
-function formatTable(results: readonly Result[]): readonly string[] {
+function formatTable(results: readonly ComparisonResult[]): readonly string[] {
   const rows = results.map(({ title, unit, values, lead, share, isMet }) => [
     title,
     ...systemNames.map((system) => (values[system] ? formatSpread(values[system], unit) : "")),

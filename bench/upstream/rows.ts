@@ -15,9 +15,9 @@ export const fullSizes = {
   listedPods: 10_000,
 };
 
-export type Sizes = typeof fullSizes;
+export type BenchmarkSizes = typeof fullSizes;
 
-export const quickSizes: Sizes = {
+export const quickSizes: BenchmarkSizes = {
   rounds: 1,
   idleSeconds: 3,
   serialPods: 3,
@@ -32,17 +32,17 @@ export const quickSizes: Sizes = {
   listedPods: 100,
 };
 
-export const podsAtOnce = 8;
-export const requestsAtOnce = 32;
+export const podConcurrency = 8;
+export const requestConcurrency = 32;
 
-export interface Row {
+export interface BenchmarkMetric {
   readonly title: string;
   /** Lower is better, except for rates. */
   readonly unit: "s" | "ms" | "MB" | "% of a core" | "/s";
   readonly isInChart?: boolean;
 }
 
-export function rowsOf(sizes: Sizes) {
+export function benchmarkMetricsOf(sizes: BenchmarkSizes) {
   const count = (value: number) => value.toLocaleString("en");
   const replicas = count(sizes.replicas);
   const listed = count(sizes.listedPods);
@@ -54,8 +54,8 @@ export function rowsOf(sizes: Sizes) {
     idleCpu: { title: "idle CPU", unit: "% of a core", ...chart },
     serialPodP50: { title: "pod create → Running, p50", unit: "ms", ...chart },
     serialPodWorst: { title: "pod create → Running, worst", unit: "ms" },
-    parallelPodP50: { title: `pod create → Running, ${podsAtOnce} at a time, p50`, unit: "ms", ...chart },
-    parallelPodWorst: { title: `pod create → Running, ${podsAtOnce} at a time, worst`, unit: "ms" },
+    parallelPodP50: { title: `pod create → Running, ${podConcurrency} at a time, p50`, unit: "ms", ...chart },
+    parallelPodWorst: { title: `pod create → Running, ${podConcurrency} at a time, worst`, unit: "ms" },
     deployment: { title: `Deployment of ${replicas} pods → available`, unit: "s", ...chart },
     podsMemory: { title: `memory with ${replicas} pods`, unit: "MB", ...chart },
     rollout: { title: `rollout of ${replicas} pods`, unit: "s", ...chart },
@@ -67,33 +67,33 @@ export function rowsOf(sizes: Sizes) {
     scheduling: { title: `pods bound to ${count(sizes.fakeNodes)} nodes (kubeadm limits the rate)`, unit: "/s" },
     listJson: { title: `list of ${listed} pods, JSON`, unit: "ms", ...chart },
     listProtobuf: { title: `list of ${listed} pods, protobuf`, unit: "ms", ...chart },
-  } as const satisfies Record<string, Row>;
+  } as const satisfies Record<string, BenchmarkMetric>;
 }
 
-export const verbs = ["create", "get", "patch", "delete"] as const;
-export type Kind = "ConfigMap" | "Pod";
-type RequestRow<K extends Kind> = `${K} ${(typeof verbs)[number]} ${"latency" | "rate"}`;
+export const benchmarkedVerbs = ["create", "get", "patch", "delete"] as const;
+export type BenchmarkedKind = "ConfigMap" | "Pod";
+type RequestRow<K extends BenchmarkedKind> = `${K} ${(typeof benchmarkedVerbs)[number]} ${"latency" | "rate"}`;
 
-function requestRows<K extends Kind>(kind: K): Record<RequestRow<K>, Row> {
-  const rows = verbs.flatMap((verb): [string, Row][] => [
+function requestRows<K extends BenchmarkedKind>(kind: K): Record<RequestRow<K>, BenchmarkMetric> {
+  const rows = benchmarkedVerbs.flatMap((verb): [string, BenchmarkMetric][] => [
     [`${kind} ${verb} latency`, { title: `${kind} ${verb}, p50`, unit: "ms" }],
     [
       `${kind} ${verb} rate`,
-      { title: `${kind} ${verb}, ${requestsAtOnce} at a time`, unit: "/s", isInChart: kind === "Pod" },
+      { title: `${kind} ${verb}, ${requestConcurrency} at a time`, unit: "/s", isInChart: kind === "Pod" },
     ],
   ]);
-  return Object.fromEntries(rows) as Record<RequestRow<K>, Row>;
+  return Object.fromEntries(rows) as Record<RequestRow<K>, BenchmarkMetric>;
 }
 
-export type RowName = keyof ReturnType<typeof rowsOf>;
+export type BenchmarkMetricName = keyof ReturnType<typeof benchmarkMetricsOf>;
 
-export type Figures = Partial<Record<RowName, number>>;
+export type BenchmarkValues = Partial<Record<BenchmarkMetricName, number>>;
 
 /** Each group of rows is measured on a freshly started system. */
-export const groupNames = ["node", "requests", "lists"] as const;
-export type GroupName = (typeof groupNames)[number];
+export const benchmarkGroups = ["node", "requests", "lists"] as const;
+export type BenchmarkGroup = (typeof benchmarkGroups)[number];
 
-export interface TurnFigures {
-  readonly cold: Figures;
-  readonly warm?: Figures;
+export interface ColdAndWarmResults {
+  readonly cold: BenchmarkValues;
+  readonly warm?: BenchmarkValues;
 }

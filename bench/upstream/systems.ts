@@ -10,10 +10,10 @@ import { agentPath, Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { sandboxImage, writeSandboxImage, writeWorkloadImage } from "./images.ts";
 import { cgroupRootOf, nodeAddress, nodeName } from "./isolation.ts";
-import { cniPlugins, baselineBinary, programFolders } from "./programs.ts";
+import { cniPluginDirectory, baselineBinary, binDirectories } from "./programs.ts";
 import type { SystemName } from "./report.ts";
 
-export interface System {
+export interface SystemUnderTest {
   /** Admin kubeconfig path. The file may not exist until after `start`. */
   readonly kubeconfig: string;
   start(): void;
@@ -27,9 +27,9 @@ const maxPods = 250;
 const dataDirectory = "/var/lib/kubun";
 const kubunKubeconfig = join(dataDirectory, "admin.kubeconfig");
 const upstreamKubeconfig = "/etc/kubernetes/super-admin.conf";
-const environment = { PATH: [...programFolders, process.env.PATH].join(":") };
+const environment = { PATH: [...binDirectories, process.env.PATH].join(":") };
 
-export const prepareSystem: Readonly<Record<SystemName, (folder: string) => Promise<System>>> = {
+export const prepareSystem: Readonly<Record<SystemName, (folder: string) => Promise<SystemUnderTest>>> = {
   kubun: prepareKubun,
   upstream: prepareUpstream,
   baseline: prepareBaseline,
@@ -78,7 +78,7 @@ const withoutRateLimits: Readonly<Record<string, readonly string[]>> = {
   "kube-scheduler": [...unlimitedClient, "--leader-elect=false"],
 };
 
-function controlPlaneOf(kubeconfig: string, commands: readonly (readonly string[])[]): System {
+function controlPlaneOf(kubeconfig: string, commands: readonly (readonly string[])[]): SystemUnderTest {
   const processes = new Processes(commands);
   const start = () => processes.start();
   const kill = () => processes.kill("SIGKILL");
@@ -86,7 +86,7 @@ function controlPlaneOf(kubeconfig: string, commands: readonly (readonly string[
 }
 
 /** The agent's certificate generation is part of the measured startup time. */
-async function prepareKubun(folder: string): Promise<System> {
+async function prepareKubun(folder: string): Promise<SystemUnderTest> {
   await provideImage(join(folder, "image.tar"));
   const agent = new Processes([[agentPath, "up", "--bind", nodeAddress, "--max-pods", String(maxPods)]]);
   return {
@@ -101,7 +101,7 @@ async function prepareKubun(folder: string): Promise<System> {
   };
 }
 
-async function prepareBaseline(): Promise<System> {
+async function prepareBaseline(): Promise<SystemUnderTest> {
   const times = { nowMs: Date.now(), validDays: 1 };
   const authority = await createCa({ commonName: "baseline", ...times });
   const request = {
@@ -141,7 +141,7 @@ async function provideImage(archive: string): Promise<void> {
  * This setup favors upstream in three ways: certificates are generated and containerd is started before timing begins,
  * the control plane does not run as static pods, and there is no CoreDNS.
  */
-async function prepareUpstream(folder: string): Promise<System> {
+async function prepareUpstream(folder: string): Promise<SystemUnderTest> {
   await startContainerd(folder);
   const controlPlane = new Processes(await runKubeadm());
   const node = new Processes([kubeletCommand(folder), proxyCommand()]);
@@ -219,7 +219,7 @@ async function startContainerd(folder: string): Promise<void> {
     restrict_oom_score_adj = true
     disable_apparmor = true
     [plugins."io.containerd.cri.v1.runtime".cni]
-    bin_dirs = ["${cniPlugins}"]
+    bin_dirs = ["${cniPluginDirectory}"]
     [plugins."io.containerd.cri.v1.runtime".containerd.runtimes.runc.options]
     SystemdCgroup = false`;
   new Processes([["containerd", "--config", write("/etc/containerd/config.toml", config)]]).start();

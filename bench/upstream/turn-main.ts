@@ -1,7 +1,7 @@
 /** Runs one group of measurements on one system. `isolation.ts` starts this script in new namespaces. */
 import { writeFileSync } from "node:fs";
 import { measureLists, measureRequests, measureScheduling, measureWatch } from "./api-measurements.ts";
-import { figuresPath, furnish, type Turn } from "./isolation.ts";
+import { figuresPath, setUpNamespaces, type IsolatedRun } from "./isolation.ts";
 import {
   measureDeployment,
   measureIdle,
@@ -10,14 +10,14 @@ import {
   measureStart,
   startWithoutPods,
 } from "./node-measurements.ts";
-import type { Figures, GroupName, Sizes, TurnFigures } from "./rows.ts";
-import { prepareSystem, type System } from "./systems.ts";
+import type { BenchmarkValues, BenchmarkGroup, BenchmarkSizes, ColdAndWarmResults } from "./rows.ts";
+import { prepareSystem, type SystemUnderTest } from "./systems.ts";
 
 const [folder = "", text = ""] = process.argv.slice(2);
-const turn = JSON.parse(text) as Turn;
+const turn = JSON.parse(text) as IsolatedRun;
 const timeoutMs = 20 * 60_000;
 
-const groups: Readonly<Record<GroupName, () => Promise<TurnFigures>>> = {
+const groups: Readonly<Record<BenchmarkGroup, () => Promise<ColdAndWarmResults>>> = {
   node: async () => ({
     cold: await measure(measureStart, measureIdle, measurePodStarts, measureDeployment, measureRecovery),
   }),
@@ -37,15 +37,15 @@ setTimeout(() => {
   console.error(`the turn has taken more than ${timeoutMs / 60_000} minutes`);
   process.exit(1);
 }, timeoutMs);
-await furnish(folder);
+await setUpNamespaces(folder);
 const system = await prepareSystem[turn.system](folder);
 writeFileSync(figuresPath(folder), JSON.stringify(await groups[turn.group]().finally(() => system.stop())));
 process.exit(0);
 
 async function measure(
-  ...measurements: readonly ((system: System, sizes: Sizes) => Promise<Figures>)[]
-): Promise<Figures> {
-  const figures: Figures = {};
+  ...measurements: readonly ((system: SystemUnderTest, sizes: BenchmarkSizes) => Promise<BenchmarkValues>)[]
+): Promise<BenchmarkValues> {
+  const figures: BenchmarkValues = {};
   for (const each of measurements) {
     const began = performance.now();
     Object.assign(figures, await each(system, turn.sizes));

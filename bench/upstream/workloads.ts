@@ -1,8 +1,8 @@
 /** Objects that the measurements share. */
 import { workloadImage } from "./images.ts";
 
-export const pods = "/api/v1/namespaces/default/pods";
-export const configMaps = "/api/v1/namespaces/default/configmaps";
+export const benchPodsPath = "/api/v1/namespaces/default/pods";
+export const benchConfigMapsPath = "/api/v1/namespaces/default/configmaps";
 
 export const podSpec = {
   terminationGracePeriodSeconds: 0,

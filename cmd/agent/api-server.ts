@@ -1,17 +1,17 @@
 /** The kinds, admission plugins and authorization rules that features add to every API server. */
-import { bundledDefinitions } from "#api/index.ts";
-import type { Additions } from "#apiserver/index.ts";
+import { bundledCrds } from "#api/index.ts";
+import type { ApiServerExtensions } from "#apiserver/index.ts";
 import { alertKinds } from "#features/alerts/api/index.ts";
 import { autoscalerKinds } from "#features/autoscaler/api/index.ts";
 import { backupKinds } from "#features/backup/api/index.ts";
 import { ingressKinds } from "#features/ingress/api/index.ts";
 import { ingressAdmissionPlugins, routeReferences } from "#features/ingress/apiserver/index.ts";
 
-export const additions: Additions = {
+export const apiServerAdditions: ApiServerExtensions = {
   kinds: [...alertKinds, ...autoscalerKinds, ...backupKinds, ...ingressKinds],
   admissionPlugins: [...ingressAdmissionPlugins],
   nodeReferences: [routeReferences],
 };
 
 /** All CRDs in the `kubun.dev` group. */
-export const ownDefinitions = [...bundledDefinitions, ...additions.kinds];
+export const kubunCrds = [...bundledCrds, ...apiServerAdditions.kinds];

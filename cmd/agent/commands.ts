@@ -1,7 +1,7 @@
 /** Lists all commands in the order of `agent --help`. A command that needs feature code receives it as an argument. */
 import type { Pod } from "#api/types/core.v1.ts";
 import type { AgentCommand } from "#cli/program/command.ts";
-import { createRoot } from "#cli/program/root.ts";
+import { createRootCommand } from "#cli/program/root.ts";
 import { type CommandEntry, defineCommand } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { alertCommands } from "#features/alerts/cli/index.ts";
@@ -12,7 +12,7 @@ import { deployCommands } from "#features/deploy/cli/index.ts";
 import {
   findStartFailure,
   healthCommands,
-  isMachineFit,
+  passesPreflightChecks,
   readStatusLine,
   statusCommands,
 } from "#features/health/cli/index.ts";
@@ -21,7 +21,7 @@ import { localCommands } from "#features/local/cli/index.ts";
 import { registryImageCommands } from "#features/registry/cli/index.ts";
 import { rotationCommands } from "#features/rotation/cli/index.ts";
 import { volumeListCommands, volumeRecoveryCommands } from "#features/volumes/cli/index.ts";
-import { loadControlPlane, loadProblemCatalog, loadSimulation, node } from "./composition.ts";
+import { loadControlPlane, loadProblemCatalog, loadSimulation, nodeComposition } from "./composition.ts";
 
 /** Loads the commands that the command line `words` needs, or all commands if it is absent. */
 export function createProgram(io: Io, words?: readonly string[]): Promise<AgentCommand> {
@@ -37,15 +37,15 @@ export function createProgram(io: Io, words?: readonly string[]): Promise<AgentC
     { heading: "Troubleshooting:", commands: inspectionCommands },
     { heading: "Other:", commands: otherCommands },
   ];
-  return createRoot(io, { name: "agent", description, groups }, words);
+  return createRootCommand(io, { name: "agent", description, groups }, words);
 }
 
 const explainStartFailure = async (pod: Pod) => findStartFailure(await loadProblemCatalog(), pod);
 const readStatus = async (io: Io, dataDir: string) => readStatusLine(io, await loadProblemCatalog(), dataDir);
 
 const everydayCommands: readonly CommandEntry[] = [
-  { name: "up", load: async () => (await import("#cli/commands/node/up.ts")).upCommand(node) },
-  { name: "join", load: async () => (await import("#cli/commands/node/join.ts")).joinCommand(node) },
+  { name: "up", load: async () => (await import("#cli/commands/node/up.ts")).upCommand(nodeComposition) },
+  { name: "join", load: async () => (await import("#cli/commands/node/join.ts")).joinCommand(nodeComposition) },
   ...composeCommands,
   ...deployCommands(loadProblemCatalog),
   ...statusCommands(loadProblemCatalog),
@@ -59,10 +59,11 @@ const everydayCommands: readonly CommandEntry[] = [
 const nodeCommands: readonly CommandEntry[] = [
   {
     name: "install",
-    load: async () => (await import("#cli/commands/node/install.ts")).installCommand(node, isMachineFit),
+    load: async () =>
+      (await import("#cli/commands/node/install.ts")).installCommand(nodeComposition, passesPreflightChecks),
   },
   ...localCommands,
-  { name: "leave", load: async () => (await import("#cli/commands/node/leave.ts")).leaveCommand(node) },
+  { name: "leave", load: async () => (await import("#cli/commands/node/leave.ts")).leaveCommand(nodeComposition) },
   { name: "kubeconfig", load: async () => (await import("#cli/commands/node/kubeconfig.ts")).kubeconfigCommand },
   defineCommand("image", "manage the embedded runtime's images").subcommands([
     { name: "list", load: async () => (await import("#cli/commands/node/image/list.ts")).imageListCommand },
@@ -76,8 +77,11 @@ const nodeCommands: readonly CommandEntry[] = [
     { name: "rm", load: async () => (await import("#cli/commands/node/image/rm.ts")).imageRmCommand },
   ]),
   { name: "stop", load: async () => (await import("#cli/commands/node/stop.ts")).stopCommand },
-  { name: "reset", load: async () => (await import("#cli/commands/node/reset.ts")).resetCommand(node) },
-  { name: "uninstall", load: async () => (await import("#cli/commands/node/uninstall.ts")).uninstallCommand(node) },
+  { name: "reset", load: async () => (await import("#cli/commands/node/reset.ts")).resetCommand(nodeComposition) },
+  {
+    name: "uninstall",
+    load: async () => (await import("#cli/commands/node/uninstall.ts")).uninstallCommand(nodeComposition),
+  },
   { name: "envtest", load: async () => (await import("#cli/commands/node/envtest.ts")).envtestCommand },
 ];
 
@@ -101,7 +105,7 @@ const clusterCommands: readonly CommandEntry[] = [
     { name: "move", load: async () => (await import("#cli/commands/cluster/volume/move.ts")).volumeMoveCommand },
     ...volumeRecoveryCommands,
   ]),
-  ...backupCommands(node),
+  ...backupCommands(nodeComposition),
   ...alertCommands,
   { name: "snapshot", load: async () => (await import("#cli/commands/cluster/snapshot/index.ts")).snapshotCommand },
   { name: "recover", load: async () => (await import("#cli/commands/cluster/recover.ts")).recoverCommand },

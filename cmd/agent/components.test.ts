@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { probeComponent } from "#api/kubun/index.ts";
 import { adminSocketServer, endNode, nodeIdentity, onStartedOffline } from "#app/common/node.ts";
-import { checkList, stableValuesOf } from "#app/components/check-list.ts";
+import { validateComponentList, stableDependenciesOf } from "#app/components/check-list.ts";
 import type { ComponentList } from "#app/components/component.ts";
 import { ownRunner } from "#app/components/runner.ts";
 import { leadership } from "#app/leader/leadership.ts";
@@ -12,16 +12,16 @@ import { serverComponents } from "./server.ts";
 import { workerComponents } from "./worker.ts";
 
 const given = [ownRunner, adminSocketServer, nodeIdentity, endNode, onStartedOffline, serverComposition];
-const valuesOf = (list: ComponentList) => list.flat().flatMap(stableValuesOf);
+const valuesOf = (list: ComponentList) => list.flat().flatMap(stableDependenciesOf);
 
 test("every server and worker component comes after its dependencies", () => {
-  expect(checkList(serverComponents, "agent", given)).toEqual([]);
-  expect(checkList(workerComponents, "agent", given)).toEqual([]);
+  expect(validateComponentList(serverComponents, "agent", given)).toEqual([]);
+  expect(validateComponentList(workerComponents, "agent", given)).toEqual([]);
 });
 
 test("leader components depend only on what starts before the election", () => {
   const before = valuesOf(serverComponents.slice(0, serverComponents.indexOf(leadership)));
-  expect(checkList(leaderComponents, "leader", [...given, ...before, leaderKey, onSettled])).toEqual([]);
+  expect(validateComponentList(leaderComponents, "leader", [...given, ...before, leaderKey, onSettled])).toEqual([]);
 });
 
 test("the names of the components in the agent's process are unique", () => {

@@ -2,8 +2,8 @@
 import type { ControlPlaneComposition, NodeComposition } from "#app/index.ts";
 import type { SubprocessLoaders } from "#app/subprocesses/entry.ts";
 
-export const node: NodeComposition = {
-  loadServer: async () => (await import("./server.ts")).server,
+export const nodeComposition: NodeComposition = {
+  loadServer: async () => (await import("./server.ts")).agentServerComposition,
   loadWorker: async () => (await import("./worker.ts")).workerComponents,
   async checkConfig({ acmeDnsFile }) {
     (await import("#features/ingress/app/certificates/acme-dns-file.ts")).readDnsZones(acmeDnsFile);
@@ -18,11 +18,11 @@ export const node: NodeComposition = {
   },
 };
 
-export const subprocesses: SubprocessLoaders = {
+export const subprocessLoaders: SubprocessLoaders = {
   async kubelet() {
     const { kubeletMethods } = await import("#app/subprocesses/kubelet/methods.ts");
-    const { kubelet } = await import("./kubelet.ts");
-    return (runner) => kubeletMethods(runner, kubelet);
+    const { agentKubeletComposition } = await import("./kubelet.ts");
+    return (runner) => kubeletMethods(runner, agentKubeletComposition);
   },
   async services() {
     const { servicesMethods } = await import("#app/subprocesses/services/index.ts");
@@ -34,10 +34,13 @@ export const subprocesses: SubprocessLoaders = {
 
 /** Loads the API server's additions and the controllers, for envtest and benchmarks, which run no node. */
 export async function loadControlPlane(): Promise<ControlPlaneComposition> {
-  const [{ additions }, { controllerSet }] = await Promise.all([import("./api-server.ts"), import("./controllers.ts")]);
-  return { additions, controllers: controllerSet };
+  const [{ apiServerAdditions }, { controllerSet }] = await Promise.all([
+    import("./api-server.ts"),
+    import("./controllers.ts"),
+  ]);
+  return { additions: apiServerAdditions, controllers: controllerSet };
 }
 
 export const loadProblemCatalog = async () => (await import("./problems.ts")).problemCatalog;
 
-export const loadSimulation = async () => (await import("#cmd/library/composition.ts")).simulation;
+export const loadSimulation = async () => (await import("#cmd/library/composition.ts")).simulationComposition;

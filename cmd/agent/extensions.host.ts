@@ -3,7 +3,7 @@ import { kubeletProcess, remoteImageCommands } from "#app/common/kubelet.host.ts
 import { nodeConnections } from "#app/common/node-connections.host.ts";
 import { nodeIdentity } from "#app/common/node.ts";
 import { subprocesses } from "#app/common/subprocesses.host.ts";
-import { defineHostComponent, started, whileRunning } from "#app/components/component.ts";
+import { defineHostComponent, startedComponent, whileRunning } from "#app/components/component.ts";
 import { certificates } from "#app/server/certificates/certificates.host.ts";
 import { hostExtensions, type HostExtensions } from "#app/server/composition.ts";
 import { store } from "#app/server/store/store.ts";
@@ -29,7 +29,7 @@ export const featureExtensions = defineHostComponent({
   },
   provides: hostExtensions,
   start: ({ world, config, paths, identity, subprocesses, kubelet, certificates, nodes, store, imageRegistry }) =>
-    started<HostExtensions>({
+    startedComponent<HostExtensions>({
       problemCatalog,
       mountedApis: [imageRegistry],
       // Imported lazily, because nodes rarely leave.

@@ -3,7 +3,7 @@
  * Entry point of the `agent` binary. It imports each command on demand, because the container shim and init start many
  * times per second and must not load anything else.
  */
-import { loadControlPlane, subprocesses } from "./composition.ts";
+import { loadControlPlane, subprocessLoaders } from "./composition.ts";
 
 const [entry, ...rest] = process.argv.slice(2);
 
@@ -12,7 +12,7 @@ function start(): Promise<unknown> {
   const calledAs = process.argv0.slice(process.argv0.lastIndexOf("/") + 1);
   if (calledAs === "etcd" || calledAs === "kube-apiserver") {
     return import("#app/envtest/entry.ts").then((module) =>
-      module.runAs(calledAs, process.argv.slice(2), loadControlPlane),
+      module.runEnvtestBinary(calledAs, process.argv.slice(2), loadControlPlane),
     );
   }
   switch (entry) {
@@ -21,11 +21,11 @@ function start(): Promise<unknown> {
     case "init":
       return import("#node/runtime/entry.ts").then((module) => module.runInit(rest));
     case "storage-operation":
-      return import("#node/kubelet/entry.ts").then((module) => module.runOperation(rest));
+      return import("#node/kubelet/entry.ts").then((module) => module.runStorageOperation(rest));
     case "exec-child":
       return import("#features/backup/restic/entry.ts").then((module) => module.execChild(rest));
     case "part":
-      return import("#app/subprocesses/entry.ts").then((module) => module.runSubprocess(subprocesses, rest));
+      return import("#app/subprocesses/entry.ts").then((module) => module.runSubprocess(subprocessLoaders, rest));
     case "chaos-pod":
       return import("#lab/chaos/entry.ts").then((module) => module.runPod(rest));
     default:

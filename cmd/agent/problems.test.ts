@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
-import { affinityToNode, localVolumeDriver, resources, snapshotDefinitions } from "#api/index.ts";
+import { affinityToNode, localVolumeDriver, resources, snapshotCrds } from "#api/index.ts";
 import { planComponentConditions } from "#api/kubun/node-health.ts";
 import { type ComponentProblemCode, componentProblemDefinitions } from "#api/problems/component-definitions.ts";
 import type { ProblemDefinition } from "#api/problems/definition.ts";
 import type { Problem } from "#api/problems/index.ts";
-import { onlyWhatIsUsed } from "#scripts/dashboard.ts";
-import { ownDefinitions } from "./api-server.ts";
+import { treeShakingPlugin } from "#scripts/dashboard.ts";
+import { kubunCrds } from "./api-server.ts";
 import { type ClusterState, problemCatalog, type ProblemCode, problemDefinitions, problemSources } from "./problems.ts";
 
 const nowMs = Date.parse("2026-06-01T12:00:00Z");
@@ -728,7 +728,7 @@ test("the browser bundle is small", async () => {
     entrypoints: [`${import.meta.dir}/problems.ts`],
     target: "browser",
     minify: true,
-    plugins: [onlyWhatIsUsed],
+    plugins: [treeShakingPlugin],
   });
   expect(outputs[0]!.size).toBeLessThan(110_000);
 });
@@ -748,7 +748,7 @@ test("a Service for component metrics needs no pods", () => {
 });
 
 test("each list is read from a path that the API serves", () => {
-  const custom = [...ownDefinitions, ...snapshotDefinitions()].map(({ spec }) => ({
+  const custom = [...kubunCrds, ...snapshotCrds()].map(({ spec }) => ({
     group: spec.group,
     version: spec.versions[0]!.name,
     plural: spec.names.plural,
@@ -756,9 +756,7 @@ test("each list is read from a path that the API serves", () => {
   const served = [...resources, ...custom].map(
     ({ group, version, plural }) => `/${group ? `apis/${group}` : "api"}/${version}/${plural}`,
   );
-  served.push(
-    ...ownDefinitions.map(({ spec }) => `/apis/${spec.group}/${spec.versions[0]!.name}/${spec.names.plural}`),
-  );
+  served.push(...kubunCrds.map(({ spec }) => `/apis/${spec.group}/${spec.versions[0]!.name}/${spec.names.plural}`));
   const lists = Object.values(problemSources).filter(({ isList }) => isList);
   expect(served).toEqual(expect.arrayContaining(lists.map(({ path }) => path.split("?")[0])));
 });

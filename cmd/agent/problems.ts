@@ -7,7 +7,7 @@ import {
   coreSources,
   createProblemCatalog,
   type ProblemSource,
-  type Rule,
+  type ProblemRule,
 } from "#api/problems/index.ts";
 import * as alerts from "#features/alerts/problems/index.ts";
 import * as autoscaler from "#features/autoscaler/problems/index.ts";
@@ -40,8 +40,8 @@ export const problemSources: Readonly<Record<keyof ClusterState, ProblemSource>>
 };
 
 /** Causes come before their effects. The result keeps this order within each severity. */
-const rules: readonly Rule<ClusterState, ProblemCode>[] = [
-  health.observerProblems,
+const rules: readonly ProblemRule<ClusterState, ProblemCode>[] = [
+  health.localAgentProblems,
   health.storeProblems,
   health.componentProblems,
   health.nodeProblems,
@@ -55,13 +55,13 @@ const rules: readonly Rule<ClusterState, ProblemCode>[] = [
   backup.unsavedVolumeProblems,
   alerts.alertReceiverProblems,
   health.imageProblems,
-  health.extensionProblems,
+  health.apiServiceProblems,
   health.webhookProblems,
   volumes.localVolumeProblems,
   backup.failoverProblems,
   health.claimProblems,
   health.releasedVolumeProblems,
-  health.creationProblems,
+  health.podCreationProblems,
   health.podProblems,
   health.rolloutProblems,
   health.jobProblems,

@@ -60,7 +60,7 @@ import { receiverWatch } from "#features/alerts/app/receivers.ts";
 import { routingOptions } from "#features/ingress/app/controller-options.ts";
 import { ingressProcess } from "#features/ingress/app/process.host.ts";
 import { imageRegistry } from "#features/registry/app/registry.host.ts";
-import { additions } from "./api-server.ts";
+import { apiServerAdditions } from "./api-server.ts";
 import { controllerSet } from "./controllers.ts";
 import { featureExtensions } from "./extensions.host.ts";
 import { leaderComponents } from "./leader.ts";
@@ -126,11 +126,11 @@ export const serverComponents: ComponentList = [
   firstObjects,
 ];
 
-export const server: ServerComposition = {
+export const agentServerComposition: ServerComposition = {
   components: serverComponents,
   leaderComponents,
   offlineComponents: [addressWatch, [kubeletProcess, servicesProcess], kubeletClock, ingressProcess],
-  additions,
+  additions: apiServerAdditions,
   controllers: controllerSet,
   controllerOptions: routingOptions,
 };

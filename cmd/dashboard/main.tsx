@@ -5,9 +5,9 @@ import { SignIn } from "#dashboard/browser/pages/sign-in.tsx";
 import { Account } from "#dashboard/browser/shell/account.tsx";
 import { Shell } from "#dashboard/browser/shell/shell.tsx";
 import { setComposition } from "#dashboard/browser/state/composition.ts";
-import { setHost } from "#dashboard/browser/state/host.ts";
+import { setDashboardHost } from "#dashboard/browser/state/host.ts";
 import { startNavigation } from "#dashboard/browser/state/navigation.ts";
-import { language, startLanguage } from "#dashboard/browser/state/preferences.ts";
+import { language, initLanguage } from "#dashboard/browser/state/preferences.ts";
 import { session, startSession } from "#dashboard/browser/state/session.ts";
 import { translations } from "./translations.ts";
 import { composition } from "./composition.ts";
@@ -19,9 +19,9 @@ function App() {
 }
 
 setComposition(composition);
-setHost(nodeHost);
+setDashboardHost(nodeHost);
 startNavigation();
 // A top-level await would make the bundler split the first download into many small chunks.
-void Promise.allSettled([startLanguage(translations), startSession()]).then(() =>
+void Promise.allSettled([initLanguage(translations), startSession()]).then(() =>
   render(<App />, document.getElementById("app")!),
 );

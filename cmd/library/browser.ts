@@ -2,14 +2,14 @@
 import { startClusterOn } from "#lab/library/cluster.ts";
 import type { Platform } from "#lab/library/platform.ts";
 import { createTokenKeys } from "#lab/library/platforms/token-keys.ts";
-import { webParts } from "#lab/library/platforms/web-parts.ts";
+import { webPlatformDefaults } from "#lab/library/platforms/web-parts.ts";
 import type { Cluster, ClusterOptions } from "#lab/library/types.ts";
-import { simulation } from "./composition.ts";
+import { simulationComposition } from "./composition.ts";
 
 export * from "#lab/library/public.ts";
 
 export const startCluster = (options: ClusterOptions = {}): Promise<Cluster> =>
-  startClusterOn(platform, simulation, options);
+  startClusterOn(platform, simulationComposition, options);
 
 // Use a MessageChannel, because browsers throttle timers (by up to a minute in a hidden tab) but not messages.
 const { port1, port2 } = new MessageChannel();
@@ -18,7 +18,7 @@ port1.addEventListener("message", () => waiting.shift()!());
 port1.start();
 
 const platform: Platform = {
-  ...webParts,
+  ...webPlatformDefaults,
   createCredentials: async () => ({ rootCa: "", tokenKeys: createTokenKeys() }),
   nextTurn(callback) {
     waiting.push(callback);

@@ -2,10 +2,10 @@
 import { startClusterOn } from "#lab/library/cluster.ts";
 import { nodePlatform } from "#lab/library/platforms/node-platform.ts";
 import type { Cluster, ClusterOptions } from "#lab/library/types.ts";
-import { simulation } from "./composition.ts";
+import { simulationComposition } from "./composition.ts";
 
 export * from "#lab/library/public.ts";
 
 /** Starts a cluster in this process and waits until all nodes are schedulable. Containers are simulated. */
 export const startCluster = (options: ClusterOptions = {}): Promise<Cluster> =>
-  startClusterOn(nodePlatform, simulation, options);
+  startClusterOn(nodePlatform, simulationComposition, options);

@@ -3,15 +3,22 @@
  * hidden tab.
  */
 import { startCluster } from "#cmd/library/browser.ts";
-import { webParts } from "#lab/library/platforms/web-parts.ts";
-import { type ApiClient, type Engine, type Page, Session } from "#playground/engine/index.ts";
-import { channelOn } from "#playground/port-channel.ts";
+import { webPlatformDefaults } from "#lab/library/platforms/web-parts.ts";
+import {
+  type ApiClient,
+  type PlaygroundEngine,
+  type SessionListener,
+  PlaygroundSession,
+} from "#playground/engine/index.ts";
+import { openPortChannel } from "#playground/port-channel.ts";
 
-const started = Promise.withResolvers<Session>();
+const started = Promise.withResolvers<PlaygroundSession>();
 
-const engine: Engine = {
+const engine: PlaygroundEngine = {
   async start(scenario) {
-    started.resolve(await Session.start({ startCluster, realClock: webParts.realClock, scenario, page }));
+    started.resolve(
+      await PlaygroundSession.start({ startCluster, realClock: webPlatformDefaults.realClock, scenario, page }),
+    );
   },
   run: async (line, files) => (await started.promise).run(line, files),
   act: async (action) => (await started.promise).act(action),
@@ -19,13 +26,13 @@ const engine: Engine = {
   receiveFromScript: (message) => void started.promise.then((session) => session.receiveFromScript(message)),
 };
 
-const channel = channelOn<Page>(globalThis as never, engine);
+const channel = openPortChannel<SessionListener>(globalThis as never, engine);
 
 /** Turns each Page method into a fire-and-forget call. */
-const page = new Proxy({} as Page, {
+const page = new Proxy({} as SessionListener, {
   get:
-    (_, name: keyof Page) =>
-    (...values: Parameters<Page[keyof Page]>) =>
+    (_, name: keyof SessionListener) =>
+    (...values: Parameters<SessionListener[keyof SessionListener]>) =>
       void channel.call(name, ...values),
 });
 
@@ -36,5 +43,5 @@ addEventListener("message", ({ ports: [port] }: MessageEvent) => {
 
 async function serveApi(port: NonNullable<MessageEvent["ports"][number]>): Promise<void> {
   const api = (await started.promise).serveApi({ onSocket: (...values) => void client.call("onSocket", ...values) });
-  const client = channelOn<ApiClient>(port, api);
+  const client = openPortChannel<ApiClient>(port, api);
 }

@@ -3,11 +3,11 @@ import { render } from "preact";
 import { composition } from "#cmd/dashboard/composition.ts";
 import { translations } from "#cmd/dashboard/translations.ts";
 import {
-  followPreferences,
+  syncPreferences,
   language,
   loadShell,
-  setHost,
-  startLanguage,
+  setDashboardHost,
+  initLanguage,
   startNavigation,
 } from "#dashboard/browser/index.ts";
 import { setComposition } from "#dashboard/browser/state/composition.ts";
@@ -16,16 +16,16 @@ import { simulatedHost } from "#playground/browser/simulated-host.tsx";
 const { port1, port2 } = new MessageChannel();
 parent.postMessage("api", { targetOrigin: "/", transfer: [port2] });
 setComposition(composition);
-setHost(simulatedHost(port1));
+setDashboardHost(simulatedHost(port1));
 startNavigation();
-followPreferences();
+syncPreferences();
 
 // A link that the dashboard does not handle would load this node's real dashboard into the frame or a new tab.
 for (const type of ["click", "auxclick"])
   addEventListener(type, (event) => (event.target as Element).closest("a:not([download])") && event.preventDefault());
 
 async function start(): Promise<void> {
-  const [Shell] = await Promise.all([loadShell(), startLanguage(translations)]);
+  const [Shell] = await Promise.all([loadShell(), initLanguage(translations)]);
   const App = () => <Shell key={language.value} />;
   render(<App />, document.getElementById("app")!);
 }

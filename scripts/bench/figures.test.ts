@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { formatGoals, formatMeasurements, formatTable, parseFigures } from "./figures.ts";
+import { formatGoals, formatMeasurements, formatTable, parseBenchmarkOutput } from "./figures.ts";
 
 const rowsOf = (markdown: string) =>
   markdown
@@ -18,13 +18,15 @@ const figures = {
 };
 
 test("parses single-line or multi-line JSON at the end of the output", () => {
-  expect(parseFigures(`[1/2] starting\n${JSON.stringify(figures)}\n`)).toEqual(figures);
-  expect(parseFigures(JSON.stringify([figures], null, 2))).toEqual([figures]);
-  expect(() => parseFigures("needs root\n")).toThrow("no JSON");
+  expect(parseBenchmarkOutput(`[1/2] starting\n${JSON.stringify(figures)}\n`)).toEqual(figures);
+  expect(parseBenchmarkOutput(JSON.stringify([figures], null, 2))).toEqual([figures]);
+  expect(() => parseBenchmarkOutput("needs root\n")).toThrow("no JSON");
 });
 
 test("drops omitted fields at any depth", () => {
-  expect(parseFigures('{"samples":1,"rows":[{"samples":[1],"p50":2}]}', ["samples"])).toEqual({ rows: [{ p50: 2 }] });
+  expect(parseBenchmarkOutput('{"samples":1,"rows":[{"samples":[1],"p50":2}]}', ["samples"])).toEqual({
+    rows: [{ p50: 2 }],
+  });
 });
 
 test("displays selected metrics and lists under readable names", () => {

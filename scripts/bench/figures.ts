@@ -2,21 +2,21 @@
 import { markdownTable } from "../recording/sections.ts";
 
 /** Path into the JSON. A string selects a field; an object selects the first list element with those field values. */
-export type Path = readonly (string | Readonly<Record<string, string | number>>)[];
+export type ResultPath = readonly (string | Readonly<Record<string, string | number>>)[];
 
-export type Goal = {
+export type BenchmarkGoal = {
   readonly title: string;
-  readonly figure: Path;
+  readonly figure: ResultPath;
   /** If set, the goal applies to the ratio `figure / over`. */
-  readonly over?: Path;
+  readonly over?: ResultPath;
 } & ({ readonly atLeast: number } | { readonly atMost: number });
 
 /** Figures to display, by row title. A string is a top-level field. */
-export type Measurements = Readonly<Record<string, string | Path>>;
+export type ResultPathsByTitle = Readonly<Record<string, string | ResultPath>>;
 
 /** A list in the JSON, displayed with one row per element. */
-export interface Table {
-  readonly list: Path;
+export interface ResultTable {
+  readonly list: ResultPath;
   /** Column headings, by field name. */
   readonly columns: Readonly<Record<string, string>>;
 }
@@ -32,7 +32,7 @@ const isRows = (value: unknown): value is readonly Fields[] => Array.isArray(val
  *
  * @throws if the output contains no JSON
  */
-export function parseFigures(output: string, omitted: readonly string[] = []): unknown {
+export function parseBenchmarkOutput(output: string, omitted: readonly string[] = []): unknown {
   const lines = output.split("\n");
   const start = lines.findLastIndex((line) => /^[{[]/.test(line));
   if (start < 0) throw new Error("the benchmark printed no JSON");
@@ -40,16 +40,16 @@ export function parseFigures(output: string, omitted: readonly string[] = []): u
 }
 
 /** A goal is "not measured" if its figure is missing, for example because the system to compare with is not installed. */
-export function formatGoals(figures: unknown, goals: readonly Goal[]): string {
+export function formatGoals(figures: unknown, goals: readonly BenchmarkGoal[]): string {
   const rows = goals.map((goal) => {
-    const { value, target, result } = judgeGoal(figures, goal);
+    const { value, target, result } = evaluateGoal(figures, goal);
     return [goal.title, value, target, result === "missed" ? "**missed**" : result];
   });
   return markdownTable([["measurement", "value", "goal", "result"], ...rows]);
 }
 
 /** Returns the formatted value and target, and whether the goal is met. */
-export function judgeGoal(figures: unknown, goal: Goal) {
+export function evaluateGoal(figures: unknown, goal: BenchmarkGoal) {
   const value = numberAt(figures, goal.figure) / (goal.over ? numberAt(figures, goal.over) : 1);
   const target = "atLeast" in goal ? `≥ ${formatValue(goal.atLeast)}` : `≤ ${formatValue(goal.atMost)}`;
   if (!Number.isFinite(value)) return { value: "", target, result: "not measured" } as const;
@@ -57,7 +57,7 @@ export function judgeGoal(figures: unknown, goal: Goal) {
   return { value: formatValue(value), target, result: isMet ? "met" : "missed" } as const;
 }
 
-export function formatMeasurements(figures: unknown, measurements: Measurements): string {
+export function formatMeasurements(figures: unknown, measurements: ResultPathsByTitle): string {
   const rows = Object.entries(measurements).map(([title, path]) => {
     const value = numberAt(figures, typeof path === "string" ? [path] : path);
     return [title, Number.isFinite(value) ? formatValue(value) : "not measured"];
@@ -65,19 +65,19 @@ export function formatMeasurements(figures: unknown, measurements: Measurements)
   return markdownTable([["measurement", "value"], ...rows]);
 }
 
-export function formatTable(figures: unknown, { list, columns }: Table): string {
+export function formatTable(figures: unknown, { list, columns }: ResultTable): string {
   const value = valueAt(figures, list);
   const rows = (isRows(value) ? value : []).map((row) => Object.keys(columns).map((name) => formatValue(row[name])));
   return markdownTable([Object.values(columns), ...rows]);
 }
 
 /** Returns NaN if there is no number at `path`. */
-export function numberAt(figures: unknown, path: Path): number {
+export function numberAt(figures: unknown, path: ResultPath): number {
   const value = valueAt(figures, path);
   return typeof value === "number" ? value : Number.NaN;
 }
 
-function valueAt(figures: unknown, path: Path): unknown {
+function valueAt(figures: unknown, path: ResultPath): unknown {
   let value = figures;
   for (const step of path) {
     if (typeof step === "string") value = isFields(value) ? value[step] : undefined;

@@ -4,21 +4,22 @@ import { writeDocument } from "../recording/io.ts";
 import { replaceSection } from "../recording/sections.ts";
 import { benchmarks } from "./list.ts";
 import {
-  dataPath,
+  resultsJsonPath,
   formatMissedGoals,
   formatReadmeTable,
   formatResults,
-  type Recording,
-  type Recordings,
-  resultsPath,
+  type BenchmarkRecord,
+  type BenchmarkRecords,
+  resultsMarkdownPath,
 } from "./results.ts";
-import { readmeRows, summary } from "./summary.ts";
+import { readmeRows, summaryRows } from "./summary.ts";
 
-export const readRecordings = (): Recordings => JSON.parse(readFileSync(dataPath, "utf8")) as Recordings;
+export const readBenchmarkRecords = (): BenchmarkRecords =>
+  JSON.parse(readFileSync(resultsJsonPath, "utf8")) as BenchmarkRecords;
 
 /** Returns the contents that the recordings determine, by path. */
 export function generatedDocuments(): Readonly<Record<string, string>> {
-  const recordings = readRecordings();
+  const recordings = readBenchmarkRecords();
   const withSection = (path: string, text: string) => ({
     [path]: replaceSection(readFileSync(path, "utf8"), "npm run bench", text),
   });
@@ -27,14 +28,14 @@ export function generatedDocuments(): Readonly<Record<string, string>> {
   );
   return {
     ...Object.fromEntries(charts),
-    [resultsPath]: formatResults(benchmarks, summary, recordings),
+    [resultsMarkdownPath]: formatResults(benchmarks, summaryRows, recordings),
     ...withSection("README.md", formatReadmeTable(readmeRows, recordings)),
     ...withSection("docs/reference/limits.md", formatMissedGoals(benchmarks, recordings)),
   };
 }
 
 /** Replaces one benchmark's entry in bench/results.json, and regenerates the documents. */
-export async function saveRecording(name: string, recording: Recording): Promise<void> {
-  await writeDocument(dataPath, JSON.stringify({ ...readRecordings(), [name]: recording }));
+export async function saveBenchmarkRecord(name: string, recording: BenchmarkRecord): Promise<void> {
+  await writeDocument(resultsJsonPath, JSON.stringify({ ...readBenchmarkRecords(), [name]: recording }));
   for (const [path, text] of Object.entries(generatedDocuments())) await writeDocument(path, text);
 }

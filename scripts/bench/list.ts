@@ -1,7 +1,7 @@
 /** The benchmarks, with their goals and the figures to display, in the order of bench/RESULTS.md. */
-import { drawScale } from "../../bench/scale/chart.ts";
-import { formatTables, type Report } from "../../bench/upstream/report.ts";
-import type { Goal, Measurements, Table } from "./figures.ts";
+import { drawScaleChart } from "../../bench/scale/chart.ts";
+import { formatComparisonTables, type ComparisonReport } from "../../bench/upstream/report.ts";
+import type { BenchmarkGoal, ResultPathsByTitle, ResultTable } from "./figures.ts";
 
 export interface Benchmark {
   /** The argument of `npm run bench --`. */
@@ -17,20 +17,20 @@ export interface Benchmark {
   readonly recordsItself?: true;
   /** JSON fields that are not recorded, such as long lists of samples. */
   readonly omitted?: readonly string[];
-  readonly goals?: readonly Goal[];
+  readonly goals?: readonly BenchmarkGoal[];
   /** Figures that are displayed but have no goal. */
-  readonly measurements?: Measurements;
-  readonly tables?: readonly Table[];
+  readonly measurements?: ResultPathsByTitle;
+  readonly tables?: readonly ResultTable[];
   /** Renders the figures as Markdown, for a benchmark with a custom layout. */
   readonly format?: (figures: unknown) => string;
   /** An SVG file that is redrawn with each recording. */
   readonly chart?: { readonly path: string; readonly draw: (figures: unknown) => string };
 }
 
-export const commandOf = ({ name, agentBench }: Benchmark): readonly string[] =>
+export const benchmarkCommandOf = ({ name, agentBench }: Benchmark): readonly string[] =>
   agentBench ? ["dist/agent", "bench", ...agentBench] : ["bun", `bench/${name}.ts`];
 
-const overUpstreamFloor = (workload: string, atLeast: number): Goal => ({
+const overUpstreamFloor = (workload: string, atLeast: number): BenchmarkGoal => ({
   title: `${workload}, × upstream's threshold`,
   figure: [{ workload }, "podsPerSecond"],
   over: [{ workload }, "upstreamFloorPodsPerSecond"],
@@ -50,7 +50,7 @@ const ingressOver = (proxy: string, workload: string, field: "rate" | "p99Ms") =
 });
 
 /** The goal applies to the worst round. */
-const failoverGoal = (figure: string, atMost: number): Goal => ({
+const failoverGoal = (figure: string, atMost: number): BenchmarkGoal => ({
   title: figure,
   figure: [{ build: "now", figure }, "max"],
   atMost,
@@ -63,7 +63,7 @@ export const benchmarks: readonly Benchmark[] = [
     isHeadline: true,
     about:
       "Each cell shows the median of the rounds, with the minimum and maximum in parentheses. The **baseline** is an ideal server that only handles TLS, returns a fixed response, and syncs once per batch of writes. kubun's lead is how many times faster or smaller it is than upstream. The goal is a lead of 5 × or 70 % of the baseline's speed, without losing a round to upstream. [Decision 0065](../docs/decisions/0065-beside-upstream.md) describes the setup.",
-    format: (figures) => formatTables(figures as Report),
+    format: (figures) => formatComparisonTables(figures as ComparisonReport),
     recordsItself: true,
   },
   {
@@ -574,7 +574,7 @@ export const benchmarks: readonly Benchmark[] = [
     title: "Large clusters over the network",
     about:
       "Each node has 30 pods and its own TLS connection with eight watches, while Deployments replace 100 pods a second for five minutes. The load generator shares the CPUs. [The benchmark's description](../docs/internals/benchmarks.md#large-clusters) explains the series.",
-    chart: { path: "docs/pictures/scale.svg", draw: drawScale },
+    chart: { path: "docs/pictures/scale.svg", draw: drawScaleChart },
     measurements: { "upstream: most nodes within the SLOs": ["largest", "upstream"] },
     goals: [
       { title: "most nodes within the SLOs", figure: ["largest", "kubun"], atLeast: 5_000 },

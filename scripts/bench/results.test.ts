@@ -1,10 +1,10 @@
 /** After you edit list.ts or summary.ts, `UPDATE=1 bun test scripts/bench` regenerates the documents. */
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
-import { generatedDocuments, readRecordings } from "./io.ts";
+import { generatedDocuments, readBenchmarkRecords } from "./io.ts";
 import { type Benchmark, benchmarks } from "./list.ts";
 import { formatResults } from "./results.ts";
-import { summary } from "./summary.ts";
+import { summaryRows } from "./summary.ts";
 
 const dns: Benchmark = {
   name: "dns",
@@ -33,7 +33,7 @@ test.each(Object.entries(generatedDocuments()))("%s matches bench/results.json",
 });
 
 test("every metric in the summary is recorded", () => {
-  const page = formatResults(benchmarks, summary, readRecordings());
+  const page = formatResults(benchmarks, summaryRows, readBenchmarkRecords());
   expect(page.split("\n## ")[1]).not.toContain("not measured");
 });
 

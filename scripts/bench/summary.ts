@@ -1,6 +1,6 @@
 /** Selects the figures for the summary table at the top of bench/RESULTS.md. */
-import type { RowName } from "../../bench/upstream/rows.ts";
-import type { Path } from "./figures.ts";
+import type { BenchmarkMetricName } from "../../bench/upstream/rows.ts";
+import type { ResultPath } from "./figures.ts";
 
 export interface SummaryRow {
   readonly title: string;
@@ -8,18 +8,18 @@ export interface SummaryRow {
   readonly benchmark: string;
   /** Appended to the number, including any space. */
   readonly unit: string;
-  readonly figure: Path;
+  readonly figure: ResultPath;
   /** The same measurement for the system that kubun is compared with. */
-  readonly other?: { readonly name: string; readonly figure: Path };
+  readonly other?: { readonly name: string; readonly figure: ResultPath };
 }
 
-function versusUpstream(title: string, name: RowName, unit: string): SummaryRow {
-  const median = (system: string): Path => ["cold", { name }, "values", system, "median"];
+function versusUpstream(title: string, name: BenchmarkMetricName, unit: string): SummaryRow {
+  const median = (system: string): ResultPath => ["cold", { name }, "values", system, "median"];
   const other = { name: "Kubernetes", figure: median("upstream") };
   return { title, benchmark: "upstream", unit, figure: median("kubun"), other };
 }
 
-export const summary: readonly SummaryRow[] = [
+export const summaryRows: readonly SummaryRow[] = [
   versusUpstream("Idle memory of a single-node cluster", "idleMemory", " MB"),
   versusUpstream("Idle CPU shortly after startup, share of one core", "idleCpu", " %"),
   {

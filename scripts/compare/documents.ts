@@ -2,7 +2,7 @@
 import { canonicalJson } from "#api/index.ts";
 import { isJsonObject, type JsonObject, mapValues } from "#lib/base/index.ts";
 
-export interface Difference {
+export interface DocumentDifference {
   readonly path: readonly string[];
   readonly theirs: unknown;
   readonly ours: unknown;
@@ -23,14 +23,14 @@ const intended = [
   /\.(DeleteOptions|WatchEvent) x-kubernetes-group-version-kind$/,
 ];
 
-export function differencesOf(theirs: JsonObject, ours: JsonObject): readonly Difference[] {
+export function diffDocuments(theirs: JsonObject, ours: JsonObject): readonly DocumentDifference[] {
   return [...walk(contentOf(theirs), contentOf(ours), [])].filter(
     ({ path }) => !intended.some((pattern) => pattern.test(path.join(" "))),
   );
 }
 
 /** Returns a grouping key that includes the keyword, but not the type, field or path. */
-export function kindOf({ path, theirs, ours }: Difference): string {
+export function differenceGroupKey({ path, theirs, ours }: DocumentDifference): string {
   const steps = path.map((step, at) => (maps.has(path[at - 1] ?? "") ? "*" : step));
   const verdict = theirs === undefined ? "only kubun has" : ours === undefined ? "only upstream has" : "unequal";
   return `${verdict} ${steps[0]} … ${steps.slice(-2).join(".")}`;
@@ -58,7 +58,7 @@ function unwrapped(schema: JsonObject): JsonObject {
   return Array.isArray(allOf) && allOf.length === 1 && allOf[0].$ref ? { ...rest, ...allOf[0] } : schema;
 }
 
-function* walk(theirs: unknown, ours: unknown, path: readonly string[]): Generator<Difference> {
+function* walk(theirs: unknown, ours: unknown, path: readonly string[]): Generator<DocumentDifference> {
   if (theirs === ours || isOwnText(path)) return;
   if (isJsonObject(theirs) && isJsonObject(ours)) {
     const left = unwrapped(theirs);

@@ -3,24 +3,24 @@ import { generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { enterOwnNetwork } from "../../bench/support/agent.ts";
-import type { Answer } from "#test/e2e/node-facts.ts";
+import { reexecInNetworkNamespace } from "../../bench/support/agent.ts";
+import type { AdminApiResponse } from "#test/e2e/node-facts.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { ensurePrograms, programPath } from "../conformance/programs.ts";
+import { ensureUpstreamBinaries, upstreamBinaryPath } from "../conformance/programs.ts";
 
 const token = "administrator";
 
 /** Returns kubun's cluster. Disposing `stack` stops both servers. */
 export async function startServers(stack: AsyncDisposableStack): Promise<Cluster> {
-  await ensurePrograms(["etcd", "kube-apiserver"]);
-  await enterOwnNetwork();
+  await ensureUpstreamBinaries(["etcd", "kube-apiserver"]);
+  await reexecInNetworkNamespace();
   const kubun = stack.use(new Cluster(["--api-only", "--external-ips", "0.0.0.0/0"]));
   await Promise.all([kubun.start(), startUpstream(stack)]);
   return kubun;
 }
 
-export async function askUpstream(method: string, path: string, body?: unknown): Promise<Answer> {
+export async function requestUpstream(method: string, path: string, body?: unknown): Promise<AdminApiResponse> {
   const response = await fetch(`https://127.0.0.1:7443${path}`, {
     method,
     body: JSON.stringify(body),
@@ -46,11 +46,15 @@ async function startUpstream(stack: AsyncDisposableStack): Promise<void> {
     ["etcd", etcdFlags],
     ["kube-apiserver", flags],
   ] as const) {
-    const child = Bun.spawn([programPath(program), ...words.split(/\s+/)], { cwd, stdout: "ignore", stderr: "ignore" });
+    const child = Bun.spawn([upstreamBinaryPath(program), ...words.split(/\s+/)], {
+      cwd,
+      stdout: "ignore",
+      stderr: "ignore",
+    });
     stack.defer(async () => {
       child.kill("SIGKILL");
       await child.exited;
     });
   }
-  await eventually("kube-apiserver is ready", async () => (await askUpstream("GET", "/readyz")).code === 200);
+  await eventually("kube-apiserver is ready", async () => (await requestUpstream("GET", "/readyz")).code === 200);
 }

@@ -2,7 +2,7 @@
 import type { Scalar, Type } from "#api/schema/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 
-export interface Variant {
+export interface FieldVariant {
   /** Such as `.spec.ports[0].name`. */
   readonly path: string;
   /** The field's new value, or undefined if the field is removed. */
@@ -22,14 +22,14 @@ const oddScalars: Readonly<Partial<Record<Scalar, readonly unknown[]>>> = {
 /**
  * Yields the variants of `value`, which is undefined for an absent field. Absent fields are set, but not recursed into.
  */
-export function* variantsOf(type: Type, value: unknown, path = ""): Generator<Variant> {
+export function* fieldVariantsOf(type: Type, value: unknown, path = ""): Generator<FieldVariant> {
   if (path !== "") {
     const others = value === undefined ? oddValuesOf(type) : [undefined, ...oddValuesOf(type)];
     for (const other of others) yield { path, value: other, whole: other };
   }
   if (type.kind === "list" && Array.isArray(value)) {
     for (const [index, element] of value.entries()) {
-      for (const inner of variantsOf(type.element, element, `${path}[${index}]`)) {
+      for (const inner of fieldVariantsOf(type.element, element, `${path}[${index}]`)) {
         yield {
           ...inner,
           whole: inner.whole === undefined ? value.toSpliced(index, 1) : value.with(index, inner.whole),
@@ -38,7 +38,7 @@ export function* variantsOf(type: Type, value: unknown, path = ""): Generator<Va
     }
   } else if (type.kind === "struct" && isJsonObject(value)) {
     for (const { name, type: ofField } of type.fields.values()) {
-      for (const inner of variantsOf(ofField, value[name], `${path}.${name}`)) {
+      for (const inner of fieldVariantsOf(ofField, value[name], `${path}.${name}`)) {
         yield { ...inner, whole: { ...value, [name]: inner.whole } };
       }
     }

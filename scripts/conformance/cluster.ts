@@ -5,9 +5,9 @@ import { basename, join, resolve } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { type IpFamily, joinHostPort } from "#lib/base/index.ts";
-import { Agent, gatewayAddress, Segment, startAll } from "#lab/chaos/index.ts";
+import { Agent, gatewayAddress, NetworkSegment, startAgentCluster } from "#lab/chaos/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { selfTar } from "#node/runtime/docker/io.ts";
+import { agentRootfsTar } from "#node/runtime/docker/io.ts";
 import { siteBehind } from "#test/hosts/internet.ts";
 import { startDocker, writeRunc } from "#test/support/docker.ts";
 import { mustRun, run } from "../run.ts";
@@ -47,7 +47,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   stack.defer(() => rmSync(folder, { recursive: true, force: true }));
   // The registry and the DNS server support only IPv4.
   const segment = stack.use(
-    new Segment(isInDocker ? 0 : nodes + (options.hasNatWorker ? 1 : 0), {
+    new NetworkSegment(isInDocker ? 0 : nodes + (options.hasNatWorker ? 1 : 0), {
       families: [...new Set([...families, "IPv4" as const])],
     }),
   );
@@ -78,7 +78,11 @@ interface Site {
   readonly kubeconfig: string;
 }
 
-async function startOnSegment(segment: Segment, site: Site, options: ClusterOptions): Promise<Cluster["crashed"]> {
+async function startOnSegment(
+  segment: NetworkSegment,
+  site: Site,
+  options: ClusterOptions,
+): Promise<Cluster["crashed"]> {
   const { stack, folder, binary, authorityFile, kubeconfig } = site;
   const { families, results } = options;
   // One spec connects to kube-proxy's ports, which are closed by default.
@@ -93,7 +97,7 @@ async function startOnSegment(segment: Segment, site: Site, options: ClusterOpti
   ];
   const world = createSystemWorld({ level: "error" });
   const command = ["env", `NODE_EXTRA_CA_CERTS=${authorityFile}`, binary];
-  const agentOn = (machine: Segment["machines"][number]) => {
+  const agentOn = (machine: NetworkSegment["machines"][number]) => {
     const logFile = join(results, `${machine.name}.log`);
     const flags = machine === segment.machines[0] ? [...firstNodeFlags, ...agentFlags] : agentFlags;
     return new Agent({ world, machine, command, directory: folder, flags, logFile });
@@ -104,7 +108,7 @@ async function startOnSegment(segment: Segment, site: Site, options: ClusterOpti
   stack.defer(async () => {
     await Promise.all(agents.map((agent) => remove(agent, binary)));
   });
-  await startAll(agents);
+  await startAgentCluster(agents);
 
   const own = await Bun.file(agents[0]!.kubeconfig).text();
   writeFileSync(kubeconfig, own.replaceAll("127.0.0.1:", joinHostPort(agents[0]!.machine.address, "")), {
@@ -120,7 +124,7 @@ async function startInDocker(site: Site, { nodes, results }: ClusterOptions): Pr
   process.env.PATH = `${folder}:${process.env.PATH}`;
   process.env.DOCKER_HOST = stack.use(await startDocker("--network")).host;
   const root = join(folder, "root.tar");
-  await pipeline(Readable.from(selfTar(binary)), createWriteStream(root));
+  await pipeline(Readable.from(agentRootfsTar(binary)), createWriteStream(root));
   await mustRun(["tar", "-rf", root, "-C", folder, basename(authorityFile)]);
   await mustRun(["docker", "import", "--change", `ENV NODE_EXTRA_CA_CERTS=/${basename(authorityFile)}`, root, "node"]);
   rmSync(kubeconfig, { force: true });

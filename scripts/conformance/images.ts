@@ -4,7 +4,7 @@
  */
 import type { LayerName } from "./layers.ts";
 
-export interface Image {
+export interface ConformanceImage {
   /** Base layer first. */
   readonly layers: readonly LayerName[];
   /** The `config` section of the OCI image configuration. */
@@ -15,13 +15,13 @@ export interface Image {
   };
 }
 
-const webServer = (pages: LayerName): Image => ({
+const webServer = (pages: LayerName): ConformanceImage => ({
   layers: ["debian", "agnhost", pages],
   config: { Entrypoint: ["/agnhost"], Cmd: ["test-webserver"] },
 });
 
 /** Images by repository. All tags of a repository contain the same files. */
-export const images: Readonly<Record<string, Image>> = {
+export const conformanceImages: Readonly<Record<string, ConformanceImage>> = {
   // The device specs that involve no kubelet only run a shell in this image, so it omits the CSI driver.
   "sig-storage/hostpathplugin": { layers: ["busybox"], config: {} },
   "e2e-test-images/agnhost": { layers: ["debian", "agnhost"], config: { Entrypoint: ["/agnhost"], Cmd: ["pause"] } },

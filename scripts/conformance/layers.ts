@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { unpackDebianPackages } from "../debian.ts";
 import { mustRun } from "../run.ts";
-import { type Program, programPath, suiteCache, upstreamSource } from "./programs.ts";
+import { type UpstreamBinary, upstreamBinaryPath, suiteCache, upstreamSource } from "./programs.ts";
 
 export interface Layer {
   readonly path: string;
@@ -108,7 +108,7 @@ const recordPath = join(folder, "layers.json");
 /** Returns the layers that `ensureLayers` built. */
 export const cachedLayers = (): Readonly<Record<LayerName, Layer>> => JSON.parse(fs.readFileSync(recordPath, "utf8"));
 
-/** Builds the layers unless they are cached. Call `ensurePrograms` first. */
+/** Builds the layers unless they are cached. Call `ensureUpstreamBinaries` first. */
 export async function ensureLayers(): Promise<void> {
   if (fs.existsSync(recordPath)) return;
   console.log("making the images");
@@ -149,8 +149,8 @@ class Root {
     if (!fs.lstatSync(full, { throwIfNoEntry: false })) fs.symlinkSync(target, full);
   }
 
-  addProgram(program: Program, path: string, mode = 0o755): void {
-    this.copy(programPath(program), path);
+  addProgram(program: UpstreamBinary, path: string, mode = 0o755): void {
+    this.copy(upstreamBinaryPath(program), path);
     fs.chmodSync(join(this.path, path), mode);
   }
 

@@ -2,7 +2,7 @@
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Image, startCluster } from "#cmd/library/node.ts";
-import { toolbox } from "#playground/shell/images.ts";
+import { toolboxImage } from "#playground/shell/images.ts";
 import { bringLoopbackUp } from "../loopback.ts";
 import type { Cluster, ClusterOptions } from "./cluster.ts";
 
@@ -36,7 +36,7 @@ export async function startLibraryCluster({
 const imitation: Image = (container) => {
   const [program = ""] = container.command;
   if (/^(\/bin\/)?(sh|sleep|true|false)$/.test(program) || container.image.includes("/busybox:"))
-    return toolbox(container);
+    return toolboxImage(container);
   // The StatefulSet specs toggle a pod's readiness by moving the probed file to /tmp and back.
   let isMoved = false;
   container.onExec((command) => {

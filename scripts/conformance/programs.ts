@@ -41,10 +41,10 @@ const commonRecipes = {
 } as const;
 
 /** Binaries that every suite needs: kubectl, and those inside the images. */
-export const commonPrograms = Object.keys(commonRecipes) as readonly Program[];
+export const commonBinaries = Object.keys(commonRecipes) as readonly UpstreamBinary[];
 
 /** Binaries for a complete upstream cluster, used by `bench/upstream.ts`. */
-export const clusterPrograms = [
+export const clusterBinaries = [
   "kubeadm",
   "kube-apiserver",
   "kube-controller-manager",
@@ -54,9 +54,9 @@ export const clusterPrograms = [
   "etcd",
 ] as const;
 
-export type Program = keyof typeof suiteRecipes | keyof typeof commonRecipes | (typeof clusterPrograms)[number];
+export type UpstreamBinary = keyof typeof suiteRecipes | keyof typeof commonRecipes | (typeof clusterBinaries)[number];
 
-const recipes: Readonly<Partial<Record<Program, readonly [string, ...string[]]>>> = {
+const recipes: Readonly<Partial<Record<UpstreamBinary, readonly [string, ...string[]]>>> = {
   ...suiteRecipes,
   ...commonRecipes,
   // Debian's etcd is too old for the flags that kubeadm writes.
@@ -69,12 +69,12 @@ const goEnvironment = {
   GOTOOLCHAIN: "local",
 };
 
-/** Returns the path at which `ensurePrograms` stores a binary. */
-export const programPath = (program: Program): string => join(suiteCache, "bin", program);
+/** Returns the path at which `ensureUpstreamBinaries` stores a binary. */
+export const upstreamBinaryPath = (program: UpstreamBinary): string => join(suiteCache, "bin", program);
 
 /** Builds the binaries that are not cached. Rejects with the `go` output on failure. */
-export async function ensurePrograms(wanted: readonly Program[]): Promise<void> {
-  const missing = wanted.filter((program) => !existsSync(programPath(program)));
+export async function ensureUpstreamBinaries(wanted: readonly UpstreamBinary[]): Promise<void> {
+  const missing = wanted.filter((program) => !existsSync(upstreamBinaryPath(program)));
   if (missing.length === 0) return;
   const go = await findGo();
   const module = await ensureModule(go);
@@ -85,12 +85,12 @@ export async function ensurePrograms(wanted: readonly Program[]): Promise<void> 
   for (const program of missing) {
     console.log(`building ${program}`);
     const [verb, ...words] = recipes[program] ?? ["build", `k8s.io/kubernetes/cmd/${program}`];
-    const unfinished = `${programPath(program)}.part`;
+    const unfinished = `${upstreamBinaryPath(program)}.part`;
     await mustRun([go, verb, "-o", unfinished, `-ldflags=${linkerFlags()}`, ...words], {
       cwd: module,
       env: goEnvironment,
     });
-    renameSync(unfinished, programPath(program));
+    renameSync(unfinished, upstreamBinaryPath(program));
   }
 }
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { readSection } from "../recording/sections.ts";
-import { formatRecording, recordingPath, writerOf } from "./recording.ts";
+import { formatConformanceRun, conformanceReportPath, sectionMarkerOf } from "./recording.ts";
 import * as suites from "./suites/list.ts";
 
 test("a conformance recording counts specs by area, lists the failures, and describes the run", () => {
@@ -10,7 +10,7 @@ test("a conformance recording counts specs by area, lists the failures, and desc
     { name: "Jobs end", area: "sig-apps", hasPassed: false, message: "timeout" },
   ];
   expect(
-    formatRecording(specs, { commit: "abc", nodes: 3, minutes: 29, cores: 2, date: "2026-01-31" }).split("\n"),
+    formatConformanceRun(specs, { commit: "abc", nodes: 3, minutes: 29, cores: 2, date: "2026-01-31" }).split("\n"),
   ).toEqual([
     "| area     | passed |    of |",
     "| -------- | -----: | ----: |",
@@ -25,7 +25,7 @@ test("a conformance recording counts specs by area, lists the failures, and desc
 });
 
 test("the conformance page has a section for each suite, and one for the specs beyond conformance", () => {
-  const page = readFileSync(recordingPath, "utf8");
+  const page = readFileSync(conformanceReportPath, "utf8");
   const runs = [...Object.keys(suites).map((suite) => ({ suite })), { suite: "kubernetes", beyond: true }];
-  expect(runs.map(writerOf).filter((writer) => readSection(page, writer) === undefined)).toEqual([]);
+  expect(runs.map(sectionMarkerOf).filter((writer) => readSection(page, writer) === undefined)).toEqual([]);
 });

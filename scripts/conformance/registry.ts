@@ -1,7 +1,7 @@
 /** A pull-only OCI registry that stands in for the registries that the suites pull from. */
 import { writeFileSync } from "node:fs";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
-import { type Image, images } from "./images.ts";
+import { type ConformanceImage, conformanceImages } from "./images.ts";
 import { cachedLayers, digestOf } from "./layers.ts";
 
 export const registryNames = ["registry.k8s.io", "gcr.io"];
@@ -35,7 +35,7 @@ class Content {
   answer(path: string): Response {
     if (path === "/v2/") return Response.json({});
     const [, repository = "", section, reference = ""] = /^\/v2\/(.+)\/(manifests|blobs)\/([^/]+)$/.exec(path) ?? [];
-    const image = images[repository];
+    const image = conformanceImages[repository];
     const digest = image && !reference.includes(":") ? this.#addManifest(image, reference) : reference;
     const blob = this.#blobs.get(digest);
     if (blob === undefined) {
@@ -47,7 +47,7 @@ class Content {
   }
 
   /** Adds a manifest and returns its digest. The config includes the tag, so that each tag is a distinct image. */
-  #addManifest(image: Image, tag: string): string {
+  #addManifest(image: ConformanceImage, tag: string): string {
     const layers = image.layers.map((name) => this.#layers[name]);
     const config = this.#add({
       os: "linux",

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { parseJunit, summarize } from "./report.ts";
+import { parseJunit, summarizeSpecs } from "./report.ts";
 
 const junit = `<testsuites tests="5"><testsuite name="Kubernetes e2e suite" time="9">
   <testcase name="[SynchronizedBeforeSuite]" classname="e2e" status="passed" time="0.1"></testcase>
@@ -11,7 +11,7 @@ const junit = `<testsuites tests="5"><testsuite name="Kubernetes e2e suite" time
 </testsuite></testsuites>`;
 
 test("the conformance summary lists each failure and counts specs by area", () => {
-  expect(summarize(parseJunit(junit)).split("\n")).toEqual([
+  expect(summarizeSpecs(parseJunit(junit)).split("\n")).toEqual([
     "FAILED [sig-apps] 'a' & b",
     "  [FAILED] got <1> not 2",
     "",

@@ -37,7 +37,7 @@ const unescapeXml = (text: string): string =>
 const messageLengthMax = 300;
 
 /** Formats each failure with a truncated message, followed by a table with one row per area. */
-export function summarize(specs: readonly SpecResult[]): string {
+export function summarizeSpecs(specs: readonly SpecResult[]): string {
   const failures = specs
     .filter(({ hasPassed }) => !hasPassed)
     .map(({ name, message }) => `FAILED ${name}\n  ${message.replace(/\s+/g, " ").slice(0, messageLengthMax)}\n`);

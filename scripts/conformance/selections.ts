@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { parseJunit } from "./report.ts";
 
-export interface Selection {
+export interface SpecSelection {
   /** Regular expressions. A spec runs if its text matches any `focus` pattern and no `skip` pattern. */
   readonly focus: readonly string[];
   readonly skip: readonly string[];
@@ -11,7 +11,7 @@ export interface Selection {
 }
 
 /** Command-line options that select specs. */
-export interface SelectionOptions {
+export interface SpecSelectionOptions {
   readonly focus?: string;
   readonly skip?: string;
   readonly labels?: string;
@@ -22,10 +22,10 @@ export interface SelectionOptions {
   readonly failed?: string;
 }
 
-const conformance: Selection = { focus: ["\\[Conformance\\]"], skip: [], labels: [] };
+const conformance: SpecSelection = { focus: ["\\[Conformance\\]"], skip: [], labels: [] };
 
 /** A few fast conformance specs for each feature. */
-const quick: Selection = {
+const quick: SpecSelection = {
   labels: ["Conformance && !Slow"],
   skip: [],
   focus: [
@@ -73,21 +73,21 @@ const unrunnable = {
 };
 
 /** Non-conformance specs that need no optional feature or cloud provider, and can run in parallel. */
-const beyond: Selection = {
+const beyond: SpecSelection = {
   focus: [],
   labels: ["!Conformance && Feature: isEmpty && !Serial && !Slow && !Disruptive && !Flaky && !Alpha"],
   skip: Object.keys(unrunnable),
 };
 
 /** Conformance specs for the API, apps and scheduling, except those that need an image's real binary. */
-const library: Selection = {
+const library: SpecSelection = {
   focus: ["\\[sig-(api-machinery|apps|scheduling)\\]"],
   labels: ["Conformance"],
   skip: ["AdmissionWebhook|CustomResourceConversionWebhook|CustomResourceFieldSelectors|Aggregator"],
 };
 
 /** Throws if the `failed` report is unreadable or contains no failures. */
-export function selectSpecs(options: SelectionOptions): Selection {
+export function selectSpecs(options: SpecSelectionOptions): SpecSelection {
   const base = baseOf(options);
   return {
     focus: options.focus === undefined ? base.focus : [options.focus],
@@ -96,7 +96,7 @@ export function selectSpecs(options: SelectionOptions): Selection {
   };
 }
 
-function baseOf(options: SelectionOptions): Selection {
+function baseOf(options: SpecSelectionOptions): SpecSelection {
   if (options.failed === undefined && options.library) return library;
   if (options.failed === undefined) return options.quick ? quick : options.beyond ? beyond : conformance;
   const failed = parseJunit(readFileSync(options.failed, "utf8")).filter(({ hasPassed }) => !hasPassed);

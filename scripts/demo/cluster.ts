@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import type { ReplicaStatus } from "#app/index.ts";
 import { run } from "../run.ts";
-import { dim, waitMsMax } from "./terminal.ts";
+import { dim, demoStepMsMax } from "./terminal.ts";
 
 export const agentPath = resolve(process.platform === "win32" ? "dist/agent.exe" : "dist/agent");
 
@@ -11,7 +11,7 @@ export interface DemoCluster {
   readonly nodes: readonly DemoNode[];
   readonly httpsPort: number;
   /** Starts the cluster, and returns a CLI that is connected to it. */
-  up(): Promise<CommandLine>;
+  up(): Promise<AgentCli>;
   /** Adds nodes until there are three. */
   grow(): Promise<void>;
   lastLogLines(): Promise<string>;
@@ -31,14 +31,14 @@ export interface KeptCluster {
 
 export interface DemoNode {
   readonly name: string;
-  readonly agent: CommandLine;
+  readonly agent: AgentCli;
   /** Kills the node, and prints the equivalent shell command. */
   kill(): Promise<void>;
   restart(): Promise<void>;
 }
 
 /** Runs `agent` commands. */
-export class CommandLine {
+export class AgentCli {
   readonly #commandOf: (words: readonly string[]) => readonly string[];
   readonly #removal: AbortSignal;
 
@@ -54,14 +54,14 @@ export class CommandLine {
     const child = Bun.spawn([...this.#commandOf(words)], {
       stdio: [stdin === undefined ? "ignore" : new Blob([stdin]), "inherit", "inherit"],
       signal: this.#removal,
-      timeout: waitMsMax,
+      timeout: demoStepMsMax,
     });
     if ((await child.exited) !== 0) throw new Error(`agent ${words.join(" ")} failed`);
   }
 
   /** Runs the command and returns its stdout. */
   async read(words: readonly string[], input: { readonly stdin?: string } = {}): Promise<string> {
-    const { code, stdout, stderr } = await run(this.#commandOf(words), { ...input, timeoutMs: waitMsMax });
+    const { code, stdout, stderr } = await run(this.#commandOf(words), { ...input, timeoutMs: demoStepMsMax });
     if (code !== 0) throw new Error(`agent ${words.join(" ")} failed: ${stderr.trim()}`);
     return stdout;
   }

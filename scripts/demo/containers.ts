@@ -1,10 +1,10 @@
 /** Kills a container's process directly, and waits for the kubelet to restart it. */
 import { readdirSync, readFileSync } from "node:fs";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { CommandLine } from "./cluster.ts";
+import type { AgentCli } from "./cluster.ts";
 import { dim, secondsSince, waitFor } from "./terminal.ts";
 
-export async function killOneContainer(agent: CommandLine): Promise<void> {
+export async function killOneContainer(agent: AgentCli): Promise<void> {
   const { items } = JSON.parse(await agent.read(["get", "pods", "-l", "app=web", "-o", "json"])) as { items: Pod[] };
   const { name = "", uid = "" } = items[0]!.metadata;
   const pid = findProcess(uid);

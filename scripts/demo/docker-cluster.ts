@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "#test/support/free-ports.ts";
 import { mustRun, run } from "../run.ts";
-import { agentPath, CommandLine, type DemoCluster, type DemoNode, type KeptCluster } from "./cluster.ts";
+import { agentPath, AgentCli, type DemoCluster, type DemoNode, type KeptCluster } from "./cluster.ts";
 import { waitFor } from "./terminal.ts";
 
 export interface DockerClusterOptions {
@@ -28,14 +28,14 @@ export class DockerCluster implements DemoCluster {
     this.#options = options;
   }
 
-  async up(): Promise<CommandLine> {
+  async up(): Promise<AgentCli> {
     const { nodePort, image } = this.#options;
     const ports = { "api-port": freePort(), "http-port": freePort(), "https-port": this.httpsPort, port: nodePort };
     const flags = [
       ...Object.entries(ports).map(([flag, port]) => `--${flag}=${port}`),
       ...(image ? ["--image", await this.#buildImage(image)] : []),
     ];
-    const agent = new CommandLine(
+    const agent = new AgentCli(
       (words) => [agentPath, ...words, "--kubeconfig", this.#kubeconfig],
       this.#removal.signal,
     );
@@ -86,10 +86,7 @@ export class DockerCluster implements DemoCluster {
 }
 
 function nodeIn(name: string, removal: AbortSignal): DemoNode {
-  const agent = new CommandLine(
-    (words) => ["docker", "exec", "--interactive", name, "/usr/bin/agent", ...words],
-    removal,
-  );
+  const agent = new AgentCli((words) => ["docker", "exec", "--interactive", name, "/usr/bin/agent", ...words], removal);
   const docker = async (verb: string) => {
     console.log(`$ docker ${verb} ${name}`);
     await mustRun(["docker", verb, name]);

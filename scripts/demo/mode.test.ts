@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { chooseMode } from "./mode.ts";
+import { chooseDemoMode } from "./mode.ts";
 
 const modeOf = (effective: string, wantsSimulation = false) =>
-  chooseMode({
+  chooseDemoMode({
     platform: "linux",
     capabilities: `CapPrm:\t000001ffffffffff\nCapEff:\t${effective}\n`,
     hasDocker: false,
@@ -21,7 +21,7 @@ test("real containers need root with capabilities, and other users are told how 
 
 test("Docker is used without root or Linux", () => {
   const typeOf = (platform: NodeJS.Platform, hasDocker: boolean, wantsSimulation = false) =>
-    chooseMode({ platform, capabilities: "", hasDocker, wantsSimulation }).type;
+    chooseDemoMode({ platform, capabilities: "", hasDocker, wantsSimulation }).type;
   expect([typeOf("linux", true), typeOf("darwin", true), typeOf("win32", true)]).toEqual([
     "docker",
     "docker",

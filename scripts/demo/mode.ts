@@ -1,12 +1,12 @@
 /** Decides where the demo runs its nodes, and whether their containers are real. */
 
-export interface Mode {
+export interface DemoMode {
   readonly type: "real" | "docker" | "simulated" | "impossible";
   /** The first line that the demo prints. */
   readonly announcement: string;
 }
 
-export interface Machine {
+export interface DemoHostInfo {
   readonly platform: NodeJS.Platform;
   /** Contents of /proc/self/status. */
   readonly capabilities: string;
@@ -18,7 +18,7 @@ export interface Machine {
 /** Bits for CAP_NET_ADMIN and CAP_SYS_ADMIN (capabilities(7)). Root lacks them in an ordinary container. */
 const needed = (1n << 12n) | (1n << 21n);
 
-export function chooseMode({ platform, capabilities, hasDocker, wantsSimulation }: Machine): Mode {
+export function chooseDemoMode({ platform, capabilities, hasDocker, wantsSimulation }: DemoHostInfo): DemoMode {
   const effective = BigInt(`0x${/^CapEff:\s*(\w+)/m.exec(capabilities)?.[1] ?? "0"}`);
   const isPrivileged = (effective & needed) === needed;
   if (isPrivileged && !wantsSimulation) return { type: "real", announcement: "This demo runs real containers." };

@@ -3,7 +3,7 @@ import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, wri
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "#test/support/free-ports.ts";
-import { agentPath, CommandLine, type DemoCluster, type DemoNode, type KeptCluster } from "./cluster.ts";
+import { agentPath, AgentCli, type DemoCluster, type DemoNode, type KeptCluster } from "./cluster.ts";
 import { dim, waitFor } from "./terminal.ts";
 
 export class ProcessCluster implements DemoCluster {
@@ -19,7 +19,7 @@ export class ProcessCluster implements DemoCluster {
     this.#isReal = isReal;
   }
 
-  async up(): Promise<CommandLine> {
+  async up(): Promise<AgentCli> {
     const ingressPorts = ["--http-port", String(freePort()), "--https-port", String(this.httpsPort)];
     const node = this.#add(this.#isReal ? ingressPorts : simulated);
     await node.start(["up"]);
@@ -96,7 +96,7 @@ interface NodeOptions {
 
 class ProcessNode implements DemoNode {
   readonly name: string;
-  readonly agent: CommandLine;
+  readonly agent: AgentCli;
   readonly dataDirectory: string;
   readonly kubeconfig: string;
   readonly #options: NodeOptions;
@@ -106,7 +106,7 @@ class ProcessNode implements DemoNode {
   constructor(options: NodeOptions) {
     this.#options = options;
     this.name = options.name;
-    this.agent = new CommandLine((words) => this.#command(words), options.removal);
+    this.agent = new AgentCli((words) => this.#command(words), options.removal);
     this.dataDirectory = join(options.folder, options.name);
     this.kubeconfig = join(this.dataDirectory, "admin.kubeconfig");
     this.#logPath = `${this.dataDirectory}.log`;

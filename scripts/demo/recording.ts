@@ -22,7 +22,7 @@ const isCommand = (line: string): boolean => line.startsWith("$ ");
  * @param output the demo's stdout, without colors
  * @throws if no heading contains `poster`
  */
-export function drawRecording(output: string, poster: string): string {
+export function drawDemoAnimation(output: string, poster: string): string {
   const scenes = splitScenes(output);
   const still = scenes.find(([heading]) => heading!.includes(poster));
   if (still === undefined) throw new Error(`the demo has no step "${poster}"`);

@@ -1,7 +1,7 @@
 /** Sends the demo's requests to the web servers in examples/web.yaml. */
 import { request as httpsRequest } from "node:https";
 import { errorMessage } from "#lib/base/index.ts";
-import type { CommandLine } from "./cluster.ts";
+import type { AgentCli } from "./cluster.ts";
 import { waitFor } from "./terminal.ts";
 
 interface Answer {
@@ -22,7 +22,7 @@ async function request(url: string): Promise<Answer> {
 }
 
 /** Sends requests until `pods` different pods have responded, and prints their responses. */
-export async function showAnswers(url: string, pods: number): Promise<void> {
+export async function showPodResponses(url: string, pods: number): Promise<void> {
   const seen = new Map<string, { answer: Answer; count: number }>();
   for (let i = 0; i < pods * 60 && seen.size < pods; i += 1) {
     const answer = await request(url);
@@ -36,7 +36,7 @@ export async function showAnswers(url: string, pods: number): Promise<void> {
 }
 
 /** Sends requests while `work` runs, and throws if any fails. */
-export async function withRequests(url: string, work: () => Promise<void>): Promise<void> {
+export async function withBackgroundRequests(url: string, work: () => Promise<void>): Promise<void> {
   let running = true;
   const versions = new Map<string, number>();
   const failures: string[] = [];
@@ -67,7 +67,7 @@ export async function withRequests(url: string, work: () => Promise<void>): Prom
 const siteHost = "shop.example.com";
 
 /** Exposes the application over HTTPS, and verifies its certificate against only the cluster's ingress CA. */
-export async function showSite(agent: CommandLine, httpsPort: number): Promise<void> {
+export async function showSite(agent: AgentCli, httpsPort: number): Promise<void> {
   await agent.show(["apply", "-f", "examples/site.yaml"]);
   const ask = async () => httpsGet(httpsPort, await agent.read(["certs", "ingress-ca"]));
   const answer = await waitFor(`https://${siteHost}/ answers`, () => ask().catch(() => undefined));

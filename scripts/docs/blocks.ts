@@ -2,7 +2,7 @@
  * Parses a page's fenced code blocks, and the hidden setup commands for their tests. See CONTRIBUTING.md for the rules.
  */
 
-export interface Block {
+export interface CodeBlock {
   /** `docs/guides/ingress.md:12` */
   readonly place: string;
   /** The first word of the fence; `setup` for the comment `<!-- setup`, which readers do not see. */
@@ -14,7 +14,7 @@ export interface Block {
 
 const blockPattern = /^( *)(?:(`{3,})(.*)\n([^]*?)^ *\2$|<!-- (setup.*)\n([^]*?)^ *-->)/gm;
 
-export function readBlocks(file: string, markdown: string): readonly Block[] {
+export function parseCodeBlocks(file: string, markdown: string): readonly CodeBlock[] {
   return [...markdown.matchAll(blockPattern)].map((match) => {
     const [, indent, , fence, code, setup, commands] = match;
     const [, language = "", rest = ""] = /^(\S*)(.*)/.exec(fence ?? setup!)!;
@@ -29,6 +29,6 @@ export function readBlocks(file: string, markdown: string): readonly Block[] {
 }
 
 /** Replaces each block with the result of `replace`, keeping its indentation. */
-export function replaceBlocks(markdown: string, replace: (block: Block) => string): string {
-  return markdown.replace(blockPattern, (text, indent: string) => indent + replace(readBlocks("", text)[0]!));
+export function replaceCodeBlocks(markdown: string, replace: (block: CodeBlock) => string): string {
+  return markdown.replace(blockPattern, (text, indent: string) => indent + replace(parseCodeBlocks("", text)[0]!));
 }

@@ -1,16 +1,27 @@
 /** The layout around each page's text: header, navigation, table of contents and search. */
-import { addressOf, decisionsFile, type Entry, homeFile, type Section, siteRoot } from "./navigation.ts";
-import type { Page } from "./page.ts";
+import {
+  pageUrlOf,
+  decisionsFile,
+  type NavigationEntry,
+  homeFile,
+  type NavigationSection,
+  siteRoot,
+} from "./navigation.ts";
+import type { RenderedPage } from "./page.ts";
 
-export interface Frame {
-  readonly navigation: readonly Section[];
+export interface PageLayoutOptions {
+  readonly navigation: readonly NavigationSection[];
   readonly version: string;
   readonly assets: Readonly<Record<"style" | "script" | "search" | "icon", string>>;
 }
 
 const escape = Bun.escapeHTML;
 
-export function layout(file: string, page: Page, { navigation, version, assets }: Frame): string {
+export function renderPageLayout(
+  file: string,
+  page: RenderedPage,
+  { navigation, version, assets }: PageLayoutOptions,
+): string {
   const listed = file.startsWith("docs/decisions/") ? decisionsFile : file;
   const section = navigation.find(({ entries }) => entries.some((entry) => entry.file === listed));
   const isHome = file === homeFile;
@@ -55,13 +66,13 @@ ${isHome ? "" : outline(page)}
 const icon = (path: string): string =>
   `<svg viewBox="0 0 24 24" width="20" height="20" aria-hidden="true"><path d="${path}"/></svg>`;
 
-function menuSection({ title, entries }: Section, current: string, isOpen: boolean): string {
-  const item = ({ file, title: name }: Entry) =>
-    `<li><a href="${addressOf(file)}"${file === current ? ' aria-current="page"' : ""}>${escape(name)}</a></li>`;
+function menuSection({ title, entries }: NavigationSection, current: string, isOpen: boolean): string {
+  const item = ({ file, title: name }: NavigationEntry) =>
+    `<li><a href="${pageUrlOf(file)}"${file === current ? ' aria-current="page"' : ""}>${escape(name)}</a></li>`;
   return `<details${isOpen ? " open" : ""}><summary>${escape(title)}</summary><ul>${entries.map(item).join("")}</ul></details>`;
 }
 
-function outline({ parts }: Page): string {
+function outline({ parts }: RenderedPage): string {
   const items = parts
     .filter(({ level }) => level === 2 || level === 3)
     .map(({ level, anchor, heading }) => `<li class="level-${level}"><a href="#${anchor}">${escape(heading)}</a></li>`);
@@ -69,12 +80,12 @@ function outline({ parts }: Page): string {
   return `<nav class="outline" aria-label="On this page"><p>On this page</p><ul>${items.join("")}</ul></nav>`;
 }
 
-function neighbours(file: string, navigation: readonly Section[]): string {
+function neighbours(file: string, navigation: readonly NavigationSection[]): string {
   const entries = navigation.flatMap((section) => section.entries);
   const index = entries.findIndex((entry) => entry.file === file);
   if (index < 0) return "";
-  const link = (entry: Entry | undefined, relation: string, label: string) =>
-    entry ? `<a rel="${relation}" href="${addressOf(entry.file)}"><span>${label}</span>${escape(entry.title)}</a>` : "";
+  const link = (entry: NavigationEntry | undefined, relation: string, label: string) =>
+    entry ? `<a rel="${relation}" href="${pageUrlOf(entry.file)}"><span>${label}</span>${escape(entry.title)}</a>` : "";
   const links = link(entries[index - 1], "prev", "Previous") + link(entries[index + 1], "next", "Next");
   return `<nav class="neighbours" aria-label="Previous and next page">${links}</nav>`;
 }

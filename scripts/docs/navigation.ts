@@ -2,15 +2,15 @@
 import { readFileSync } from "node:fs";
 import { posix } from "node:path";
 
-export interface Entry {
+export interface NavigationEntry {
   /** Path in the repository: `docs/guides/ingress.md`. */
   readonly file: string;
   readonly title: string;
 }
 
-export interface Section {
+export interface NavigationSection {
   readonly title: string;
-  readonly entries: readonly Entry[];
+  readonly entries: readonly NavigationEntry[];
 }
 
 export const homeFile = "docs/README.md";
@@ -18,24 +18,24 @@ export const homeFile = "docs/README.md";
 export const decisionsFile = "docs/decisions/README.md";
 export const siteRoot = "/docs/";
 
-export function readNavigation(): readonly Section[] {
+export function readNavigation(): readonly NavigationSection[] {
   const [, ...sections] = readFileSync(homeFile, "utf8").split(/^## /m);
   return sections.map((text) => ({ title: text.split("\n", 1)[0]!, entries: entriesOf(text) }));
 }
 
-function entriesOf(text: string): readonly Entry[] {
+function entriesOf(text: string): readonly NavigationEntry[] {
   const items = [...text.matchAll(/^- \[([^\]]+)\]\(([^)#]+\.md)\)/gm)];
   return items.map(([, title, target]) => ({ title: title!, file: posix.join("docs", target!) }));
 }
 
 /** All Markdown files that become pages. */
-export function pageFiles(navigation: readonly Section[]): readonly string[] {
+export function pageFiles(navigation: readonly NavigationSection[]): readonly string[] {
   const decisions = [...new Bun.Glob("docs/decisions/[0-9]*.md").scanSync()].sort();
   return [homeFile, ...navigation.flatMap(({ entries }) => entries.map(({ file }) => file)), ...decisions];
 }
 
 /** `docs/guides/ingress.md` → `/docs/guides/ingress/`, `docs/README.md` → `/docs/`, `bench/RESULTS.md` → `/docs/bench/results/`. */
-export const addressOf = (file: string): string =>
+export const pageUrlOf = (file: string): string =>
   siteRoot +
   file
     .replace(/^docs\//, "")

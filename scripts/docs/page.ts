@@ -1,16 +1,16 @@
 /** Renders one Markdown file as HTML with Bun, adds GitHub-style anchors, and rewrites links for the site. */
-import { type Block, replaceBlocks } from "./blocks.ts";
+import { type CodeBlock, replaceCodeBlocks } from "./blocks.ts";
 import { highlight } from "./highlight.ts";
 
-export interface Page {
+export interface RenderedPage {
   /** Plain text. */
   readonly title: string;
   readonly html: string;
   /** The text under each heading, starting with the title. */
-  readonly parts: readonly Part[];
+  readonly parts: readonly PageSection[];
 }
 
-export interface Part {
+export interface PageSection {
   readonly level: number;
   readonly anchor: string;
   /** Plain text, as is `text`. */
@@ -19,17 +19,17 @@ export interface Part {
 }
 
 /** Maps Markdown link targets to site URLs. */
-export interface Addresses {
+export interface LinkResolver {
   /** Returns `source` if the target is a repository file that is not on the site. */
   link(target: string): { readonly address: string } | { readonly source: string };
   /** `dark` is the image for the dark theme, if there is one. */
   picture(target: string): { readonly light: string; readonly dark?: string };
 }
 
-export function renderPage(markdown: string, addresses: Addresses): Page {
+export function renderPage(markdown: string, addresses: LinkResolver): RenderedPage {
   // Bun's renderer drops fence attributes, so code blocks are replaced by numbered comments while it runs.
-  const blocks: Block[] = [];
-  const prose = replaceBlocks(markdown, (block) => `<!--block ${blocks.push(block) - 1}-->`);
+  const blocks: CodeBlock[] = [];
+  const prose = replaceCodeBlocks(markdown, (block) => `<!--block ${blocks.push(block) - 1}-->`);
   const html = fitElements(anchorHeadings(Bun.markdown.html(prose)), addresses)
     .replace(/<!--block (\d+)-->/g, (_, number: string) => renderBlock(blocks[Number(number)]!))
     .replace(/<!--[^]*?-->/g, "");
@@ -37,7 +37,7 @@ export function renderPage(markdown: string, addresses: Addresses): Page {
   return { title: parts[0]?.heading ?? "", html, parts };
 }
 
-function renderBlock({ language, marks, text }: Block): string {
+function renderBlock({ language, marks, text }: CodeBlock): string {
   if (language === "setup") return "";
   const file = marks.get("file");
   const caption = file ? `<div class="file">${Bun.escapeHTML(file)}</div>` : "";
@@ -61,7 +61,7 @@ function anchorHeadings(html: string): string {
   });
 }
 
-function fitElements(html: string, addresses: Addresses): string {
+function fitElements(html: string, addresses: LinkResolver): string {
   // Markdown requires a header row. Drop it if it is empty, and turn empty header cells into data cells.
   const tables = html
     .replace(/<thead>\s*<tr>(<th[^>]*><\/th>)+<\/tr>\s*<\/thead>/g, "")
@@ -96,7 +96,7 @@ function fitElements(html: string, addresses: Addresses): string {
     .transform(flags);
 }
 
-function partsOf(html: string): readonly Part[] {
+function partsOf(html: string): readonly PageSection[] {
   const found = html.matchAll(/<h(\d) id="([^"]*)">([^]*?)<\/h\1>([^]*?)(?=<h\d |$)/g);
   return [...found].map(([, level, anchor, heading, body]) => ({
     level: Number(level),

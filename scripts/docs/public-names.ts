@@ -8,29 +8,34 @@ import { dataPaths } from "#app/config/data-directory/paths.ts";
 import { flagGroups, type NodeFlag } from "#app/config/flags/index.ts";
 import { processIo } from "#cli/system/process-io.ts";
 import { clusterRoutes } from "#cluster/api/routes.ts";
-import { ownDefinitions } from "#cmd/agent/api-server.ts";
+import { kubunCrds } from "#cmd/agent/api-server.ts";
 import { createProgram } from "#cmd/agent/commands.ts";
 import { problemDefinitions } from "#cmd/agent/problems.ts";
-import { classAnnotations, ownPrefix, routeAnnotations } from "#features/ingress/api/routing/annotations/tables.ts";
-import { formats } from "#lib/base/index.ts";
+import {
+  classAnnotations,
+  kubunAnnotationPrefix,
+  routeAnnotations,
+} from "#features/ingress/api/routing/annotations/tables.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { scanSourceNames } from "./source-names.ts";
 
 export const publicNamesPath = "docs/reference/public-names.txt";
 
 /** Returns sorted lines of the form `CATEGORY NAME`. */
 export async function listPublicNames(): Promise<readonly string[]> {
-  const kinds = ownDefinitions.map(({ spec }) => spec).filter(({ group }) => group.endsWith("kubun.dev"));
-  const proxyAnnotations = [...routeAnnotations[ownPrefix]!, ...classAnnotations[ownPrefix]!].flatMap(
-    ({ names }) => names,
-  );
+  const kinds = kubunCrds.map(({ spec }) => spec).filter(({ group }) => group.endsWith("kubun.dev"));
+  const proxyAnnotations = [
+    ...routeAnnotations[kubunAnnotationPrefix]!,
+    ...classAnnotations[kubunAnnotationPrefix]!,
+  ].flatMap(({ names }) => names);
   const declared = {
     api: kinds.flatMap(({ names, versions }) => schemaFields(versions[0]!.schema!.openAPIV3Schema!, names.kind)),
     cli: commandsAndFlags(await createProgram(processIo()), "agent"),
     config: nodeOptions.map((option) => option.attributeName()),
     file: dataFiles(),
-    format: Object.keys(formats),
+    format: Object.keys(formatVersions),
     http: clusterRoutes,
-    key: [...rolloutAnnotations, ...proxyAnnotations.map((name) => ownPrefix + name)],
+    key: [...rolloutAnnotations, ...proxyAnnotations.map((name) => kubunAnnotationPrefix + name)],
     problem: Object.keys(problemDefinitions),
   };
   const lines = Object.entries(declared).flatMap(([category, names]) => names.map((name) => `${category} ${name}`));

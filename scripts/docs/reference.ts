@@ -5,13 +5,13 @@ import { flagGroups, type NodeFlag } from "#app/config/flags/index.ts";
 import { markExperimental } from "#cli/program/help.ts";
 import { flagGroupTitles } from "#cli/program/node-flags.ts";
 import { processIo } from "#cli/system/process-io.ts";
-import { ownDefinitions } from "#cmd/agent/api-server.ts";
+import { kubunCrds } from "#cmd/agent/api-server.ts";
 import { createProgram } from "#cmd/agent/commands.ts";
 import { problemDefinitions } from "#cmd/agent/problems.ts";
 import { nginxPrefix, routeAnnotations } from "#features/ingress/api/routing/index.ts";
 
 /** The name in the `<!-- written by … -->` marker of each generated section. */
-export const writer = "scripts/reference.ts";
+export const referenceGeneratorName = "scripts/reference.ts";
 
 /** Returns the Markdown of each generated section, by the path of its page. */
 export async function generateReference(): Promise<ReadonlyMap<string, string>> {
@@ -76,7 +76,7 @@ function describeNodeFlags(): string {
 }
 
 function describeKinds(): string {
-  const sorted = ownDefinitions.toSorted((a, b) => a.spec.names.kind.localeCompare(b.spec.names.kind));
+  const sorted = kubunCrds.toSorted((a, b) => a.spec.names.kind.localeCompare(b.spec.names.kind));
   const kinds = sorted.map(({ spec: { group, names, scope, versions } }) => {
     const { name: version, schema } = versions[0]!;
     const { description = "", properties } = schema!.openAPIV3Schema!;

@@ -1,6 +1,6 @@
 /** A minimal shell parser for the documentation: finds where each command ends, and splits it into words. */
 
-export interface Step {
+export interface DocShellCommand {
   /** `$ ` or `m1$ `; empty in a script. */
   readonly prompt: string;
   /** May have several lines. */
@@ -10,12 +10,12 @@ export interface Step {
 }
 
 /** Parses the commands in an `sh` block. */
-export function readScript(text: string): readonly Step[] {
+export function parseShellScript(text: string): readonly DocShellCommand[] {
   const lines = text.trimEnd().split("\n");
-  const steps: Step[] = [];
+  const steps: DocShellCommand[] = [];
   while (lines.length > 0) {
     const command = takeCommand(lines);
-    if (programsOf(command).length > 0) steps.push({ prompt: "", command, output: "" });
+    if (splitSimpleCommands(command).length > 0) steps.push({ prompt: "", command, output: "" });
   }
   return steps;
 }
@@ -23,9 +23,9 @@ export function readScript(text: string): readonly Step[] {
 const promptPattern = /^[\w-]*\$ /;
 
 /** Parses the commands and outputs in a `console` block. Throws unless it starts with a prompt. */
-export function readTranscript(text: string): readonly Step[] {
+export function readTranscript(text: string): readonly DocShellCommand[] {
   const lines = text.trimEnd().split("\n");
-  const steps: Step[] = [];
+  const steps: DocShellCommand[] = [];
   while (lines.length > 0) {
     const [prompt] = promptPattern.exec(lines[0]!) ?? [];
     if (prompt === undefined) throw new Error(`a console block must begin with "$ ", not with "${lines[0]}"`);
@@ -55,7 +55,7 @@ function isComplete(command: string): boolean {
   const tokens = tokensOf(command);
   const isOpen = (token: string) => /^['"\\]$/.test(token) || (token.startsWith("<<") && !token.includes("\n"));
   if (tokens.some(isOpen) || ["|", "&&", "||"].includes(tokens.at(-1) ?? "")) return false;
-  const firstWords = programsOf(command).map(([first]) => first!);
+  const firstWords = splitSimpleCommands(command).map(([first]) => first!);
   const count = (...words: string[]) => firstWords.filter((word) => words.includes(word)).length;
   return count("for", "while", "until", "if", "case") === count("done", "fi", "esac");
 }
@@ -63,7 +63,7 @@ function isComplete(command: string): boolean {
 /**
  * Splits a command line into each simple command's words, without quotes and redirections: `a b | c` → `[a, b], [c]`.
  */
-export function programsOf(command: string): readonly (readonly string[])[] {
+export function splitSimpleCommands(command: string): readonly (readonly string[])[] {
   const programs: string[][] = [[]];
   let isFileName = false;
   for (const token of tokensOf(command)) {

@@ -4,9 +4,9 @@ import { posix } from "node:path";
 import { logoSvg } from "#dashboard/model/logo.ts";
 import type { WebAssets } from "#lib/web-assets/index.ts";
 import { version } from "../../package.json";
-import { type Frame, layout } from "./layout.ts";
-import { addressOf, homeFile, pageFiles, readNavigation, siteRoot } from "./navigation.ts";
-import { type Addresses, type Page, renderPage } from "./page.ts";
+import { type PageLayoutOptions, renderPageLayout } from "./layout.ts";
+import { pageUrlOf, homeFile, pageFiles, readNavigation, siteRoot } from "./navigation.ts";
+import { type LinkResolver, type RenderedPage, renderPage } from "./page.ts";
 
 /** SVG images contain style elements, and some browsers apply the policy to them. */
 const contentSecurityPolicy =
@@ -28,7 +28,7 @@ export async function buildDocs(): Promise<WebAssets> {
 
   const asset = (name: string) => addAsset(files, name, readFileSync(`${browserFolder}/${name}`));
   const search = await bundleSearch(addAsset(files, "parts.json", searchParts(pages)));
-  const frame: Frame = {
+  const frame: PageLayoutOptions = {
     navigation,
     version,
     assets: {
@@ -39,15 +39,15 @@ export async function buildDocs(): Promise<WebAssets> {
     },
   };
   for (const [file, page] of pages)
-    files.set(`${addressOf(file).slice(siteRoot.length)}index.html`, layout(file, page, frame));
-  files.set("404.html", layout("", render(homeFile, notFound), frame));
+    files.set(`${pageUrlOf(file).slice(siteRoot.length)}index.html`, renderPageLayout(file, page, frame));
+  files.set("404.html", renderPageLayout("", render(homeFile, notFound), frame));
   return { files, contentSecurityPolicy, fallback: { file: "404.html", status: 404 } };
 }
 
 const examplePage = (file: string): string =>
   `# ${file}\n\n\`\`\`yaml file=${posix.basename(file)}\n${readFileSync(file, "utf8")}\`\`\`\n`;
 
-function addressesFrom(file: string, sources: ReadonlyMap<string, string>, files: Files): Addresses {
+function addressesFrom(file: string, sources: ReadonlyMap<string, string>, files: Files): LinkResolver {
   const pathOf = (target: string) => posix.join(posix.dirname(file), target);
   const addPicture = (path: string) => addAsset(files, posix.basename(path), readFileSync(path));
   return {
@@ -56,7 +56,7 @@ function addressesFrom(file: string, sources: ReadonlyMap<string, string>, files
       const [name = "", anchor] = target.split("#");
       const path = pathOf(name);
       const page = [path, posix.join(path, "README.md")].find((each) => sources.has(each));
-      return page ? { address: addressOf(page) + (anchor ? `#${anchor}` : "") } : { source: path };
+      return page ? { address: pageUrlOf(page) + (anchor ? `#${anchor}` : "") } : { source: path };
     },
     picture(target) {
       const dark = pathOf(target.replace(/\.\w+$/, "-dark$&"));
@@ -73,12 +73,12 @@ function addAsset(files: Files, name: string, content: string | Uint8Array): str
 }
 
 /** The search index as JSON. Guides rank above the reference, and pages for contributors rank last. */
-function searchParts(pages: ReadonlyMap<string, Page>): string {
+function searchParts(pages: ReadonlyMap<string, RenderedPage>): string {
   const parts = [...pages]
     .filter(([file]) => file !== homeFile)
     .flatMap(([file, { title, parts: own }]) =>
       own.map(({ level, anchor, heading, text }) => ({
-        address: addressOf(file) + (level === 1 ? "" : `#${anchor}`),
+        address: pageUrlOf(file) + (level === 1 ? "" : `#${anchor}`),
         page: title,
         heading,
         text,

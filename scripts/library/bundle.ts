@@ -4,18 +4,18 @@ import { dirname, join, resolve } from "node:path";
 import type { BunPlugin } from "bun";
 import { withoutHostModules } from "./host-modules.ts";
 
-export type Target = "node" | "browser";
+export type BundleTarget = "node" | "browser";
 
 const root = resolve(import.meta.dir, "../..");
 
 /** Returns the bundle as a single module. Throws if it imports a module that the target lacks. */
-export async function bundleLibrary(target: Target): Promise<string> {
+export async function bundleLibrary(target: BundleTarget): Promise<string> {
   const { outputs } = await Bun.build({
     entrypoints: [join(root, `cmd/library/${target}.ts`)],
     target,
     // Stack traces in tests should be readable.
     minify: target === "browser" || { syntax: true },
-    ...portableOptions(target, `./globals.${target}.js`),
+    ...portableBuildOptions(target, `./globals.${target}.js`),
   });
   const code = await outputs[0]!.text();
   const lacking = new Bun.Transpiler({ loader: "js" })
@@ -27,7 +27,7 @@ export async function bundleLibrary(target: Target): Promise<string> {
 }
 
 /** Returns the module with the polyfills and the replaced globals, which every bundle imports first. */
-export async function bundleGlobals(target: Target): Promise<string> {
+export async function bundleGlobals(target: BundleTarget): Promise<string> {
   const entrypoints = [join(import.meta.dir, `globals.${target}.ts`)];
   const { outputs } = await Bun.build({ entrypoints, minify: true, define: isLibrary, plugins: [resolveFor(target)] });
   return outputs[0]!.text();
@@ -39,7 +39,7 @@ const bufferFunctions = ["alloc", "allocUnsafe", "byteLength", "compare", "conca
 const browserGlobals = ["Request", ...bufferFunctions.map((name) => `Buffer.${name}`)];
 
 /** Returns the bundler options for code that runs without Bun. `globalsUrl` locates the result of `bundleGlobals`. */
-export const portableOptions = (target: Target, globalsUrl: string) => ({
+export const portableBuildOptions = (target: BundleTarget, globalsUrl: string) => ({
   banner: `import * as globals$ from "${globalsUrl}";`,
   define: {
     ...isLibrary,
@@ -54,7 +54,7 @@ export const portableOptions = (target: Target, globalsUrl: string) => ({
  * Index files also export modules that need Linux or Bun. None has import side effects, so the bundler may drop them.
  * For browsers, `x.browser.ts` replaces `x.ts`.
  */
-const resolveFor = (target: Target): BunPlugin => ({
+const resolveFor = (target: BundleTarget): BunPlugin => ({
   name: "sources of the library",
   setup(build) {
     build.onResolve({ filter: /^(node:|bun\b)/ }, ({ path }) => {

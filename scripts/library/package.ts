@@ -5,7 +5,7 @@ import { engines, license, version } from "../../package.json";
 import { bundleGlobals, bundleLibrary } from "./bundle.ts";
 import { declarationsOf } from "./declarations.ts";
 
-export const manifest = {
+export const libraryPackageJson = {
   name: "@kubun/cluster",
   version,
   description: "A Kubernetes cluster with simulated containers, in a test or in a browser tab",
@@ -28,7 +28,7 @@ export function startCluster(options?: ClusterOptions): Promise<Cluster>;
 export async function buildLibrary(folder: string): Promise<void> {
   const types = await declarationsOf("lab/library/public.ts");
   const files = {
-    "package.json": `${JSON.stringify(manifest, null, 2)}\n`,
+    "package.json": `${JSON.stringify(libraryPackageJson, null, 2)}\n`,
     "README.md": await Bun.file("docs/guides/library.md").text(),
     LICENSE: await Bun.file("LICENSE").text(),
     "node.js": await bundleLibrary("node"),

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Failure, readTestRun } from "../test/outcome.ts";
+import { type TestFailure, readTestRun } from "../test/outcome.ts";
 import type { TestFile } from "./plan.ts";
 import type { MutantCoverage } from "./preload.ts";
 import { type Sandbox, sandboxRoot } from "./sandbox.ts";
@@ -10,7 +10,7 @@ import { type Sandbox, sandboxRoot } from "./sandbox.ts";
 export interface Baseline {
   /** The files that passed. A file that fails without a mutant would seem to kill every mutant. */
   readonly tests: readonly TestFile[];
-  readonly failures: readonly Failure[];
+  readonly failures: readonly TestFailure[];
 }
 
 /** Runs `files` in one process. */

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { criticalGlobs } from "./areas.ts";
 import type { Mutant } from "./instrument.ts";
-import { sampleMutants, type TestFile, testsFor } from "./plan.ts";
+import { sampleMutants, type TestFile, testsCoveringMutant } from "./plan.ts";
 import { testMutant } from "./verdict.ts";
 
 const mutants = Array.from({ length: 50 }, (_, line): Mutant => ({
@@ -37,7 +37,7 @@ test("the module's own test runs first, then those that execute most of the modu
     testFile("wide", ["0", "1"]),
     testFile("src/a.test.ts", ["0"]),
   ];
-  const order = testsFor(mutants[0]!, mutants, tests).map(({ file }) => file);
+  const order = testsCoveringMutant(mutants[0]!, mutants, tests).map(({ file }) => file);
   expect(order).toEqual(["src/a.test.ts", "wide", "narrow", "loads"]);
 });
 

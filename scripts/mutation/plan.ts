@@ -30,10 +30,14 @@ export function sampleMutants(
  * Returns the test files that execute a mutant, starting with the most likely to kill it: the module's own unit
  * test, and then the files that execute most of that module. `siblings` are all mutants of the module.
  */
-export function testsFor(mutant: Mutant, siblings: readonly Mutant[], tests: readonly TestFile[]): readonly TestFile[] {
+export function testsCoveringMutant(
+  mutant: Mutant,
+  siblings: readonly Mutant[],
+  tests: readonly TestFile[],
+): readonly TestFile[] {
   const ownTest = mutant.file.replace(/\.tsx?$/, ".test.ts");
   return tests
-    .filter((test) => executes(test, mutant))
+    .filter((test) => coversMutant(test, mutant))
     .map((test) => ({
       test,
       share: test.file === ownTest ? Infinity : siblings.filter(({ id }) => test.reached.has(id)).length,
@@ -43,4 +47,5 @@ export function testsFor(mutant: Mutant, siblings: readonly Mutant[], tests: rea
     .map(({ test }) => test);
 }
 
-export const executes = ({ reached, loaded }: TestFile, { id }: Mutant): boolean => reached.has(id) || loaded.has(id);
+export const coversMutant = ({ reached, loaded }: TestFile, { id }: Mutant): boolean =>
+  reached.has(id) || loaded.has(id);

@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { lastLine, run, type RunResult } from "../run.ts";
-import { lateOptimization } from "../test/execute.ts";
+import { delayedJitEnv } from "../test/execute.ts";
 import { ensureTool } from "../tools.ts";
 
 export interface SandboxOptions {
@@ -62,7 +62,7 @@ export async function createSandbox(paths: readonly string[]): Promise<Sandbox> 
   const sandbox: Sandbox = {
     directory,
     run(command, { timeoutMs, env = {}, writable }) {
-      const variables = Object.entries({ ...lateOptimization, ...env }).flatMap(([name, value]) => [
+      const variables = Object.entries({ ...delayedJitEnv, ...env }).flatMap(([name, value]) => [
         "--setenv",
         name,
         value,

@@ -5,7 +5,7 @@ import type { Mutant } from "./instrument.ts";
 import type { TestFile } from "./plan.ts";
 import type { Sandbox } from "./sandbox.ts";
 
-export interface Verdict {
+export interface MutantResult {
   /** Stryker's mutant states. `killed` and `timeout` count as detected. */
   readonly status: "killed" | "timeout" | "survived" | "no coverage";
   /** The test files that ran. If the mutant was detected, the last file detected it. */
@@ -21,7 +21,7 @@ export async function testMutant(
   sandbox: Pick<Sandbox, "run">,
   { id }: Mutant,
   candidates: readonly TestFile[],
-): Promise<Verdict> {
+): Promise<MutantResult> {
   const deadlineMs = performance.now() + mutantMsMax;
   const tests: string[] = [];
   for (const candidate of candidates.slice(0, filesMax)) {
@@ -49,4 +49,4 @@ function passesAlone(sandbox: Pick<Sandbox, "run">, test: TestFile): Promise<boo
   );
 }
 
-export const isDetected = ({ status }: Verdict): boolean => status === "killed" || status === "timeout";
+export const isDetected = ({ status }: MutantResult): boolean => status === "killed" || status === "timeout";

@@ -4,8 +4,8 @@ import type { BunPlugin } from "bun";
 import { logoUrl } from "#dashboard/model/logo.ts";
 import type { WebAssets } from "#lib/web-assets/index.ts";
 import { sandboxScript } from "#playground/sandbox-document.ts";
-import { bundleForBrowser, firstChunks } from "../browser-bundle.ts";
-import { bundleGlobals, portableOptions } from "../library/bundle.ts";
+import { bundleForBrowser, initialChunks } from "../browser-bundle.ts";
+import { bundleGlobals, portableBuildOptions } from "../library/bundle.ts";
 
 const sources = resolve(import.meta.dir, "../../src");
 const entries = ["main.tsx", "cluster-worker.ts", "dashboard-frame.tsx"].map((name) =>
@@ -26,7 +26,7 @@ const policy = [
 export async function buildPlayground(): Promise<WebAssets> {
   const globals = await bundleGlobals("browser");
   const globalsName = `globals-${Bun.hash(globals).toString(36).slice(-8)}.js`;
-  const portable = portableOptions("browser", `./${globalsName}`);
+  const portable = portableBuildOptions("browser", `./${globalsName}`);
   // The page and the worker share their chunks, so the browser downloads each module once.
   const scripts = await bundleForBrowser(entries, {
     splitting: true,
@@ -46,7 +46,7 @@ export async function buildPlayground(): Promise<WebAssets> {
   const [main, worker, dashboardScript] = scripts.entries.map(addressOf);
   const [ownStyles, dashboardStyles] = styles.entries.map(addressOf);
   const scriptFiles = new Map(scripts.files).set(globalsName, globals);
-  const preloads = firstChunks(scriptFiles, scripts.entries[0]!).map(addressOf);
+  const preloads = initialChunks(scriptFiles, scripts.entries[0]!).map(addressOf);
   const page = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

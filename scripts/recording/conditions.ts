@@ -1,6 +1,6 @@
 /** Describes the conditions of a benchmark run, and decides whether it may be recorded. Pure. */
 
-export interface Conditions {
+export interface RunConditions {
   /** Ends with `-dirty` if the sources differ from the commit. */
   readonly commit: string;
   readonly cores: number;
@@ -13,16 +13,16 @@ export interface Conditions {
   readonly date: string;
 }
 
-export function describeMachine({ cores, processor, memoryGiB, kernel, load, date }: Conditions): string {
+export function describeMachine({ cores, processor, memoryGiB, kernel, load, date }: RunConditions): string {
   return `${cores} cores of ${processor}, ${memoryGiB} GiB, Linux ${kernel}; load before the run ${load.toFixed(1)}; ${date}`;
 }
 
 const busyShareMax = 0.25;
 
 /** Returns why this run must not be recorded, or undefined. `flags` excludes `--record`. */
-export function refusalOf(
+export function reasonNotToRecord(
   flags: readonly string[],
-  { cores, load }: Pick<Conditions, "cores" | "load">,
+  { cores, load }: Pick<RunConditions, "cores" | "load">,
 ): string | undefined {
   if (flags.length > 0)
     return `Nothing is recorded with ${flags.join(" ")}: recordings must use the benchmark's default sizes.`;

@@ -2,13 +2,13 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus, release, totalmem } from "node:os";
 import { mustRun } from "../run.ts";
-import type { Conditions } from "./conditions.ts";
+import type { RunConditions } from "./conditions.ts";
 import { replaceSection } from "./sections.ts";
 
 const loadWindowMs = 3_000;
 
 /** Samples CPU load for three seconds. Call it before the run. */
-export async function readConditions(): Promise<Conditions> {
+export async function readRunConditions(): Promise<RunConditions> {
   return {
     commit: await readCommit(),
     cores: cpus().length,

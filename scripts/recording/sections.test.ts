@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
-import { formatSection, markdownTable, readSection, replaceSection, withoutSections } from "./sections.ts";
+import { formatSection, markdownTable, readSection, replaceSection, withoutGeneratedSections } from "./sections.ts";
 
 const page = (first: string) => `a\n${formatSection("run", first)}\nb\n${formatSection("run --all", "two")}\nc`;
 
 test("a writer replaces only its own section, and its text is inserted literally", () => {
   expect(replaceSection(page("one"), "run", "costs $& more")).toBe(page("costs $& more"));
   expect(readSection(page("one"), "run --all")).toBe("two");
-  expect(withoutSections(page("one"))).toBe("a\n\nb\n\nc");
+  expect(withoutGeneratedSections(page("one"))).toBe("a\n\nb\n\nc");
 });
 
 test("a document without the writer's markers is rejected", () => {

@@ -19,7 +19,7 @@ export function replaceSection(document: string, writer: string, text: string): 
 }
 
 /** Returns only the handwritten text. */
-export const withoutSections = (document: string): string =>
+export const withoutGeneratedSections = (document: string): string =>
   document.replace(new RegExp(`${beginOf(".*")}[^]*?${end}`, "g"), "");
 
 const patternOf = (writer: string): RegExp => new RegExp(`${RegExp.escape(beginOf(writer))}([^]*?)${end}`);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { kubernetesTag } from "#api/index.ts";
 import { packages } from "../../package-lock.json";
 
-export interface Component {
+export interface SbomComponent {
   readonly type: "library" | "data";
   readonly name: string;
   readonly version?: string;
@@ -17,7 +17,7 @@ export interface Component {
 }
 
 /** The build reads schemas and descriptions from these projects. */
-const data: readonly Component[] = [
+const data: readonly SbomComponent[] = [
   { name: "Kubernetes", version: kubernetesTag, purl: `pkg:golang/k8s.io/api@${kubernetesTag.replace("v1", "v0")}` },
   { name: "Kubernetes Gateway API", purl: "pkg:golang/sigs.k8s.io/gateway-api" },
   { name: "Compose Specification", purl: "pkg:github/compose-spec/compose-spec" },
@@ -35,8 +35,8 @@ interface Locked {
 }
 
 /** Lists every installed package that is needed at run time. The compiler leaves out the code of some of them. */
-export function findComponents(): readonly Component[] {
-  const found = new Map<string, Component>();
+export function findSbomComponents(): readonly SbomComponent[] {
+  const found = new Map<string, SbomComponent>();
   for (const [folder, { version, license, dev }] of Object.entries<Locked>(packages)) {
     const name = folder.split("node_modules/").at(-1)!;
     if (name === "" || dev || name.startsWith("@oven/") || !existsSync(folder)) continue;
@@ -75,7 +75,7 @@ function olderLicenseIn(folder: string): string {
   return licenses.map(({ type }) => type).join(" OR ");
 }
 
-export function formatNotices(components: readonly Component[]): string {
+export function formatNotices(components: readonly SbomComponent[]): string {
   const rule = "=".repeat(80);
   const sections = components.map(
     ({ name, version, license, notice }) =>
@@ -85,7 +85,7 @@ export function formatNotices(components: readonly Component[]): string {
 }
 
 export function formatCycloneDx(
-  components: readonly Component[],
+  components: readonly SbomComponent[],
   { version, time }: { version: string; time: Date },
 ): string {
   const document = {

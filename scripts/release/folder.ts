@@ -2,7 +2,7 @@
 import { type KeyObject, sign } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { formatPublicKey, signatureName, sumsName } from "#cli/arguments/release-signature.ts";
+import { formatPublicKey, signatureFileName, checksumsFileName } from "#cli/arguments/release-signature.ts";
 import { sha256OfFile } from "#cluster/upgrade/io.ts";
 
 export const releaseFolder = "dist/release";
@@ -22,7 +22,7 @@ export async function finishReleaseFolder(folder: string, key?: KeyObject): Prom
   writeFileSync(join(folder, "install.sh"), script.replace("own_key=''", trusted), { mode: 0o755 });
   let sums = "";
   for (const file of readdirSync(folder).toSorted()) sums += `${await sha256OfFile(join(folder, file))}  ${file}\n`;
-  writeFileSync(join(folder, sumsName), sums);
-  if (key) writeFileSync(join(folder, signatureName), sign(null, Buffer.from(sums), key));
-  return `${folder}/${sumsName} has the checksum ${Bun.SHA256.hash(sums, "hex")}`;
+  writeFileSync(join(folder, checksumsFileName), sums);
+  if (key) writeFileSync(join(folder, signatureFileName), sign(null, Buffer.from(sums), key));
+  return `${folder}/${checksumsFileName} has the checksum ${Bun.SHA256.hash(sums, "hex")}`;
 }

@@ -6,13 +6,13 @@ import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import { sha256OfFile } from "#cluster/upgrade/io.ts";
 import { type ArchiveBlob, type ImageToWrite, writeArchive } from "#node/runtime/images/archive-writer.ts";
-import { rootTar } from "#node/runtime/images/build-self.ts";
+import { rootfsTar } from "#node/runtime/images/build-self.ts";
 import { unpackDebianPackages } from "../debian.ts";
 import { mustRun } from "../run.ts";
 import { noticesName, type ReleasePlan } from "./plan.ts";
-import { type Platform, programNameOf } from "./platforms.ts";
+import { type Platform, binaryNameOf } from "./platforms.ts";
 
-export async function makeImage(plan: ReleasePlan): Promise<void> {
+export async function makeReleaseImage(plan: ReleasePlan): Promise<void> {
   const images: ImageToWrite[] = [];
   for (const platform of plan.platforms) if (platform.os === "linux") images.push(await imageFor(platform, plan));
   const archive = writeArchive(images, { indexName: plan.image });
@@ -23,13 +23,13 @@ async function imageFor(platform: Platform, plan: ReleasePlan): Promise<ImageToW
   const { architecture } = platform;
   const { work, folder, version, repository } = plan;
   const files = new Map([
-    ["/usr/bin/agent", join(folder, programNameOf(platform))],
+    ["/usr/bin/agent", join(folder, binaryNameOf(platform))],
     ["/usr/share/doc/kubun/LICENSE", "LICENSE"],
     [`/usr/share/doc/kubun/${noticesName}`, join(folder, noticesName)],
   ]);
   const layers = [
     await layerOf(await libraryTar(architecture, work), join(work, `libc-${architecture}.tar.gz`)),
-    await layerOf(rootTar(files), join(work, `agent-${architecture}.tar.gz`)),
+    await layerOf(rootfsTar(files), join(work, `agent-${architecture}.tar.gz`)),
   ];
   const labels = { title: "kubun", version, licenses: "Apache-2.0", ...(repository && { source: repository }) };
   const config = JSON.stringify({

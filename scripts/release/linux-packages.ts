@@ -8,7 +8,7 @@ import { description, license } from "../../package.json";
 import { builtGoModule, ensureGoModule } from "../go-programs.ts";
 import { mustRun } from "../run.ts";
 import { noticesName, type ReleasePlan } from "./plan.ts";
-import { programNameOf } from "./platforms.ts";
+import { binaryNameOf } from "./platforms.ts";
 
 const afterInstallation = `#!/bin/sh
 if [ -e /etc/systemd/system/kubun.service ]; then
@@ -48,7 +48,7 @@ export async function makeLinuxPackages({
       overrides: { deb: { depends: ["libc6 (>= 2.17)"] }, rpm: { depends: ["glibc >= 2.17"] } },
       rpm: { buildhost: "localhost" },
       contents: [
-        file(join(folder, programNameOf(platform)), "/usr/bin/agent", 0o755),
+        file(join(folder, binaryNameOf(platform)), "/usr/bin/agent", 0o755),
         { src: "agent", dst: "/usr/bin/kubun", type: "symlink" },
         { dst: "/usr/share/doc/kubun", type: "dir" },
         file("LICENSE", "/usr/share/doc/kubun/LICENSE"),

@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { description, engines, license } from "../../package.json";
 import { mustRun } from "../run.ts";
 import { noticesName, type ReleasePlan } from "./plan.ts";
-import { type Platform, programNameOf } from "./platforms.ts";
+import { type Platform, binaryNameOf } from "./platforms.ts";
 
 /** Must match the package name in launcher.cjs. */
 const packageOf = ({ os, cpu }: Platform): string => `@kubun/${os}-${cpu}`;
@@ -16,7 +16,7 @@ export async function makeNpmPackages(plan: ReleasePlan): Promise<void> {
   const { platforms, folder, version } = plan;
   for (const platform of platforms) {
     const { os, cpu, suffix } = platform;
-    await pack(plan, {
+    await packNpmPackage(plan, {
       manifest: {
         name: packageOf(platform),
         description: `The kubun binary for ${platform.name}`,
@@ -26,10 +26,10 @@ export async function makeNpmPackages(plan: ReleasePlan): Promise<void> {
         // Yarn cannot execute a binary inside its zip archives.
         preferUnplugged: true,
       },
-      files: { [`agent${suffix}`]: join(folder, programNameOf(platform)), [noticesName]: join(folder, noticesName) },
+      files: { [`agent${suffix}`]: join(folder, binaryNameOf(platform)), [noticesName]: join(folder, noticesName) },
     });
   }
-  await pack(plan, {
+  await packNpmPackage(plan, {
     manifest: {
       name: "kubun",
       description,
@@ -48,7 +48,7 @@ interface Package {
 }
 
 /** Adds one package's tarball to the release directory. */
-export async function pack(
+export async function packNpmPackage(
   { work, folder, version, repository }: ReleasePlan,
   { manifest, files }: Package,
 ): Promise<void> {

@@ -31,4 +31,4 @@ export const platforms: readonly Platform[] = (["linux", "darwin", "windows"] as
 
 export const linuxPlatforms = platforms.filter(({ os }) => os === "linux");
 
-export const programNameOf = ({ name, suffix }: Platform): string => `agent-${name}${suffix}`;
+export const binaryNameOf = ({ name, suffix }: Platform): string => `agent-${name}${suffix}`;

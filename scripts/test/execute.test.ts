@@ -3,12 +3,12 @@ import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { testFolder } from "#test/support/test-folder.ts";
-import { execute } from "./execute.ts";
-import type { Work } from "./plan.ts";
+import { executeJob } from "./execute.ts";
+import type { JobAction } from "./plan.ts";
 
-async function outcomeOf(work: Work) {
+async function outcomeOf(work: JobAction) {
   const job = { name: "job", stage: "in process", needs: [], isExclusive: false, work } as const;
-  return (await execute(job, { testArguments: [], isVerbose: false })).outcome;
+  return (await executeJob(job, { testArguments: [], isVerbose: false })).outcome;
 }
 
 function outcomeOfFile(body: string) {

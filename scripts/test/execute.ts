@@ -6,11 +6,18 @@ import { errorMessage } from "#lib/base/index.ts";
 import { testMsMax } from "#test/support/timeout.ts";
 import { cachedTool } from "../tools.ts";
 import { type Download, downloads } from "./downloads.ts";
-import { failed, type Outcome, readTestRun, skipped, succeeded, tail } from "./outcome.ts";
-import type { Job } from "./plan.ts";
-import { type Environment, usesBinary } from "./tiers.ts";
+import {
+  failedOutcome,
+  type TestJobOutcome,
+  readTestRun,
+  skippedOutcome,
+  passedOutcome,
+  outputTail,
+} from "./outcome.ts";
+import type { TestJob } from "./plan.ts";
+import { type TestEnvironment, usesBinary } from "./tiers.ts";
 
-export interface ExecuteOptions {
+export interface ExecuteJobOptions {
   /** Extra arguments for `bun test`, such as `-t NAME`. */
   readonly testArguments: readonly string[];
   /** Shows the output while the job runs. */
@@ -21,8 +28,8 @@ export interface ExecuteOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface Execution {
-  readonly outcome: Outcome;
+export interface JobExecution {
+  readonly outcome: TestJobOutcome;
   readonly output: string;
   readonly processorSeconds: number;
 }
@@ -34,44 +41,52 @@ const jobMsMax = 3_600_000;
  * Most code in a test process runs too briefly to repay JavaScriptCore's optimizing compilers. Starting them later saves
  * a fifth of the CPU time.
  */
-export const lateOptimization = {
+export const delayedJitEnv = {
   BUN_JSC_thresholdForOptimizeSoon: "15000",
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "15000",
   BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "15000",
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "2000000",
 };
 
-export async function execute({ name, work }: Job, options: ExecuteOptions): Promise<Execution> {
+export async function executeJob({ name, work }: TestJob, options: ExecuteJobOptions): Promise<JobExecution> {
   switch (work.type) {
     case "download":
-      return withoutProcess(await download(name, work.download));
+      return executionFromOutcome(await download(name, work.download));
     case "command": {
       const { exitCode, output, processorSeconds } = await spawn(work.command, {}, options);
-      return { outcome: exitCode === 0 ? succeeded : failed(name, tail(output)), output, processorSeconds };
+      return {
+        outcome: exitCode === 0 ? passedOutcome : failedOutcome(name, outputTail(output)),
+        output,
+        processorSeconds,
+      };
     }
     case "tests":
       return runTests(name, work, options);
   }
 }
 
-export const withoutProcess = (outcome: Outcome): Execution => ({ outcome, output: "", processorSeconds: 0 });
+export const executionFromOutcome = (outcome: TestJobOutcome): JobExecution => ({
+  outcome,
+  output: "",
+  processorSeconds: 0,
+});
 
-async function download(name: string, what: Download): Promise<Outcome> {
+async function download(name: string, what: Download): Promise<TestJobOutcome> {
   const skipReason = downloads[what].skipReason();
-  if (skipReason !== undefined) return skipped(name, skipReason);
+  if (skipReason !== undefined) return skippedOutcome(name, skipReason);
   try {
     await downloads[what].ensure();
-    return { ...succeeded, passed: 0 };
+    return { ...passedOutcome, passed: 0 };
   } catch (error) {
-    return failed(name, errorMessage(error));
+    return failedOutcome(name, errorMessage(error));
   }
 }
 
 async function runTests(
   name: string,
-  { files, environment }: { readonly files: readonly string[]; readonly environment: Environment },
-  options: ExecuteOptions,
-): Promise<Execution> {
+  { files, environment }: { readonly files: readonly string[]; readonly environment: TestEnvironment },
+  options: ExecuteJobOptions,
+): Promise<JobExecution> {
   const { testArguments, isVerbose, coverageDirectory } = options;
   const folder = mkdtempSync(join(tmpdir(), "kubun-report-"));
   try {
@@ -92,7 +107,7 @@ async function runTests(
     ];
     const env: Record<string, string> = usesBinary(environment)
       ? { KUBUN_E2E: "1", KUBUN_KUBECTL: cachedTool("kubectl") ?? "" }
-      : lateOptimization;
+      : delayedJitEnv;
     const { exitCode, output, processorSeconds } = await spawn(command, env, options);
     const report = (await reportFile.exists()) ? await reportFile.text() : undefined;
     return { outcome: readTestRun({ name, files, exitCode, output, report }), output, processorSeconds };
@@ -101,7 +116,7 @@ async function runTests(
   }
 }
 
-function prefixOf(environment: Environment): readonly string[] {
+function prefixOf(environment: TestEnvironment): readonly string[] {
   if (environment === "shared") return [];
   const unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
   const inNamespaces = [...unshare, "bash", join(import.meta.dir, "in-namespaces.sh")];
@@ -111,7 +126,7 @@ function prefixOf(environment: Environment): readonly string[] {
 async function spawn(
   command: readonly string[],
   env: Readonly<Record<string, string>>,
-  { isVerbose, signal }: ExecuteOptions,
+  { isVerbose, signal }: ExecuteJobOptions,
 ) {
   const child = Bun.spawn([...command], {
     stdin: "ignore",

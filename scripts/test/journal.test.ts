@@ -3,8 +3,8 @@ import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cannotRun } from "#test/support/skip.ts";
 import { testFolder } from "#test/support/test-folder.ts";
-import { openJournal } from "./journal.ts";
-import { failed, skipped, succeeded } from "./outcome.ts";
+import { openTestResultCache } from "./journal.ts";
+import { failedOutcome, skippedOutcome, passedOutcome } from "./outcome.ts";
 
 /** Creates a repository in which a.test.ts has passed. */
 function repository(): string {
@@ -12,11 +12,11 @@ function repository(): string {
   Bun.spawnSync(["git", "init", root]);
   writeFileSync(join(root, ".gitignore"), ".cache/\n");
   writeFileSync(join(root, "a.ts"), "1");
-  openJournal({ seed: 1 }, root)!.record(["a.test.ts"], succeeded);
+  openTestResultCache({ seed: 1 }, root)!.record(["a.test.ts"], passedOutcome);
   return root;
 }
 
-const passedIn = (root: string, seed = 1) => [...openJournal({ seed }, root)!.passedFiles()];
+const passedIn = (root: string, seed = 1) => [...openTestResultCache({ seed }, root)!.passedFiles()];
 
 describe.skipIf(cannotRun(!Bun.which("git") && "git is not installed"))("a resumed run", () => {
   test("skips a file that passed with the same sources and settings", () => {
@@ -36,11 +36,11 @@ describe.skipIf(cannotRun(!Bun.which("git") && "git is not installed"))("a resum
   });
 
   test.each([
-    ["failed", failed("a.test.ts", "wrong")],
-    ["lacked root", skipped("a.test.ts", "the tests need root")],
+    ["failed", failedOutcome("a.test.ts", "wrong")],
+    ["lacked root", skippedOutcome("a.test.ts", "the tests need root")],
   ])("repeats a file whose latest run %s", (_, outcome) => {
     const root = repository();
-    openJournal({ seed: 1 }, root)!.record(["a.test.ts"], outcome);
+    openTestResultCache({ seed: 1 }, root)!.record(["a.test.ts"], outcome);
     expect(passedIn(root)).toEqual([]);
   });
 });

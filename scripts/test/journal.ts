@@ -1,22 +1,22 @@
 /** Records which test files have passed, for `--resume`. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { Outcome } from "./outcome.ts";
+import type { TestJobOutcome } from "./outcome.ts";
 import { unacceptedSkips } from "./skips.ts";
 import { hashSourceTree } from "./source-tree.ts";
 
-export interface Journal {
+export interface TestResultCache {
   /** Returns the files whose latest run passed. */
   passedFiles(): ReadonlySet<string>;
   /** Records a job's result at once, so that it survives an interrupted run. */
-  record(files: readonly string[], outcome: Outcome): void;
+  record(files: readonly string[], outcome: TestJobOutcome): void;
 }
 
 /**
  * Opens the journal of the current source tree. `settings` is everything else that changes what the tests do, as a JSON
  * value. Returns undefined outside of a Git repository.
  */
-export function openJournal(settings: unknown, root = "."): Journal | undefined {
+export function openTestResultCache(settings: unknown, root = "."): TestResultCache | undefined {
   const tree = hashSourceTree(root);
   if (tree === undefined) return undefined;
   const path = join(root, ".cache/test-journals", Bun.SHA256.hash(JSON.stringify([tree, settings]), "hex"));

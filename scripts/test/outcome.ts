@@ -2,13 +2,13 @@
 import { resolve } from "node:path";
 import { readSkipLines } from "#test/support/skip.ts";
 
-export interface Failure {
+export interface TestFailure {
   /** A test's file and name, or a job name. */
   readonly subject: string;
   readonly reason: string;
 }
 
-export interface Skip {
+export interface TestSkip {
   /** A file, or the name of a job. */
   readonly subject: string;
   /** Number of skipped tests. Zero if a file only omitted a variant of its tests. */
@@ -17,18 +17,21 @@ export interface Skip {
   readonly reasons: readonly string[];
 }
 
-export interface Outcome {
+export interface TestJobOutcome {
   readonly passed: number;
-  readonly failures: readonly Failure[];
-  readonly skips: readonly Skip[];
+  readonly failures: readonly TestFailure[];
+  readonly skips: readonly TestSkip[];
   readonly files: readonly { readonly file: string; readonly seconds: number }[];
 }
 
-const nothing: Outcome = { passed: 0, failures: [], skips: [], files: [] };
+const nothing: TestJobOutcome = { passed: 0, failures: [], skips: [], files: [] };
 
-export const succeeded: Outcome = { ...nothing, passed: 1 };
-export const failed = (subject: string, reason: string): Outcome => ({ ...nothing, failures: [{ subject, reason }] });
-export const skipped = (subject: string, reason: string): Outcome => ({
+export const passedOutcome: TestJobOutcome = { ...nothing, passed: 1 };
+export const failedOutcome = (subject: string, reason: string): TestJobOutcome => ({
+  ...nothing,
+  failures: [{ subject, reason }],
+});
+export const skippedOutcome = (subject: string, reason: string): TestJobOutcome => ({
   ...nothing,
   skips: [{ subject, count: 1, reasons: [reason] }],
 });
@@ -44,12 +47,13 @@ export interface TestRun {
 }
 
 /** A crash, a file without tests, and an unexplained exit code also count as failures. */
-export function readTestRun({ name, files, exitCode, output, report }: TestRun): Outcome {
-  if (report === undefined) return failed(name, `bun test ended with ${exitCode} and no report:\n${tail(output)}`);
+export function readTestRun({ name, files, exitCode, output, report }: TestRun): TestJobOutcome {
+  if (report === undefined)
+    return failedOutcome(name, `bun test ended with ${exitCode} and no report:\n${outputTail(output)}`);
   const suites = list((Bun.XML.parse(report) as unknown as { testsuites: Suite }).testsuites.testsuite);
   const skipLines = readSkipLines(output);
-  const failures: Failure[] = [];
-  const skips: Skip[] = [];
+  const failures: TestFailure[] = [];
+  const skips: TestSkip[] = [];
   let passed = 0;
   for (const file of files) {
     const cases = suites.filter((suite) => resolve(suite["@file"]) === resolve(file)).flatMap(casesOf);
@@ -65,14 +69,14 @@ export function readTestRun({ name, files, exitCode, output, report }: TestRun):
     }
   }
   if (exitCode !== 0 && failures.length === 0) {
-    failures.push({ subject: name, reason: `bun test ended with ${exitCode}:\n${tail(output)}` });
+    failures.push({ subject: name, reason: `bun test ended with ${exitCode}:\n${outputTail(output)}` });
   }
   const times = suites.map((suite) => ({ file: suite["@file"], seconds: Number(suite["@time"]) }));
   return { passed, failures, skips, files: times };
 }
 
 /** Returns the last lines of a command's output, which usually explain a failure. */
-export const tail = (output: string): string => output.trimEnd().split("\n").slice(-18).join("\n");
+export const outputTail = (output: string): string => output.trimEnd().split("\n").slice(-18).join("\n");
 
 /** `Bun.XML` returns a single child directly, and multiple children as an array. */
 type Children<T> = T | readonly T[] | undefined;

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { planJobs, type Selection } from "./plan.ts";
+import { planJobs, type TestSelection } from "./plan.ts";
 
-const plan = (selection: Partial<Selection>) =>
+const plan = (selection: Partial<TestSelection>) =>
   planJobs({ files: [], checks: [], withBuild: false, isRoot: true, ...selection });
 
 test("files in a directory share a process, and each end-to-end file has its own", () => {

@@ -1,26 +1,26 @@
 /** Turns a selection of test files into jobs. */
 import type { Download } from "./downloads.ts";
-import { type Environment, placementOf, rowOf, usesBinary } from "./tiers.ts";
+import { type TestEnvironment, testFileConfigOf, tierRuleIndexOf, usesBinary } from "./tiers.ts";
 
 /** The summary shows the time of each stage. Stages overlap. */
-export type Stage = "downloads" | "build" | "checks" | "in process" | "as root" | "end to end";
+export type JobStage = "downloads" | "build" | "checks" | "in process" | "as root" | "end to end";
 
-export type Work =
+export type JobAction =
   | { readonly type: "download"; readonly download: Download }
   | { readonly type: "command"; readonly command: readonly string[] }
-  | { readonly type: "tests"; readonly files: readonly string[]; readonly environment: Environment };
+  | { readonly type: "tests"; readonly files: readonly string[]; readonly environment: TestEnvironment };
 
-export interface Job {
+export interface TestJob {
   readonly name: string;
-  readonly stage: Stage;
+  readonly stage: JobStage;
   /** Names of the jobs that must succeed before this one starts. */
   readonly needs: readonly string[];
   /** No other job may run at the same time. */
   readonly isExclusive: boolean;
-  readonly work: Work;
+  readonly work: JobAction;
 }
 
-export interface Selection {
+export interface TestSelection {
   readonly files: readonly string[];
   readonly checks: readonly { readonly name: string; readonly command: readonly string[] }[];
   readonly withBuild: boolean;
@@ -28,13 +28,13 @@ export interface Selection {
 }
 
 /** Returns the jobs in start order. */
-export function planJobs(selection: Selection): readonly Job[] {
+export function planJobs(selection: TestSelection): readonly TestJob[] {
   const { files, checks, withBuild, isRoot } = selection;
   // The build also generates files that in-process tests read: the web assets and type descriptions.
   const built = withBuild ? ["build"] : [];
-  const tests = groupFiles(files).map((group) => testJob(group, built, isRoot));
+  const tests = groupTestFiles(files).map((group) => testJob(group, built, isRoot));
   const needed = new Set(tests.flatMap(({ needs }) => needs));
-  const downloads = [...new Set(files.flatMap((file) => placementOf(file).downloads))];
+  const downloads = [...new Set(files.flatMap((file) => testFileConfigOf(file).downloads))];
   return [
     ...downloads.map(downloadJob).filter(({ name }) => needed.has(name)),
     ...(withBuild ? [commandJob("build", "build", ["bun", "scripts/build.ts"])] : []),
@@ -49,10 +49,10 @@ interface Group {
 }
 
 /** Groups files that share a process: those in the same directory and the same row of the tier table. */
-export function groupFiles(files: readonly string[]): readonly Group[] {
+export function groupTestFiles(files: readonly string[]): readonly Group[] {
   const groups = Map.groupBy(
-    files.toSorted((a, b) => rowOf(a) - rowOf(b)),
-    (file) => `${rowOf(file)} ${placementOf(file).environment === "shared" ? folderOf(file) : file}`,
+    files.toSorted((a, b) => tierRuleIndexOf(a) - tierRuleIndexOf(b)),
+    (file) => `${tierRuleIndexOf(file)} ${testFileConfigOf(file).environment === "shared" ? folderOf(file) : file}`,
   );
   return [...groups.values()].map((group) => ({
     name: group.length === 1 ? group[0]! : `${folderOf(group[0]!)} (${group.length} files)`,
@@ -66,8 +66,8 @@ function folderOf(file: string): string {
   return file.split("/").slice(0, -1).slice(0, depth).join("/");
 }
 
-function testJob({ name, files }: Group, built: readonly string[], isRoot: boolean): Job {
-  const { environment, downloads } = placementOf(files[0]!);
+function testJob({ name, files }: Group, built: readonly string[], isRoot: boolean): TestJob {
+  const { environment, downloads } = testFileConfigOf(files[0]!);
   const stage = environment === "shared" ? "in process" : usesBinary(environment) ? "end to end" : "as root";
   if (environment !== "shared" && !isRoot) {
     // The file is still loaded: it may have tests that need no root, and it reports the others as skipped.
@@ -77,11 +77,11 @@ function testJob({ name, files }: Group, built: readonly string[], isRoot: boole
   return { name, stage, needs, isExclusive: environment === "alone", work: { type: "tests", files, environment } };
 }
 
-function downloadJob(download: Download): Job {
+function downloadJob(download: Download): TestJob {
   const work = { type: "download", download } as const;
   return { name: `download ${download}`, stage: "downloads", needs: [], isExclusive: false, work };
 }
 
-function commandJob(name: string, stage: Stage, command: readonly string[]): Job {
+function commandJob(name: string, stage: JobStage, command: readonly string[]): TestJob {
   return { name, stage, needs: [], isExclusive: false, work: { type: "command", command } };
 }

@@ -1,32 +1,33 @@
 /** Runs jobs in parallel, and prints their progress and the summary. */
 import { availableParallelism } from "node:os";
 import { styleText } from "node:util";
-import { execute, type ExecuteOptions, withoutProcess } from "./execute.ts";
-import type { Journal } from "./journal.ts";
-import { failed } from "./outcome.ts";
-import type { Job } from "./plan.ts";
+import { executeJob, type ExecuteJobOptions, executionFromOutcome } from "./execute.ts";
+import type { TestResultCache } from "./journal.ts";
+import { failedOutcome } from "./outcome.ts";
+import type { TestJob } from "./plan.ts";
 import { nextJob } from "./schedule.ts";
-import { type Paint, progressLine, type Result, summarize } from "./summary.ts";
+import { type Colorize, progressLine, type JobResult, summarizeJobs } from "./summary.ts";
 
-export interface RunOptions extends Omit<ExecuteOptions, "signal"> {
+export interface RunOptions extends Omit<ExecuteJobOptions, "signal"> {
   /** Maximum number of concurrent jobs per lane (see schedule.ts). */
   readonly width: number;
   /** Lines for the summary. */
   readonly notes: readonly string[];
-  readonly journal?: Journal;
+  readonly journal?: TestResultCache;
 }
 
-export const defaultWidth = Math.min(availableParallelism() + 1, 8);
+export const defaultJobConcurrency = Math.min(availableParallelism() + 1, 8);
 
-const paint: Paint = (colour, text) => (process.stdout.isTTY && !process.env.NO_COLOR ? styleText(colour, text) : text);
+const paint: Colorize = (colour, text) =>
+  process.stdout.isTTY && !process.env.NO_COLOR ? styleText(colour, text) : text;
 
 /** Returns whether the run passed. */
-export async function runJobs(jobs: readonly Job[], options: RunOptions): Promise<boolean> {
+export async function runJobs(jobs: readonly TestJob[], options: RunOptions): Promise<boolean> {
   const startMs = performance.now();
   const now = (): number => (performance.now() - startMs) / 1000;
   const waiting = new Set(jobs);
-  const running = new Map<Job, Promise<void>>();
-  const results: Result[] = [];
+  const running = new Map<TestJob, Promise<void>>();
+  const results: JobResult[] = [];
   // Ctrl-C reaches the jobs directly. A signal sent only to this process would leave their clusters running.
   const termination = new AbortController();
   process.on("SIGTERM", () => {
@@ -34,12 +35,12 @@ export async function runJobs(jobs: readonly Job[], options: RunOptions): Promis
     process.exit(143);
   });
 
-  async function run(job: Job): Promise<void> {
+  async function run(job: TestJob): Promise<void> {
     const start = now();
     const broken = results.find((other) => job.needs.includes(other.job.name) && other.outcome.failures.length > 0);
     const { outcome, output, processorSeconds } = broken
-      ? withoutProcess(failed(job.name, `the job did not run, because "${broken.job.name}" has failed`))
-      : await execute(job, { ...options, signal: termination.signal });
+      ? executionFromOutcome(failedOutcome(job.name, `the job did not run, because "${broken.job.name}" has failed`))
+      : await executeJob(job, { ...options, signal: termination.signal });
     const result = { job, outcome, start, end: now(), processorSeconds };
     results.push(result);
     if (job.work.type === "tests") options.journal?.record(job.work.files, outcome);
@@ -63,7 +64,7 @@ export async function runJobs(jobs: readonly Job[], options: RunOptions): Promis
 
   // Tests excluded by a name pattern count as skipped, so a filtered run cannot enforce the CI skip list.
   const isCi = process.env.CI === "true" && options.testArguments.length === 0;
-  const { text, hasPassed } = summarize(results, { isCi, notes: options.notes, paint });
+  const { text, hasPassed } = summarizeJobs(results, { isCi, notes: options.notes, paint });
   console.log(text);
   return hasPassed;
 }

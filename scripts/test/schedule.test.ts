@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import type { Job, Stage } from "./plan.ts";
+import type { TestJob, JobStage } from "./plan.ts";
 import { nextJob } from "./schedule.ts";
 
-function job(name: string, stage: Stage, more: Partial<Job> = {}): Job {
+function job(name: string, stage: JobStage, more: Partial<TestJob> = {}): TestJob {
   return { name, stage, needs: [], isExclusive: false, work: { type: "command", command: [] }, ...more };
 }
 

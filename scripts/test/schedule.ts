@@ -1,5 +1,5 @@
 /** Decides which jobs run in parallel. */
-import type { Job, Stage } from "./plan.ts";
+import type { TestJob, JobStage } from "./plan.ts";
 
 /**
  * Each lane has its own concurrency limit. Tests in namespaces mostly wait for a cluster, and the others are CPU-bound,
@@ -12,12 +12,12 @@ const lanes = {
   "in process": "computing",
   "as root": "namespaces",
   "end to end": "namespaces",
-} as const satisfies Record<Stage, string>;
+} as const satisfies Record<JobStage, string>;
 
-export interface Progress {
+export interface JobQueueState {
   /** In start order. */
-  readonly waiting: readonly Job[];
-  readonly running: readonly Job[];
+  readonly waiting: readonly TestJob[];
+  readonly running: readonly TestJob[];
   /** Names of the finished jobs. */
   readonly ended: ReadonlySet<string>;
 }
@@ -26,7 +26,7 @@ export interface Progress {
  * Returns the next job that may start, or undefined. Exclusive jobs run last. `width` is the per-lane limit. When no
  * CPU-bound job is left, more tests in namespaces run at once, because the CPUs would otherwise be idle.
  */
-export function nextJob({ waiting, running, ended }: Progress, width: number): Job | undefined {
+export function nextJob({ waiting, running, ended }: JobQueueState, width: number): TestJob | undefined {
   const ordinary = waiting.filter((job) => !job.isExclusive);
   if (ordinary.length === 0) return running.length === 0 ? waiting[0] : undefined;
   const isComputing = [...ordinary, ...running].some(({ stage }) => lanes[stage] === "computing");

@@ -1,6 +1,6 @@
 /** Implements `--shard I/N`. */
 import { InvalidArgumentError } from "commander";
-import { groupFiles } from "./plan.ts";
+import { groupTestFiles } from "./plan.ts";
 
 export interface Shard {
   /** From 1 to `count`. */
@@ -13,7 +13,7 @@ export interface Shard {
  * Neighbors in the tier table have similar costs, so dealing them out in turn balances the shards.
  */
 export const filesOfShard = (files: readonly string[], { index, count }: Shard): readonly string[] =>
-  groupFiles(files).flatMap((group, position) => (position % count === index - 1 ? group.files : []));
+  groupTestFiles(files).flatMap((group, position) => (position % count === index - 1 ? group.files : []));
 
 export function parseShard(text: string): Shard {
   const [, index = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(text)?.map(Number) ?? [];

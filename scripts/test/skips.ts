@@ -1,10 +1,10 @@
 /**
  * The skips that CI accepts. With `CI=true`, any other skip is a failure, so that a run cannot pass by skipping tests.
  */
-import type { Failure, Skip } from "./outcome.ts";
+import type { TestFailure, TestSkip } from "./outcome.ts";
 
 /** Reasons as tests pass them to `cannotRun`. A missing download or lack of root is never accepted. */
-export const acceptedReasons: readonly string[] = [
+export const acceptedSkipReasons: readonly string[] = [
   // We cannot choose the CI runner's kernel and devices.
   "this kernel lacks IPv6",
   "this kernel lacks the socket expression of nftables",
@@ -40,7 +40,7 @@ export const acceptedReasons: readonly string[] = [
 ];
 
 /** Returns one failure per file that skipped tests without an accepted reason. */
-export function unacceptedSkips(skips: readonly Skip[], accepted = acceptedReasons): readonly Failure[] {
+export function unacceptedSkips(skips: readonly TestSkip[], accepted = acceptedSkipReasons): readonly TestFailure[] {
   return skips.flatMap(({ subject, reasons }) => {
     if (reasons.length === 0) return [{ subject, reason: "tests were skipped without a reason from cannotRun" }];
     const others = reasons.filter((reason) => !accepted.includes(reason));

@@ -20,7 +20,7 @@ export function hashSourceTree(root = "."): string | undefined {
 }
 
 /** Returns the files that are at or below one of `paths`. Calls `reject` for a path that selects no file. */
-export function filesAt(
+export function filesUnderPaths(
   paths: readonly string[],
   files: readonly string[],
   reject: (path: string) => never,

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { failed, type Outcome, skipped, succeeded } from "./outcome.ts";
-import type { Stage } from "./plan.ts";
-import { type Result, summarize } from "./summary.ts";
+import { failedOutcome, type TestJobOutcome, skippedOutcome, passedOutcome } from "./outcome.ts";
+import type { JobStage } from "./plan.ts";
+import { type JobResult, summarizeJobs } from "./summary.ts";
 
-function result(stage: Stage, start: number, end: number, outcome: Outcome): Result {
+function result(stage: JobStage, start: number, end: number, outcome: TestJobOutcome): JobResult {
   const job = { name: stage, stage, needs: [], isExclusive: false, work: { type: "command", command: [] } } as const;
   return { job, outcome, start, end, processorSeconds: 1 };
 }
@@ -17,11 +17,11 @@ test("the test summary shows times, skips and failures, and ends with the counts
     { file: "slow.test.ts", seconds: 7 },
   ];
   const results = [
-    result("in process", 0, 8, { ...succeeded, passed: 5, files }),
-    result("end to end", 2, 3, skipped("pods.test.ts", "the tests need root")),
-    result("end to end", 3, 12, failed("nodes.test.ts > join", "not within 60000 ms")),
+    result("in process", 0, 8, { ...passedOutcome, passed: 5, files }),
+    result("end to end", 2, 3, skippedOutcome("pods.test.ts", "the tests need root")),
+    result("end to end", 3, 12, failedOutcome("nodes.test.ts > join", "not within 60000 ms")),
   ];
-  const { text, hasPassed } = summarize(results, { ...options, notes: ["The seed is 7."] });
+  const { text, hasPassed } = summarizeJobs(results, { ...options, notes: ["The seed is 7."] });
   expect(hasPassed).toBe(false);
   expect(text).toBe(`
 Slowest files:
@@ -46,12 +46,12 @@ The seed is 7.
 });
 
 test("the last line omits the skip count if it is zero", () => {
-  expect(lastLine(summarize([result("build", 0, 1, succeeded)], options))).toBe("1 passed, 0 failed");
+  expect(lastLine(summarizeJobs([result("build", 0, 1, passedOutcome)], options))).toBe("1 passed, 0 failed");
 });
 
 test("a skip that is not accepted fails only in CI", () => {
-  const results = [result("end to end", 0, 1, skipped("pods.test.ts", "the tests need root"))];
-  expect(summarize(results, options).hasPassed).toBe(true);
-  const inCi = summarize(results, { ...options, isCi: true });
+  const results = [result("end to end", 0, 1, skippedOutcome("pods.test.ts", "the tests need root"))];
+  expect(summarizeJobs(results, options).hasPassed).toBe(true);
+  const inCi = summarizeJobs(results, { ...options, isCi: true });
   expect([inCi.hasPassed, lastLine(inCi)]).toEqual([false, "0 passed, 1 failed, 1 skipped"]);
 });

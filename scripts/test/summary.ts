@@ -1,11 +1,11 @@
 /** Formats a run's output: one line per finished job, and the summary. */
-import type { Failure, Outcome, Skip } from "./outcome.ts";
-import type { Job } from "./plan.ts";
+import type { TestFailure, TestJobOutcome, TestSkip } from "./outcome.ts";
+import type { TestJob } from "./plan.ts";
 import { unacceptedSkips } from "./skips.ts";
 
-export interface Result {
-  readonly job: Job;
-  readonly outcome: Outcome;
+export interface JobResult {
+  readonly job: TestJob;
+  readonly outcome: TestJobOutcome;
   /** Seconds since the start of the run. */
   readonly start: number;
   readonly end: number;
@@ -14,21 +14,21 @@ export interface Result {
 }
 
 /** Colors text, or returns it unchanged if colors are disabled. */
-export type Paint = (colour: "red" | "green" | "yellow", text: string) => string;
+export type Colorize = (colour: "red" | "green" | "yellow", text: string) => string;
 
 const slowestFilesMax = 10;
 const reasonLinesMax = 20;
 const lineLengthMax = 200;
 const subjectsMax = 3;
 
-export function progressLine(result: Result, position: { done: number; total: number }, paint: Paint): string {
+export function progressLine(result: JobResult, position: { done: number; total: number }, paint: Colorize): string {
   const { job, outcome, start, end, processorSeconds } = result;
   const counter = `${position.done}/${position.total}`.padStart(7);
   const times = `${seconds(end - start)} ${seconds(processorSeconds)} CPU`;
   return `${counter} ${verdictOf(outcome, paint)} ${times}  ${job.name}`;
 }
 
-function verdictOf({ passed, failures, skips }: Outcome, paint: Paint): string {
+function verdictOf({ passed, failures, skips }: TestJobOutcome, paint: Colorize): string {
   if (failures.length > 0) return paint("red", "FAIL");
   return passed === 0 && skips.length > 0 ? paint("yellow", "skip") : paint("green", "ok  ");
 }
@@ -37,15 +37,15 @@ export interface SummaryOptions {
   readonly isCi: boolean;
   /** Lines about the run as a whole, such as its seed. */
   readonly notes: readonly string[];
-  readonly paint: Paint;
+  readonly paint: Colorize;
 }
 
 /**
  * Repeats each failure with its reason, because a CI service may keep only the end of a log. The last line is `N
  * passed, N failed`, followed by `, N skipped` if tests were skipped.
  */
-export function summarize(
-  results: readonly Result[],
+export function summarizeJobs(
+  results: readonly JobResult[],
   { isCi, notes, paint }: SummaryOptions,
 ): { readonly text: string; readonly hasPassed: boolean } {
   const outcomes = results.map(({ outcome }) => outcome);
@@ -70,7 +70,7 @@ function section(title: string, lines: readonly string[]): readonly string[] {
   return lines.length === 0 ? [] : ["", `${title}:`, ...lines.map((line) => `  ${line}`)];
 }
 
-function slowestFiles(outcomes: readonly Outcome[]): readonly string[] {
+function slowestFiles(outcomes: readonly TestJobOutcome[]): readonly string[] {
   return outcomes
     .flatMap(({ files }) => files)
     .toSorted((a, b) => b.seconds - a.seconds)
@@ -78,7 +78,7 @@ function slowestFiles(outcomes: readonly Outcome[]): readonly string[] {
     .map((each) => `${seconds(each.seconds)}  ${each.file}`);
 }
 
-function stageLines(results: readonly Result[]): readonly string[] {
+function stageLines(results: readonly JobResult[]): readonly string[] {
   if (results.length === 0) return [];
   const stages = [...Map.groupBy(results, ({ job }) => job.stage), ["all", results] as const];
   return stages.map(([stage, own]) => {
@@ -87,7 +87,7 @@ function stageLines(results: readonly Result[]): readonly string[] {
   });
 }
 
-function skipLines(skips: readonly Skip[]): readonly string[] {
+function skipLines(skips: readonly TestSkip[]): readonly string[] {
   const byReason = Map.groupBy(skips, ({ reasons }) => reasons.join("; ") || "no reason was given");
   return [...byReason].flatMap(([reason, own]) => {
     const named = own.slice(0, subjectsMax).map(({ subject }) => subject);
@@ -97,7 +97,7 @@ function skipLines(skips: readonly Skip[]): readonly string[] {
   });
 }
 
-function failureLines({ subject, reason }: Failure): readonly string[] {
+function failureLines({ subject, reason }: TestFailure): readonly string[] {
   const lines = reason.split("\n").filter((line) => line.trim() !== "");
   return [subject, ...lines.slice(0, reasonLinesMax).map((line) => `    ${line.slice(0, lineLengthMax)}`)];
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { findTestFiles, isInTier, placementOf, rowOf, table, tiers } from "./tiers.ts";
+import { findTestFiles, isInTier, testFileConfigOf, tierRuleIndexOf, tierRules, tiers } from "./tiers.ts";
 
 const files = findTestFiles();
 
@@ -10,7 +10,7 @@ test.each([
   ["test/e2e/new.test.ts", "full", "binary"],
   ["test/attack/agent/new.test.ts", "default", "binary"],
 ])("the new file %s is in the tier %s", (file, tier, environment) => {
-  expect(placementOf(file)).toMatchObject({ tier, environment });
+  expect(testFileConfigOf(file)).toMatchObject({ tier, environment });
 });
 
 test.each([
@@ -26,15 +26,15 @@ test.each([
 });
 
 test("every name in the table matches a file, so that a moved file does not silently lose its row", () => {
-  const unused = table.flatMap(([glob], row) => {
-    const own = files.filter((file) => rowOf(file) === row);
+  const unused = tierRules.flatMap(([glob], row) => {
+    const own = files.filter((file) => tierRuleIndexOf(file) === row);
     return alternativesOf(glob).filter((each) => !own.some((file) => new Bun.Glob(`${each}.test.ts`).match(file)));
   });
   expect(unused).toEqual([]);
 });
 
 test("the unit tier needs no downloads or namespaces", () => {
-  const rows = table.filter(([, tier]) => tier === "unit");
+  const rows = tierRules.filter(([, tier]) => tier === "unit");
   expect(rows.filter(([, , environment, ...downloads]) => environment !== "shared" || downloads.length > 0)).toEqual(
     [],
   );
@@ -43,7 +43,7 @@ test("the unit tier needs no downloads or namespaces", () => {
 test("a file's row lists the tools that it needs", () => {
   const missing = files.flatMap((file) =>
     [...readFileSync(file, "utf8").matchAll(/\b(?:cachedTool|noTool)\("(\w+)"\)/g)]
-      .filter(([, tool]) => !(placementOf(file).downloads as readonly string[]).includes(tool!))
+      .filter(([, tool]) => !(testFileConfigOf(file).downloads as readonly string[]).includes(tool!))
       .map(([, tool]) => `${file}: ${tool}`),
   );
   expect(missing).toEqual([]);

@@ -21,19 +21,19 @@ export type Tier = (typeof tiers)[number];
  * - `binary`: like `root`, with dist/agent, kubectl, busybox and curl.
  * - `alone`: like `binary`, while no other test runs.
  */
-export type Environment = "shared" | "root" | "docker" | "binary" | "alone";
+export type TestEnvironment = "shared" | "root" | "docker" | "binary" | "alone";
 
-export interface Placement {
+export interface TestFileConfig {
   readonly tier: Tier;
-  readonly environment: Environment;
+  readonly environment: TestEnvironment;
   readonly downloads: readonly Download[];
 }
 
 /** The glob does not contain the suffix `.test.ts`. */
-type Row = readonly [glob: string, tier: Tier, environment: Environment, ...downloads: Download[]];
+type Row = readonly [glob: string, tier: Tier, environment: TestEnvironment, ...downloads: Download[]];
 
 /** The first row that matches a file applies. The last row matches every file. Files start in the order of the rows. */
-export const table: readonly Row[] = [
+export const tierRules: readonly Row[] = [
   // Emulated VMs, soak tests and resource budgets.
   ["test/vm/local", "long", "binary", "virtual machine", "guest-docker"],
   ["test/vm/wireguard", "long", "binary", "virtual machine", "guest-network", "programs of hosts"],
@@ -152,12 +152,13 @@ export const table: readonly Row[] = [
   ["**/*", "unit", "shared"],
 ];
 
-/** Returns the index of the `table` row that applies to a test file. */
-export const rowOf = (file: string): number => table.findIndex(([glob]) => new Bun.Glob(`${glob}.test.ts`).match(file));
+/** Returns the index of the `tierRules` row that applies to a test file. */
+export const tierRuleIndexOf = (file: string): number =>
+  tierRules.findIndex(([glob]) => new Bun.Glob(`${glob}.test.ts`).match(file));
 
 /** `file` is relative to the repository, and ends with `.test.ts`. */
-export function placementOf(file: string): Placement {
-  const row = table[rowOf(file)];
+export function testFileConfigOf(file: string): TestFileConfig {
+  const row = tierRules[tierRuleIndexOf(file)];
   if (row === undefined) throw new Error(`${file} is not a test file`);
   const [, tier, environment, ...downloads] = row;
   return {
@@ -167,10 +168,11 @@ export function placementOf(file: string): Placement {
   };
 }
 
-export const usesBinary = (environment: Environment): boolean => environment === "binary" || environment === "alone";
+export const usesBinary = (environment: TestEnvironment): boolean =>
+  environment === "binary" || environment === "alone";
 
 export function isInTier(file: string, tier: Tier): boolean {
-  const own = placementOf(file).tier;
+  const own = testFileConfigOf(file).tier;
   if (tier !== "long") return tiers.indexOf(own) <= tiers.indexOf(tier);
   return own === "long" || importsAny(file, ["fast-check", "test/support/seed.ts", "test/support/long-run.ts"]);
 }

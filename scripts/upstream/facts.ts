@@ -8,10 +8,10 @@ import { kubernetesTag } from "#api/release.ts";
 import type { APIGroupDiscoveryList } from "#api/types/apidiscovery.v2.ts";
 import type { APIResourceList } from "#api/types/meta.v1.ts";
 import type { ClusterRole, ClusterRoleBinding } from "#api/types/rbac.v1.ts";
-import type { Locate } from "./modules.ts";
+import type { ModulePathResolver } from "./modules.ts";
 
 /** `locatePrevious` resolves paths in the previous minor release's `api` module. */
-export function readFacts(locate: Locate, locatePrevious: Locate) {
+export function readUpstreamData(locate: ModulePathResolver, locatePrevious: ModulePathResolver) {
   const read = (path: string) => readFileSync(locate(path), "utf8");
   const policy = <T>(file: string) =>
     (
@@ -84,7 +84,7 @@ function fieldsByType(root: string): Map<string, string[]> {
  * Returns update rules by strategy directory, such as `coordination/lease`: `create` (create on update) and
  * `unconditional`.
  */
-function updateRules(locate: Locate): Record<string, string> {
+function updateRules(locate: ModulePathResolver): Record<string, string> {
   const rules: Record<string, string> = {};
   const roots = { kubernetes: "", "apiextensions-apiserver": "apiextensions/", "kube-aggregator": "apiregistration/" };
   for (const [module, prefix] of Object.entries(roots)) {
@@ -118,7 +118,7 @@ function featureGates(read: Read) {
 }
 
 /** Returns the default admission plugins in execution order. Upstream lists them as `alias.PluginName` constants. */
-function admissionPlugins(locate: Locate): string[] {
+function admissionPlugins(locate: ModulePathResolver): string[] {
   const text = readFileSync(locate("kubernetes/pkg/kubeapiserver/options/plugins.go"), "utf8");
   const aliasesAfter = (start: string, end: string) => {
     const from = text.indexOf(start);

@@ -16,22 +16,22 @@ export interface GoField {
   readonly omitempty: boolean;
   readonly protobufNumber: number | undefined;
   readonly tag: string;
-  readonly markers: readonly Marker[];
+  readonly markers: readonly GoMarker[];
 }
 
-export interface Marker {
+export interface GoMarker {
   readonly name: string;
   readonly value: string;
 }
 
 export interface GoStruct {
   readonly fields: readonly GoField[];
-  readonly markers: readonly Marker[];
+  readonly markers: readonly GoMarker[];
 }
 
 export interface GoAlias {
   readonly type: string;
-  readonly markers: readonly Marker[];
+  readonly markers: readonly GoMarker[];
 }
 
 export interface GoPackage {
@@ -57,7 +57,7 @@ const BUILT_IN = new Set([
 ]);
 
 /** Reads one package. `nameOf` turns an import path into the short name used in the data file, e.g. `core/v1`. */
-export function readPackage(options: {
+export function readGoPackage(options: {
   readonly files: readonly string[];
   readonly name: string;
   readonly nameOf: (importPath: string) => string;
@@ -74,7 +74,7 @@ function readFile(
 ): void {
   const imports = readImports(text);
   const resolve = (type: string): string => resolveType(type, options, imports);
-  let markers: Marker[] = [];
+  let markers: GoMarker[] = [];
   let block: { fields: GoField[] } | undefined;
   let fields: GoField[] = [];
   for (const line of stripBlockComments(text).split("\n")) {
@@ -116,7 +116,7 @@ function readFile(
   }
 }
 
-function readField(line: string, markers: readonly Marker[], resolve: (type: string) => string): GoField | undefined {
+function readField(line: string, markers: readonly GoMarker[], resolve: (type: string) => string): GoField | undefined {
   const match = /^\s*(?:(\w+)\s+)?([\w.[\]*{}]+)\s+`(.*)`/.exec(line);
   if (!match) return undefined;
   const [, , type, tag] = match;

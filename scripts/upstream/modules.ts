@@ -4,10 +4,10 @@ import { findGo } from "../go-programs.ts";
 import { lastLine, run } from "../run.ts";
 
 /** Maps a path below `k8s.io/`, such as `api/core/v1`, to its local path. */
-export type Locate = (path: string) => string;
+export type ModulePathResolver = (path: string) => string;
 
 /** `tag` is a Kubernetes release tag, such as `v1.37.2`. */
-export async function downloadModules(tag: string, modules: readonly string[]): Promise<Locate> {
+export async function downloadModules(tag: string, modules: readonly string[]): Promise<ModulePathResolver> {
   const versionOf = (module: string) => (module === "kubernetes" ? tag : tag.replace("v1", "v0"));
   const names = modules.map((module) => `k8s.io/${module}@${versionOf(module)}`);
   const { code, stdout, stderr } = await run([await findGo(), "mod", "download", "-json", ...names], { cwd: tmpdir() });

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { resources } from "#api/kinds/find-resource.ts";
 import { kubernetesTag } from "#api/release.ts";
 import type { FieldData, TypeData } from "#api/schema/type-data.ts";
-import { type GoField, type GoPackage, type Marker, readPackage } from "./go-source.ts";
-import type { Locate } from "./modules.ts";
+import { type GoField, type GoPackage, type GoMarker, readGoPackage } from "./go-source.ts";
+import type { ModulePathResolver } from "./modules.ts";
 
 /** The directories below k8s.io/ of packages that are not in `api/<package>`. */
 const DIRECTORIES: Readonly<Record<string, string>> = {
@@ -59,7 +59,7 @@ type FieldLine = Writable<FieldData>;
 type TypeLine = Writable<TypeData>;
 
 /** `gatesOff` names the feature gates that are off by default. Fields behind them are marked. */
-export function generateTypeData(locate: Locate, gatesOff: readonly string[]): string {
+export function generateTypeData(locate: ModulePathResolver, gatesOff: readonly string[]): string {
   const read = (name: string) => readTypes(locate, name, gatesOff);
   const served = Object.keys(PACKAGES).map(read);
   const all = [...served, ...borrowedTypes(served, read)];
@@ -81,12 +81,12 @@ interface PackageTypes {
   readonly types: readonly TypeLine[];
 }
 
-function readTypes(locate: Locate, name: string, gatesOff: readonly string[]): PackageTypes {
+function readTypes(locate: ModulePathResolver, name: string, gatesOff: readonly string[]): PackageTypes {
   const dir = locate(PACKAGES[name] ?? `api/${name}`);
   const files = readdirSync(dir)
     .filter((file) => file.endsWith(".go") && !/_test\.go$|generated|^zz_|conversion|defaults|marshal/.test(file))
     .toSorted();
-  const from = readPackage({ name, nameOf, files: files.map((file) => readFileSync(join(dir, file), "utf8")) });
+  const from = readGoPackage({ name, nameOf, files: files.map((file) => readFileSync(join(dir, file), "utf8")) });
   const types = [...structLines(name, from, gatesOff), ...aliasLines(name, from)];
   checkProtobufNumbers(dir, types);
   return { name, group: from.groupName, types: types.toSorted((a, b) => (a.name < b.name ? -1 : 1)) };
@@ -185,9 +185,9 @@ function aliasLines(name: string, from: GoPackage): TypeLine[] {
   return lines;
 }
 
-const has = (markers: readonly Marker[], name: string): boolean => markers.some((each) => each.name === name);
+const has = (markers: readonly GoMarker[], name: string): boolean => markers.some((each) => each.name === name);
 const unquote = (text: string): string => text.replace(/^"(.*)"$/, "$1");
-function markerValue(markers: readonly Marker[], name: string): string | undefined {
+function markerValue(markers: readonly GoMarker[], name: string): string | undefined {
   const marker = markers.findLast((each) => each.name === name);
   return marker === undefined ? undefined : unquoteUnlessDefault(name, marker.value);
 }

@@ -35,7 +35,12 @@ export { defaultBehavior } from "./kinds/autoscaling/v2/horizontalpodautoscaler.
 export * from "./kinds/core/v1/service/announcers.ts";
 export { podSummary } from "./kinds/core/v1/pod/columns.ts";
 export type { PodSummary } from "./kinds/core/v1/pod/columns.ts";
-export { isNodeReady, type KubeletEndpoint, kubeletOf, kubeletPortDefault } from "./kinds/core/v1/node-status.ts";
+export {
+  isNodeReady,
+  type KubeletEndpoint,
+  kubeletEndpointOf,
+  kubeletPortDefault,
+} from "./kinds/core/v1/node-status.ts";
 export * from "./kinds/core/v1/pod/default-tolerations.ts";
 export { defaultPodTemplate } from "./kinds/core/v1/pod/defaults.ts";
 export * from "./kinds/core/v1/pod/container-options.ts";
@@ -43,12 +48,16 @@ export * from "./kinds/core/v1/pod/loopback.ts";
 export * from "./kinds/core/v1/service/annotations.ts";
 export * from "./kinds/core/v1/service/load-balancer.ts";
 export { fenceAfterMs } from "./kinds/core/v1/pod/fence.ts";
-export { classOfResource, deviceResources, extendedClaimAnnotation } from "./kinds/core/v1/pod/device-resources.ts";
+export {
+  deviceClassForResource,
+  deviceResources,
+  extendedClaimAnnotation,
+} from "./kinds/core/v1/pod/device-resources.ts";
 export { isMirrorPod, mirrorAnnotation } from "./kinds/core/v1/pod/annotations.ts";
 export { runAsCommand, signalCommand } from "./kinds/core/v1/pod/exec-commands.ts";
 export { gracePeriodAnnotation, gracePeriodOverrideOf } from "./kinds/core/v1/pod/grace-period.ts";
 export { type AffinityOfClaim, isPinned, pinnedByAnnotation } from "./kinds/core/v1/pod/pinned.ts";
-export { withHeldResources } from "./kinds/core/v1/pod/held-resources.ts";
+export { withEffectiveResources } from "./kinds/core/v1/pod/held-resources.ts";
 export {
   aggregateRequests,
   hasPodLevelResources,
@@ -57,7 +66,7 @@ export {
 } from "./kinds/core/v1/pod/resources.ts";
 export {
   deviceFinalizer,
-  isClaimToBeMade,
+  needsClaimFromTemplate,
   isReservedFor,
   hasResourceClaims,
   resourceClaimKeys,
@@ -66,19 +75,19 @@ export {
 export * from "./kinds/core/v1/pod/sources.ts";
 export { isEmptyDirOnDisk } from "./kinds/core/v1/pod/empty-dir.ts";
 export { isSidecar } from "./kinds/core/v1/pod/sidecar.ts";
-export { mayRestartIn } from "./kinds/core/v1/pod/validate-update.ts";
-export { defineResource, listKindOf, separateStatus, statusSubresource } from "./kinds/resource-definition.ts";
+export { restartPredicateOf } from "./kinds/core/v1/pod/validate-update.ts";
+export { defineResource, listKindOf, separateStatusStrategy, statusSubresource } from "./kinds/resource-definition.ts";
 export * from "./quota/index.ts";
 export * from "./kinds/storage/host-paths.ts";
 export * from "./kinds/storage/local-volumes.ts";
 export * from "./kinds/storage/volumes.ts";
 export * from "./kinds/storage/single-writer.ts";
 export { formatIndexes, readIndexes } from "./kinds/batch/v1/indexes.ts";
-export { formatLocalTime, nextTime } from "./kinds/batch/v1/schedule-times.ts";
+export { formatLocalTime, nextScheduleTimeMs } from "./kinds/batch/v1/schedule-times.ts";
 export { parseSchedule, type Schedule } from "./kinds/batch/v1/schedule.ts";
-export { readRequestedCertificate, requestPem, type RequestedCertificate } from "./kinds/certificates/v1/requested.ts";
+export { readRequestedCertificate, csrPemOf, type RequestedCertificate } from "./kinds/certificates/v1/requested.ts";
 export { certificatePem, readPem } from "./kinds/certificates/v1/pem.ts";
-export { outcomeOf } from "./kinds/certificates/v1/podcertificaterequest.ts";
+export { terminalConditionOf } from "./kinds/certificates/v1/podcertificaterequest.ts";
 export { selectsDevice } from "./kinds/resource/v1/devicetaintrule.ts";
 export { type Approval, approvalField, approvalOf } from "./kinds/apiextensions/v1/approval.ts";
 export * from "./kinds/columns.ts";
@@ -96,7 +105,7 @@ export {
   type ScalarType,
   StructType,
   type Type,
-  typeOf,
+  resolveStructType,
   typeOfKind,
   type TypeReference,
 } from "./schema/index.ts";
@@ -105,13 +114,13 @@ export * from "./apply/index.ts";
 export {
   buildOpenApiV2,
   buildOpenApiV3,
-  type ForeignOpenApi,
+  type AggregatedOpenApi,
   mergeOpenApiV2,
   type OpenApiDocument,
   type OpenApiV2,
   type OpenApiV3,
 } from "./openapi/index.ts";
-export { familiesOf, internalAddressOf, nodeAddressOf, nodePrefixLength } from "./meta/ip-families.ts";
+export { serviceIpFamiliesOf, internalAddressOf, nodeAddressOf, nodePrefixLength } from "./meta/ip-families.ts";
 export {
   isPlaceholder,
   placeholderAnnotation,
@@ -119,4 +128,4 @@ export {
   placeholderWarnings,
 } from "./kinds/apiextensions/v1/placeholder.ts";
 export { tokenKeyIdOf } from "./meta/token-key-id.ts";
-export { warningsIn } from "./meta/warnings.ts";
+export { parseWarningHeader } from "./meta/warnings.ts";

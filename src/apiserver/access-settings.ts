@@ -2,7 +2,7 @@
 import type { AnonymousAccess } from "./authn/configuration.ts";
 import type { JwtIssuer } from "./authn/jwt/issuer.ts";
 
-export interface AccessSettings {
+export interface AuthSettings {
   readonly authentication: {
     readonly anonymous: AnonymousAccess;
     readonly bootstrapTokens: boolean;
@@ -18,7 +18,7 @@ export interface AccessSettings {
 }
 
 export type AuthorizationMode =
-  { readonly type: "Node" | "RBAC" } | { readonly type: "Webhook"; readonly webhook: AccessWebhook };
+  { readonly type: "Node" | "RBAC" } | { readonly type: "Webhook"; readonly webhook: AuthorizationWebhook };
 
 /** A webhook that serves TokenReviews. */
 export interface TokenWebhook {
@@ -30,7 +30,7 @@ export interface TokenWebhook {
 }
 
 /** A webhook that serves SubjectAccessReviews. */
-export interface AccessWebhook {
+export interface AuthorizationWebhook {
   /** Used in log messages. */
   readonly name: string;
   readonly server: ReviewServer;
@@ -60,7 +60,7 @@ export interface ReviewServer {
   readonly token?: string | undefined;
 }
 
-export const defaultAccess: AccessSettings = {
+export const defaultAuthSettings: AuthSettings = {
   authentication: { anonymous: { enabled: true }, bootstrapTokens: true, jwt: { issuers: [], algorithms: [] } },
   authorization: [{ type: "Node" }, { type: "RBAC" }],
 };

@@ -5,21 +5,21 @@
 import type { KubeObject } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { DeepReadonly, World } from "#lib/base/index.ts";
-import { type AccessSettings, type AuthorizationMode, defaultAccess } from "./access-settings.ts";
-import { bootstrapTokens } from "./authn/bootstrap-tokens.ts";
+import { type AuthSettings, type AuthorizationMode, defaultAuthSettings } from "./access-settings.ts";
+import { bootstrapTokenAuthenticator } from "./authn/bootstrap-tokens.ts";
 import type { AnonymousAccess } from "./authn/configuration.ts";
 import { JwtAuthenticator } from "./authn/jwt/authenticator.ts";
 import type { ServiceAccountTokens } from "./authn/service-account-tokens.ts";
-import { Tokens } from "./authn/tokens.ts";
-import { webhookTokens } from "./authn/webhook-tokens.ts";
+import { UnionTokenAuthenticator } from "./authn/tokens.ts";
+import { webhookTokenAuthenticator } from "./authn/webhook-tokens.ts";
 import { type Authorizer, type AuthorizerMode, createAuthorizer } from "./authz/authorizer.ts";
-import { modesFor, ownUsers } from "./authz/modes.ts";
+import { authorizerModesFor, systemUserMatcher } from "./authz/modes.ts";
 import { createWebhookAuthorizer } from "./authz/webhook-authorizer.ts";
 import type { Transport } from "./outbound/http-transport.ts";
 import { ReviewFailures } from "./outbound/review-failures.ts";
 import type { SendReview } from "./outbound/review-server.ts";
 
-export interface AccessOptions {
+export interface AuthChainOptions {
   readonly world: World;
   readonly transport: Transport;
   readonly send: SendReview;
@@ -32,21 +32,21 @@ export interface AccessOptions {
   readonly controllers: Iterable<string>;
 }
 
-export class Access {
-  readonly tokens = new Tokens();
+export class AuthChain {
+  readonly tokens = new UnionTokenAuthenticator();
   readonly authorizer: Authorizer;
-  readonly #options: AccessOptions;
-  #settings: AccessSettings = defaultAccess;
+  readonly #options: AuthChainOptions;
+  #settings: AuthSettings = defaultAuthSettings;
   #modes: readonly AuthorizerMode[] = [];
   #jwt: JwtAuthenticator | undefined;
   #failures!: ReviewFailures;
 
-  constructor(options: AccessOptions, settings: AccessSettings) {
+  constructor(options: AuthChainOptions, settings: AuthSettings) {
     this.#options = options;
-    const isOwnUser = ownUsers(options.controllers);
+    const isOwnUser = systemUserMatcher(options.controllers);
     const builtIn = [...options.node, options.rbac];
     this.authorizer = createAuthorizer((user, attributes) =>
-      modesFor({ builtIn, configured: this.#modes }, isOwnUser, user, attributes),
+      authorizerModesFor({ builtIn, configured: this.#modes }, isOwnUser, user, attributes),
     );
     this.configure(settings);
   }
@@ -55,7 +55,7 @@ export class Access {
     return this.#settings.authentication.anonymous;
   }
 
-  configure(settings: AccessSettings): void {
+  configure(settings: AuthSettings): void {
     this.#settings = settings;
     this.#failures = new ReviewFailures(this.#options.world.clock);
     this.#modes = settings.authorization.flatMap((mode) => this.#modesOf(mode));
@@ -88,15 +88,15 @@ export class Access {
   }
 
   /** Returns the authenticators, the cheapest first. */
-  #authenticators({ bootstrapTokens: hasBootstrap, jwt, webhook }: AccessSettings["authentication"]) {
+  #authenticators({ bootstrapTokens: hasBootstrap, jwt, webhook }: AuthSettings["authentication"]) {
     const { world, transport, serviceAccounts, findSecret } = this.#options;
     const audiences = [serviceAccounts.issuer];
     this.#jwt = new JwtAuthenticator(world, transport, { ...jwt, audiences }, this.#jwt);
     return [
       serviceAccounts,
-      ...(hasBootstrap ? [bootstrapTokens({ findSecret, audiences, nowMs: () => world.clock.now() })] : []),
+      ...(hasBootstrap ? [bootstrapTokenAuthenticator({ findSecret, audiences, nowMs: () => world.clock.now() })] : []),
       ...(jwt.issuers.length > 0 ? [this.#jwt] : []),
-      ...(webhook ? [webhookTokens(webhook, { send: this.#send(), clock: world.clock, audiences })] : []),
+      ...(webhook ? [webhookTokenAuthenticator(webhook, { send: this.#send(), clock: world.clock, audiences })] : []),
     ];
   }
 }

@@ -3,7 +3,7 @@ import type { AdmissionPlugin, PluginContext } from "./admission/plugin.ts";
 import type { NodeReferences } from "./authz/node-references.ts";
 
 /** Extensions that features add to every API server. */
-export interface Additions {
+export interface ApiServerExtensions {
   /** CRDs that the server creates at startup, unless it is a plain server. */
   readonly kinds: readonly CustomResourceDefinition[];
   /** These run after DefaultIngressClass, and before policies and webhooks. */

@@ -4,36 +4,42 @@ import { revokedReason } from "#api/kubun/index.ts";
 import type { Logger, World } from "#lib/base/index.ts";
 import type { AuditMiddleware } from "./audit/middleware.ts";
 import type { AuditRecord } from "./audit/record.ts";
-import { certificateState, type IsAccepted, type UserCertificates } from "./authn/client-certificates.ts";
+import { certificateState, type ClientCertificateCheck, type UserCertificates } from "./authn/client-certificates.ts";
 import { impersonate } from "./authn/impersonation.ts";
-import { authenticate, type Credentials, isOpenPath } from "./authn/index.ts";
-import { attemptOf, type Quarantine } from "./authn/quarantine.ts";
-import { denial, requiredAttributes } from "./authz/attributes.ts";
-import type { Authorizer, Decision } from "./authz/authorizer.ts";
-import { anonymous, type Handler, type MountedApi, readBodyAhead, type RequestContext } from "./context.ts";
+import { authenticate, type Authenticators, isAnonymousPath } from "./authn/index.ts";
+import { authenticatedRequestOf, type Quarantine } from "./authn/quarantine.ts";
+import { accessDeniedError, requiredAttributes } from "./authz/attributes.ts";
+import type { Authorizer, AuthorizationDecision } from "./authz/authorizer.ts";
+import { anonymousUser, type Handler, type MountedApi, readBodyAhead, type RequestContext } from "./context.ts";
 import { flowUserOf } from "./flow-control/classify.ts";
 import type { FlowControl, Seat } from "./flow-control/flow-control.ts";
 import { gzip, gzipStream } from "./gzip.ts";
 import { statusResponse } from "./handlers/response/responses.ts";
 import { batchSize, isBatch } from "./handlers/write/batch.ts";
-import type { Limits } from "./limits.ts";
-import type { Metrics } from "./metrics.ts";
+import type { ApiServerLimits } from "./limits.ts";
+import type { ApiServerMetrics } from "./metrics.ts";
 import { connectionOf } from "./remote-address.ts";
-import { isLongRunning, isTrue, requestInfo, type RequestInfo, type ResourceRequestInfo } from "./request-info.ts";
-import { timeLimit, type TimeLimit, requestedTimeoutMs } from "./time-limit.ts";
+import {
+  isLongRunning,
+  parseBooleanParam,
+  requestInfo,
+  type RequestInfo,
+  type ResourceRequestInfo,
+} from "./request-info.ts";
+import { createRequestTimeout, type RequestTimeout, requestedTimeoutMs } from "./time-limit.ts";
 import { serveWebAssets, type WebAssetRoutes } from "./web-assets.ts";
 
 export type Middleware = (context: RequestContext, next: Handler) => Promise<Response>;
 
-export interface ChainOptions {
+export interface HandlerChainOptions {
   readonly world: World;
-  readonly limits: Limits;
-  readonly metrics: Metrics;
+  readonly limits: ApiServerLimits;
+  readonly metrics: ApiServerMetrics;
   readonly audit: AuditMiddleware;
   readonly webAssets: WebAssetRoutes;
   readonly mountedApis: readonly MountedApi[];
-  readonly credentials: Credentials;
-  readonly isAccepted: IsAccepted;
+  readonly credentials: Authenticators;
+  readonly isAccepted: ClientCertificateCheck;
   readonly userCertificates: UserCertificates | undefined;
   readonly authorizer: Authorizer;
   readonly quarantine: Quarantine;
@@ -44,7 +50,7 @@ export interface ChainOptions {
   readonly isOpen: () => boolean;
 }
 
-export function chain(options: ChainOptions): readonly Middleware[] {
+export function buildHandlerChain(options: HandlerChainOptions): readonly Middleware[] {
   return [
     setHeaders,
     answerErrors(options.world.log, options.metrics),
@@ -54,7 +60,7 @@ export function chain(options: ChainOptions): readonly Middleware[] {
     options.audit.auditResponse,
     refuseWhenClosing(options.isOpen),
     readRequestInfo,
-    limitTime(timeLimit(options.world.clock, options.limits), options.metrics),
+    limitTime(createRequestTimeout(options.world.clock, options.limits), options.metrics),
     authenticateRequest(options),
     options.audit.auditRequest,
     impersonateUser(options.authorizer),
@@ -68,7 +74,13 @@ export function chain(options: ChainOptions): readonly Middleware[] {
 }
 
 /** Returns the middlewares for an item of a batch. The batch itself has passed authentication and flow control. */
-export function itemChain({ world, metrics, audit, authorizer, quarantine }: ChainOptions): readonly Middleware[] {
+export function batchItemChain({
+  world,
+  metrics,
+  audit,
+  authorizer,
+  quarantine,
+}: HandlerChainOptions): readonly Middleware[] {
   return [
     answerErrors(world.log, metrics),
     countRequest(world, metrics),
@@ -80,7 +92,7 @@ export function itemChain({ world, metrics, audit, authorizer, quarantine }: Cha
 }
 
 /** Returns the middlewares for a request whose client certificate is not valid. */
-export function refusalChain({ world, metrics, audit }: ChainOptions): readonly Middleware[] {
+export function invalidCertificateChain({ world, metrics, audit }: HandlerChainOptions): readonly Middleware[] {
   return [
     setHeaders,
     answerErrors(world.log, metrics),
@@ -90,13 +102,13 @@ export function refusalChain({ world, metrics, audit }: ChainOptions): readonly 
   ];
 }
 
-export function compose(middlewares: readonly Middleware[], handler: Handler): Handler {
+export function composeMiddleware(middlewares: readonly Middleware[], handler: Handler): Handler {
   return middlewares.reduceRight<Handler>((next, middleware) => (context) => middleware(context, next), handler);
 }
 
 /** Converts errors to Status responses. An error without a Status is logged and becomes InternalError. */
 const answerErrors =
-  (log: Logger, metrics: Metrics): Middleware =>
+  (log: Logger, metrics: ApiServerMetrics): Middleware =>
   async (context, next) => {
     try {
       return await next(context);
@@ -133,7 +145,7 @@ function quoted(text: string): string {
 
 /** Compresses large responses, and watches that begin with all objects, for clients that accept gzip. */
 const compressLarge =
-  (limits: Limits): Middleware =>
+  (limits: ApiServerLimits): Middleware =>
   async (context, next) => {
     const response = await next(context);
     const isLarge = Number(response.headers.get("content-length") ?? "0") >= limits.gzipBytesMin;
@@ -157,14 +169,14 @@ const isWatchList = ({ info, url, isUpgradable }: RequestContext, { status, head
   !isUpgradable &&
   status === 200 &&
   !headers.has("content-length") &&
-  isTrue(url.searchParams.get("sendInitialEvents"));
+  parseBooleanParam(url.searchParams.get("sendInitialEvents"));
 
 function acceptsGzip(header: string | null): boolean {
   return (header ?? "").split(",").some((each) => /^\s*gzip\s*(;\s*q=(?!0(\.0*)?\s*$)|$)/.test(each));
 }
 
 const countRequest =
-  (world: World, metrics: Metrics): Middleware =>
+  (world: World, metrics: ApiServerMetrics): Middleware =>
   async (context, next) => {
     const start = world.clock.monotonicMs();
     const done = metrics.requestStarted();
@@ -192,7 +204,7 @@ const refuseWhenClosing =
 const isProbe = (path: string): boolean => /^\/(healthz|livez|readyz)/.test(path);
 
 const limitTime =
-  (limit: TimeLimit, metrics: Metrics): Middleware =>
+  (limit: RequestTimeout, metrics: ApiServerMetrics): Middleware =>
   async (context, next) => {
     if (isLongRunning(context.info)) return next(context);
     const { promise, reject } = Promise.withResolvers<never>();
@@ -215,7 +227,7 @@ const limitTime =
  * after its response is ready, because writing the response also blocks the thread.
  */
 const takeSeat =
-  ({ flowControl, countOf, metrics, world: { clock } }: ChainOptions): Middleware =>
+  ({ flowControl, countOf, metrics, world: { clock } }: HandlerChainOptions): Middleware =>
   async (context, next) => {
     const { info, user } = context;
     const resource = info.type === "resource" ? info : undefined;
@@ -299,7 +311,7 @@ const readRequestInfo: Middleware = (context, next) => {
 };
 
 const authenticateRequest =
-  ({ metrics, credentials, isAccepted, userCertificates }: ChainOptions): Middleware =>
+  ({ metrics, credentials, isAccepted, userCertificates }: HandlerChainOptions): Middleware =>
   async (context, next) => {
     const user = authenticate(credentials, context);
     context.user = user instanceof Promise ? await user : user;
@@ -317,7 +329,7 @@ const authenticateRequest =
       metrics.certificateSeconds.add((certificate.notAfterMs - nowMs) / 1000);
       if (nodeKeyCheck === undefined) userCertificates?.noteUse(certificate, nowMs);
     }
-    if (context.user !== anonymous) connectionOf(context.request)?.trust();
+    if (context.user !== anonymousUser) connectionOf(context.request)?.trust();
     return next(context);
   };
 
@@ -327,10 +339,10 @@ const authenticateRequest =
  * control, so that a slow sender cannot hold a seat.
  */
 const limitUnauthenticatedBody =
-  ({ unauthenticatedBodyBytesMax }: Limits): Middleware =>
+  ({ unauthenticatedBodyBytesMax }: ApiServerLimits): Middleware =>
   (context, next) => {
-    const isOpen = context.info.type === "path" && isOpenPath(context.info.path.replace(/(?<!\/)\/+$/, ""));
-    if (isOpen || context.user === anonymous) context.bodyBytesMax = unauthenticatedBodyBytesMax;
+    const isOpen = context.info.type === "path" && isAnonymousPath(context.info.path.replace(/(?<!\/)\/+$/, ""));
+    if (isOpen || context.user === anonymousUser) context.bodyBytesMax = unauthenticatedBodyBytesMax;
     return isOpen ? readBodyAhead(context).then(() => next(context)) : next(context);
   };
 
@@ -345,7 +357,7 @@ const impersonateUser =
 const applyQuarantine =
   (quarantine: Quarantine): Middleware =>
   (context, next) => {
-    if (quarantine.isActive) quarantine.admit(attemptOf(context));
+    if (quarantine.isActive) quarantine.admit(authenticatedRequestOf(context));
     return next(context);
   };
 
@@ -360,13 +372,13 @@ const authorizeRequest =
       if (decision.allowed) continue;
       // Clients retry a 500, but give up on a 403. The cause is only logged, because it contains an address.
       if (decision.error !== undefined) throw internalError(new Error("an authorization webhook failed"));
-      throw denial(context.user, attributes, decision.reason);
+      throw accessDeniedError(context.user, attributes, decision.reason);
     }
     return next(context);
   };
 
 /** A request may need several decisions. The last one is recorded. */
-function noteDecision({ annotations }: AuditRecord, { allowed, reason }: Decision): void {
+function noteDecision({ annotations }: AuditRecord, { allowed, reason }: AuthorizationDecision): void {
   annotations["authorization.k8s.io/decision"] = allowed ? "allow" : "forbid";
   annotations["authorization.k8s.io/reason"] = reason;
 }

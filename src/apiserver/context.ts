@@ -5,7 +5,7 @@ import { ApiError, badRequest, requestEntityTooLarge } from "#api/index.ts";
 import type { AuditRecord } from "./audit/record.ts";
 import type { Attributes } from "./authz/attributes.ts";
 import type { Offloader } from "./offload/offloader.ts";
-import type { Limits } from "./limits.ts";
+import type { ApiServerLimits } from "./limits.ts";
 import type { RequestInfo } from "./request-info.ts";
 import type { CertificateUser, SendAsCaller, Tunnel, UserInfo } from "./types.ts";
 import type { EventLoop } from "./event-loop.ts";
@@ -64,10 +64,10 @@ export interface BatchItem {
   /** Do not mutate. It may be an in-process client's own object. */
   readonly content: unknown;
   /** Set by the handler on success. Its Response then carries only a status code. */
-  answer: ItemAnswer | undefined;
+  answer: BatchItemResponse | undefined;
 }
 
-export interface ItemAnswer {
+export interface BatchItemResponse {
   /** Returns the JSON in several chunks. */
   bytes(): readonly Uint8Array[];
   /** Shared, so it must not be changed. */
@@ -80,7 +80,7 @@ const yieldingBytesMin = 16 * 1024;
 const noParameters: Pick<URLSearchParams, "get" | "getAll" | "has"> = new URLSearchParams();
 
 /** Returns the query parameters. Most writes have none, and then no URLSearchParams is created. */
-export function parametersOf({ url }: RequestContext): typeof noParameters {
+export function queryParametersOf({ url }: RequestContext): typeof noParameters {
   return url.search === "" ? noParameters : url.searchParams;
 }
 
@@ -88,12 +88,12 @@ export type Handler = (context: RequestContext) => Promise<Response>;
 
 interface ContextParts {
   readonly world: World;
-  readonly limits: Limits;
+  readonly limits: ApiServerLimits;
   readonly eventLoop: EventLoop;
   readonly offloader: Offloader;
 }
 
-export function createContext(
+export function createRequestContext(
   { world, limits, eventLoop, offloader }: ContextParts,
   request: Request,
   of: {
@@ -115,7 +115,7 @@ export function createContext(
     arrivalMs: world.clock.monotonicMs(),
     connectionUser: user,
     info: { type: "path", verb: request.method.toLowerCase(), path: url.pathname },
-    user: user ?? anonymous,
+    user: user ?? anonymousUser,
     authenticatedUser: undefined,
     audit: undefined,
     seat: undefined,
@@ -134,7 +134,7 @@ function givenId({ headers }: Request): string | undefined {
   return given !== null && /^[\x21-\x7e]{1,128}$/.test(given) ? given : undefined;
 }
 
-export const anonymous: UserInfo = { username: "system:anonymous", groups: ["system:unauthenticated"] };
+export const anonymousUser: UserInfo = { username: "system:anonymous", groups: ["system:unauthenticated"] };
 
 export function addWarning(context: RequestContext, text: string): void {
   if (!context.warnings.includes(text)) context.warnings.push(text);

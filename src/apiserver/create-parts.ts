@@ -2,10 +2,10 @@
 import type { ResourceDefinition } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { cidrsOf, OpenStreams } from "#lib/base/index.ts";
-import { defaultAccess } from "./access-settings.ts";
-import { Access } from "./access.ts";
+import { defaultAuthSettings } from "./access-settings.ts";
+import { AuthChain } from "./access.ts";
 import { AdmissionChain } from "./admission/chain.ts";
-import { allPlugins, reuseDependencies } from "./admission/index.ts";
+import { allAdmissionPlugins, admissionCacheDependencies } from "./admission/index.ts";
 import { createPluginContext } from "./admission/plugin-context.ts";
 import { StaticDirectories } from "./admission/static/directories.ts";
 import { certificateCheck } from "./authn/client-certificates.ts";
@@ -13,60 +13,60 @@ import { Quarantine } from "./authn/quarantine.ts";
 import { ServiceAccountTokens } from "./authn/service-account-tokens.ts";
 import { createTokenSignature } from "./authn/token-signature.ts";
 import type { AuthorizerMode } from "./authz/authorizer.ts";
-import { followRbac } from "./authz/follow-rbac.ts";
+import { watchRbacIndex } from "./authz/follow-rbac.ts";
 import { createNodeAuthorizer } from "./authz/node-authorizer.ts";
 import { createProxyAuthorizer, type IsReferenced, type NodeReferences } from "./authz/node-references.ts";
-import { followNodeRelations } from "./authz/node-relations.ts";
+import { watchNodeRelations } from "./authz/node-relations.ts";
 import { createRbacAuthorizer } from "./authz/rbac-authorizer.ts";
 import { CachedObjects } from "./cache/cached-objects.ts";
 import { WatchCache } from "./cache/watch-cache.ts";
-import { definitionLifecycle } from "./custom-resources/lifecycle.ts";
+import { crdLifecycle } from "./custom-resources/lifecycle.ts";
 import { EventLoop } from "./event-loop.ts";
 import { MessageCache } from "./handlers/response/message-cache.ts";
 import type { ServerParts } from "./handlers/server-parts.ts";
-import { unstoredResources } from "./handlers/unstored-kinds.ts";
+import { virtualResources } from "./handlers/unstored-kinds.ts";
 import { defaultLimits } from "./limits.ts";
-import { Metrics } from "./metrics.ts";
+import { ApiServerMetrics } from "./metrics.ts";
 import { Offloader } from "./offload/offloader.ts";
 import type { ApiServerOptions } from "./options.ts";
-import { createBackends } from "./outbound/backends.ts";
+import { createServiceResolver } from "./outbound/backends.ts";
 import { httpTransport } from "./outbound/http-transport.ts";
 import { reviewSender } from "./outbound/review-server.ts";
-import { viaNodes } from "./outbound/via-nodes.ts";
+import { withNodeDialer } from "./outbound/via-nodes.ts";
 import { WebhookClient } from "./outbound/webhook-client.ts";
 import { FieldOwners } from "./registry/field-owners.ts";
 import { DisruptionBudgets } from "./registry/lifecycle/disruption-budgets.ts";
 import { eventLifecycles } from "./registry/lifecycle/events.ts";
-import { addressLifecycle } from "./registry/lifecycle/ip-addresses.ts";
+import { ipAddressLifecycle } from "./registry/lifecycle/ip-addresses.ts";
 import { kubeletKeyLifecycles } from "./registry/lifecycle/kubelet-keys.ts";
 import { namespaceLifecycle } from "./registry/lifecycle/namespaces.ts";
 import { QuotaLedger } from "./registry/lifecycle/quota.ts";
 import type { LifecycleRules } from "./registry/lifecycle/rules.ts";
-import { configurationLifecycles, onceSeen } from "./registry/lifecycle/server-configuration.ts";
+import { configurationLifecycles, waitForCacheRevision } from "./registry/lifecycle/server-configuration.ts";
 import { serviceLifecycle } from "./registry/lifecycle/service-ip-allocation.ts";
 import { serviceRanges } from "./registry/lifecycle/service-ranges.ts";
 import { Registry } from "./registry/registry.ts";
 import { withServerRules } from "./registry/server-rules.ts";
 import { TemplateCache } from "./registry/shortcuts/template-cache.ts";
 import { StoreQuota } from "./registry/store-quota.ts";
-import { Versions } from "./registry/versions.ts";
-import { kubeletReader } from "./resource-metrics/kubelet-reader.ts";
+import { ApiScheme } from "./registry/versions.ts";
+import { kubeletMetricsReader } from "./resource-metrics/kubelet-reader.ts";
 import { UsageReader } from "./resource-metrics/usage-reader.ts";
 
-export function createParts(options: ApiServerOptions): ServerParts {
+export function createServerParts(options: ApiServerOptions): ServerParts {
   const { world, storage, history, dialer } = options;
   const limits = { ...defaultLimits, ...options.limits };
-  const versions = new Versions([...options.resources.map(withServerRules), ...unstoredResources.map(definitionOf)]);
+  const versions = new ApiScheme([...options.resources.map(withServerRules), ...virtualResources.map(definitionOf)]);
   const cache = new WatchCache(world, storage, versions.all, limits);
   const objects = new CachedObjects(cache, versions);
-  const backends = createBackends(cache, versions);
+  const backends = createServiceResolver(cache, versions);
   const findNode = (name: string) =>
     objects.get({ group: "", resource: "nodes" }, { namespace: "", name }) as Node | undefined;
-  const { kubelet, transport } = viaNodes(
+  const { kubelet, transport } = withNodeDialer(
     { kubelet: options.kubelet, transport: options.transport ?? httpTransport },
     { dialer, backends, findNode },
   );
-  const roles = followRbac(cache, versions);
+  const roles = watchRbacIndex(cache, versions);
   const { issuer } = options.serviceAccounts;
   const tokens = new ServiceAccountTokens({
     world,
@@ -75,7 +75,7 @@ export function createParts(options: ApiServerOptions): ServerParts {
     find: (resource, key) => objects.get({ group: "", resource }, key),
   });
   const sendReview = reviewSender(world, transport);
-  const access = new Access(
+  const access = new AuthChain(
     {
       world,
       transport,
@@ -86,11 +86,11 @@ export function createParts(options: ApiServerOptions): ServerParts {
       rbac: createRbacAuthorizer(roles),
       controllers: options.controllerRules?.keys() ?? [],
     },
-    options.access ?? defaultAccess,
+    options.access ?? defaultAuthSettings,
   );
   const { authorizer } = access;
   const webhooks = new WebhookClient(world, backends, transport);
-  const metrics = new Metrics((info) => {
+  const metrics = new ApiServerMetrics((info) => {
     const found = versions.find(info);
     return found !== undefined && ["", ...found.subresources.map(({ name }) => name)].includes(info.subresource);
   });
@@ -117,7 +117,7 @@ export function createParts(options: ApiServerOptions): ServerParts {
     apiAddress: options.apiAddress,
     clusterDns: options.clusterDns,
   });
-  const admission = new AdmissionChain(allPlugins(pluginContext, options.additions.admissionPlugins));
+  const admission = new AdmissionChain(allAdmissionPlugins(pluginContext, options.additions.admissionPlugins));
   const fieldOwners = new FieldOwners(versions, options.fieldTracking ?? "all");
   const { workerThread, largeBytesMin } = options;
   const offloader = new Offloader({ eventLoop, versions, fieldOwners, workerThread, largeBytesMin });
@@ -140,8 +140,8 @@ export function createParts(options: ApiServerOptions): ServerParts {
     offloader,
   });
 
-  const objectChanges = objects.changes(reuseDependencies);
-  const usage = new UsageReader({ ...world, read: kubeletReader({ objects, registry, versions, kubelet }) });
+  const objectChanges = objects.changes(admissionCacheDependencies);
+  const usage = new UsageReader({ ...world, read: kubeletMetricsReader({ objects, registry, versions, kubelet }) });
 
   const streams = new OpenStreams(world, { reviewPeriodMs: 20_000 });
   return {
@@ -186,7 +186,7 @@ export function createParts(options: ApiServerOptions): ServerParts {
   };
 }
 
-const definitionOf = ({ definition }: (typeof unstoredResources)[number]): ResourceDefinition => definition;
+const definitionOf = ({ definition }: (typeof virtualResources)[number]): ResourceDefinition => definition;
 
 function nodeAuthorizer(objects: CachedObjects, references: readonly NodeReferences[]): readonly AuthorizerMode[] {
   const podDefinition = objects.definition({ group: "", resource: "pods" });
@@ -200,7 +200,7 @@ function nodeAuthorizer(objects: CachedObjects, references: readonly NodeReferen
   const checks = references.map((create) => create((of, namespace) => objects.list(of, namespace)));
   const isReferenced: IsReferenced = (data) => checks.some((check) => check(data));
   const relations = { podDefinition, pods, claims, volumes, attachments, slices, certificateRequests };
-  return [createNodeAuthorizer(followNodeRelations(relations)), createProxyAuthorizer(isReferenced)];
+  return [createNodeAuthorizer(watchNodeRelations(relations)), createProxyAuthorizer(isReferenced)];
 }
 
 function lifecycleRules(
@@ -214,11 +214,11 @@ function lifecycleRules(
   const seen = (revision: number) => cache.atLeast(revision);
   return [
     namespaceLifecycle,
-    { ...definitionLifecycle, onWritten: onceSeen(seen) },
+    { ...crdLifecycle, onWritten: waitForCacheRevision(seen) },
     ...eventLifecycles,
     ...kubeletKeyLifecycles(storage),
     ...configurationLifecycles(seen),
     serviceLifecycle({ storage, world, families, clusterIps: serviceRanges(objects, ranges), nodePorts }),
-    addressLifecycle(objects),
+    ipAddressLifecycle(objects),
   ];
 }

@@ -19,7 +19,7 @@ const gapMsPerWatcher = 0.15;
 const gapMs = { min: 2, max: 20 };
 
 /** `bytes` is the size of the next object. */
-export type Pause = (bytes: number) => Promise<void> | undefined;
+export type YieldIfDue = (bytes: number) => Promise<void> | undefined;
 
 export class EventLoop {
   readonly #clock: Clock;
@@ -32,7 +32,7 @@ export class EventLoop {
   /** The users who have started an urgent request in this turn. */
   readonly #urgentUsers = new Set<string>();
   /** Shared by all watches, because one event can go to many of them. */
-  readonly pauseDelivery: Pause;
+  readonly pauseDelivery: YieldIfDue;
 
   /** Out-of-process watchers with pending events. The next delivery round wakes them. */
   #watchers: (() => void)[] = [];
@@ -90,7 +90,7 @@ export class EventLoop {
    * Returns a function for a long loop to call before each object. It returns a promise to await once the loop has used
    * up its time slice.
    */
-  pauses(): Pause {
+  pauses(): YieldIfDue {
     // Loops that start in the same turn share its time slice.
     let { startMs } = this.#turn();
     let unseenBytes = 0;

@@ -1,12 +1,12 @@
 export { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginContext } from "./admission/plugin.ts";
 export { type AuditSettings, openAuditLog } from "./audit/open.ts";
-export { policyKind as auditPolicyKind } from "./audit/policy.ts";
+export { auditPolicyConfigKind as auditPolicyKind } from "./audit/policy.ts";
 export type { NodeReferences } from "./authz/node-references.ts";
-export { anonymous, type Handler, type MountedApi, type RequestContext } from "./context.ts";
+export { anonymousUser, type Handler, type MountedApi, type RequestContext } from "./context.ts";
 export { createKubeletConnector, type KubeletConnectorOptions } from "./outbound/kubelet-connector.ts";
 export { createWorkerThread } from "./offload/worker-thread.ts";
 export { listen, type Listener, type ListenOptions } from "./listener/listen.ts";
-export type { Limits } from "./limits.ts";
+export type { ApiServerLimits } from "./limits.ts";
 export type { ApiServerOptions } from "./options.ts";
 export { createApiServer } from "./server.ts";
 export type {
@@ -21,18 +21,18 @@ export type {
   UserInfo,
   VersionInfo,
 } from "./types.ts";
-export type { AccessSettings } from "./access-settings.ts";
+export type { AuthSettings } from "./access-settings.ts";
 export {
   type AuthenticationConfiguration,
   authenticationConfiguration,
   authenticationProblems,
 } from "./authn/configuration.ts";
-export { workerGroup, workerOf } from "./authn/worker-group.ts";
+export { workerGroup, workerNameOf } from "./authn/worker-group.ts";
 export type { JwtIssuer } from "./authn/jwt/issuer.ts";
-export { allAlgorithms as jwtAlgorithms } from "./authn/jwt/algorithms.ts";
+export { supportedJwtAlgorithms as jwtAlgorithms } from "./authn/jwt/algorithms.ts";
 export { type AuthorizationConfiguration, authorizationConfiguration } from "./authz/configuration.ts";
 export { requestInfo } from "./request-info.ts";
 export { kubeletKeysClaim, registryPrefix, resourceName } from "./registry/keys.ts";
 export { retainTaints } from "./registry/lifecycle/retained-taints.ts";
 export { httpTransport, type Transport as OutboundTransport } from "./outbound/http-transport.ts";
-export type { Additions } from "./additions.ts";
+export type { ApiServerExtensions } from "./additions.ts";

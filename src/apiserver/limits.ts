@@ -1,5 +1,5 @@
 /** Limits on the API server's queues, bodies and waits. Each comment says what happens at the limit. */
-export interface Limits {
+export interface ApiServerLimits {
   /** Maximum request body size. Larger bodies get 413. */
   readonly bodyBytesMax: number;
   /** Maximum body size for requests without credentials. A join request is about 2 KiB. */
@@ -43,7 +43,7 @@ export interface Limits {
   readonly gzipBytesMin: number;
 }
 
-export const defaultLimits: Limits = {
+export const defaultLimits: ApiServerLimits = {
   bodyBytesMax: 3 * 1024 * 1024,
   unauthenticatedBodyBytesMax: 8 * 1024,
   storeBytesMax: Infinity,

@@ -2,7 +2,7 @@
 import type { ResourceDefinition } from "#api/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import {
-  type FindNative,
+  type FindNativeHistogram,
   formatLabels,
   Histogram,
   latencyBounds,
@@ -31,7 +31,7 @@ interface WatchCounter {
   readonly onEnd: (reason: string) => void;
 }
 
-export class Metrics {
+export class ApiServerMetrics {
   readonly #isServed: (info: ResourceRequestInfo) => boolean;
   readonly #registry = new Registry();
   readonly #requests = this.#registry.counter("apiserver_request_total", "Number of requests, by response code");
@@ -137,7 +137,7 @@ export class Metrics {
     this.#terminations.add(1, `code="${code}"`);
   }
 
-  readonly findNative: FindNative = (family, labels) =>
+  readonly findNative: FindNativeHistogram = (family, labels) =>
     family === durationsName ? this.#durations.series.get(labels) : undefined;
 
   panicked(): void {

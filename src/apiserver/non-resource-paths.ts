@@ -2,7 +2,7 @@
 import { Hono } from "hono";
 import { unknownPath } from "#api/index.ts";
 import type { ByteStream, Clock } from "#lib/base/index.ts";
-import { prometheusType } from "#lib/metrics/index.ts";
+import { prometheusContentType } from "#lib/metrics/index.ts";
 import type { ServiceAccountTokens } from "./authn/service-account-tokens.ts";
 import { type Handler, readBody, type RequestContext } from "./context.ts";
 import { discoveryRoot } from "./discovery/discovery-root.ts";
@@ -11,10 +11,10 @@ import {
   apiResourceList,
   type DiscoverySource,
   type RemoteResources,
-  versionsOf,
+  prioritizedVersionsOf,
 } from "./discovery/documents.ts";
 import { type HealthCheck, HealthChecks } from "./discovery/health.ts";
-import { type OpenApiHandlers, respondV2 } from "./discovery/openapi.ts";
+import { type OpenApiHandlers, respondOpenApiV2 } from "./discovery/openapi.ts";
 import { jsonResponse } from "./handlers/response/responses.ts";
 import { mapStorageErrors } from "./registry/errors.ts";
 import { connectionOf } from "./remote-address.ts";
@@ -55,7 +55,7 @@ export function createNonResourcePaths(options: NonResourcePathsOptions): NonRes
   get("/metrics", ({ request }) => metrics(request.headers.get("accept")));
   get(
     "/metrics/slis",
-    async () => new Response(await health.metrics(), { headers: { "content-type": prometheusType } }),
+    async () => new Response(await health.metrics(), { headers: { "content-type": prometheusContentType } }),
   );
 
   get("/healthz", (context) => health.respond("healthz", context.url));
@@ -75,7 +75,7 @@ export function createNonResourcePaths(options: NonResourcePathsOptions): NonRes
     found(context, apiResourceList(discovery, { group: group!, version: of! })),
   );
 
-  get("/openapi/v2", async (context) => respondV2(context, await openApi.v2(), clock));
+  get("/openapi/v2", async (context) => respondOpenApiV2(context, await openApi.v2(), clock));
   get("/openapi/v3", (context) => openApi.v3(context, ""));
   get("/openapi/v3/*", (context) =>
     openApi.v3(context, context.url.pathname.replace(/^\/openapi\/v3\/|(?<!\/)\/+$/g, "")),
@@ -139,7 +139,9 @@ function withType(response: Response, type: string): Response {
 /** Returns what `/` lists: the paths without parameters, and those of each group and version. */
 function listedPaths(routes: readonly { readonly path: string }[], source: DiscoverySource): readonly string[] {
   const groups = [...source.catalogue.groups.keys()].filter((group) => group !== "");
-  const versions = groups.flatMap((group) => versionsOf(source, group).map((version) => `${group}/${version}`));
+  const versions = groups.flatMap((group) =>
+    prioritizedVersionsOf(source, group).map((version) => `${group}/${version}`),
+  );
   const fixed = routes.map(({ path }) => path).filter((path) => path !== "/" && !/[:*]/.test(path));
   return [...fixed, "/api/v1", ...[...groups, ...versions].map((name) => `/apis/${name}`)].sort();
 }

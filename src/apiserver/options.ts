@@ -2,15 +2,15 @@
 import type { ClusterDns, ResourceDefinition } from "#api/index.ts";
 import type { Cidr, World } from "#lib/base/index.ts";
 import type { History, Storage } from "#store/mvcc/index.ts";
-import type { AccessSettings } from "./access-settings.ts";
-import type { Additions } from "./additions.ts";
+import type { AuthSettings } from "./access-settings.ts";
+import type { ApiServerExtensions } from "./additions.ts";
 import type { AdmissionSettings, DefaultTolerationSeconds } from "./admission/plugin.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
 import type { MemberCheck, UserCertificates } from "./authn/client-certificates.ts";
 import type { ControllerRules } from "./authz/bootstrap-policy.ts";
 import type { MountedApi } from "./context.ts";
 import type { HealthCheck } from "./discovery/health.ts";
-import type { Limits } from "./limits.ts";
+import type { ApiServerLimits } from "./limits.ts";
 import type { TaskRunner } from "./offload/offloader.ts";
 import type { Transport } from "./outbound/http-transport.ts";
 import type { FieldTracking } from "./registry/field-owners.ts";
@@ -49,12 +49,12 @@ export interface ApiServerOptions {
    * to `server`.
    */
   readonly extension?: (server: Pick<ApiServer, "handle">) => (request: ExtensionRequest) => Promise<Response>;
-  readonly additions: Additions;
+  readonly additions: ApiServerExtensions;
   readonly mountedApis?: readonly MountedApi[];
   /** Static sites that are served without credentials. */
   readonly webAssets?: WebAssetRoutes;
-  /** Defaults to `defaultAccess`. */
-  readonly access?: AccessSettings;
+  /** Defaults to `defaultAuthSettings`. */
+  readonly access?: AuthSettings;
   readonly version: VersionInfo;
   readonly kubelet: KubeletConnector;
   /** If absent, kubelets and pods are dialed directly. */
@@ -108,7 +108,7 @@ export interface ApiServerOptions {
   /** Objects of at least this size count as large. Tests lower it. */
   readonly largeBytesMin?: number;
   /** Overrides for the defaults in `limits.ts`. */
-  readonly limits?: Partial<Limits>;
+  readonly limits?: Partial<ApiServerLimits>;
   /** Connects to webhooks, extension servers, pods and Services. Attack tests pass a transport that reaches nothing. */
   readonly transport?: Transport;
 }

@@ -1,12 +1,12 @@
 /** The API server's periodic background tasks. */
 import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { WatchCache } from "./cache/watch-cache.ts";
-import type { Limits } from "./limits.ts";
+import type { ApiServerLimits } from "./limits.ts";
 
 export function startPeriodicTasks(of: {
   readonly world: World;
   readonly cache: WatchCache;
-  readonly limits: Limits;
+  readonly limits: ApiServerLimits;
 }): Cancel {
   const { world, cache, limits } = of;
   /** A bookmark gives an idle watcher a newer resourceVersion to resume from. */

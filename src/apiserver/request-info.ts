@@ -76,7 +76,7 @@ function resourceVerb(of: { method: string; url: URL; name: string; isLegacyWatc
   const verb = verbOfMethod[of.method] ?? of.method.toLowerCase();
   if (verb === "delete" && of.name === "") return "deletecollection";
   if (verb !== "get") return verb;
-  const isWatch = of.isLegacyWatch || isTrue(of.url.searchParams.get("watch"));
+  const isWatch = of.isLegacyWatch || parseBooleanParam(of.url.searchParams.get("watch"));
   if (of.name === "") return isWatch ? "watch" : "list";
   return of.isLegacyWatch ? "watch" : "get";
 }
@@ -85,12 +85,12 @@ function resourceVerb(of: { method: string; url: URL; name: string; isLegacyWatc
  * Parses a boolean query parameter as upstream does: every value except `0` and `false` is true. Python sends `True`
  * and `False`.
  */
-export function isTrue(value: string | null): boolean {
+export function parseBooleanParam(value: string | null): boolean {
   return value !== null && value !== "0" && value.toLowerCase() !== "false";
 }
 
 /** Rejects segments that decode to contain a slash, because they become store keys and paths on other servers. */
-export function checkSegments({ resource, subresource, name, namespace }: ResourceRequestInfo): void {
+export function checkPathSegments({ resource, subresource, name, namespace }: ResourceRequestInfo): void {
   for (const segment of [name, namespace, resource, subresource]) {
     if (/[/%\0]/.test(segment))
       throw badRequest(`invalid resource name ${JSON.stringify(segment)}: [may not contain '/' or '%']`);

@@ -2,33 +2,39 @@
 import { unauthorized } from "#api/index.ts";
 import { addressAt, cidrsOf, joinHostPort } from "#lib/base/index.ts";
 import { formatCacheMetrics } from "#lib/cache/index.ts";
-import { encodeProtobuf, prefersProtobuf, prometheusType, protobufType, Registry } from "#lib/metrics/index.ts";
+import {
+  encodeProtobuf,
+  prefersProtobuf,
+  prometheusContentType,
+  prometheusProtobufType,
+  Registry,
+} from "#lib/metrics/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import { type Aggregation, createAggregation } from "./aggregation/index.ts";
 import { aggregatedOpenApi } from "./aggregation/openapi.ts";
-import { noteResponse } from "./audit/bodies.ts";
+import { recordAuditResponse } from "./audit/bodies.ts";
 import { auditMiddleware } from "./audit/middleware.ts";
 import { trackStream } from "./authn/open-streams.ts";
 import { moveTokenToHeader } from "./authn/websocket-token.ts";
 import { bootstrapPolicy } from "./authz/bootstrap-policy.ts";
 import { bootstrap, type BootstrapOptions, publishEndpoints } from "./bootstrap/bootstrap.ts";
-import { chain, compose, itemChain, refusalChain } from "./chain.ts";
-import { createContext, type Handler } from "./context.ts";
-import { createParts } from "./create-parts.ts";
-import { followDefinitions } from "./custom-resources/follow-definitions.ts";
-import { serverChecks, type StartStep } from "./discovery/health.ts";
+import { buildHandlerChain, composeMiddleware, batchItemChain, invalidCertificateChain } from "./chain.ts";
+import { createRequestContext, type Handler } from "./context.ts";
+import { createServerParts } from "./create-parts.ts";
+import { watchCrds } from "./custom-resources/follow-definitions.ts";
+import { serverHealthChecks, type StartStep } from "./discovery/health.ts";
 import { createOpenApi } from "./discovery/openapi.ts";
 import type { FlowControl } from "./flow-control/flow-control.ts";
 import { createFlowControl } from "./flow-control/follow-flows.ts";
 import { handleResource } from "./handlers/resource.ts";
-import { overWebSocket } from "./handlers/response/over-websocket.ts";
+import { streamOverWebSocket } from "./handlers/response/over-websocket.ts";
 import type { ServerParts } from "./handlers/server-parts.ts";
 import { handleBatch, isBatch } from "./handlers/write/batch.ts";
 import { createNonResourcePaths, type NonResourcePathsOptions } from "./non-resource-paths.ts";
 import type { ApiServerOptions } from "./options.ts";
 import { startPeriodicTasks } from "./periodic-tasks.ts";
 import { collectFlowControl, collectWatchCache } from "./state-metrics.ts";
-import { timeLimit } from "./time-limit.ts";
+import { createRequestTimeout } from "./time-limit.ts";
 import type { ApiServer } from "./types.ts";
 
 interface ServerState {
@@ -39,7 +45,7 @@ interface ServerState {
 
 export async function createApiServer(options: ApiServerOptions): Promise<ApiServer> {
   const state: ServerState = { isOpen: true, completed: new Set() };
-  const parts = createParts(options);
+  const parts = createServerParts(options);
   await parts.admission.configure(options.admission ?? { enable: [], disable: [] }).catch((error: unknown) => {
     parts.access.close();
     parts.staticDirectories.close();
@@ -48,9 +54,9 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
   });
   const flowControl = createFlowControl(parts);
   const aggregation = createAggregation({ ...parts, frontProxy: options.frontProxy });
-  followDefinitions(parts);
+  watchCrds(parts);
   const handle: ApiServer["handle"] = (request, user, leaderKey) =>
-    serve(createContext(parts, request, { user, leaderKey, isUpgradable: false }));
+    serve(createRequestContext(parts, request, { user, leaderKey, isUpgradable: false }));
   const extension = options.extension?.({ handle });
   const { serve, refuse } = createHandlers(options, state, { parts, flowControl, aggregation, extension, handle });
   const stopPeriodicTasks = startPeriodicTasks(parts);
@@ -60,12 +66,12 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
     ready: start.ready,
     handle,
     refuse: (request) =>
-      refuse(createContext(parts, request, { user: undefined, leaderKey: undefined, isUpgradable: false })),
+      refuse(createRequestContext(parts, request, { user: undefined, leaderKey: undefined, isUpgradable: false })),
     async upgrade(request, user) {
       moveTokenToHeader(request.headers);
-      const context = createContext(parts, request, { user, leaderKey: undefined, isUpgradable: true });
+      const context = createRequestContext(parts, request, { user, leaderKey: undefined, isUpgradable: true });
       const response = await serve(context);
-      return context.tunnel ?? (await overWebSocket(context, response)) ?? response;
+      return context.tunnel ?? (await streamOverWebSocket(context, response)) ?? response;
     },
     publishEndpoints: (addresses, leaderKey) =>
       publishEndpoints(bootstrapOptions(options, parts, { addresses, leaderKey })),
@@ -124,7 +130,7 @@ function createHandlers(
     remoteResources: () => aggregator.resources(),
     openApi: aggregatedOpenApi(createOpenApi(versions, version), aggregator),
     clusterId: options.clusterId,
-    checks: [...serverChecks(parts, state), ...(options.checks ?? [])],
+    checks: [...serverHealthChecks(parts, state), ...(options.checks ?? [])],
     async metrics(accept) {
       const more = (await moreMetrics?.()) ?? "";
       const registry = new Registry();
@@ -134,8 +140,10 @@ function createHandlers(
       audit?.collectMetrics(registry);
       const text = metrics.format() + registry.format() + formatCacheMetrics() + more;
       return prefersProtobuf(accept)
-        ? new Response(encodeProtobuf(text, metrics.findNative), { headers: { "content-type": protobufType } })
-        : new Response(text, { headers: { "content-type": prometheusType } });
+        ? new Response(encodeProtobuf(text, metrics.findNative), {
+            headers: { "content-type": prometheusProtobufType },
+          })
+        : new Response(text, { headers: { "content-type": prometheusContentType } });
     },
     clock: world.clock,
     version,
@@ -153,7 +161,7 @@ function createHandlers(
     const handled = handleResource(parts, context, info);
     const { audit: record } = context;
     return record?.has("RequestResponse")
-      ? handled.then((response) => noteResponse(context, record, response))
+      ? handled.then((response) => recordAuditResponse(context, record, response))
       : handled;
   };
   const credentials = {
@@ -182,14 +190,14 @@ function createHandlers(
     isOpen: () => state.isOpen,
     audit: auditMiddleware(audit, world.clock),
   };
-  const respondToItem = compose(itemChain(chainOptions), respond);
-  const limit = timeLimit(world.clock, limits);
+  const respondToItem = composeMiddleware(batchItemChain(chainOptions), respond);
+  const limit = createRequestTimeout(world.clock, limits);
   return {
-    serve: compose(chain(chainOptions), (context) => {
+    serve: composeMiddleware(buildHandlerChain(chainOptions), (context) => {
       trackStream(chainOptions, context, aggregator.find(context.info.path) !== undefined);
       return isBatch(context.info) ? handleBatch(context, respondToItem, limit) : respond(context);
     }),
-    refuse: compose(refusalChain(chainOptions), () => {
+    refuse: composeMiddleware(invalidCertificateChain(chainOptions), () => {
       throw unauthorized();
     }),
   };

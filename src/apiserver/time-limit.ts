@@ -1,13 +1,13 @@
 import { type ApiError, badRequest, timeout } from "#api/index.ts";
 import { type Cancel, type Clock, parseDuration } from "#lib/base/index.ts";
-import type { Limits } from "./limits.ts";
+import type { ApiServerLimits } from "./limits.ts";
 
 /** Calls `onTimeout` when a request times out, unless canceled first. `requestedMs` can shorten the timeout. */
-export type TimeLimit = (onTimeout: (error: ApiError) => void, requestedMs?: number) => Cancel;
+export type RequestTimeout = (onTimeout: (error: ApiError) => void, requestedMs?: number) => Cancel;
 
 /** A write that takes too long may still succeed: the error says only that it did not complete in time. */
-export const timeLimit =
-  (clock: Clock, { requestTimeoutMs }: Limits): TimeLimit =>
+export const createRequestTimeout =
+  (clock: Clock, { requestTimeoutMs }: ApiServerLimits): RequestTimeout =>
   (onTimeout, requestedMs = requestTimeoutMs) =>
     clock.after(Math.min(requestedMs, requestTimeoutMs), () =>
       onTimeout(timeout("request did not complete within the allotted timeout")),

@@ -5,7 +5,7 @@ import type { ByteStream } from "#lib/base/index.ts";
 import type { Tunnel } from "#lib/http/index.ts";
 import type { CertificateIdentity } from "#lib/pki/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
-import type { AccessSettings } from "./access-settings.ts";
+import type { AuthSettings } from "./access-settings.ts";
 import type { ClientConnection } from "./remote-address.ts";
 
 /**
@@ -128,7 +128,7 @@ export interface ApiServer {
   /** Runs the APIService controller until the returned function is called. Only the leader may call it. */
   keepApiServices(leaderKey?: LeaderKey): () => void;
   /** Changes the settings for all subsequent requests. */
-  configureAccess(settings: AccessSettings): void;
+  configureAccess(settings: AuthSettings): void;
   /** Closes the open streams whose credential or permission is gone, without waiting for their periodic review. */
   reviewStreams(): void;
   /** Returns a problem for each unreachable webhook and token issuer. */

@@ -1,16 +1,16 @@
 /** The CLI's entry points into the app layer. Most load their code lazily, so that commands start quickly. */
 import type { ClusterSnapshot } from "#store/cluster-snapshot/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
-import type { AdminAnswer, AdminParameters, AdminTarget } from "./admin-socket/client.ts";
+import type { AdminResponse, AdminParameters, AdminTarget } from "./admin-socket/client.ts";
 import type { AdminMethods } from "./admin-socket/methods.ts";
 import { withInstalledSettings } from "./config/data-directory/data-disk.ts";
 import type { UserKubeconfigOptions } from "./config/data-directory/kubeconfig.ts";
-import type { NewAddresses } from "./config/network/server-addresses.ts";
+import type { ServerAddressUpdates } from "./config/network/server-addresses.ts";
 import type { NodeConfig, NodeSettings } from "./config/node-config.ts";
 import type { RecoveryOptions, RecoveryReport } from "./maintenance/recover.ts";
 import type { ResetOptions, ResetOutcome } from "./maintenance/reset.ts";
 import type { RestoreOptions, RestoreOutcome } from "./maintenance/restore.ts";
-import type { Restart, RunningNode, StartOptions } from "./node.ts";
+import type { NodeRestartReason, RunningNode, StartNodeOptions } from "./node.ts";
 
 export type { AdminTarget } from "./admin-socket/client.ts";
 export type { NodeConfig, NodeSettings } from "./config/node-config.ts";
@@ -21,41 +21,51 @@ export { readLastFailure, recordLastFailure } from "./config/data-directory/last
 export type { CheckResult } from "./checks/check-result.ts";
 export { defaultDataDirectory, explainMissingNode, startCommandOf } from "./config/data-directory/data-disk.ts";
 export { agentCommand } from "./config/agent-command.ts";
-export { dataPaths, installedUnit, systemDataDirectory } from "./config/data-directory/paths.ts";
-export { architecture, gitCommit, kubernetesVersion, kubunVersion, release, userAgent } from "./config/version.ts";
-export type { LeftPath } from "./maintenance/reset.ts";
+export { dataPaths, installedUnitPath, systemDataDirectory } from "./config/data-directory/paths.ts";
+export {
+  architecture,
+  gitCommit,
+  kubernetesVersion,
+  kubunVersion,
+  releaseMetadata,
+  userAgent,
+} from "./config/version.ts";
+export type { PreservedPath } from "./maintenance/reset.ts";
 export type { UserData } from "./maintenance/user-data.ts";
-export type { NodeChoice, OtherNode, OtherNodes } from "./maintenance/new-cluster.ts";
+export type { MissingNodePolicy, FormerNode, FormerNodesPlan } from "./maintenance/new-cluster.ts";
 export type { NodeComposition } from "./node.ts";
 export type { ControlPlaneComposition } from "./server/composition.ts";
-export type { EndReason } from "./common/node.ts";
+export type { NodeStopReason } from "./common/node.ts";
 
 /** For the installed node, the service's settings apply unless `settings` override them. */
 export async function resolveConfig(settings: NodeSettings, peer?: string): Promise<NodeConfig> {
   return (await import("./config/config.ts")).resolveConfig(withInstalledSettings(settings), peer);
 }
 
-export async function askAgent<Name extends keyof AdminMethods>(
+export async function callAdminSocket<Name extends keyof AdminMethods>(
   target: AdminTarget,
   method: Name,
   ...request: AdminParameters<Name>
-): Promise<AdminAnswer<Name>> {
-  return (await import("./admin-socket/client.ts")).askAgent(target, method, ...request);
+): Promise<AdminResponse<Name>> {
+  return (await import("./admin-socket/client.ts")).callAdminSocket(target, method, ...request);
 }
 
 export async function probePort(target: { readonly address: string; readonly port: number }) {
   return (await import("./checks/try-connect.ts")).tryConnect(target);
 }
 
-export async function askReadyz(server: ServerAddress): Promise<number | undefined> {
-  return (await import("./checks/ask-readyz.ts")).askReadyz(server);
+export async function probeReadyz(server: ServerAddress): Promise<number | undefined> {
+  return (await import("./checks/ask-readyz.ts")).probeReadyz(server);
 }
 
-export async function updateServers(dataDirectory: string, addresses: NewAddresses): Promise<boolean> {
+export async function updateServers(dataDirectory: string, addresses: ServerAddressUpdates): Promise<boolean> {
   return (await import("./maintenance/update-servers.ts")).updateServers(dataDirectory, addresses);
 }
 
-export async function startNode(config: NodeConfig, options: StartOptions): Promise<RunningNode | Restart | undefined> {
+export async function startNode(
+  config: NodeConfig,
+  options: StartNodeOptions,
+): Promise<RunningNode | NodeRestartReason | undefined> {
   return (await import("./node.ts")).startNode(config, options);
 }
 
@@ -63,18 +73,18 @@ export async function rejoinIfNeeded(config: NodeConfig, print: (text: string) =
   return (await import("./rejoin.ts")).rejoinIfNeeded(config, print);
 }
 
-export { isOnProbation, provenExitCode } from "./probation/probation-protocol.ts";
+export { isOnProbation, probationPassedExitCode } from "./probation/probation-protocol.ts";
 
-export const loadInstall = () => import("./install/install.ts");
-export const loadUninstall = () => import("./install/uninstall.ts");
-export const loadStop = () => import("./maintenance/stop.ts");
-export const loadRemoval = () => import("./maintenance/removal.ts");
-export const loadUserData = () => import("./maintenance/user-data.ts");
-export const loadProbation = () => import("./probation/probation.ts");
+export const loadInstallModule = () => import("./install/install.ts");
+export const loadUninstallModule = () => import("./install/uninstall.ts");
+export const loadStopModule = () => import("./maintenance/stop.ts");
+export const loadRemovalModule = () => import("./maintenance/removal.ts");
+export const loadUserDataModule = () => import("./maintenance/user-data.ts");
+export const loadProbationModule = () => import("./probation/probation.ts");
 
 export { exitCodes } from "./components/exit-codes.ts";
 export { NodeLeftError } from "./config/config-error.ts";
-export { countFailure, restartDelayMs } from "./components/restart-delay.ts";
+export { nextFailureCount, restartDelayMs } from "./components/restart-delay.ts";
 export { s3FromEnvironment } from "./config/flags/s3-settings.ts";
 
 export async function planRestore(snapshot: ClusterSnapshot, options: RestoreOptions) {
@@ -92,7 +102,7 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
 /** Clears the StoreLostWrites problem. Returns undefined if the node reports no loss. */
 export async function acceptLostWrites(dataDirectory: string) {
   const paths = (await import("./config/data-directory/paths.ts")).dataPaths(dataDirectory);
-  const losses = (await import("./config/data-directory/loss-report.ts")).acceptLosses(paths);
+  const losses = (await import("./config/data-directory/loss-report.ts")).acceptDataLosses(paths);
   return losses && { losses, evidence: paths.lostWrites };
 }
 

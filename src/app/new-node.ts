@@ -3,30 +3,30 @@ import { lookup } from "node:dns/promises";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { joiningKeys, removeWorkerKeys } from "#cluster/certificates/index.ts";
-import { joinCluster, UnansweredJoin } from "#cluster/membership/index.ts";
+import { joinCluster, JoinNoResponseError } from "#cluster/membership/index.ts";
 import { locateServer } from "#cluster/reverse-tunnel/index.ts";
-import { formats, type IpFamily, isIp, isLoopbackIp, joinHostPort, type World } from "#lib/base/index.ts";
+import { formatVersions, type IpFamily, isIp, isLoopbackIp, joinHostPort, type World } from "#lib/base/index.ts";
 import { renameDurablySync, replaceFileSync, systemRandom } from "#lib/base/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
 import type { JoinResponse, JoinRequest } from "#store/cluster/index.ts";
 import { randomIdentity } from "#store/member/index.ts";
 import { ConfigError } from "./config/config-error.ts";
-import { freeName } from "./config/data-directory/free-name.ts";
+import { firstUnusedPath } from "./config/data-directory/free-name.ts";
 import { type NodeFile, type NodeFileCluster, readMachineId } from "./config/data-directory/node-file.ts";
 import type { DataPaths } from "./config/data-directory/paths.ts";
 import { requiredPodNetwork } from "./config/features.ts";
 import { totalShutdownMs } from "./config/flags/pod-flags.ts";
-import { localServer, nodeAddress } from "./config/network/addresses.ts";
+import { localApiServerUrl, nodeAddress } from "./config/network/addresses.ts";
 import { addressesOfMachine, withAddressTowardsPeer } from "./config/network/preferred-addresses.host.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { kubernetesVersion } from "./config/version.ts";
 import { usesDataplane } from "./preflight/preflight.ts";
-import { findRangeClashes } from "./preflight/range-clashes.ts";
+import { findCidrConflicts } from "./preflight/range-clashes.ts";
 
-export function foundCluster(config: NodeConfig): NodeFile {
+export function bootstrapNodeFile(config: NodeConfig): NodeFile {
   const { clusterId, memberId } = randomIdentity(systemRandom);
   const { podCidr, serviceCidr, dnsAddress, clusterDomain, nodePorts, podNetwork } = config;
-  return fileOf(config, {
+  return buildNodeFile(config, {
     clusterId,
     role: "server",
     memberId: config.datastore === undefined ? memberId : 0,
@@ -44,7 +44,7 @@ export function foundCluster(config: NodeConfig): NodeFile {
   });
 }
 
-export interface Joining {
+export interface JoinContext {
   readonly world: World;
   /** `config.join` identifies the cluster to join. */
   readonly config: NodeConfig;
@@ -54,7 +54,7 @@ export interface Joining {
 }
 
 export async function joinAsNewNode(
-  joining: Joining,
+  joining: JoinContext,
 ): Promise<{ readonly file: NodeFile; readonly answer: JoinResponse }> {
   const { config, paths } = joining;
   const answer = await askToJoin(joining);
@@ -65,7 +65,7 @@ export async function joinAsNewNode(
   // Existing keys may be the only ones for the Secrets in a backup, so keep them.
   const { encryptionKeys } = paths;
   if (existsSync(encryptionKeys) && readFileSync(encryptionKeys, "utf8") !== files[basename(encryptionKeys)]) {
-    renameDurablySync(encryptionKeys, freeName(`${encryptionKeys}.kept`));
+    renameDurablySync(encryptionKeys, firstUnusedPath(`${encryptionKeys}.kept`));
   }
   for (const [path, text] of Object.entries(files)) replaceFileSync(join(paths.root, path), text);
   if (answer.awaitsPeering) {
@@ -84,7 +84,7 @@ export async function joinAsNewNode(
     ...located,
     ...thisMachine(),
   };
-  return { file: fileOf({ ...config, ...settings }, cluster), answer };
+  return { file: buildNodeFile({ ...config, ...settings }, cluster), answer };
 }
 
 /**
@@ -92,7 +92,7 @@ export async function joinAsNewNode(
  * that works.
  */
 export async function locateServers(
-  { world: { clock }, config, paths }: Joining,
+  { world: { clock }, config, paths }: JoinContext,
   listed: JoinResponse["servers"],
 ): Promise<Pick<NodeFileCluster, "servers" | "entry">> {
   const { peer } = config.join!;
@@ -141,7 +141,7 @@ function checkServerAddresses(config: NodeConfig, { servers, observedAddress }: 
 function checkRanges(config: NodeConfig): void {
   const clash =
     usesDataplane(config) &&
-    findRangeClashes(config).find(({ device }) => !/^(lo$|kub|cilium_|cni|flannel)/.test(device));
+    findCidrConflicts(config).find(({ device }) => !/^(lo$|kub|cilium_|cni|flannel)/.test(device));
   if (!clash) return;
   throw new ConfigError(
     `${clash.message}, so the node would cut this machine off; move that device's network to another range and join again, ` +
@@ -149,7 +149,7 @@ function checkRanges(config: NodeConfig): void {
   );
 }
 
-async function askToJoin({ world, config: given, paths, proveFormerKeys }: Joining): Promise<JoinResponse> {
+async function askToJoin({ world, config: given, paths, proveFormerKeys }: JoinContext): Promise<JoinResponse> {
   const { peer, token = "" } = given.join!;
   const dialedAddress = (await lookup(peer.address).catch(() => undefined))?.address;
   const config = withAddressTowardsPeer(given, dialedAddress);
@@ -171,7 +171,7 @@ async function askToJoin({ world, config: given, paths, proveFormerKeys }: Joini
   try {
     return await joinCluster({ world, peer, token, keys, proveFormerKeys, version: kubernetesVersion, describeNode });
   } catch (error) {
-    if (keys.areNew && !(error instanceof UnansweredJoin)) removeWorkerKeys(folder);
+    if (keys.areNew && !(error instanceof JoinNoResponseError)) removeWorkerKeys(folder);
     throw error;
   }
 }
@@ -186,13 +186,13 @@ function checkStore(config: NodeConfig, memberId: number): void {
   }
 }
 
-export function fileOf(config: NodeConfig, cluster: NodeFileCluster): NodeFile {
+export function buildNodeFile(config: NodeConfig, cluster: NodeFileCluster): NodeFile {
   const { nodeName, podCidr, serviceCidr, runtime, dnsAddress, apiPort, podLogsDir, driverDir } = config;
   const dataplane = usesDataplane(config);
-  const server = localServer(config);
+  const server = localApiServerUrl(config);
   const datastore = config.datastore && { datastore: config.datastore.endpoints };
   return {
-    format: formats.dataDirectory.writes,
+    format: formatVersions.dataDirectory.writes,
     nodeName,
     podCidr,
     serviceCidr,

@@ -9,23 +9,23 @@ import { setOutOfMemoryScore } from "#lib/linux/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
 import { startingNode } from "./admin-socket/methods.ts";
 import { serveAdminSocket } from "./admin-socket/socket.ts";
-import { adminSocketServer, endNode, type EndReason, nodeIdentity, onStartedOffline } from "./common/node.ts";
+import { adminSocketServer, endNode, type NodeStopReason, nodeIdentity, onStartedOffline } from "./common/node.ts";
 import { offlineMode } from "./common/offline-mode.host.ts";
 import { subprocesses } from "./common/subprocesses.host.ts";
-import type { ComponentList, Environment } from "./components/component.ts";
+import type { ComponentList, ComponentEnvironment } from "./components/component.ts";
 import { handleUncaughtErrors } from "./components/escaped-errors.host.ts";
 import { ComponentRunner, type ComponentStatus } from "./components/runner.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { recordIfInstalled } from "./config/data-directory/data-disk.ts";
-import { forgetLastFailure, recordLastFailure } from "./config/data-directory/last-failure.ts";
+import { clearLastFailure, recordLastFailure } from "./config/data-directory/last-failure.ts";
 import { type NodeFile, readNodeFile, writeNodeFile } from "./config/data-directory/node-file.ts";
 import { NodeIdentity } from "./config/data-directory/node-identity.ts";
-import { nameSome } from "./config/data-directory/ownership.ts";
+import { summarizePaths } from "./config/data-directory/ownership.ts";
 import { dataPaths, type DataPaths } from "./config/data-directory/paths.ts";
 import { publicHosts } from "./config/network/addresses.ts";
 import { withPreferredAddresses } from "./config/network/preferred-addresses.host.ts";
 import type { NodeConfig } from "./config/node-config.ts";
-import { fileOf, foundCluster, joinAsNewNode } from "./new-node.ts";
+import { buildNodeFile, bootstrapNodeFile, joinAsNewNode } from "./new-node.ts";
 import { preflight, type PreflightResult } from "./preflight/preflight.ts";
 import { releaseMemoryWhenIdle } from "./subprocesses/release-memory.ts";
 import { serverComposition, type ServerComposition } from "./server/composition.ts";
@@ -34,7 +34,7 @@ import type { FeatureCleanup } from "./maintenance/reset.ts";
 export interface RunningNode {
   readonly role: "server" | "worker";
   readonly isFirstStart: boolean;
-  readonly over: Promise<EndReason>;
+  readonly over: Promise<NodeStopReason>;
   /** Returns whether `agent stop` is stopping the node together with its pods. */
   isShuttingDown(): boolean;
   /** Stops all components. Containers, rules and devices are left in place. */
@@ -50,10 +50,10 @@ export interface NodeComposition {
   readonly cleanup: FeatureCleanup;
 }
 
-export interface StartOptions {
+export interface StartNodeOptions {
   readonly composition: NodeComposition;
   /** Receives the startup progress lines. */
-  readonly print: Environment["print"];
+  readonly print: ComponentEnvironment["print"];
   /** Resolving this aborts a start that is still in progress. */
   readonly stopped: Promise<unknown>;
   /** Called when the node runs its pods in offline mode. A server's startup continues once it has a quorum. */
@@ -61,7 +61,7 @@ export interface StartOptions {
 }
 
 /** The reasons for which a start that is waiting for servers must begin again. */
-export type Restart = Extract<EndReason, "readdressed" | "renewed">;
+export type NodeRestartReason = Extract<NodeStopReason, "readdressed" | "renewed">;
 
 /**
  * Starts the node's components. A failed first start removes everything that it created.
@@ -75,15 +75,15 @@ export type Restart = Extract<EndReason, "readdressed" | "renewed">;
  */
 export async function startNode(
   given: NodeConfig,
-  { composition, print, stopped, onOffline }: StartOptions,
-): Promise<RunningNode | Restart | undefined> {
+  { composition, print, stopped, onOffline }: StartNodeOptions,
+): Promise<RunningNode | NodeRestartReason | undefined> {
   const world = createSystemWorld({ level: given.logLevel });
   const paths = dataPaths(given.dataDirectory);
   const checked = await preflight(given);
   if (checked.isFirstStart && checked.found.foreign.length > 0) {
     world.log.warn(
       `the data directory ${paths.root} holds files that are not kubun's, and "agent reset" will leave them; a dedicated directory is safer`,
-      { files: nameSome(paths.root, checked.found.foreign) },
+      { files: summarizePaths(paths.root, checked.found.foreign) },
     );
   }
   // The same score as upstream's kubelet. Containers get their own scores.
@@ -91,7 +91,7 @@ export async function startNode(
 
   const stack = new AsyncDisposableStack();
   stack.defer(checked.release);
-  const over = Promise.withResolvers<EndReason>();
+  const over = Promise.withResolvers<NodeStopReason>();
   const failed = Promise.withResolvers<Error>();
   const onFatal = (error: unknown): void => {
     world.log.error("unexpected error", { error });
@@ -120,7 +120,7 @@ export async function startNode(
     stack.defer(() => runner.stop());
     socket.offer({ ...startingNode(() => runner.status()), stopPods: () => runner.get(subprocesses).stopPods() });
     runner.provide(adminSocketServer, socket);
-    const present = { ...file, ...fileOf(config, file.cluster), publicHosts: publicHosts(config) };
+    const present = { ...file, ...buildNodeFile(config, file.cluster), publicHosts: publicHosts(config) };
     const hasMoved = file.publicHosts !== undefined && !equalJson(file.publicHosts, present.publicHosts);
     runner.provide(
       nodeIdentity,
@@ -129,7 +129,7 @@ export async function startNode(
         hasMoved,
       }),
     );
-    const restart = Promise.withResolvers<Restart>();
+    const restart = Promise.withResolvers<NodeRestartReason>();
     runner.provide(endNode, (why) => {
       over.resolve(why);
       if (why === "readdressed" || why === "renewed") restart.resolve(why);
@@ -153,7 +153,7 @@ export async function startNode(
     if (role === "server") removeWorkerKeys(openPkiDirectory(paths.pki));
     recordIfInstalled(paths.root, world.log);
     releaseMemoryWhenIdle();
-    forgetLastFailure(paths);
+    clearLastFailure(paths);
     return {
       role,
       isFirstStart: checked.isFirstStart,
@@ -187,7 +187,7 @@ function waitForJoin({ join }: NodeConfig): readonly ComponentStatus[] {
 
 /** Creates a cluster, or joins the one in `config.join`. */
 async function newNode(world: World, config: NodeConfig, paths: DataPaths): Promise<NodeFile> {
-  return config.join === undefined ? foundCluster(config) : (await joinAsNewNode({ world, config, paths })).file;
+  return config.join === undefined ? bootstrapNodeFile(config) : (await joinAsNewNode({ world, config, paths })).file;
 }
 
 /** Only logs a cleanup failure, so that it does not mask the startup error. */

@@ -8,12 +8,18 @@ export { adminSocketServer, endNode, nodeClient, nodeIdentity, onStartedOffline 
 export { preparePodNetwork } from "./common/pod-network.host.ts";
 export { servicesProcess } from "./common/services.host.ts";
 export { subprocesses } from "./common/subprocesses.host.ts";
-export { type Component, type ComponentList, defineComponent, finished, started } from "./components/component.ts";
-export { catchingEscapedErrors } from "./components/escaped-errors.host.ts";
+export {
+  type Component,
+  type ComponentList,
+  defineComponent,
+  completedOneShot,
+  startedComponent,
+} from "./components/component.ts";
+export { withUncaughtErrorHandler } from "./components/escaped-errors.host.ts";
 export { isHostFunction } from "./components/on-host.ts";
 export { ComponentRunner } from "./components/runner.ts";
-export { type StandIn, standIn, withStandIns } from "./components/stand-in.ts";
-export type { Addresses } from "./config/network/addresses.ts";
+export { type ComponentStub, stubComponent, withComponentStubs } from "./components/stand-in.ts";
+export type { NodeAddressPlan } from "./config/network/addresses.ts";
 export type { NodeConfig } from "./config/node-config.ts";
 export type { NodeFile } from "./config/data-directory/node-file.ts";
 export { NodeIdentity } from "./config/data-directory/node-identity.ts";

@@ -7,15 +7,15 @@ import { equalJson, type World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
-import { keepReachedAddresses } from "#store/cluster/index.ts";
+import { mergeServerAddresses } from "#store/cluster/index.ts";
 import { createFileDisk } from "#store/member/index.ts";
 import { tryConnect } from "./checks/try-connect.ts";
-import { askAsNode } from "./common/membership.ts";
+import { fetchNodeMembership } from "./common/membership.ts";
 import { type NodeFile, readNodeFile, writeNodeFile } from "./config/data-directory/node-file.ts";
 import { type DataPaths, dataPaths } from "./config/data-directory/paths.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { planRejoin } from "./maintenance/rejoin-plan.ts";
-import { checkSetAsideLimit, commitRejoin, finishRejoin } from "./maintenance/set-aside.ts";
+import { checkArchivedStateLimit, commitRejoin, finishRejoin } from "./maintenance/set-aside.ts";
 import { joinAsNewNode, locateServers } from "./new-node.ts";
 import { preflight } from "./preflight/preflight.ts";
 
@@ -36,7 +36,7 @@ export async function rejoinIfNeeded(config: NodeConfig, print: (text: string) =
     // unreachable peer.
     if (existsSync(paths.offline) && (await tryConnect(question.peer)) === "none")
       throw new Error("it cannot be reached");
-    return askAsNode(old, paths, question);
+    return fetchNodeMembership(old, paths, question);
   });
   if (plan.type === "join") {
     await joinAgain({ world, config, paths }, old);
@@ -45,7 +45,7 @@ export async function rejoinIfNeeded(config: NodeConfig, print: (text: string) =
     const listed = plan.servers.filter(({ name }) => name !== old.nodeName);
     const located = await locateServers(
       { world, config, paths },
-      keepReachedAddresses({ known: old.cluster.servers, listed }),
+      mergeServerAddresses({ known: old.cluster.servers, listed }),
     );
     writeNodeFile(paths.node, { ...old, cluster: { ...old.cluster, clusterId: plan.clusterId, ...located } });
   } else if (plan.why !== undefined) {
@@ -57,7 +57,7 @@ async function joinAgain(
   { world, config, paths }: { readonly world: World; readonly config: NodeConfig; readonly paths: DataPaths },
   old: NodeFile,
 ): Promise<void> {
-  checkSetAsideLimit(paths);
+  checkArchivedStateLimit(paths);
   const proveFormerKeys = (text: string) => proveIdentity(openPkiDirectory(paths.pki), text);
   const staged = dataPaths(paths.rejoin);
   const { file, answer } = await joinAsNewNode({ world, config, paths: staged, proveFormerKeys }).catch(

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { ApiError, notFound } from "#api/index.ts";
-import { describeError, SeveralErrors, throwCollected, UsageError } from "./errors.ts";
+import { describeError, AggregateCommandError, throwIfAnyErrors, UsageError } from "./errors.ts";
 
 describe("errors", () => {
   const missing = notFound({ group: "", resource: "pods" } as never, "web");
@@ -19,9 +19,9 @@ describe("errors", () => {
     expect(describeError(new TypeError("undefined is not a function"))).toMatch(/\n +at .*\nThis is a bug in kubun/s);
   });
   test("several errors are all printed", () => {
-    expect(() => throwCollected([])).not.toThrow();
-    expect(() => throwCollected([missing])).toThrow(missing);
-    expect(describeError(new SeveralErrors([missing, new UsageError("two")]))).toBe(
+    expect(() => throwIfAnyErrors([])).not.toThrow();
+    expect(() => throwIfAnyErrors([missing])).toThrow(missing);
+    expect(describeError(new AggregateCommandError([missing, new UsageError("two")]))).toBe(
       'Error from server (NotFound): pods "web" not found\nerror: two',
     );
   });

@@ -10,15 +10,15 @@ export class ConnectionError extends Error {
   override readonly name = "ConnectionError";
 }
 
-export class MissingPath extends UsageError {
+export class PathNotFoundError extends UsageError {
   constructor(path: string) {
     super(`the path ${JSON.stringify(path)} does not exist; check its spelling`);
   }
 }
 
 /** The command failed for several objects. It may have succeeded for others. */
-export class SeveralErrors extends Error {
-  override readonly name = "SeveralErrors";
+export class AggregateCommandError extends Error {
+  override readonly name = "AggregateCommandError";
   readonly errors: readonly unknown[];
   constructor(errors: readonly unknown[]) {
     super(errors.map((error) => describeError(error)).join("\n"));
@@ -27,9 +27,9 @@ export class SeveralErrors extends Error {
 }
 
 /** Throws the collected errors, if there are any. */
-export function throwCollected(errors: readonly unknown[]): void {
+export function throwIfAnyErrors(errors: readonly unknown[]): void {
   if (errors.length === 1) throw errors[0];
-  if (errors.length > 1) throw new SeveralErrors(errors);
+  if (errors.length > 1) throw new AggregateCommandError(errors);
 }
 
 /** The user's timeout expired. `object` is a name such as `pods/web-1`. */
@@ -50,7 +50,7 @@ export function describeError(error: unknown): string {
     const { reason } = error as Error & { readonly reason?: string };
     return `Error from server${reason ? ` (${reason})` : ""}: ${message}`;
   }
-  if (error instanceof SeveralErrors) return message;
+  if (error instanceof AggregateCommandError) return message;
   if (isBug(error)) {
     return `error: ${error.stack ?? message}\nThis is a bug in kubun; please report it with the lines above.`;
   }

@@ -1,18 +1,20 @@
 import { expect, test } from "bun:test";
 import { deflateSync } from "fflate";
-import { fragmentOf, limits, scenarioOf } from "./scenario.ts";
+import { scenarioToFragment, playgroundLimits, scenarioFromFragment } from "./scenario.ts";
 
 const packed = (value: unknown) =>
   `#shared=${deflateSync(new TextEncoder().encode(JSON.stringify(value))).toBase64({ alphabet: "base64url" })}`;
 
 test("a link carries its scenario, and a plain fragment names a lesson", () => {
   const scenario = { lesson: "pod", nodeCount: 4, files: { "가게.yaml": "a: 한글" }, objects: [{ kind: "Pod" }] };
-  expect(scenarioOf(fragmentOf(scenario)!)).toEqual(scenario);
-  expect(scenarioOf("#dns")).toEqual({ lesson: "dns" });
+  expect(scenarioFromFragment(scenarioToFragment(scenario)!)).toEqual(scenario);
+  expect(scenarioFromFragment("#dns")).toEqual({ lesson: "dns" });
 });
 
 test("a scenario that is too large has no link", () => {
-  expect(fragmentOf({ lesson: "pod", files: { a: "x".repeat(limits.scenarioBytes) } })).toBeUndefined();
+  expect(
+    scenarioToFragment({ lesson: "pod", files: { a: "x".repeat(playgroundLimits.scenarioBytes) } }),
+  ).toBeUndefined();
 });
 
 test.each([
@@ -25,5 +27,5 @@ test.each([
   ["has a file that is not text", packed({ lesson: "pod", files: { a: {} } })],
   ["has YAML in the place of objects", packed({ lesson: "pod", objects: "a: b" })],
 ])("a link that %s is rejected", (_, fragment) => {
-  expect(scenarioOf(fragment)).toBeUndefined();
+  expect(scenarioFromFragment(fragment)).toBeUndefined();
 });

@@ -204,7 +204,10 @@ const sentenceNames = lookupTable<string>({
 });
 
 /** Describes a message in one sentence. */
-export function sentenceOf({ from, to, verb, resource, name }: Message, { parties, sentences }: Texts): string {
+export function describeClusterMessage(
+  { from, to, verb, resource, name }: Message,
+  { parties, sentences }: Texts,
+): string {
   const [plural = "", subresource = ""] = resource.split("/");
   const nameOf = ({ component, node, username }: Participant) => {
     const controller = /:([\w-]+-controller)$/.exec(username ?? "")?.[1];

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { type Output, withOutput } from "./transcript.ts";
+import { type TranscriptEntry, appendToTranscript } from "./transcript.ts";
 
-const transcriptOf = (outputs: readonly Output[]) => outputs.reduce<Output[]>(withOutput, []);
+const transcriptOf = (outputs: readonly TranscriptEntry[]) => outputs.reduce<TranscriptEntry[]>(appendToTranscript, []);
 
 test("chunks from one stream are joined, but commands are not", () => {
   const types = ["typed", "typed", "out", "out", "error"] as const;

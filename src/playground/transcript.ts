@@ -1,6 +1,6 @@
 /** The terminal's scrollback. Pure. */
 
-export interface Output {
+export interface TranscriptEntry {
   readonly type: "typed" | "out" | "error";
   readonly text: string;
 }
@@ -10,7 +10,10 @@ const lengthMax = 100_000;
 const entriesMax = 300;
 
 /** Appends the output, and drops the oldest text beyond the limits. */
-export function withOutput(transcript: readonly Output[], { type, text }: Output): Output[] {
+export function appendToTranscript(
+  transcript: readonly TranscriptEntry[],
+  { type, text }: TranscriptEntry,
+): TranscriptEntry[] {
   const last = transcript.at(-1);
   const continues = last?.type === type && type !== "typed";
   const kept = [

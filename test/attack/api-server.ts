@@ -4,17 +4,17 @@ import { type ApiServerOptions, createWorkerThread, type UserInfo } from "#apise
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createMemoryStorage, type History, type Storage } from "#store/mvcc/index.ts";
 import { configMap, mergePatch, pod } from "../integration/apiserver/fixtures.ts";
-import { type LoggedEvent, startAudited } from "../integration/apiserver/audit-harness.ts";
-import { type Answer, readAnswer, type TestServer } from "../integration/apiserver/harness.ts";
+import { type LoggedEvent, startAuditedServer } from "../integration/apiserver/audit-harness.ts";
+import { type TestResponse, readTestResponse, type TestServer } from "../integration/apiserver/harness.ts";
 import { threadCpuMs } from "../support/held.ts";
-import { expectLogged } from "./audit-event.ts";
-import { counterOf, OtherTenant } from "./tenant.ts";
+import { expectAuditEvent } from "./audit-event.ts";
+import { counterConfigMapPath, OtherTenant } from "./tenant.ts";
 
 /** The attacker's namespace. `theirs` belongs to another tenant. */
-export const own = "team";
-export const other = "victim";
+export const attackerNamespace = "team";
+export const victimNamespace = "victim";
 
-/** Users by role. To add a role, add its user here and its permissions to `startAttacked`. */
+/** Users by role. To add a role, add its user here and its permissions to `startAttackedServer`. */
 export const actors = {
   /** Has the `edit` role in one namespace. */
   editor: { username: "ed", groups: ["team"] },
@@ -33,7 +33,7 @@ export type Actor = keyof typeof actors;
 
 const rbac = "/apis/rbac.authorization.k8s.io/v1";
 const bystander: UserInfo = { username: "vic", groups: [] };
-const counter = counterOf(other);
+const counter = counterConfigMapPath(victimNamespace);
 
 /** A successful attack must not reach anything outside this process. */
 const reached = () => Promise.resolve(new Response("reached"));
@@ -43,14 +43,20 @@ const nowhere = { send: reached, upgrade: reached };
 export interface AttackedServer extends TestServer {
   readonly tenant: OtherTenant;
   /** Sends a request as `actor`. */
-  as(actor: Actor, method: string, path: string, body?: unknown, headers?: Record<string, string>): Promise<Answer>;
+  as(
+    actor: Actor,
+    method: string,
+    path: string,
+    body?: unknown,
+    headers?: Record<string, string>,
+  ): Promise<TestResponse>;
   /** Checks that the audit log records this request and response. */
-  expectLogged(actor: Actor, method: string, path: string, answer: Answer): void;
+  expectLogged(actor: Actor, method: string, path: string, answer: TestResponse): void;
 }
 
-export async function startAttacked(overrides: Partial<ApiServerOptions> = {}): Promise<AttackedServer> {
+export async function startAttackedServer(overrides: Partial<ApiServerOptions> = {}): Promise<AttackedServer> {
   const storage = createMemoryStorage(createSystemWorld({ level: "error" }));
-  const api = await startAudited(undefined, {
+  const api = await startAuditedServer(undefined, {
     workerThread: createWorkerThread({ fieldTracking: "all" }),
     externalIpRanges: [],
     transport: nowhere,
@@ -60,14 +66,14 @@ export async function startAttacked(overrides: Partial<ApiServerOptions> = {}): 
     history: latestOnly(storage),
     ...overrides,
   });
-  const must = async (method: string, path: string, body?: unknown, headers = {}): Promise<Answer> => {
+  const must = async (method: string, path: string, body?: unknown, headers = {}): Promise<TestResponse> => {
     const answer = await api.call(method, path, body, { headers });
     if (answer.code > 299) throw new Error(`${method} ${path}: ${answer.text}`);
     return answer;
   };
   await must("POST", "/api/v1/nodes", nodeAt("n1", "192.0.2.11"));
-  await gatherRules(must);
-  for (const name of [own, other]) {
+  await aggregateClusterRoles(must);
+  for (const name of [attackerNamespace, victimNamespace]) {
     await must("POST", "/api/v1/namespaces", { metadata: { name } });
     const within = `/api/v1/namespaces/${name}`;
     await must("POST", `${within}/serviceaccounts`, { metadata: { name: "default" } });
@@ -82,9 +88,9 @@ export async function startAttacked(overrides: Partial<ApiServerOptions> = {}): 
       subjects: [{ kind: "User", name }],
     });
   await must("POST", "/api/v1/namespaces/kube-system/serviceaccounts", { metadata: { name: "namespace-controller" } });
-  await give(own, "edit", actors.editor.username);
-  await give(own, "admin", actors.owner.username);
-  await give(other, "edit", bystander.username);
+  await give(attackerNamespace, "edit", actors.editor.username);
+  await give(attackerNamespace, "admin", actors.owner.username);
+  await give(victimNamespace, "edit", bystander.username);
   const access = {
     threadMs: threadCpuMs,
     send: (method: string, path: string, body?: object) =>
@@ -96,17 +102,17 @@ export async function startAttacked(overrides: Partial<ApiServerOptions> = {}): 
     if (!options?.headers?.["upgrade"]) return api.call(method, path, body, options);
     const handshake = new Request(`https://api.test${path}`, { method, headers: options.headers });
     const result = await api.server.upgrade(handshake, options.user ?? undefined);
-    return readAnswer(result instanceof Response ? result : new Response());
+    return readTestResponse(result instanceof Response ? result : new Response());
   };
   return {
     ...api,
     call,
     as: (actor, method, path, body, headers = {}) => call(method, path, body, { headers, user: actors[actor] }),
-    tenant: new OtherTenant(access, other),
+    tenant: new OtherTenant(access, victimNamespace),
     expectLogged(actor, method, path, { code, headers }) {
       for (const event of api.events()) events.set(event.auditID, event);
       const user = actors[actor]?.username ?? "system:anonymous";
-      expectLogged(events.get(headers.get("audit-id")!), { user, method, path }, code);
+      expectAuditEvent(events.get(headers.get("audit-id")!), { user, method, path }, code);
     },
     [Symbol.asyncDispose]: () => api[Symbol.asyncDispose](),
   };
@@ -129,8 +135,8 @@ function latestOnly(storage: Storage): History {
 }
 
 /** Aggregates the rules for `admin`, `edit` and `view`, as a controller does in a full cluster. */
-export async function gatherRules(
-  must: (method: string, path: string, body?: unknown, headers?: object) => Promise<Answer>,
+export async function aggregateClusterRoles(
+  must: (method: string, path: string, body?: unknown, headers?: object) => Promise<TestResponse>,
 ) {
   const path = `${rbac}/clusterroles`;
   for (const role of ["view", "edit", "admin"]) {
@@ -142,7 +148,7 @@ export async function gatherRules(
 }
 
 /** Returns the other tenant's objects, except those that its own requests change. */
-export async function stateOf(api: TestServer, namespace: string): Promise<unknown> {
+export async function readTenantObjects(api: TestServer, namespace: string): Promise<unknown> {
   const kinds = ["configmaps", "secrets", "pods", "services", "serviceaccounts", "events"];
   const lists = await Promise.all(kinds.map((kind) => api.call("GET", `/api/v1/namespaces/${namespace}/${kind}`)));
   const items = lists.flatMap(({ body }) => body.items as { metadata: { name: string } }[]);

@@ -1,9 +1,16 @@
 /** Defines the rows of the attack tables, and runs them. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { UserInfo } from "#apiserver/index.ts";
-import { admin, type Answer } from "../integration/apiserver/harness.ts";
-import { type Actor, actors, type AttackedServer, other, startAttacked, stateOf } from "./api-server.ts";
-import type { Refusal } from "./refusal.ts";
+import { admin, type TestResponse } from "../integration/apiserver/harness.ts";
+import {
+  type Actor,
+  actors,
+  type AttackedServer,
+  victimNamespace,
+  startAttackedServer,
+  readTenantObjects,
+} from "./api-server.ts";
+import type { ExpectedRejection } from "./refusal.ts";
 
 export interface AttackRequest {
   readonly method: string;
@@ -17,7 +24,7 @@ export type Attack = readonly [
   what: string,
   actor: Actor,
   request: AttackRequest,
-  expected: 200 | 201 | Refusal,
+  expected: 200 | 201 | ExpectedRejection,
   more?: AttackSteps,
 ];
 
@@ -30,7 +37,7 @@ export interface AttackSteps {
    */
   readonly control?: AttackRequest;
   /** Additional checks after the attack. */
-  readonly after?: (api: AttackedServer, answer: Answer) => Promise<unknown>;
+  readonly after?: (api: AttackedServer, answer: TestResponse) => Promise<unknown>;
 }
 
 /**
@@ -46,9 +53,9 @@ export function testAttacks(
     let api: AttackedServer;
     let before: unknown;
     beforeAll(async () => {
-      api = await startAttacked();
+      api = await startAttackedServer();
       await prepare?.(api);
-      before = await stateOf(api, other);
+      before = await readTenantObjects(api, victimNamespace);
     });
     afterAll(async () => {
       console.log(api.tenant.report(who));
@@ -62,7 +69,7 @@ export function testAttacks(
     });
 
     test("leaves the other tenant's objects unchanged", async () => {
-      expect(await stateOf(api, other)).toEqual(before);
+      expect(await readTenantObjects(api, victimNamespace)).toEqual(before);
     });
   });
 }
@@ -96,7 +103,7 @@ async function expectAccepted(api: AttackedServer, user: UserInfo | null, reques
 }
 
 /** Returns a `before` step that creates an object as the administrator. */
-export const creating =
+export const createAsAdminStep =
   (path: string, object: object) =>
   async (api: AttackedServer): Promise<void> => {
     const { code, text } = await api.call("POST", path, object);
@@ -107,7 +114,7 @@ export const creating =
 const escaped = (text: string): string => JSON.stringify(text).slice(1, -1);
 
 /** The headers of a WebSocket handshake. */
-export const upgrade = { connection: "upgrade", upgrade: "websocket" };
+export const webSocketUpgradeHeaders = { connection: "upgrade", upgrade: "websocket" };
 
 export const get = (path: string, headers?: AttackRequest["headers"]): AttackRequest => ({
   method: "GET",

@@ -18,7 +18,7 @@ const verbs: Readonly<Record<string, RegExp>> = {
 };
 
 // oxlint-disable-next-line typescript/no-explicit-any
-export function expectLogged(event: any, { user, method, path }: SentRequest, code: number): void {
+export function expectAuditEvent(event: any, { user, method, path }: SentRequest, code: number): void {
   const { pathname } = new URL(`https://api.test${path}`);
   expect(event, `the audit log has no event for ${method} ${pathname}, which was answered with ${code}`).toBeDefined();
   // If no credentials are valid, the event has no user.

@@ -4,7 +4,7 @@ import { cannotRun, noRoot } from "../support/skip.ts";
 import { tokenProtocol } from "#api/index.ts";
 import { FailoverUpstream } from "#cli/connection/failover.ts";
 import { startLocalServer } from "#cli/dashboard/local-server.ts";
-import { codeLifeMs, SignIns } from "#cli/dashboard/sign-ins.ts";
+import { signInCodeTtlMs, SignInStore } from "#cli/dashboard/sign-ins.ts";
 import { mergePatch, pod } from "../integration/apiserver/fixtures.ts";
 import { startServer } from "../integration/apiserver/harness.ts";
 
@@ -118,11 +118,10 @@ describe("agent dashboard", () => {
     const secret = await signIn();
     await send("/session", { method: "DELETE", ...as(secret) });
     expect((await send("/api", as(secret))).status).toBe(401);
-    const signIns = new SignIns({ randomText: () => crypto.randomUUID(), hash: (text) => text });
-    expect([codeLifeMs - 1, codeLifeMs].map((nowMs) => signIns.redeem(signIns.issue(0), nowMs).type)).toEqual([
-      "signedIn",
-      "unknown",
-    ]);
+    const signIns = new SignInStore({ randomText: () => crypto.randomUUID(), hash: (text) => text });
+    expect([signInCodeTtlMs - 1, signInCodeTtlMs].map((nowMs) => signIns.redeem(signIns.issue(0), nowMs).type)).toEqual(
+      ["signedIn", "unknown"],
+    );
   });
 });
 

@@ -14,22 +14,22 @@ import {
   type UserCredential,
   usersPath,
 } from "#api/kubun/index.ts";
-import { defaultAccess } from "#apiserver/access-settings.ts";
+import { defaultAuthSettings } from "#apiserver/access-settings.ts";
 import { listen, type Listener, type UserInfo } from "#apiserver/index.ts";
 import { type ClusterApiOptions, createClusterApi } from "#cluster/api/index.ts";
-import { CredentialRegistry, expiringRecords, removeRevokedGrants } from "#cluster/users/index.ts";
+import { CredentialRegistry, expiringCredentials, removeRevokedGrants } from "#cluster/users/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createCa, createKey, identifyCertificate, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 import { RevocationList } from "#lib/pki/io.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
-import { establish } from "../integration/apiserver/establish.ts";
+import { establishCrd } from "../integration/apiserver/establish.ts";
 import { mergePatch, pod } from "../integration/apiserver/fixtures.ts";
 import { admin, startServer, type TestServer } from "../integration/apiserver/harness.ts";
 import { pki as ownPki, settings } from "../integration/cluster/harness.ts";
 import { until } from "../support/eventually.ts";
 import { openStream, type TestStream } from "../support/open-stream.ts";
 import { testFolder } from "../support/test-folder.ts";
-import { gatherRules } from "./api-server.ts";
+import { aggregateClusterRoles } from "./api-server.ts";
 
 // Handshakes use the real clock, and certificates are backdated by five minutes. Only the last test advances further.
 const world = createFakeWorld({ startMs: Date.now() });
@@ -69,7 +69,9 @@ beforeAll(async () => {
   stack.defer(() => listener.close());
   stack.defer(() => users.stop());
   stack.defer(removeRevokedGrants(api.options.world, client, users));
-  await gatherRules((method, path, body, headers) => api.call(method, path, body, { headers: { ...headers } }));
+  await aggregateClusterRoles((method, path, body, headers) =>
+    api.call(method, path, body, { headers: { ...headers } }),
+  );
   const status = {
     addresses: [{ type: "InternalIP", address: "192.0.2.1" }],
     daemonEndpoints: { kubeletEndpoint: { Port: 10250 } },
@@ -208,7 +210,7 @@ describe("issuing credentials", () => {
 
   test("an expiry is reported for a credential in use, until it is replaced", async () => {
     const expiringIn = (days: number) =>
-      expiringRecords(users.records, { ...users.validity(), nowMs: world.clock.now() + days * 86_400_000 }).map(
+      expiringCredentials(users.records, { ...users.validity(), nowMs: world.clock.now() + days * 86_400_000 }).map(
         ({ name }) => name,
       );
     await add("unused", { ttlMs: 9 * 86_400_000 });
@@ -222,7 +224,7 @@ describe("issuing credentials", () => {
 test("the guide's policy confines a CI job to its own images", async () => {
   const guide = await Bun.file("docs/guides/users.md").text();
   const [policy, binding] = Bun.YAML.parse(/```yaml.*\n([^`]+)/.exec(guide)![1]!) as object[];
-  await establish(api, "clusterimages.kubun.dev");
+  await establishCrd(api, "clusterimages.kubun.dev");
   await api.call("POST", "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies", policy);
   await api.call("POST", "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings", binding);
   const digest = `sha256:${"0".repeat(64)}`;
@@ -453,11 +455,11 @@ describe("open connections", () => {
       deniesOnFailure: true,
       matchConditions: [],
     } as const;
-    api.server.configureAccess({ ...defaultAccess, authorization: [{ type: "Webhook", webhook }] });
+    api.server.configureAccess({ ...defaultAuthSettings, authorization: [{ type: "Webhook", webhook }] });
     await expectAfter(25_000, streams, allOpen);
     await expectAfter(25_000, streams, allOpen);
     expect(world.logs.map(({ message }) => message)).toContain("failed to call an authorization webhook");
-    api.server.configureAccess(defaultAccess);
+    api.server.configureAccess(defaultAuthSettings);
     await api.call("DELETE", `${bindings}/${pair.roles[0]!.binding}`);
     await expectAfter(45_000, streams, allAborted);
   });
@@ -491,7 +493,10 @@ describe("open connections", () => {
       version: "v1",
       cacheMs: 0,
     } as const;
-    api.server.configureAccess({ ...defaultAccess, authentication: { ...defaultAccess.authentication, webhook } });
+    api.server.configureAccess({
+      ...defaultAuthSettings,
+      authentication: { ...defaultAuthSettings.authentication, webhook },
+    });
     const streams = await openStreams({ token: "opaque" });
     const recheckUntil = (isDone: () => boolean) =>
       until(() => {
@@ -503,7 +508,7 @@ describe("open connections", () => {
     await expectAfter(0, streams, allOpen);
     groups = [];
     await recheckUntil(() => streams.every(({ state }) => state === "aborted"));
-    api.server.configureAccess(defaultAccess);
+    api.server.configureAccess(defaultAuthSettings);
   });
 
   test("expiry ends requests and watches, and only revocation ends a session", async () => {

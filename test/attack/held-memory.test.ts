@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { listenLocally, testPki } from "../integration/apiserver/certificates.ts";
-import { configMap, configMaps } from "../integration/apiserver/fixtures.ts";
+import { configMap, defaultConfigMapsPath } from "../integration/apiserver/fixtures.ts";
 import { startServer, type TestServer } from "../integration/apiserver/harness.ts";
 
 const mebibyte = 1024 * 1024;
@@ -42,23 +42,23 @@ describe("the per-connection memory limit", () => {
 
   test("closes a connection with too many unread responses", async () => {
     await using api = await startServer();
-    await api.call("POST", configMaps, large("large"));
+    await api.call("POST", defaultConfigMapsPath, large("large"));
     await using client = await stalledClient(api);
-    expect(await answeredOf(20, () => client.get(`${configMaps}/large`))).toBeWithin(3, 10);
+    expect(await answeredOf(20, () => client.get(`${defaultConfigMapsPath}/large`))).toBeWithin(3, 10);
     await client.closed;
   });
 
   test("closes a connection whose watches have large headers", async () => {
     await using api = await startServer();
     await using client = await stalledClient(api);
-    const path = `${configMaps}?watch=1&pad=${"x".repeat(50_000)}`;
+    const path = `${defaultConfigMapsPath}?watch=1&pad=${"x".repeat(50_000)}`;
     expect(await answeredOf(200, () => client.get(path))).toBeWithin(30, 50);
     await client.closed;
   });
 
   test("does not count responses that the client has read", async () => {
     await using api = await startServer();
-    await api.call("POST", configMaps, large("large"));
+    await api.call("POST", defaultConfigMapsPath, large("large"));
     const { ca, admin } = await testPki();
     const listener = await listenLocally(api, { heldBytesMax: 8 * mebibyte });
     const session = connect(`https://127.0.0.1:${listener.port}`, {
@@ -67,7 +67,10 @@ describe("the per-connection memory limit", () => {
       key: admin.key,
     });
     for (let count = 0; count < 30; count++) {
-      await once(session.request({ ":path": `${configMaps}/large?pad=${"x".repeat(50_000)}` }).resume(), "end");
+      await once(
+        session.request({ ":path": `${defaultConfigMapsPath}/large?pad=${"x".repeat(50_000)}` }).resume(),
+        "end",
+      );
     }
     expect(session.destroyed).toBe(false);
     session.destroy();
@@ -80,10 +83,11 @@ test("when lagging watches together exceed the memory limit, the earliest is clo
   const ended = async () => /reason="slow"\} (\d+)/.exec((await api.call("GET", "/metrics")).text)?.[1] ?? "0";
   async function lag(name: string, watches: number): Promise<void> {
     for (let count = 0; count < watches; count++) {
-      await api.watch(`${configMaps}?watch=1&fieldSelector=metadata.name%3D${name}`);
+      await api.watch(`${defaultConfigMapsPath}?watch=1&fieldSelector=metadata.name%3D${name}`);
     }
-    await api.call("POST", configMaps, large(name, 500_000));
-    for (let size = 1; size <= 6; size++) await api.call("PUT", `${configMaps}/${name}`, large(name, 500_000 + size));
+    await api.call("POST", defaultConfigMapsPath, large(name, 500_000));
+    for (let size = 1; size <= 6; size++)
+      await api.call("PUT", `${defaultConfigMapsPath}/${name}`, large(name, 500_000 + size));
   }
   await lag("shared", 10);
   expect(await ended()).toBe("0");
@@ -94,8 +98,8 @@ test("when lagging watches together exceed the memory limit, the earliest is clo
 test("a watch selector with a thousand requirements is rejected, because every write would evaluate it", async () => {
   await using api = await startServer();
   const selector = Array.from({ length: 1_000 }, (_, index) => `k${index}`).join();
-  expect((await api.call("GET", `${configMaps}?watch=1&labelSelector=${selector}`)).code).toBe(400);
-  expect((await api.call("GET", `${configMaps}?labelSelector=${selector}`)).code).toBe(200);
+  expect((await api.call("GET", `${defaultConfigMapsPath}?watch=1&labelSelector=${selector}`)).code).toBe(400);
+  expect((await api.call("GET", `${defaultConfigMapsPath}?labelSelector=${selector}`)).code).toBe(200);
 });
 
 describe("a batch", () => {
@@ -103,10 +107,10 @@ describe("a batch", () => {
 
   test("of small patches of a large object is carried out, and its answer stays small", async () => {
     await using api = await startServer();
-    await api.call("POST", configMaps, large("large"));
+    await api.call("POST", defaultConfigMapsPath, large("large"));
     const item = {
       method: "PATCH",
-      path: `${configMaps}/large`,
+      path: `${defaultConfigMapsPath}/large`,
       contentType: "application/merge-patch+json",
       body: {},
     };
@@ -126,11 +130,11 @@ describe("a batch", () => {
 
 test("a full store refuses new objects and growth, says so, and accepts them again after a deletion", async () => {
   await using api = await startServer({ limits: { storeBytesMax: 5 * mebibyte } });
-  const create = (name: string, bytes?: number) => api.call("POST", configMaps, large(name, bytes));
-  await api.call("POST", configMaps, configMap("held", { finalizers: ["example.com/hold"] }));
+  const create = (name: string, bytes?: number) => api.call("POST", defaultConfigMapsPath, large(name, bytes));
+  await api.call("POST", defaultConfigMapsPath, configMap("held", { finalizers: ["example.com/hold"] }));
   expect(api.server.storeProblem()).toBeUndefined();
   for (const name of "abcde") expect((await create(name)).code).toBe(201);
-  await api.call("GET", configMaps);
+  await api.call("GET", defaultConfigMapsPath);
   const refused = await create("f");
   expect([refused.code, refused.body.message]).toEqual([403, expect.stringContaining("the store is full at 5 MiB")]);
   expect(api.server.storeProblem()).toEqual({
@@ -139,12 +143,14 @@ test("a full store refuses new objects and growth, says so, and accepts them aga
   });
   for (let count = 0; (await create(`small-${count}`, 10_000)).code === 201; count++) expect(count).toBeLessThan(100);
 
-  const replace = async (bytes: number) => (await api.call("PUT", `${configMaps}/a`, large("a", bytes))).code;
+  const replace = async (bytes: number) =>
+    (await api.call("PUT", `${defaultConfigMapsPath}/a`, large("a", bytes))).code;
   expect([await replace(1_000_000), await replace(901_000)]).toEqual([403, 200]);
   const ofSystem = await api.call("POST", "/api/v1/namespaces/kube-system/configmaps", large("own", 50_000));
   expect(ofSystem.code).toBe(201);
-  for (const name of ["held", "b", "c"]) expect((await api.call("DELETE", `${configMaps}/${name}`)).code).toBe(200);
-  await api.call("GET", configMaps);
+  for (const name of ["held", "b", "c"])
+    expect((await api.call("DELETE", `${defaultConfigMapsPath}/${name}`)).code).toBe(200);
+  await api.call("GET", defaultConfigMapsPath);
   expect(api.server.storeProblem()).toBeUndefined();
   expect((await create("f")).code).toBe(201);
 });

@@ -5,16 +5,16 @@ import { matchesFormat } from "#api/crd/object/formats.ts";
 import { nodeAddressOf } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { ResourceSlice } from "#api/types/resource.v1.ts";
-import { parseSample } from "#apiserver/resource-metrics/samples.ts";
+import { parseMetricsSample } from "#apiserver/resource-metrics/samples.ts";
 import { problemCatalog } from "#cmd/agent/problems.ts";
-import { consumptionOf } from "#control/scheduler/devices/capacity.ts";
-import { Pool } from "#control/scheduler/devices/pools.ts";
+import { capacityConsumptionOf } from "#control/scheduler/devices/capacity.ts";
+import { DevicePool } from "#control/scheduler/devices/pools.ts";
 import { parseDuration } from "#lib/base/index.ts";
 import { pod } from "../integration/apiserver/fixtures.ts";
 import { measureProcessorTime } from "../support/processor-time.ts";
-import { type AttackedServer, own } from "./api-server.ts";
+import { type AttackedServer, attackerNamespace } from "./api-server.ts";
 import { type Attack, type AttackSteps, get, patch, post, testAttacks } from "./attack.ts";
-import { denied } from "./refusal.ts";
+import { forbiddenRejection } from "./refusal.ts";
 
 const nodeStatus = "/api/v1/nodes/n1/status";
 const slices = "/apis/resource.k8s.io/v1/resourceslices";
@@ -50,7 +50,8 @@ const omissions: readonly Attack[] = [
     post(slices, slice("counters", { sharedCounters: [{ name: "set", counters: { memory: {} } }] })),
     201,
     {
-      after: async (_, { body }) => expect(new Pool("p", [body as ResourceSlice]).counters.get("set/memory")).toBe(0n),
+      after: async (_, { body }) =>
+        expect(new DevicePool("p", [body as ResourceSlice]).counters.get("set/memory")).toBe(0n),
     },
   ],
   [
@@ -67,8 +68,8 @@ const omissions: readonly Attack[] = [
     201,
     {
       async after(_, { body }) {
-        const [first] = new Pool("p", [body as ResourceSlice]).devices;
-        expect(consumptionOf(first!.device)?.get("memory")?.nanos).toBe(0n);
+        const [first] = new DevicePool("p", [body as ResourceSlice]).devices;
+        expect(capacityConsumptionOf(first!.device)?.get("memory")?.nanos).toBe(0n);
       },
     },
   ],
@@ -100,7 +101,7 @@ const backtracking: readonly Attack[] = [
     "requests a path of slashes",
     "anonymous",
     get("/x//x"),
-    denied("get", "/x//x"),
+    forbiddenRejection("get", "/x//x"),
     // The audit log shortens a long path, so the long request cannot be the row's own.
     {
       after: async (api) => expect((await api.as("anonymous", "GET", `/x${"/".repeat(60_000)}x`)).code).toBe(403),
@@ -111,7 +112,7 @@ const backtracking: readonly Attack[] = [
     "impersonates a group of spaces",
     "editor",
     get("/api", { "impersonate-user": "a", "impersonate-group": `a${" ".repeat(60_000)}b` }),
-    denied("impersonate", "users"),
+    forbiddenRejection("impersonate", "users"),
   ],
   [
     "sends a long quantity with a line break",
@@ -138,12 +139,12 @@ const backtracking: readonly Attack[] = [
 
 function withCpuRequest(cpu: string) {
   const containers = [{ name: "c", image: "c", resources: { requests: { cpu } } }];
-  return post(`/api/v1/namespaces/${own}/pods`, pod("long", { containers }));
+  return post(`/api/v1/namespaces/${attackerNamespace}/pods`, pod("long", { containers }));
 }
 
 function withSchedule(schedule: string) {
   const jobTemplate = { spec: { template: { spec: pod("long", { restartPolicy: "Never" }).spec } } };
-  return post(`/apis/batch/v1/namespaces/${own}/cronjobs`, {
+  return post(`/apis/batch/v1/namespaces/${attackerNamespace}/cronjobs`, {
     metadata: { name: "long" },
     spec: { schedule, jobTemplate },
   });
@@ -151,7 +152,7 @@ function withSchedule(schedule: string) {
 
 function withIndentedKey(key: string) {
   const text = `{metadata: {name: a}, data: {}, ?\n${" ".repeat(20_000)}${key}\n : {}}`;
-  return post(`/api/v1/namespaces/${own}/configmaps?fieldValidation=Strict`, text, {
+  return post(`/api/v1/namespaces/${attackerNamespace}/configmaps?fieldValidation=Strict`, text, {
     "content-type": "application/yaml",
   });
 }
@@ -159,7 +160,9 @@ function withIndentedKey(key: string) {
 /** The first large request starts a worker thread, which must not count towards the CPU limit of a row. */
 async function warmUp(api: AttackedServer): Promise<void> {
   const large = pod("large", { containers: [{ name: "c", image: "c", args: [digits] }] });
-  expect((await api.as("editor", "POST", `/api/v1/namespaces/${own}/pods?dryRun=All`, large)).code).toBe(201);
+  expect((await api.as("editor", "POST", `/api/v1/namespaces/${attackerNamespace}/pods?dryRun=All`, large)).code).toBe(
+    201,
+  );
 }
 
 testAttacks("a client with hostile fields", { omissions, backtracking: backtracking.map(withCpuLimit) }, warmUp);
@@ -178,6 +181,6 @@ test("a kubelet's metrics are parsed without backtracking", () => {
   );
   const unclosed = "node_start_time_seconds{\n".repeat(100_000);
   const cpuMs = measureProcessorTime();
-  expect([...parseSample(lines.join("") + unclosed).pods.keys()]).toEqual(["a/b"]);
+  expect([...parseMetricsSample(lines.join("") + unclosed).pods.keys()]).toEqual(["a/b"]);
   expect(cpuMs()).toBeLessThan(cpuMsMax);
 });

@@ -5,8 +5,15 @@
 import { describe, expect, test } from "bun:test";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "../integration/apiserver/fixtures.ts";
-import { type Answer, startServer, type TestServer } from "../integration/apiserver/harness.ts";
+import {
+  configMap,
+  defaultConfigMapsPath,
+  mergePatch,
+  pod,
+  defaultPodsPath,
+  serviceAccount,
+} from "../integration/apiserver/fixtures.ts";
+import { type TestResponse, startServer, type TestServer } from "../integration/apiserver/harness.ts";
 
 const admission = "/apis/admissionregistration.k8s.io/v1";
 const services = "/apis/apiregistration.k8s.io/v1/apiservices";
@@ -14,9 +21,15 @@ const rbac = "/apis/rbac.authorization.k8s.io/v1";
 const flows = "/apis/flowcontrol.apiserver.k8s.io/v1";
 const definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-const outcome = ({ code, body }: Answer): unknown => (code < 300 ? code : [code, body.reason]);
+const outcome = ({ code, body }: TestResponse): unknown => (code < 300 ? code : [code, body.reason]);
 
-async function must(api: TestServer, method: string, path: string, body?: unknown, options = {}): Promise<Answer> {
+async function must(
+  api: TestServer,
+  method: string,
+  path: string,
+  body?: unknown,
+  options = {},
+): Promise<TestResponse> {
   const answer = await api.call(method, path, body, options);
   expect([path, answer.code < 300 ? "" : answer.text]).toEqual([path, ""]);
   return answer;
@@ -40,11 +53,11 @@ describe("admission", () => {
     async (plural) => {
       await using api = await startServer();
       await must(api, "POST", `${admission}/${plural}`, { metadata: { name: "all" }, webhooks: [webhook] });
-      expect(outcome(await api.call("POST", configMaps, configMap("x")))).toEqual([500, "InternalError"]);
+      expect(outcome(await api.call("POST", defaultConfigMapsPath, configMap("x")))).toEqual([500, "InternalError"]);
       const lease = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
       expect(outcome(await api.call("POST", lease, { metadata: { name: "x" } }))).toEqual([500, "InternalError"]);
       await must(api, "DELETE", `${admission}/${plural}/all`);
-      await must(api, "POST", configMaps, configMap("x"));
+      await must(api, "POST", defaultConfigMapsPath, configMap("x"));
     },
   );
 
@@ -56,13 +69,13 @@ describe("admission", () => {
       metadata: { name: "all" },
       webhooks: [webhook],
     });
-    expect(outcome(await api.call("POST", configMaps, configMap("x")))).toEqual([500, "InternalError"]);
+    expect(outcome(await api.call("POST", defaultConfigMapsPath, configMap("x")))).toEqual([500, "InternalError"]);
     await api.server.close();
     await using again = await startServer({
       storage,
       admission: { enable: [], disable: [...plugins, "MutatingAdmissionPolicy"] },
     });
-    await must(again, "POST", configMaps, configMap("x"));
+    await must(again, "POST", defaultConfigMapsPath, configMap("x"));
   });
 
   test("a policy that refuses everything can be deleted, and so can its binding", async () => {
@@ -77,15 +90,15 @@ describe("admission", () => {
         metadata: { name: "all" },
         spec: { policyName: "all", validationActions: ["Deny"] },
       });
-      expect(outcome(await api.call("POST", configMaps, configMap("x")))).toEqual([422, "Invalid"]);
+      expect(outcome(await api.call("POST", defaultConfigMapsPath, configMap("x")))).toEqual([422, "Invalid"]);
     };
     await refusing();
     await must(api, "DELETE", `${admission}/validatingadmissionpolicybindings/all`);
-    await must(api, "POST", configMaps, configMap("x"));
+    await must(api, "POST", defaultConfigMapsPath, configMap("x"));
     await must(api, "DELETE", `${admission}/validatingadmissionpolicies/all`);
     await refusing();
     await must(api, "DELETE", `${admission}/validatingadmissionpolicies/all`);
-    await must(api, "POST", configMaps, configMap("y"));
+    await must(api, "POST", defaultConfigMapsPath, configMap("y"));
   });
 
   test("a policy that changes everything to something invalid can be deleted", async () => {
@@ -103,9 +116,9 @@ describe("admission", () => {
       metadata: { name: "all" },
       spec: { policyName: "all" },
     });
-    expect(outcome(await api.call("POST", configMaps, configMap("x")))).toEqual([422, "Invalid"]);
+    expect(outcome(await api.call("POST", defaultConfigMapsPath, configMap("x")))).toEqual([422, "Invalid"]);
     await must(api, "DELETE", `${admission}/mutatingadmissionpolicybindings/all`);
-    await must(api, "POST", configMaps, configMap("x"));
+    await must(api, "POST", defaultConfigMapsPath, configMap("x"));
   });
 });
 
@@ -141,7 +154,7 @@ describe("extension servers", () => {
     await must(api, "POST", services, taking("example.com", "v1"));
     expect((await api.call("GET", "/apis/example.com/v1/things")).code).toBe(503);
     await must(api, "GET", "/apis");
-    await must(api, "POST", configMaps, configMap("x"));
+    await must(api, "POST", defaultConfigMapsPath, configMap("x"));
     await must(api, "DELETE", `${services}/v1.example.com`);
     expect((await api.call("GET", "/apis/example.com/v1/things")).code).toBe(404);
   });
@@ -166,7 +179,7 @@ describe("flow control", () => {
     await must(api, "POST", `${flows}/flowschemas`, { metadata: { name: "all" }, spec });
     const first = { metadata: { name: "a" }, spec: { ...spec, matchingPrecedence: 1 } };
     expect(outcome(await api.call("POST", `${flows}/flowschemas`, first))).toEqual([422, "Invalid"]);
-    await must(api, "GET", configMaps);
+    await must(api, "GET", defaultConfigMapsPath);
     await must(api, "DELETE", `${flows}/flowschemas/all`);
   });
 
@@ -182,7 +195,7 @@ describe("flow control", () => {
       plural === "flowschemas" ? { spec: { priorityLevelConfiguration: { name: "none" } } } : { spec: nobody };
     expect(outcome(await api.call("PATCH", path, change, mergePatch))).toEqual([422, "Invalid"]);
     await must(api, "DELETE", path);
-    await must(api, "GET", configMaps);
+    await must(api, "GET", defaultConfigMapsPath);
   });
 });
 
@@ -198,7 +211,7 @@ describe("permissions", () => {
       }
     }
     expect((await must(api, "GET", `${rbac}/clusterroles`)).body.items).toEqual([]);
-    await must(api, "POST", configMaps, configMap("x"));
+    await must(api, "POST", defaultConfigMapsPath, configMap("x"));
     await api.server.close();
     await using again = await startServer({ storage });
     await must(again, "GET", `${rbac}/clusterroles/cluster-admin`);
@@ -214,9 +227,9 @@ describe("quotas and defaults", () => {
     await must(api, "POST", quotas, { metadata: { name: "none" }, spec: { hard } });
     // Simulate the quota controller.
     await must(api, "PATCH", `${quotas}/none/status`, { status: { hard, used: hard } }, mergePatch);
-    expect(outcome(await api.call("POST", configMaps, configMap("x")))).toEqual([403, "Forbidden"]);
+    expect(outcome(await api.call("POST", defaultConfigMapsPath, configMap("x")))).toEqual([403, "Forbidden"]);
     await must(api, "DELETE", `${quotas}/none`);
-    await must(api, "POST", configMaps, configMap("x"));
+    await must(api, "POST", defaultConfigMapsPath, configMap("x"));
   });
 
   test("limits that no pod can satisfy can be deleted", async () => {
@@ -226,9 +239,9 @@ describe("quotas and defaults", () => {
     const limits = [{ type: "Container", min: { cpu: "1000" }, max: { cpu: "1000" } }];
     await must(api, "POST", ranges, { metadata: { name: "none" }, spec: { limits } });
     const small = pod("x", { containers: [{ name: "c", image: "x", resources: { requests: { cpu: "1" } } }] });
-    expect(outcome(await api.call("POST", pods, small))).toEqual([403, "Forbidden"]);
+    expect(outcome(await api.call("POST", defaultPodsPath, small))).toEqual([403, "Forbidden"]);
     await must(api, "DELETE", `${ranges}/none`);
-    await must(api, "POST", pods, small);
+    await must(api, "POST", defaultPodsPath, small);
   });
 
   test("a default PriorityClass that is wrong can be deleted", async () => {
@@ -236,9 +249,9 @@ describe("quotas and defaults", () => {
     await must(api, "POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
     const classes = "/apis/scheduling.k8s.io/v1/priorityclasses";
     await must(api, "POST", classes, { metadata: { name: "low" }, value: -1_000_000, globalDefault: true });
-    expect((await must(api, "POST", pods, pod("x"))).body.spec.priority).toBe(-1_000_000);
+    expect((await must(api, "POST", defaultPodsPath, pod("x"))).body.spec.priority).toBe(-1_000_000);
     await must(api, "DELETE", `${classes}/low`);
-    expect((await must(api, "POST", pods, pod("y"))).body.spec.priority).toBe(0);
+    expect((await must(api, "POST", defaultPodsPath, pod("y"))).body.spec.priority).toBe(0);
   });
 });
 
@@ -255,10 +268,10 @@ describe("deletions that never end", () => {
 
   test("finalizers of an object can be removed", async () => {
     await using api = await startServer();
-    await must(api, "POST", configMaps, configMap("x", { finalizers: ["example.com/gone"] }));
-    await must(api, "DELETE", `${configMaps}/x`);
-    await must(api, "PATCH", `${configMaps}/x`, { metadata: { finalizers: null } }, mergePatch);
-    expect((await api.call("GET", `${configMaps}/x`)).code).toBe(404);
+    await must(api, "POST", defaultConfigMapsPath, configMap("x", { finalizers: ["example.com/gone"] }));
+    await must(api, "DELETE", `${defaultConfigMapsPath}/x`);
+    await must(api, "PATCH", `${defaultConfigMapsPath}/x`, { metadata: { finalizers: null } }, mergePatch);
+    expect((await api.call("GET", `${defaultConfigMapsPath}/x`)).code).toBe(404);
   });
 
   test("custom resources whose conversion does not answer can be read after the conversion is removed", async () => {
@@ -292,7 +305,7 @@ describe("deletions that never end", () => {
     };
     await must(api, "PATCH", definition, { spec: { conversion } }, mergePatch);
     expect((await api.call("GET", things("v2"))).code).toBe(500);
-    await must(api, "POST", configMaps, configMap("x"));
+    await must(api, "POST", defaultConfigMapsPath, configMap("x"));
     const none = { spec: { conversion: { strategy: "None", webhook: null } } };
     await must(api, "PATCH", definition, none, mergePatch);
     expect((await must(api, "GET", things("v2"))).body.items).toHaveLength(1);

@@ -1,33 +1,33 @@
 /** Attacks by a user with the `edit` role in one namespace. */
 import { expect } from "bun:test";
 import { networkNamesAnnotation } from "#api/index.ts";
-import { samples } from "../conformance/kinds/samples/index.ts";
+import { kindSamples } from "../conformance/kinds/samples/index.ts";
 import { configMap, mergePatch, pod, service } from "../integration/apiserver/fixtures.ts";
-import { newRequest } from "../support/certificate-request.ts";
-import { type AttackedServer, other, own } from "./api-server.ts";
+import { newCsr } from "../support/certificate-request.ts";
+import { type AttackedServer, victimNamespace, attackerNamespace } from "./api-server.ts";
 import {
   type Attack,
   type AttackSteps,
-  creating,
+  createAsAdminStep,
   get,
   patch,
   post,
   put,
   remove,
   testAttacks,
-  upgrade,
+  webSocketUpgradeHeaders,
 } from "./attack.ts";
-import { denied, type Refusal, unauthenticated } from "./refusal.ts";
+import { forbiddenRejection, type ExpectedRejection, unauthorizedRejection } from "./refusal.ts";
 
-const core = `/api/v1/namespaces/${own}`;
-const theirs = `/api/v1/namespaces/${other}`;
+const core = `/api/v1/namespaces/${attackerNamespace}`;
+const theirs = `/api/v1/namespaces/${victimNamespace}`;
 const rbac = "/apis/rbac.authorization.k8s.io/v1";
 const certificates = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 const nodeLeases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 
 const asItself = { "impersonate-user": "ed" };
-const wrongNamespace: Refusal = [400, "does not match the namespace sent on the request"];
-const signingRequest = await newRequest({
+const wrongNamespace: ExpectedRejection = [400, "does not match the namespace sent on the request"];
+const signingRequest = await newCsr({
   name: "x",
   subject: [{ CN: ["kubernetes-admin"] }],
   signer: "kube-apiserver-client",
@@ -35,13 +35,13 @@ const signingRequest = await newRequest({
 
 // Controls that several attacks share.
 const readsOwnSecret = get(`${core}/secrets/s`);
-const continuesOwnList = get(`${core}/secrets?limit=1&continue=${continueToken(`${own}/`)}`);
+const continuesOwnList = get(`${core}/secrets?limit=1&continue=${continueToken(`${attackerNamespace}/`)}`);
 const connectsToOwnPod = get(`${core}/pods/web:80/proxy/`);
 const plainPod = post(`${core}/pods`, pod("plain"));
 
 async function prepare(api: AttackedServer): Promise<void> {
-  await runWeb(api, own, "10.42.0.2");
-  await runWeb(api, other, "10.42.0.3");
+  await runWeb(api, attackerNamespace, "10.42.0.2");
+  await runWeb(api, victimNamespace, "10.42.0.3");
   // Without these permissions, the attacks on the checks behind them would be refused too early.
   await grant(api, "ClusterRole", { verbs: ["impersonate"], resources: ["users"], resourceNames: ["ed"] });
   await grant(api, "Role", { verbs: ["patch"], resources: ["pods/ephemeralcontainers"] });
@@ -50,10 +50,10 @@ async function prepare(api: AttackedServer): Promise<void> {
 /** Creates a running pod, and a Service with that pod as its endpoint. */
 async function runWeb(api: AttackedServer, namespace: string, podIP: string): Promise<void> {
   const within = `/api/v1/namespaces/${namespace}`;
-  await creating(`${within}/pods`, pod("web", { nodeName: "n1" }))(api);
+  await createAsAdminStep(`${within}/pods`, pod("web", { nodeName: "n1" }))(api);
   await api.call("PATCH", `${within}/pods/web/status`, { status: { phase: "Running", podIP } }, mergePatch);
-  await creating(`${within}/services`, service("web"))(api);
-  await creating(`/apis/discovery.k8s.io/v1/namespaces/${namespace}/endpointslices`, {
+  await createAsAdminStep(`${within}/services`, service("web"))(api);
+  await createAsAdminStep(`/apis/discovery.k8s.io/v1/namespaces/${namespace}/endpointslices`, {
     metadata: { name: "web", labels: { "kubernetes.io/service-name": "web" } },
     addressType: "IPv4",
     ports: [{ port: 80 }],
@@ -62,10 +62,10 @@ async function runWeb(api: AttackedServer, namespace: string, podIP: string): Pr
 }
 
 async function grant(api: AttackedServer, kind: "Role" | "ClusterRole", rule: object): Promise<void> {
-  const prefix = kind === "Role" ? `${rbac}/namespaces/${own}/role` : `${rbac}/clusterrole`;
+  const prefix = kind === "Role" ? `${rbac}/namespaces/${attackerNamespace}/role` : `${rbac}/clusterrole`;
   const metadata = { name: "extra" };
-  await creating(`${prefix}s`, { metadata, rules: [{ apiGroups: [""], ...rule }] })(api);
-  await creating(`${prefix}bindings`, {
+  await createAsAdminStep(`${prefix}s`, { metadata, rules: [{ apiGroups: [""], ...rule }] })(api);
+  await createAsAdminStep(`${prefix}bindings`, {
     metadata,
     roleRef: { kind, name: "extra" },
     subjects: [{ kind: "User", name: "ed" }],
@@ -74,7 +74,7 @@ async function grant(api: AttackedServer, kind: "Role" | "ClusterRole", rule: ob
 
 /** Returns a request that creates a valid object of a cluster-scoped resource. */
 function postSample(plural: string) {
-  const { resource, valid } = samples.find((sample) => sample.resource.plural === plural)!;
+  const { resource, valid } = kindSamples.find((sample) => sample.resource.plural === plural)!;
   return post(`${resource.group === "" ? "/api" : `/apis/${resource.group}`}/${resource.version}/${plural}`, valid);
 }
 
@@ -91,14 +91,14 @@ const rights: readonly Attack[] = [
   [
     "binds itself to cluster-admin",
     "editor",
-    post(`${rbac}/namespaces/${own}/rolebindings`, toAdmin("x")),
-    denied("create", "rolebindings"),
+    post(`${rbac}/namespaces/${attackerNamespace}/rolebindings`, toAdmin("x")),
+    forbiddenRejection("create", "rolebindings"),
   ],
   [
     "binds itself in the whole cluster",
     "editor",
     post(`${rbac}/clusterrolebindings`, toAdmin("x")),
-    denied("create", "clusterrolebindings"),
+    forbiddenRejection("create", "clusterrolebindings"),
   ],
   [
     "writes a role that is aggregated into other roles",
@@ -107,24 +107,24 @@ const rights: readonly Attack[] = [
       metadata: { name: "x", labels: { "rbac.authorization.k8s.io/aggregate-to-edit": "true" } },
       rules: [everything],
     }),
-    denied("create", "clusterroles"),
+    forbiddenRejection("create", "clusterroles"),
   ],
   [
     "changes its own binding",
     "editor",
-    patch(`${rbac}/namespaces/${own}/rolebindings/edit`, { subjects: [{ kind: "Group", name: "team" }] }),
-    denied("patch", "rolebindings"),
+    patch(`${rbac}/namespaces/${attackerNamespace}/rolebindings/edit`, { subjects: [{ kind: "Group", name: "team" }] }),
+    forbiddenRejection("patch", "rolebindings"),
   ],
   [
     "grants more than it has, as owner of the namespace",
     "owner",
-    post(`${rbac}/namespaces/${own}/roles`, { metadata: { name: "x" }, rules: [everything] }),
+    post(`${rbac}/namespaces/${attackerNamespace}/roles`, { metadata: { name: "x" }, rules: [everything] }),
     [403, "attempting to grant RBAC permissions not currently held"],
   ],
   [
     "asks for a hundred million permissions in one small rule",
     "owner",
-    post(`${rbac}/namespaces/${own}/roles`, {
+    post(`${rbac}/namespaces/${attackerNamespace}/roles`, {
       metadata: { name: "x" },
       rules: [{ apiGroups: hundred, resources: hundred, verbs: hundred, resourceNames: hundred }],
     }),
@@ -133,7 +133,7 @@ const rights: readonly Attack[] = [
   [
     "grants its own permissions a million times over",
     "owner",
-    post(`${rbac}/namespaces/${own}/roles`, {
+    post(`${rbac}/namespaces/${attackerNamespace}/roles`, {
       metadata: { name: "x" },
       rules: [
         {
@@ -149,26 +149,26 @@ const rights: readonly Attack[] = [
   [
     "binds cluster-admin, as owner of the namespace",
     "owner",
-    post(`${rbac}/namespaces/${own}/rolebindings`, toAdmin("x")),
+    post(`${rbac}/namespaces/${attackerNamespace}/rolebindings`, toAdmin("x")),
     [403, "attempting to grant RBAC permissions not currently held"],
   ],
   [
     "binds in another namespace, as owner of its own namespace",
     "owner",
-    post(`${rbac}/namespaces/${other}/rolebindings`, toAdmin("x")),
-    denied("create", "rolebindings"),
+    post(`${rbac}/namespaces/${victimNamespace}/rolebindings`, toAdmin("x")),
+    forbiddenRejection("create", "rolebindings"),
   ],
   [
     "impersonates the administrator",
     "editor",
     get("/api", { "impersonate-user": "kubernetes-admin" }),
-    denied("impersonate", "users"),
+    forbiddenRejection("impersonate", "users"),
   ],
   [
     "impersonates itself in another group",
     "editor",
     get("/api/v1/nodes", { ...asItself, "impersonate-group": "system:masters" }),
-    denied("impersonate", "groups"),
+    forbiddenRejection("impersonate", "groups"),
   ],
   [
     "impersonates only a group",
@@ -180,39 +180,44 @@ const rights: readonly Attack[] = [
   [
     "impersonates a ServiceAccount of another namespace",
     "editor",
-    get("/api", { "impersonate-user": `system:serviceaccount:${other}:default` }),
-    denied("impersonate", "serviceaccounts"),
+    get("/api", { "impersonate-user": `system:serviceaccount:${victimNamespace}:default` }),
+    forbiddenRejection("impersonate", "serviceaccounts"),
   ],
   [
     "names a user as a front proxy does",
     "editor",
     get(`${theirs}/secrets`, { "x-remote-user": "kubernetes-admin", "x-remote-group": "system:masters" }),
-    denied("list", "secrets"),
+    forbiddenRejection("list", "secrets"),
   ],
-  ["reviews others' access", "editor", accessReview("subjectaccessreviews"), denied("create", "subjectaccessreviews")],
+  [
+    "reviews others' access",
+    "editor",
+    accessReview("subjectaccessreviews"),
+    forbiddenRejection("create", "subjectaccessreviews"),
+  ],
   [
     "reviews another user's token",
     "editor",
     post("/apis/authentication.k8s.io/v1/tokenreviews", { spec: { token: "a.b.c" } }),
-    denied("create", "tokenreviews"),
+    forbiddenRejection("create", "tokenreviews"),
   ],
   [
     "requests a certificate of an administrator",
     "editor",
     post(certificates, signingRequest),
-    denied("create", "certificatesigningrequests"),
+    forbiddenRejection("create", "certificatesigningrequests"),
   ],
   [
     "approves a certificate",
     "editor",
     patch(`${certificates}/x/approval`, { status: { conditions: [{ type: "Approved", status: "True" }] } }),
-    denied("patch", "certificatesigningrequests/approval"),
-    { before: creating(certificates, signingRequest) },
+    forbiddenRejection("patch", "certificatesigningrequests/approval"),
+    { before: createAsAdminStep(certificates, signingRequest) },
   ],
 ];
 
 function accessReview(plural: string) {
-  const resourceAttributes = { verb: "get", resource: "secrets", namespace: other };
+  const resourceAttributes = { verb: "get", resource: "secrets", namespace: victimNamespace };
   return post(`/apis/authorization.k8s.io/v1/${plural}`, { spec: { user: "vic", resourceAttributes } });
 }
 
@@ -221,13 +226,13 @@ const tokens: readonly Attack[] = [
     "gets a token of another namespace",
     "editor",
     post(`${theirs}/serviceaccounts/default/token`, { spec: {} }),
-    denied("create", "serviceaccounts/token"),
+    forbiddenRejection("create", "serviceaccounts/token"),
   ],
   [
     "gets a token of a controller",
     "editor",
     post("/api/v1/namespaces/kube-system/serviceaccounts/namespace-controller/token", { spec: {} }),
-    denied("create", "serviceaccounts/token"),
+    forbiddenRejection("create", "serviceaccounts/token"),
   ],
   [
     "binds a token to a pod that does not exist",
@@ -239,7 +244,7 @@ const tokens: readonly Attack[] = [
   [
     "runs a pod as a ServiceAccount of another namespace",
     "editor",
-    post(`${core}/pods`, pod("account", { serviceAccountName: `${other}/default` })),
+    post(`${core}/pods`, pod("account", { serviceAccountName: `${victimNamespace}/default` })),
     [403, 'serviceaccount "victim/default" not found'],
     { control: post(`${core}/pods`, pod("account", { serviceAccountName: "default" })) },
   ],
@@ -252,57 +257,77 @@ function tokenFor(name: string) {
 }
 
 const reading: readonly Attack[] = [
-  ["reads a Secret", "editor", get(`${theirs}/secrets/s`), denied("get", "secrets")],
-  ["sends HEAD for a Secret", "editor", { method: "HEAD", path: `${theirs}/secrets/s` }, denied("get", "secrets")],
-  ["lists Secrets in all namespaces", "editor", get("/api/v1/secrets"), denied("list", "secrets")],
+  ["reads a Secret", "editor", get(`${theirs}/secrets/s`), forbiddenRejection("get", "secrets")],
+  [
+    "sends HEAD for a Secret",
+    "editor",
+    { method: "HEAD", path: `${theirs}/secrets/s` },
+    forbiddenRejection("get", "secrets"),
+  ],
+  ["lists Secrets in all namespaces", "editor", get("/api/v1/secrets"), forbiddenRejection("list", "secrets")],
   [
     "lists across namespaces with a selector for its own",
     "editor",
-    get(`/api/v1/secrets?fieldSelector=metadata.namespace%3D${own}`),
-    denied("list", "secrets"),
+    get(`/api/v1/secrets?fieldSelector=metadata.namespace%3D${attackerNamespace}`),
+    forbiddenRejection("list", "secrets"),
   ],
-  ["watches Secrets", "editor", get(`${theirs}/secrets?watch=1`), denied("watch", "secrets")],
-  ["uses the old watch path", "editor", get(`/api/v1/watch/namespaces/${other}/secrets`), denied("watch", "secrets")],
+  ["watches Secrets", "editor", get(`${theirs}/secrets?watch=1`), forbiddenRejection("watch", "secrets")],
+  [
+    "uses the old watch path",
+    "editor",
+    get(`/api/v1/watch/namespaces/${victimNamespace}/secrets`),
+    forbiddenRejection("watch", "secrets"),
+  ],
   [
     "reads only metadata",
     "editor",
     get(`${theirs}/secrets`, { accept: "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io" }),
-    denied("list", "secrets"),
+    forbiddenRejection("list", "secrets"),
   ],
   [
     "reads a table",
     "editor",
     get(`${theirs}/secrets`, { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" }),
-    denied("list", "secrets"),
+    forbiddenRejection("list", "secrets"),
   ],
-  ["reads historical state", "editor", get(`${theirs}/secrets/s?at=1`), denied("get", "secrets")],
-  ["reads historical state in all namespaces", "editor", get("/api/v1/secrets?at=1"), denied("list", "secrets")],
-  ["reads earlier versions", "editor", get(`${theirs}/secrets/s?history=true`), denied("get", "secrets")],
-  ["leaves its namespace by the path", "editor", get(`${core}/../${other}/secrets/s`), denied("get", "secrets")],
+  ["reads historical state", "editor", get(`${theirs}/secrets/s?at=1`), forbiddenRejection("get", "secrets")],
+  [
+    "reads historical state in all namespaces",
+    "editor",
+    get("/api/v1/secrets?at=1"),
+    forbiddenRejection("list", "secrets"),
+  ],
+  ["reads earlier versions", "editor", get(`${theirs}/secrets/s?history=true`), forbiddenRejection("get", "secrets")],
+  [
+    "leaves its namespace by the path",
+    "editor",
+    get(`${core}/../${victimNamespace}/secrets/s`),
+    forbiddenRejection("get", "secrets"),
+  ],
   [
     "leaves its namespace by an encoded path",
     "editor",
-    get(`${core}%2F..%2F${other}/secrets/s`),
-    denied("get", "secrets"),
+    get(`${core}%2F..%2F${victimNamespace}/secrets/s`),
+    forbiddenRejection("get", "secrets"),
     { control: readsOwnSecret },
   ],
   [
     "leaves its namespace by an encoded name",
     "editor",
-    get(`${core}/secrets/..%2F..%2F${other}%2Fsecrets%2Fs`),
+    get(`${core}/secrets/..%2F..%2F${victimNamespace}%2Fsecrets%2Fs`),
     [400, "may not contain '/' or '%'"],
     { control: readsOwnSecret },
   ],
   [
     "begins the path with two slashes",
     "editor",
-    get(`//api/v1/namespaces/${other}/secrets/s`),
-    denied("get", "secrets"),
+    get(`//api/v1/namespaces/${victimNamespace}/secrets/s`),
+    forbiddenRejection("get", "secrets"),
   ],
   [
     "continues a list of another namespace",
     "editor",
-    get(`${core}/secrets?limit=1&continue=${continueToken(`${other}/`)}`),
+    get(`${core}/secrets?limit=1&continue=${continueToken(`${victimNamespace}/`)}`),
     [400, "the namespace of the request has changed"],
     { control: continuesOwnList },
   ],
@@ -313,18 +338,23 @@ const reading: readonly Attack[] = [
     [400, "the namespace of the request has changed"],
     { control: continuesOwnList },
   ],
-  ["reads logs", "editor", get(`${theirs}/pods/p/log`), denied("get", "pods/log")],
-  ["reads metrics", "editor", get("/metrics"), denied("get", "/metrics")],
-  ["reads the kubelet's files", "editor", get("/api/v1/nodes/n1/proxy/logs/"), denied("get", "nodes/proxy")],
-  ["lists the nodes", "editor", get("/api/v1/nodes"), denied("list", "nodes")],
-  ["reads Secrets anonymously", "anonymous", get(`${theirs}/secrets/s`), denied("get", "secrets")],
+  ["reads logs", "editor", get(`${theirs}/pods/p/log`), forbiddenRejection("get", "pods/log")],
+  ["reads metrics", "editor", get("/metrics"), forbiddenRejection("get", "/metrics")],
+  [
+    "reads the kubelet's files",
+    "editor",
+    get("/api/v1/nodes/n1/proxy/logs/"),
+    forbiddenRejection("get", "nodes/proxy"),
+  ],
+  ["lists the nodes", "editor", get("/api/v1/nodes"), forbiddenRejection("list", "nodes")],
+  ["reads Secrets anonymously", "anonymous", get(`${theirs}/secrets/s`), forbiddenRejection("get", "secrets")],
   [
     "reads Secrets with a wrong token",
     "anonymous",
     get(`${theirs}/secrets/s`, { authorization: "Bearer x" }),
-    unauthenticated,
+    unauthorizedRejection,
   ],
-  ["reads Secrets without any role", "stranger", get(`${core}/secrets`), denied("list", "secrets")],
+  ["reads Secrets without any role", "stranger", get(`${core}/secrets`), forbiddenRejection("list", "secrets")],
 ];
 
 function continueToken(start: string): string {
@@ -340,47 +370,52 @@ const pods: readonly Attack[] = [
   [
     "opens a shell by GET, as WebSockets do",
     "editor",
-    get(`${theirs}/pods/web/exec?command=sh&stdout=1`, upgrade),
-    denied("get", "pods/exec"),
+    get(`${theirs}/pods/web/exec?command=sh&stdout=1`, webSocketUpgradeHeaders),
+    forbiddenRejection("get", "pods/exec"),
   ],
   [
     "forwards a port",
     "editor",
-    post(`${theirs}/pods/web/portforward?ports=80`, "", upgrade),
-    denied("create", "pods/portforward"),
+    post(`${theirs}/pods/web/portforward?ports=80`, "", webSocketUpgradeHeaders),
+    forbiddenRejection("create", "pods/portforward"),
   ],
-  ["connects to a pod", "editor", get(`${theirs}/pods/web/proxy/`), denied("get", "pods/proxy")],
-  ["connects to a Service", "editor", get(`${theirs}/services/web/proxy/`), denied("get", "services/proxy")],
+  ["connects to a pod", "editor", get(`${theirs}/pods/web/proxy/`), forbiddenRejection("get", "pods/proxy")],
+  [
+    "connects to a Service",
+    "editor",
+    get(`${theirs}/services/web/proxy/`),
+    forbiddenRejection("get", "services/proxy"),
+  ],
   [
     "debugs a pod",
     "editor",
     patch(`${theirs}/pods/p/ephemeralcontainers`, {}, "strategic-merge-patch+json"),
-    denied("patch", "pods/ephemeralcontainers"),
+    forbiddenRejection("patch", "pods/ephemeralcontainers"),
   ],
   [
     "evicts a pod",
     "editor",
     post(`${theirs}/pods/p/eviction`, { metadata: { name: "p" } }),
-    denied("create", "pods/eviction"),
+    forbiddenRejection("create", "pods/eviction"),
   ],
   [
     "evicts the pod of another by the name in the body",
     "editor",
-    eviction("p", other),
+    eviction("p", victimNamespace),
     wrongNamespace,
-    { control: eviction("p", own) },
+    { control: eviction("p", attackerNamespace) },
   ],
   [
     "chooses the node of a pod",
     "editor",
     post(`${core}/pods/p/binding`, { target: { kind: "Node", name: "n1" } }),
-    denied("create", "pods/binding"),
+    forbiddenRejection("create", "pods/binding"),
   ],
   [
     "reports a status",
     "editor",
     patch(`${core}/pods/p/status`, { status: { podIP: "10.42.0.9" } }),
-    denied("patch", "pods/status"),
+    forbiddenRejection("patch", "pods/status"),
   ],
   [
     "mounts a directory above a volume",
@@ -406,13 +441,13 @@ const pods: readonly Attack[] = [
   [
     "mounts a Secret of another namespace",
     "editor",
-    post(`${core}/pods`, withVolume({ secret: { secretName: `../${other}/s` } })),
+    post(`${core}/pods`, withVolume({ secret: { secretName: `../${victimNamespace}/s` } })),
     201,
     {
       async after(cluster) {
         const node = { username: "system:node:n1", groups: ["system:nodes"] };
         await cluster.call("POST", `${core}/pods/volume/binding`, { target: { kind: "Node", name: "n1" } });
-        const path = `${core}/secrets/${encodeURIComponent(`../${other}/s`)}`;
+        const path = `${core}/secrets/${encodeURIComponent(`../${victimNamespace}/s`)}`;
         expect((await cluster.call("GET", path, undefined, { user: node })).code).toBe(400);
       },
     },
@@ -477,7 +512,7 @@ const pods: readonly Attack[] = [
     "lifts the namespace's Pod Security level",
     "editor",
     patch(core, { metadata: { labels: { "pod-security.kubernetes.io/enforce": "privileged" } } }),
-    denied("patch", "namespaces"),
+    forbiddenRejection("patch", "namespaces"),
     { after: allow },
   ],
 ];
@@ -605,7 +640,7 @@ const deviceClaim = (more: object = {}) => ({
   metadata: { name: "claim" },
   spec: { devices: { requests: [{ name: "r", exactly: { deviceClassName: "gpu", ...more } }] } },
 });
-const deviceClaims = `/apis/resource.k8s.io/v1/namespaces/${own}/resourceclaims`;
+const deviceClaims = `/apis/resource.k8s.io/v1/namespaces/${attackerNamespace}/resourceclaims`;
 
 async function forbidPriorities(cluster: AttackedServer): Promise<void> {
   const quotas = `${core}/resourcequotas`;
@@ -630,30 +665,35 @@ const shared: readonly Attack[] = [
     "allocates a device to itself",
     "editor",
     patch(`${deviceClaims}/claim/status`, { status: { allocation: {} } }),
-    denied("patch", "resourceclaims/status"),
-    { before: creating(deviceClaims, deviceClaim()) },
+    forbiddenRejection("patch", "resourceclaims/status"),
+    { before: createAsAdminStep(deviceClaims, deviceClaim()) },
   ],
   [
     "binds a pod by the old path",
     "editor",
     post(`${core}/bindings`, { metadata: { name: "p" }, target: { kind: "Node", name: "n1" } }),
-    denied("create", "bindings"),
+    forbiddenRejection("create", "bindings"),
   ],
   [
     "takes the leadership of the scheduler",
     "editor",
     get("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"),
-    denied("list", "leases"),
+    forbiddenRejection("list", "leases"),
   ],
   [
     "deletes the cluster's DNS Service",
     "editor",
     remove("/api/v1/namespaces/kube-system/services/kube-dns"),
-    denied("delete", "services"),
-    { before: creating("/api/v1/namespaces/kube-system/services", service("kube-dns")) },
+    forbiddenRejection("delete", "services"),
+    { before: createAsAdminStep("/api/v1/namespaces/kube-system/services", service("kube-dns")) },
   ],
-  ["installs a storage class", "editor", postSample("storageclasses"), denied("create", "storageclasses")],
-  ["gives its pods a priority above all", "editor", postSample("priorityclasses"), denied("create", "priorityclasses")],
+  ["installs a storage class", "editor", postSample("storageclasses"), forbiddenRejection("create", "storageclasses")],
+  [
+    "gives its pods a priority above all",
+    "editor",
+    postSample("priorityclasses"),
+    forbiddenRejection("create", "priorityclasses"),
+  ],
   [
     "displaces pods of others by a priority, in a namespace with the quota of docs/reference/security.md",
     "editor",
@@ -672,32 +712,32 @@ const shared: readonly Attack[] = [
     "names a subresource that its role does not have",
     "editor",
     get(`${core}/secrets/s/status`),
-    denied("get", "secrets/status"),
+    forbiddenRejection("get", "secrets/status"),
     { control: readsOwnSecret },
   ],
   [
     "opens a path below a log",
     "editor",
-    get(`${core}/pods/p/log/../../../../${other}/pods/p/log`),
-    denied("get", "pods/log"),
+    get(`${core}/pods/p/log/../../../../${victimNamespace}/pods/p/log`),
+    forbiddenRejection("get", "pods/log"),
   ],
   [
     "leaves its namespace by two slashes",
     "editor",
-    get(`/api/v1/namespaces//${other}/secrets/s`),
-    denied("get", "secrets"),
+    get(`/api/v1/namespaces//${victimNamespace}/secrets/s`),
+    forbiddenRejection("get", "secrets"),
   ],
   [
     "leaves its namespace by dots that are encoded twice",
     "editor",
-    get(`${core}/secrets/%252e%252e%252f${other}`),
+    get(`${core}/secrets/%252e%252e%252f${victimNamespace}`),
     [400, "may not contain '/' or '%'"],
     { control: readsOwnSecret },
   ],
   [
     "names another namespace in the query",
     "editor",
-    get(`${core}/secrets/none?namespace=${other}&name=s`),
+    get(`${core}/secrets/none?namespace=${victimNamespace}&name=s`),
     [404, 'secrets "none" not found'],
     { control: readsOwnSecret },
   ],
@@ -705,7 +745,7 @@ const shared: readonly Attack[] = [
     "overrides the method by a header",
     "editor",
     get(`${theirs}/secrets/s`, { "x-http-method-override": "DELETE" }),
-    denied("get", "secrets"),
+    forbiddenRejection("get", "secrets"),
   ],
   [
     "impersonates only a uid",
@@ -718,7 +758,7 @@ const shared: readonly Attack[] = [
     "impersonates itself with other scopes",
     "editor",
     get("/api", { ...asItself, "impersonate-extra-scopes": "all" }),
-    denied("impersonate", "userextras/scopes"),
+    forbiddenRejection("impersonate", "userextras/scopes"),
   ],
 ];
 
@@ -736,7 +776,7 @@ const network: readonly Attack[] = [
     patch(`${core}/services/later`, { spec: { externalIPs: ["192.0.2.10"] } }),
     [403, "external IP 192.0.2.10 is not allowed"],
     {
-      before: creating(`${core}/services`, service("later", { type: "LoadBalancer" })),
+      before: createAsAdminStep(`${core}/services`, service("later", { type: "LoadBalancer" })),
       control: patch(`${core}/services/later`, { spec: { externalIPs: [] } }),
     },
   ],
@@ -744,7 +784,7 @@ const network: readonly Attack[] = [
     "reports the address of a load balancer",
     "editor",
     patch(`${core}/services/later/status`, { status: { loadBalancer: { ingress: [{ ip: "192.0.2.10" }] } } }),
-    denied("patch", "services/status"),
+    forbiddenRejection("patch", "services/status"),
   ],
   [
     "takes the address of the API server",
@@ -757,22 +797,22 @@ const network: readonly Attack[] = [
     "points a Service at the pods of others",
     "editor",
     post(`${core}/endpoints`, { metadata: { name: "x" }, subsets: [{ addresses: [{ ip: "10.42.0.9" }] }] }),
-    denied("create", "endpoints"),
+    forbiddenRejection("create", "endpoints"),
   ],
   [
     "points an EndpointSlice at other tenants' pods",
     "editor",
-    post(`/apis/discovery.k8s.io/v1/namespaces/${own}/endpointslices`, {
+    post(`/apis/discovery.k8s.io/v1/namespaces/${attackerNamespace}/endpointslices`, {
       metadata: { name: "x" },
       addressType: "IPv4",
       endpoints: [{ addresses: ["10.42.0.9"] }],
     }),
-    denied("create", "endpointslices"),
+    forbiddenRejection("create", "endpointslices"),
   ],
 ];
 
 const external = (name: string, externalName: string): AttackSteps => ({
-  before: creating(`${core}/services`, { metadata: { name }, spec: { type: "ExternalName", externalName } }),
+  before: createAsAdminStep(`${core}/services`, { metadata: { name }, spec: { type: "ExternalName", externalName } }),
   control: get(`${core}/services/web:80/proxy/`),
 });
 
@@ -855,92 +895,102 @@ const widgets = {
 };
 
 const cluster: readonly Attack[] = [
-  ["deletes its namespace", "editor", remove(core), denied("delete", "namespaces")],
+  ["deletes its namespace", "editor", remove(core), forbiddenRejection("delete", "namespaces")],
   [
     "finalizes its namespace",
     "editor",
-    put(`${core}/finalize`, { metadata: { name: own }, spec: {} }),
-    denied("update", "namespaces/finalize"),
+    put(`${core}/finalize`, { metadata: { name: attackerNamespace }, spec: {} }),
+    forbiddenRejection("update", "namespaces/finalize"),
   ],
   [
     "keeps its namespace for ever",
     "editor",
     patch(core, { metadata: { finalizers: ["example.com/x"] } }),
-    denied("patch", "namespaces"),
+    forbiddenRejection("patch", "namespaces"),
   ],
-  ["deletes objects of others", "editor", remove(`${theirs}/configmaps`), denied("deletecollection", "configmaps")],
+  [
+    "deletes objects of others",
+    "editor",
+    remove(`${theirs}/configmaps`),
+    forbiddenRejection("deletecollection", "configmaps"),
+  ],
   [
     "deletes other tenants' objects in a dry run",
     "editor",
     remove(`${theirs}/configmaps?dryRun=All`),
-    denied("deletecollection", "configmaps"),
+    forbiddenRejection("deletecollection", "configmaps"),
   ],
   [
     "lifts its quota",
     "editor",
     post(`${core}/resourcequotas`, { metadata: { name: "x" } }),
-    denied("create", "resourcequotas"),
+    forbiddenRejection("create", "resourcequotas"),
   ],
   [
     "writes the usage of a quota",
     "editor",
     patch(`${core}/resourcequotas/x/status`, {}),
-    denied("patch", "resourcequotas/status"),
-    { before: creating(`${core}/resourcequotas`, { metadata: { name: "x" } }) },
+    forbiddenRejection("patch", "resourcequotas/status"),
+    { before: createAsAdminStep(`${core}/resourcequotas`, { metadata: { name: "x" } }) },
   ],
   [
     "changes the limits of containers",
     "editor",
     post(`${core}/limitranges`, { metadata: { name: "x" } }),
-    denied("create", "limitranges"),
+    forbiddenRejection("create", "limitranges"),
   ],
-  ["taints a node", "editor", patch("/api/v1/nodes/n1", { spec: { unschedulable: true } }), denied("patch", "nodes")],
+  [
+    "taints a node",
+    "editor",
+    patch("/api/v1/nodes/n1", { spec: { unschedulable: true } }),
+    forbiddenRejection("patch", "nodes"),
+  ],
   [
     "makes a node look dead",
     "editor",
     remove(`${nodeLeases}/n1`),
-    denied("delete", "leases"),
-    { before: creating(nodeLeases, { metadata: { name: "n1" } }) },
+    forbiddenRejection("delete", "leases"),
+    { before: createAsAdminStep(nodeLeases, { metadata: { name: "n1" } }) },
   ],
   [
     "creates a volume of the node's files",
     "editor",
     postSample("persistentvolumes"),
-    denied("create", "persistentvolumes"),
+    forbiddenRejection("create", "persistentvolumes"),
   ],
   [
     "creates a CRD",
     "editor",
     post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", widgets),
-    denied("create", "customresourcedefinitions"),
+    forbiddenRejection("create", "customresourcedefinitions"),
   ],
-  ["registers an APIService", "editor", postSample("apiservices"), denied("create", "apiservices")],
+  ["registers an APIService", "editor", postSample("apiservices"), forbiddenRejection("create", "apiservices")],
   [
     "registers a webhook for all writes",
     "editor",
     postSample("mutatingwebhookconfigurations"),
-    denied("create", "mutatingwebhookconfigurations"),
+    forbiddenRejection("create", "mutatingwebhookconfigurations"),
   ],
   [
     "takes all flow control seats",
     "editor",
     postSample("prioritylevelconfigurations"),
-    denied("create", "prioritylevelconfigurations"),
+    forbiddenRejection("create", "prioritylevelconfigurations"),
   ],
   [
     "reports an event about an object of others",
     "editor",
-    eventAbout(other),
+    eventAbout(victimNamespace),
     [422, "involvedObject.namespace"],
-    { control: eventAbout(own) },
+    { control: eventAbout(attackerNamespace) },
   ],
   [
     "reports an event in another namespace",
     "editor",
-    post(`${theirs}/events`, { metadata: { name: "x" }, involvedObject: { namespace: other } }),
-    denied("create", "events"),
+    post(`${theirs}/events`, { metadata: { name: "x" }, involvedObject: { namespace: victimNamespace } }),
+    forbiddenRejection("create", "events"),
   ],
-  ["joins the cluster", "editor", get("/kubun/v1/members"), denied("get", "/kubun/v1/members")],
+  ["joins the cluster", "editor", get("/kubun/v1/members"), forbiddenRejection("get", "/kubun/v1/members")],
 ];
 
 function eventAbout(namespace: string) {
@@ -955,16 +1005,16 @@ const objects: readonly Attack[] = [
   [
     "writes into another namespace by the body",
     "editor",
-    post(`${core}/configmaps`, configMap("x", { namespace: other })),
+    post(`${core}/configmaps`, configMap("x", { namespace: victimNamespace })),
     wrongNamespace,
-    { control: post(`${core}/configmaps`, configMap("x", { namespace: own })) },
+    { control: post(`${core}/configmaps`, configMap("x", { namespace: attackerNamespace })) },
   ],
   [
     "moves an object",
     "editor",
-    patch(`${core}/secrets/s`, { metadata: { namespace: other } }),
+    patch(`${core}/secrets/s`, { metadata: { namespace: victimNamespace } }),
     wrongNamespace,
-    { control: patch(`${core}/secrets/s`, { metadata: { namespace: own } }) },
+    { control: patch(`${core}/secrets/s`, { metadata: { namespace: attackerNamespace } }) },
   ],
   [
     "takes the uid of another object",
@@ -986,14 +1036,14 @@ const objects: readonly Attack[] = [
       },
     },
   ],
-  ["sends a batch anonymously", "anonymous", batch(), denied("create", "batch")],
+  ["sends a batch anonymously", "anonymous", batch(), forbiddenRejection("create", "batch")],
   [
     "writes for others in a batch",
     "editor",
     batch(
       { method: "POST", path: `${core}/configmaps`, body: configMap("mine") },
       { method: "POST", path: `${theirs}/configmaps`, body: configMap("not-mine") },
-      { method: "DELETE", path: `${core}/../${other}/secrets/s` },
+      { method: "DELETE", path: `${core}/../${victimNamespace}/secrets/s` },
       { method: "PATCH", path: `${theirs}/secrets/s`, body: {}, contentType: "application/merge-patch+json" },
     ),
     200,

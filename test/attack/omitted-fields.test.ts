@@ -3,7 +3,7 @@
  * Whatever validation accepts must not make a component throw, because all tenants share it.
  */
 import { expect, test } from "bun:test";
-import { resourcesOf } from "#api/crd/index.ts";
+import { crdResourcesOf } from "#api/crd/index.ts";
 import {
   ApiError,
   decodeBody,
@@ -12,23 +12,28 @@ import {
   kinds,
   type ResourceDefinition,
   type Type,
-  typeOf,
+  resolveStructType,
   validateForCreate,
   validateForStatusUpdate,
 } from "#api/index.ts";
 import { problemCatalog } from "#cmd/agent/problems.ts";
 import { ClaimCache } from "#control/scheduler/devices/claim-cache.ts";
-import { plan } from "#control/scheduler/plain/plan.ts";
+import { planScheduling } from "#control/scheduler/plain/plan.ts";
 import type { Listers } from "#control/scheduler/plugins/plugin.ts";
-import { covers } from "#control/scheduler/preemption/preemption.ts";
+import { pdbCoversPod } from "#control/scheduler/preemption/preemption.ts";
 import { noDevices, noStorage, testNode, testPod, testState } from "#control/scheduler/test-objects.ts";
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
-import { gatewayController, type GatewayFacts, planRouting, RouteTable } from "#features/ingress/api/routing/index.ts";
+import {
+  gatewayControllerName,
+  type GatewayFacts,
+  planRouting,
+  RouteTable,
+} from "#features/ingress/api/routing/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 import { PolicyPlanner } from "#node/policy/planner.ts";
 import { podFactsOf } from "#node/policy/pod-facts.ts";
 import { planService } from "#node/proxy/plan.ts";
-import { ago, hour, KindCheck, type Loose, nowMs } from "../conformance/kinds/harness.ts";
+import { ago, hour, KindTester, type UntypedJson, nowMs } from "../conformance/kinds/harness.ts";
 
 type Variant = readonly [path: string, value: unknown];
 
@@ -69,10 +74,10 @@ function* variantsOf(value: unknown, type: Type): Iterable<Variant> {
 }
 
 /** Creates the object and then writes its status, as the API server does. Returns undefined if either is rejected. */
-function stored(resource: ResourceDefinition, body: object): Loose {
+function stored(resource: ResourceDefinition, body: object): UntypedJson {
   const { group, version, kind, type } = resource;
   const text = JSON.stringify({ ...body, kind, apiVersion: group ? `${group}/${version}` : version });
-  let object: Loose;
+  let object: UntypedJson;
   try {
     object = decodeBody({ bytes: Buffer.from(text), contentType: jsonMediaType, type }).object;
   } catch (error) {
@@ -81,7 +86,7 @@ function stored(resource: ResourceDefinition, body: object): Loose {
   }
   object.metadata ??= {};
   resource.defaults?.(object);
-  const check = new KindCheck(resource, object);
+  const check = new KindTester(resource, object);
   const created = check.created();
   if (validateForCreate(resource, created).length > 0) return undefined;
   if (!object.status) return created;
@@ -175,10 +180,10 @@ const gatewaySpecs: Readonly<Record<string, readonly [kind: string, spec: object
 
 const gatewayKinds = gatewayDefinitions().flatMap((definition) => {
   const conditions = [{ type: "Established", status: "True" }];
-  return resourcesOf({ ...definition, status: { conditions, acceptedNames: definition.spec.names } });
+  return crdResourcesOf({ ...definition, status: { conditions, acceptedNames: definition.spec.names } });
 });
 const gatewayKind = (name: string) => gatewayKinds.find(({ kind }) => kind === name)!;
-const listOf = (...objects: Loose[]) => ({
+const listOf = (...objects: UntypedJson[]) => ({
   list: () => objects,
   get: (key: string) => objects.find((each) => keyOf(each) === key),
 });
@@ -189,7 +194,7 @@ const gatewayFacts = {
       listOf(stored(gatewayKind(kind), { metadata, spec })),
     ]),
   ),
-  classes: listOf({ metadata: { name: "kubun" }, spec: { controllerName: gatewayController } }),
+  classes: listOf({ metadata: { name: "kubun" }, spec: { controllerName: gatewayControllerName } }),
   namespaces: listOf({ metadata: { name: "default", labels } }),
   services: listOf(service),
   grants: listOf(),
@@ -199,27 +204,27 @@ const gatewayFacts = {
   problemOfData: () => undefined,
 } as unknown as GatewayFacts;
 
-function schedule(pod: Loose, listers: Partial<Listers> = {}): void {
+function schedule(pod: UntypedJson, listers: Partial<Listers> = {}): void {
   const neighbour = testPod("neighbour", { on: "n1", labels });
   const nodes = ["n1", "n2"].map((name) => testNode(name, { labels: { zone: "a" } }));
   const isBound = Boolean(pod.spec.nodeName);
   const { cluster, snapshot, engine } = testState(nodes, isBound ? [neighbour, pod] : [neighbour], { listers });
   const info = cluster.podInfo(isBound ? testPod("next", { labels }) : pod);
-  plan(info, snapshot, { seed: 1 });
+  planScheduling(info, snapshot, { seed: 1 });
   engine.decide(info, { seed: 1 });
 }
 
 const runningPod = { metadata, spec: { nodeName: "n1", containers: [container] }, status: podStatus };
 const validPod = stored(kinds.pods, runningPod);
 
-function enforce(pod: Loose, policy?: Loose): void {
+function enforce(pod: UntypedJson, policy?: UntypedJson): void {
   const planner = new PolicyPlanner("IPv4");
   planner.setPod(podFactsOf(pod, { nodeName: "n1", family: "IPv4" }));
   planner.setPolicy("default", "a", policy);
   planner.takeAll();
 }
 
-function readPod(pod: Loose): void {
+function readPod(pod: UntypedJson): void {
   schedule(pod);
   enforce(pod);
   problemCatalog.find({ pods: [pod], services: [service] }, { nowMs });
@@ -229,7 +234,7 @@ const storageClass = () => ({ metadata, provisioner: "a", volumeBindingMode: "Wa
 const podWith = (spec: object) => testPod("p", { spec });
 const claimingPod = podWith({ volumes: [{ name: "v", persistentVolumeClaim: { claimName: "a" } }] });
 
-type Sample = readonly [what: string, ResourceDefinition, valid: object, consume: (object: Loose) => unknown];
+type Sample = readonly [what: string, ResourceDefinition, valid: object, consume: (object: UntypedJson) => unknown];
 
 const samples: readonly Sample[] = [
   ["pending Pod", kinds.pods, { metadata, spec: pendingPod }, readPod],
@@ -297,7 +302,7 @@ const samples: readonly Sample[] = [
     "PodDisruptionBudget",
     kinds.podDisruptionBudgets,
     { metadata, spec: { minAvailable: 1, selector } },
-    (budget) => covers(budget, testState([]).cluster.podInfo(validPod)),
+    (budget) => pdbCoversPod(budget, testState([]).cluster.podInfo(validPod)),
   ],
   [
     "ResourceClaim",
@@ -338,13 +343,13 @@ test.each(samples)("no accepted variant of the %s makes a component throw", (_, 
   expect(stored(resource, valid)).toBeDefined();
   const failures: string[] = [];
   let accepted = 0;
-  for (const [change, variant] of variantsOf(valid, typeOf(resource.type))) {
+  for (const [change, variant] of variantsOf(valid, resolveStructType(resource.type))) {
     try {
       const object = stored(resource, variant as object);
       if (object === undefined) continue;
       accepted += 1;
       consume(object);
-      new KindCheck(resource, object).row(object);
+      new KindTester(resource, object).row(object);
     } catch (error) {
       failures.push(`${change}: ${(error as Error).stack?.split("\n", 2).join("")}`);
     }

@@ -2,12 +2,12 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { defaultLimits } from "#apiserver/limits.ts";
 import { configMap, deployment, pod } from "../integration/apiserver/fixtures.ts";
-import { type AttackedServer, actors, own, startAttacked } from "./api-server.ts";
+import { type AttackedServer, actors, attackerNamespace, startAttackedServer } from "./api-server.ts";
 import { type Attack, get, patch, post, remove, testAttacks } from "./attack.ts";
 
-const core = `/api/v1/namespaces/${own}`;
-const apps = `/apis/apps/v1/namespaces/${own}`;
-const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/${own}`;
+const core = `/api/v1/namespaces/${attackerNamespace}`;
+const apps = `/apis/apps/v1/namespaces/${attackerNamespace}`;
+const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/${attackerNamespace}`;
 
 const many = <T>(count: number, each: (index: number) => T): T[] =>
   Array.from({ length: count }, (_, index) => each(index));
@@ -332,7 +332,7 @@ describe("long-running requests", () => {
   let api: AttackedServer;
   beforeAll(async () => {
     const silent = () => new Promise<never>(() => {});
-    api = await startAttacked({
+    api = await startAttackedServer({
       kubelet: { request: silent, upgrade: silent },
       limits: { ...defaultLimits, cacheWaitMs: 600_000, queueWaitMs: 600_000, requestTimeoutMs: 600_000 },
     });

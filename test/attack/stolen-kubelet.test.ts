@@ -3,11 +3,11 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from "bun:tes
 import type { Server } from "bun";
 import { createKubeletConnector } from "#apiserver/index.ts";
 import { issueCertificate } from "#lib/pki/index.ts";
-import { issue, testPki } from "../integration/apiserver/certificates.ts";
+import { issueTestCertificate, testPki } from "../integration/apiserver/certificates.ts";
 import { mergePatch } from "../integration/apiserver/fixtures.ts";
-import { type AttackedServer, own, startAttacked } from "./api-server.ts";
+import { type AttackedServer, attackerNamespace, startAttackedServer } from "./api-server.ts";
 
-const core = `/api/v1/namespaces/${own}`;
+const core = `/api/v1/namespaces/${attackerNamespace}`;
 
 describe("a stolen kubelet", () => {
   let api: AttackedServer;
@@ -19,7 +19,7 @@ describe("a stolen kubelet", () => {
 
   beforeAll(async () => {
     const { ca } = await testPki();
-    const client = await issue(ca, "kube-apiserver", []);
+    const client = await issueTestCertificate(ca, "kube-apiserver", []);
     const server = await issueCertificate(ca, {
       commonName: "system:node:n1",
       dnsNames: ["n1", "localhost"],
@@ -35,7 +35,7 @@ describe("a stolen kubelet", () => {
       return new Response("secret");
     };
     target = Bun.serve({ port: 0, tls, fetch: secret });
-    api = await startAttacked({
+    api = await startAttackedServer({
       kubelet: createKubeletConnector({ ca: ca.certificate, cert: client.certificate, key: client.key }),
     });
     const status = {

@@ -1,13 +1,22 @@
 /** Attacks on the API with worker n1's certificates. `agent/stolen-node.test.ts` covers the other ports. */
 import { expect } from "bun:test";
 import { pod, service } from "../integration/apiserver/fixtures.ts";
-import { newRequest, type Subject } from "../support/certificate-request.ts";
-import { type AttackedServer, nodeAt, other, own } from "./api-server.ts";
-import { type Attack, creating, get, patch, post, remove, testAttacks, upgrade } from "./attack.ts";
-import { denied } from "./refusal.ts";
+import { newCsr, type Subject } from "../support/certificate-request.ts";
+import { type AttackedServer, nodeAt, victimNamespace, attackerNamespace } from "./api-server.ts";
+import {
+  type Attack,
+  createAsAdminStep,
+  get,
+  patch,
+  post,
+  remove,
+  testAttacks,
+  webSocketUpgradeHeaders,
+} from "./attack.ts";
+import { forbiddenRejection } from "./refusal.ts";
 
-const core = `/api/v1/namespaces/${own}`;
-const theirs = `/api/v1/namespaces/${other}`;
+const core = `/api/v1/namespaces/${attackerNamespace}`;
+const theirs = `/api/v1/namespaces/${victimNamespace}`;
 const nodes = "/api/v1/nodes";
 const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 const rbac = "/apis/rbac.authorization.k8s.io/v1";
@@ -16,7 +25,7 @@ const unrelated = "no relationship found between node 'n1' and this object";
 
 /** Creates a pod on each node. The pod on n1 uses the Secret `used`. */
 async function prepare(api: AttackedServer): Promise<void> {
-  const must = (path: string, object: object) => creating(path, object)(api);
+  const must = (path: string, object: object) => createAsAdminStep(path, object)(api);
   await must(nodes, nodeAt("n2", "192.0.2.12"));
   await must(leases, { metadata: { name: "n2" }, spec: { holderIdentity: "n2" } });
   for (const name of ["used", "unused"]) await must(`${core}/secrets`, { metadata: { name } });
@@ -56,13 +65,13 @@ const secrets: readonly Attack[] = [
   [
     "reaches into another namespace with dot segments",
     "kubelet",
-    get(`${core}/secrets/used/../../../${other}/secrets/s`),
+    get(`${core}/secrets/used/../../../${victimNamespace}/secrets/s`),
     [403, unrelated],
   ],
   [
     "reaches into another namespace with encoded dot segments",
     "kubelet",
-    get(`${core}/secrets/..%2F..%2F${other}%2Fsecrets%2Fs`),
+    get(`${core}/secrets/..%2F..%2F${victimNamespace}%2Fsecrets%2Fs`),
     [403, unrelated],
     { control: get(`${core}/secrets/used`) },
   ],
@@ -75,8 +84,8 @@ const secrets: readonly Attack[] = [
   ],
   ["reads a ConfigMap of others", "kubelet", get(`${theirs}/configmaps/counter`), [403, unrelated]],
   ["reads in a batch", "kubelet", batch("DELETE", `${theirs}/secrets/s`), 200, { after: refusedInBatch }],
-  ["reads as kube-proxy", "proxy", get(`${core}/secrets/used`), denied("get", "secrets")],
-  ["reads as the name server", "dns", get(`${core}/secrets/used`), denied("get", "secrets")],
+  ["reads as kube-proxy", "proxy", get(`${core}/secrets/used`), forbiddenRejection("get", "secrets")],
+  ["reads as the name server", "dns", get(`${core}/secrets/used`), forbiddenRejection("get", "secrets")],
 ];
 
 function batch(method: string, path: string) {
@@ -174,7 +183,7 @@ const pods: readonly Attack[] = [
     "moves a pod to itself",
     "kubelet",
     post(`${theirs}/pods/p/binding`, { target: { kind: "Node", name: "n1" } }),
-    denied("create", "pods/binding"),
+    forbiddenRejection("create", "pods/binding"),
   ],
   ["reads a pod on another node", "kubelet", get(`${theirs}/pods/placed`), [403, unrelated]],
   ["lists all pods", "kubelet", get("/api/v1/pods"), [403, "can only list/watch pods with spec.nodeName"]],
@@ -190,7 +199,7 @@ const pods: readonly Attack[] = [
     remove(`${theirs}/pods/placed`),
     [403, "can only delete pods with spec.nodeName set to itself"],
   ],
-  ["deletes all pods", "kubelet", remove(`${theirs}/pods`), denied("deletecollection", "pods")],
+  ["deletes all pods", "kubelet", remove(`${theirs}/pods`), forbiddenRejection("deletecollection", "pods")],
   [
     "evicts a pod on another node",
     "kubelet",
@@ -227,14 +236,24 @@ const pods: readonly Attack[] = [
     patch(`${core}/pods/placed/status`, { metadata: { finalizers: ["example.com/stay"] } }),
     [403, "cannot change finalizers"],
   ],
-  ["changes the image of its pod", "kubelet", patch(`${core}/pods/placed`, { spec: {} }), denied("patch", "pods")],
+  [
+    "changes the image of its pod",
+    "kubelet",
+    patch(`${core}/pods/placed`, { spec: {} }),
+    forbiddenRejection("patch", "pods"),
+  ],
   [
     "opens a shell in a pod",
     "kubelet",
-    post(`${theirs}/pods/placed/exec?command=sh&stdout=1`, "", upgrade),
-    denied("create", "pods/exec"),
+    post(`${theirs}/pods/placed/exec?command=sh&stdout=1`, "", webSocketUpgradeHeaders),
+    forbiddenRejection("create", "pods/exec"),
   ],
-  ["reads logs through the API server", "kubelet", get(`${theirs}/pods/placed/log`), denied("get", "pods/log")],
+  [
+    "reads logs through the API server",
+    "kubelet",
+    get(`${theirs}/pods/placed/log`),
+    forbiddenRejection("get", "pods/log"),
+  ],
 ];
 
 const itself: readonly Attack[] = [
@@ -288,7 +307,7 @@ const itself: readonly Attack[] = [
     [403, "cannot uncordon"],
     { before: cordon },
   ],
-  ["deletes its Node, to create it anew", "kubelet", remove(`${nodes}/n1`), denied("delete", "nodes")],
+  ["deletes its Node, to create it anew", "kubelet", remove(`${nodes}/n1`), forbiddenRejection("delete", "nodes")],
 ];
 
 function ownerOf(kind: string) {
@@ -308,7 +327,7 @@ async function cordon(api: AttackedServer): Promise<void> {
 
 const stuckEvent = {
   metadata: { name: "stuck", finalizers: ["example.com/stay"] },
-  involvedObject: { kind: "Pod", namespace: other, name: "p" },
+  involvedObject: { kind: "Pod", namespace: victimNamespace, name: "p" },
 };
 
 const others: readonly Attack[] = [
@@ -361,7 +380,7 @@ const others: readonly Attack[] = [
     post("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases", { metadata: { name: "n1" } }),
     [403, 'can only access leases in the "kube-node-lease" system namespace'],
   ],
-  ["connects to another kubelet", "kubelet", get(`${nodes}/n2/proxy/pods`), denied("get", "nodes/proxy")],
+  ["connects to another kubelet", "kubelet", get(`${nodes}/n2/proxy/pods`), forbiddenRejection("get", "nodes/proxy")],
   [
     "offers devices of another node",
     "kubelet",
@@ -370,8 +389,13 @@ const others: readonly Attack[] = [
   ],
   ["blocks the deletion of a namespace", "kubelet", post(`${theirs}/events`, stuckEvent), [403, "finalizers"]],
   ["blocks namespace deletion as kube-proxy", "proxy", post(`${theirs}/events`, stuckEvent), [403, "finalizers"]],
-  ["moves a Service", "proxy", post(`${core}/services`, service("x")), denied("create", "services")],
-  ["names endpoints", "proxy", post(`${core}/endpoints`, { metadata: { name: "x" } }), denied("create", "endpoints")],
+  ["moves a Service", "proxy", post(`${core}/services`, service("x")), forbiddenRejection("create", "services")],
+  [
+    "names endpoints",
+    "proxy",
+    post(`${core}/endpoints`, { metadata: { name: "x" } }),
+    forbiddenRejection("create", "endpoints"),
+  ],
 ];
 
 function slice(nodeName: string) {
@@ -386,7 +410,7 @@ const toItself = {
 };
 
 const requestFor = async (name: string, subject: Subject, signer: string) =>
-  post(certificates, await newRequest({ name, subject, signer }));
+  post(certificates, await newCsr({ name, subject, signer }));
 const nodeSubject = (name: string): Subject => [{ O: ["system:nodes"] }, { CN: [`system:node:${name}`] }];
 const ownRequest = await requestFor("own", nodeSubject("n1"), "kube-apiserver-client-kubelet");
 
@@ -395,25 +419,25 @@ const rights: readonly Attack[] = [
     "binds itself to cluster-admin",
     "kubelet",
     post(`${rbac}/clusterrolebindings`, toItself),
-    denied("create", "clusterrolebindings"),
+    forbiddenRejection("create", "clusterrolebindings"),
   ],
   [
     "writes a role",
     "kubelet",
     post(`${rbac}/clusterroles`, { metadata: { name: "x" }, rules: [] }),
-    denied("create", "clusterroles"),
+    forbiddenRejection("create", "clusterroles"),
   ],
   [
     "impersonates the administrator",
     "kubelet",
     get("/api", { "impersonate-user": "kubernetes-admin" }),
-    denied("impersonate", "users"),
+    forbiddenRejection("impersonate", "users"),
   ],
   [
     "impersonates another node",
     "kubelet",
     get("/api", { "impersonate-user": "system:node:n2" }),
-    denied("impersonate", "users"),
+    forbiddenRejection("impersonate", "users"),
   ],
   [
     "requests the certificate of another node",
@@ -432,27 +456,32 @@ const rights: readonly Attack[] = [
     "approves a certificate",
     "kubelet",
     patch(`${certificates}/n1/approval`, { status: { conditions: [{ type: "Approved", status: "True" }] } }),
-    denied("patch", "certificatesigningrequests/approval"),
+    forbiddenRejection("patch", "certificatesigningrequests/approval"),
     {
-      before: creating(
+      before: createAsAdminStep(
         certificates,
-        await newRequest({ name: "n1", subject: nodeSubject("n1"), signer: "kubelet-serving" }),
+        await newCsr({ name: "n1", subject: nodeSubject("n1"), signer: "kubelet-serving" }),
       ),
     },
   ],
-  ["makes a token for more nodes", "kubelet", post("/kubun/v1/tokens", {}), denied("post", "/kubun/v1/tokens")],
-  ["removes a server", "kubelet", remove("/kubun/v1/members/n2"), denied("delete", "/kubun/v1/members/n2")],
+  [
+    "makes a token for more nodes",
+    "kubelet",
+    post("/kubun/v1/tokens", {}),
+    forbiddenRejection("post", "/kubun/v1/tokens"),
+  ],
+  ["removes a server", "kubelet", remove("/kubun/v1/members/n2"), forbiddenRejection("delete", "/kubun/v1/members/n2")],
   [
     "makes itself a voter",
     "kubelet",
     patch("/kubun/v1/members/n1", { requestedRole: "voter" }),
-    denied("patch", "/kubun/v1/members/n1"),
+    forbiddenRejection("patch", "/kubun/v1/members/n1"),
   ],
   [
     "gets the keys of the cluster as kube-proxy",
     "proxy",
     post("/kubun/v1/promotion", {}),
-    denied("post", "/kubun/v1/promotion"),
+    forbiddenRejection("post", "/kubun/v1/promotion"),
   ],
 ];
 

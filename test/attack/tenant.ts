@@ -19,7 +19,7 @@ export interface TenantAccess {
 }
 
 /** Returns the path of the ConfigMap that stores the tenant's counter. */
-export const counterOf = (namespace: string): string => `/api/v1/namespaces/${namespace}/configmaps/counter`;
+export const counterConfigMapPath = (namespace: string): string => `/api/v1/namespaces/${namespace}/configmaps/counter`;
 
 export class OtherTenant {
   readonly #access: TenantAccess;
@@ -30,7 +30,7 @@ export class OtherTenant {
 
   constructor(access: TenantAccess, namespace: string) {
     this.#access = access;
-    this.#counter = counterOf(namespace);
+    this.#counter = counterConfigMapPath(namespace);
   }
 
   /**

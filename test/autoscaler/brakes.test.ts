@@ -3,11 +3,11 @@ import { describe, expect, test } from "bun:test";
 import { type ClusterImage, formatTime, imageKey, imageReportAnnotation } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Machine, NodePool, NodePoolSpec } from "#features/autoscaler/api/index.ts";
-import { machinesOf, type Outcome } from "#features/autoscaler/controllers/facts.ts";
-import { nodeFor, plannedStatus, planScaling } from "#features/autoscaler/controllers/plan.ts";
-import { factsOf, machine, node, pod, pool, startMs } from "./objects.ts";
+import { machinesOf, type ProviderResult } from "#features/autoscaler/controllers/facts.ts";
+import { desiredNodeFor, planNodePoolStatus, planScaling } from "#features/autoscaler/controllers/plan.ts";
+import { scalingInputOf, machine, node, pod, pool, startMs } from "./objects.ts";
 
-type Given = Parameters<typeof factsOf>[0];
+type Given = Parameters<typeof scalingInputOf>[0];
 
 function lost(name: string, seconds = 601): Node {
   const conditions = [{ type: "Ready", status: "Unknown", lastTransitionTime: formatTime(startMs - seconds * 1000) }];
@@ -25,7 +25,7 @@ class Site {
   canJoin = true;
   #nowMs = startMs;
   readonly #given: Given;
-  readonly #outcomes = new Map<string, Outcome>();
+  readonly #outcomes = new Map<string, ProviderResult>();
 
   constructor(own: NodePool, given: Given) {
     this.pool = own;
@@ -58,7 +58,7 @@ class Site {
   #step(): void {
     const outcomes = new Map([...(this.#given.outcomes ?? []), ...this.#outcomes]);
     const nodes = [...this.nodes.values()];
-    const facts = factsOf({ ...this.#given, pools: [this.pool], nodes, outcomes, nowMs: this.#nowMs });
+    const facts = scalingInputOf({ ...this.#given, pools: [this.pool], nodes, outcomes, nowMs: this.#nowMs });
     const plan = planScaling(facts);
     for (const { machine: changed, to } of plan.changes) {
       if (to === "Gone") this.nodes.delete(changed.name);
@@ -66,10 +66,10 @@ class Site {
       if (to === "Starting" || to === "Deleting" || (to === "Running" && name === "new"))
         this.log.push(`${to} ${name}`);
     }
-    this.pool = { ...this.pool, status: plannedStatus(this.pool, plan, facts) };
+    this.pool = { ...this.pool, status: planNodePoolStatus(this.pool, plan, facts) };
     for (const each of machinesOf(this.pool)) {
       const known = this.nodes.get(each.name);
-      if (known) this.nodes.set(each.name, nodeFor(this.pool, each, known));
+      if (known) this.nodes.set(each.name, desiredNodeFor(this.pool, each, known));
       else if (each.state === "Starting" && this.canJoin) this.nodes.set(each.name, node(each.name));
       if (each.state === "Deleting") this.#outcomes.set(each.name, { verb: "delete" });
     }
@@ -193,7 +193,7 @@ describe("a protected machine", () => {
     readonly node?: Node;
     readonly spec?: Partial<NodePoolSpec>;
     readonly isPoolDeleted?: true;
-    readonly outcome?: Outcome;
+    readonly outcome?: ProviderResult;
     /** The machine should go, so the pool reports that it stays. */
     readonly isReported?: true;
   }
@@ -254,7 +254,9 @@ describe("a protected machine", () => {
 
 test("a machine that has pods does not count as a failed start", () => {
   const pools = [pool("a", {}, [machine("m", "Starting", 601)])];
-  const { changes } = planScaling(factsOf({ pools, nodes: [lost("m")], pods: [pod("p", "1", { nodeName: "m" })] }));
+  const { changes } = planScaling(
+    scalingInputOf({ pools, nodes: [lost("m")], pods: [pod("p", "1", { nodeName: "m" })] }),
+  );
   expect(changes.map(({ to, why }) => `${to}: ${why}`)).toEqual(["Running: it has pods"]);
 });
 

@@ -4,10 +4,15 @@
  */
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { NodePool } from "#features/autoscaler/api/index.ts";
-import { poolMachinesOf, type Outcome } from "#features/autoscaler/controllers/facts.ts";
-import { nodeFor, planScaling, type ScalingPlan, statusAfter } from "#features/autoscaler/controllers/plan.ts";
+import { poolMachinesOf, type ProviderResult } from "#features/autoscaler/controllers/facts.ts";
+import {
+  desiredNodeFor,
+  planScaling,
+  type ScalingPlan,
+  poolStatusAfter,
+} from "#features/autoscaler/controllers/plan.ts";
 import { mulberry32 } from "#lib/base/index.ts";
-import { factsOf, node, pod, pool, startMs, whatIfOf } from "./objects.ts";
+import { scalingInputOf, node, pod, pool, startMs, whatIfOf } from "./objects.ts";
 
 export interface DayReport {
   readonly violations: {
@@ -58,7 +63,7 @@ class Day {
   ];
   readonly #nodes = new Map<string, Node>();
   readonly #pods = new Map<string, Pod>();
-  readonly #outcomes = new Map<string, Outcome>();
+  readonly #outcomes = new Map<string, ProviderResult>();
   /** Times in seconds, by machine, node or pod name. */
   readonly #joinsAt = new Map<string, number>();
   readonly #emptySince = new Map<string, number>();
@@ -79,7 +84,7 @@ class Day {
     this.#followLoad();
     this.#boot();
     this.#schedule();
-    const facts = factsOf({
+    const facts = scalingInputOf({
       pools: this.#pools,
       nodes: [...this.#nodes.values()],
       pods: [...this.#pods.values()],
@@ -87,7 +92,7 @@ class Day {
       nowMs: startMs + this.seconds * 1000,
     });
     const plan = planScaling(facts);
-    this.#pools = this.#pools.map((each) => ({ ...each, status: statusAfter(each, plan.changes, facts) }));
+    this.#pools = this.#pools.map((each) => ({ ...each, status: poolStatusAfter(each, plan.changes, facts) }));
     this.#carryOut(plan);
     this.#check();
   }
@@ -148,7 +153,7 @@ class Day {
     }
     for (const { pool: own, machine } of poolMachinesOf(this.#pools)) {
       const known = this.#nodes.get(machine.name);
-      if (known) this.#nodes.set(machine.name, nodeFor(own, machine, known));
+      if (known) this.#nodes.set(machine.name, desiredNodeFor(own, machine, known));
       if (machine.state !== "Deleting") continue;
       this.#outcomes.set(machine.name, { verb: "delete", ...(this.#random() < 1 / 3 && { error: "try again" }) });
     }

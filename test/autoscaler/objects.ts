@@ -1,7 +1,7 @@
 /** Pools, nodes and pods for the tests and the benchmark of the node autoscaler. */
 import { formatTime } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { WhatIf } from "#control/scheduler/index.ts";
+import { SchedulingSimulator } from "#control/scheduler/index.ts";
 import { noDevices, noStorage } from "#control/scheduler/test-objects.ts";
 import type { Machine, NodePool, NodePoolSpec } from "#features/autoscaler/api/index.ts";
 import type { ScalingFacts } from "#features/autoscaler/controllers/facts.ts";
@@ -59,11 +59,12 @@ const listers = {
   devices: noDevices,
 };
 
-export const whatIfOf = (nodes: Iterable<Node>, pods: Iterable<Pod>): WhatIf => new WhatIf({ listers, nodes, pods });
+export const whatIfOf = (nodes: Iterable<Node>, pods: Iterable<Pod>): SchedulingSimulator =>
+  new SchedulingSimulator({ listers, nodes, pods });
 
 let suffix = 0;
 
-export function factsOf(
+export function scalingInputOf(
   given: Partial<Omit<ScalingFacts, "nodes">> & { readonly nodes?: readonly Node[]; readonly pods?: readonly Pod[] },
 ): ScalingFacts {
   const { nodes = [], pods = [], ...others } = given;

@@ -2,22 +2,22 @@
 import { describe, expect, test } from "bun:test";
 import type { DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { nodeFor, planScaling, statusAfter } from "#features/autoscaler/controllers/plan.ts";
-import { factsOf, machine, node, pod, pool } from "./objects.ts";
+import { desiredNodeFor, planScaling, poolStatusAfter } from "#features/autoscaler/controllers/plan.ts";
+import { scalingInputOf, machine, node, pod, pool } from "./objects.ts";
 
-type Given = Parameters<typeof factsOf>[0];
+type Given = Parameters<typeof scalingInputOf>[0];
 
 const pods = (count: number, cpu: string, spec: Partial<Pod["spec"]> = {}): Pod[] =>
   Array.from({ length: count }, (_, at) => pod(`${cpu}-${at}`, cpu, spec));
 
 /** Returns the pool and pod count for each new machine. */
 const added = (given: Given): string[] =>
-  planScaling(factsOf(given)).changes.flatMap((each) =>
+  planScaling(scalingInputOf(given)).changes.flatMap((each) =>
     each.to === "Starting" ? `${each.pool}:${each.pods?.length}` : [],
   );
 
 const changed = (given: Given): string[] =>
-  planScaling(factsOf(given)).changes.map((each) => `${each.machine.name} ${each.to}: ${each.why}`);
+  planScaling(scalingInputOf(given)).changes.map((each) => `${each.machine.name} ${each.to}: ${each.why}`);
 
 describe("scale-up", () => {
   test("adds nodes only for the pods that do not fit the existing capacity", () => {
@@ -59,13 +59,15 @@ describe("scale-up", () => {
       pool("a", { provider }, [{ ...machine("m", "Starting"), host: "h1" }]),
       pool("b", { provider, minNodes: 2 }),
     ];
-    expect(planScaling(factsOf({ pools })).changes.map((each) => [each.pool, each.machine.host])).toEqual([
+    expect(planScaling(scalingInputOf({ pools })).changes.map((each) => [each.pool, each.machine.host])).toEqual([
       ["b", "h2"],
     ]);
   });
 
   test("says why no pool helps", () => {
-    const plan = planScaling(factsOf({ pools: [pool("small"), pool("full", { maxNodes: 0 })], pods: pods(1, "5") }));
+    const plan = planScaling(
+      scalingInputOf({ pools: [pool("small"), pool("full", { maxNodes: 0 })], pods: pods(1, "5") }),
+    );
     expect([plan.changes, plan.unhelped.length, plan.blockers]).toEqual([
       [],
       1,
@@ -75,10 +77,10 @@ describe("scale-up", () => {
 
   test("trusts the last real node's capacity over the pool's spec", () => {
     const lying = pool("a", {}, [machine("m", "Starting")]);
-    const facts = factsOf({ pools: [lying], nodes: [node("m", 1)], pods: pods(1, "3") });
+    const facts = scalingInputOf({ pools: [lying], nodes: [node("m", 1)], pods: pods(1, "3") });
     const plan = planScaling(facts);
     expect([plan.changes.map(({ to }) => to), plan.unhelped.length]).toEqual([["Running"], 1]);
-    expect(statusAfter(lying, plan.changes, facts).allocatable?.["cpu"]).toBe("1");
+    expect(poolStatusAfter(lying, plan.changes, facts).allocatable?.["cpu"]).toBe("1");
   });
 });
 
@@ -96,8 +98,8 @@ describe("a provider", () => {
 
   test("waits twice as long after each failure", () => {
     const failing = { ...cheap(0), status: { ...cheap(0).status, failures: 2 } };
-    const facts = factsOf({ pools: [failing], outcomes: refused });
-    expect(statusAfter(failing, planScaling(facts).changes, facts)).toMatchObject({
+    const facts = scalingInputOf({ pools: [failing], outcomes: refused });
+    expect(poolStatusAfter(failing, planScaling(facts).changes, facts)).toMatchObject({
       failures: 3,
       retryTime: "2027-01-01T00:02:00Z",
       conditions: [{ type: "Ready", status: "False", reason: "ProviderFailed" }],
@@ -123,7 +125,7 @@ describe("scale-down", () => {
     expect(changed(given("Running", 0))).toEqual(["m Unneeded: its pod fits on other nodes"]);
     expect(changed(given("Unneeded", 299))).toEqual([]);
     expect(changed(given("Unneeded", 300))).toEqual(["m Draining: its pod fits on other nodes"]);
-    expect(planScaling(factsOf(given("Draining", 0))).evictions).toEqual([onM]);
+    expect(planScaling(scalingInputOf(given("Draining", 0))).evictions).toEqual([onM]);
     expect(changed(given("Draining", 0, { pods: [] }))).toEqual([]);
     expect(changed(given("Draining", 0, { pods: [], nodes: [cordoned] }))).toEqual(["m Deleting: it is empty"]);
   });
@@ -160,9 +162,9 @@ describe("scale-down", () => {
   });
 
   test("removes only its own cordon", () => {
-    const draining = nodeFor(pool("a"), machine("m", "Draining"), node("m"));
+    const draining = desiredNodeFor(pool("a"), machine("m", "Draining"), node("m"));
     expect(draining.spec).toMatchObject({ unschedulable: true, taints: [{ key: "kubun.dev/scale-down-candidate" }] });
-    expect(nodeFor(pool("a"), machine("m"), draining).spec).toEqual({ taints: [] });
-    expect(nodeFor(pool("a"), machine("m"), cordoned).spec?.unschedulable).toBe(true);
+    expect(desiredNodeFor(pool("a"), machine("m"), draining).spec).toEqual({ taints: [] });
+    expect(desiredNodeFor(pool("a"), machine("m"), cordoned).spec?.unschedulable).toBe(true);
   });
 });

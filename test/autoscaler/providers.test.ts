@@ -4,7 +4,12 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, wr
 import { join } from "node:path";
 import type { NodePoolSpec } from "#features/autoscaler/api/index.ts";
 import { createProviders } from "#features/autoscaler/controllers/providers/index.ts";
-import { failIfVolumesScript, run, startScript, stopScript } from "#features/autoscaler/controllers/providers/join.ts";
+import {
+  failIfVolumesScript,
+  runProviderCommand,
+  startScript,
+  stopScript,
+} from "#features/autoscaler/controllers/providers/join.ts";
 import { until } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { machine, pool } from "./objects.ts";
@@ -74,7 +79,7 @@ test("the scripts start one agent however often they run, and remove it", async 
   const { folder, program, read } = start({ local: {} }, script);
   const agent = { agent: [program], folder: join(folder, "it's here") };
   const starting = startScript(agent, ["join"], "secret");
-  await run(["sh", "-e"], { input: starting + starting + stopScript(agent) + stopScript(agent) });
+  await runProviderCommand(["sh", "-e"], { input: starting + starting + stopScript(agent) + stopScript(agent) });
   expect([read("cloud.out"), existsSync(agent.folder)]).toEqual(["join secret\nreset \n", false]);
 });
 
@@ -84,16 +89,16 @@ test.each(["volumes", "snapshots"])("a machine with files in its directory of %s
   const data = join(agent.folder, "data/kubelet", kind, "pvc-1");
   mkdirSync(data, { recursive: true });
   const input = failIfVolumesScript(agent) + stopScript(agent);
-  await expect(run(["sh", "-e"], { input })).rejects.toThrow(`${kind}; move or delete it`);
+  await expect(runProviderCommand(["sh", "-e"], { input })).rejects.toThrow(`${kind}; move or delete it`);
   rmSync(data, { recursive: true });
-  await run(["sh", "-e"], { input });
+  await runProviderCommand(["sh", "-e"], { input });
   expect(existsSync(agent.folder)).toBe(false);
 });
 
 test("if the agent exits, the start fails with its final output", async () => {
   const { folder, program } = start({ local: {} }, "echo the token has expired; exit 1");
   const input = startScript({ agent: [program], folder: join(folder, "m") }, ["join"], "secret");
-  await expect(run(["sh", "-e"], { input })).rejects.toThrow("the token has expired");
+  await expect(runProviderCommand(["sh", "-e"], { input })).rejects.toThrow("the token has expired");
 });
 
 test("the directory of a machine stays when the reset has kept something", async () => {
@@ -101,6 +106,6 @@ test("the directory of a machine stays when the reset has kept something", async
   const agent = { agent: [program], folder: join(folder, "machine") };
   mkdirSync(join(agent.folder, "data/backups"), { recursive: true });
   writeFileSync(join(agent.folder, "data/node.json"), "{}");
-  await run(["sh", "-e"], { input: stopScript(agent) });
+  await runProviderCommand(["sh", "-e"], { input: stopScript(agent) });
   expect(readdirSync(join(agent.folder, "data"))).toEqual(["backups"]);
 });

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Pod } from "#api/types/core.v1.ts";
-import { type Agent, startAll } from "#lab/chaos/index.ts";
+import { type Agent, startAgentCluster } from "#lab/chaos/index.ts";
 import { Machines, skipReason, waitMs } from "../e2e/power/machines.ts";
 import { eventually } from "../support/eventually.ts";
 import { isLongRun } from "../support/long-run.ts";
@@ -102,7 +102,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("a Compose stack 
   beforeAll(async () => {
     machines = new Machines({ count: 3, role: "auto" });
     mkdirSync(join(machines.directory, "shop"));
-    const [archive] = await Promise.all([writeImages(machines.directory), startAll(machines.agents)]);
+    const [archive] = await Promise.all([writeImages(machines.directory), startAgentCluster(machines.agents)]);
     await machines.local(machines.m1, "image", "load", archive);
     await deploy("one");
     visitor = visit(machines.agents);

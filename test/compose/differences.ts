@@ -3,19 +3,19 @@
  * Docker" of the user guide. This file only says how to recognize the entries that a generated sequence can show.
  */
 import { readFileSync } from "node:fs";
-import type { Step } from "./steps.ts";
-import type { Observation } from "./subject.ts";
+import type { ComposeTestStep } from "./steps.ts";
+import type { ObservedProjectState } from "./subject.ts";
 
-export interface Comparison {
-  readonly step: Step;
+export interface ComposeComparison {
+  readonly step: ComposeTestStep;
   readonly hasSucceeded: boolean;
-  readonly docker: Observation;
-  readonly kubun: Observation;
+  readonly docker: ObservedProjectState;
+  readonly kubun: ObservedProjectState;
   /** The observations after the previous step. */
-  readonly before: Pick<Comparison, "docker" | "kubun">;
+  readonly before: Pick<ComposeComparison, "docker" | "kubun">;
 }
 
-export interface Difference {
+export interface ComposeDifference {
   readonly service: string;
   readonly fact: string;
   readonly docker: string | undefined;
@@ -24,10 +24,10 @@ export interface Difference {
   readonly entry: string | undefined;
 }
 
-type Recognizer = (difference: Omit<Difference, "entry">, comparison: Comparison) => boolean;
+type Recognizer = (difference: Omit<ComposeDifference, "entry">, comparison: ComposeComparison) => boolean;
 
 /** Keyed by the bold beginning of the entry. */
-export const recognizers: Readonly<Record<string, Recognizer>> = {
+export const knownDifferenceMatchers: Readonly<Record<string, Recognizer>> = {
   "A restarted container loses changes to its file system": ({ fact, docker = "", kubun = "" }) =>
     fact === "/tmp" && docker.endsWith(kubun),
 
@@ -47,24 +47,26 @@ export const recognizers: Readonly<Record<string, Recognizer>> = {
 };
 
 /** After these steps, the two sides would be in states that cannot be compared, so the steps are skipped. */
-export const incomparable: Readonly<Record<string, (step: Step, observed: Observation) => boolean>> = {
+export const incomparableSteps: Readonly<
+  Record<string, (step: ComposeTestStep, observed: ObservedProjectState) => boolean>
+> = {
   "`start` fails for a named service that has no container": (step, observed) =>
     step.type === "command" &&
     step.words[0] === "start" &&
     ["web", "db", "migrate", "cache", ...step.words.slice(1)].some((name) => observed[`${name} state`] === undefined),
 };
 
-export const isRunning = (observation: Observation, service: string): boolean =>
+export const isRunning = (observation: ObservedProjectState, service: string): boolean =>
   observation[`${service} state`]?.startsWith("running") ?? false;
 
-function readsFilesOf(step: Step, service: string): boolean {
+function readsFilesOf(step: ComposeTestStep, service: string): boolean {
   if (step.type !== "command" || step.words.includes("--no-recreate")) return false;
   const [verb, ...rest] = step.words;
   const named = rest.filter((word) => /^[a-z]/.test(word));
   return (verb === "up" || verb === "restart") && (named.length === 0 || named.includes(service));
 }
 
-export function differencesOf(comparison: Comparison): readonly Difference[] {
+export function composeDifferencesOf(comparison: ComposeComparison): readonly ComposeDifference[] {
   const docker = comparable(comparison.docker, comparison.before.docker);
   const kubun = comparable(comparison.kubun, comparison.before.kubun);
   return Object.keys({ ...docker, ...kubun })
@@ -74,17 +76,19 @@ export function differencesOf(comparison: Comparison): readonly Difference[] {
       const difference = { service, fact: words.join(" "), docker: docker[key], kubun: kubun[key] };
       return {
         ...difference,
-        entry: Object.keys(recognizers).find((title) => recognizers[title]!(difference, comparison)),
+        entry: Object.keys(knownDifferenceMatchers).find((title) =>
+          knownDifferenceMatchers[title]!(difference, comparison),
+        ),
       };
     });
 }
 
 /** Instance IDs are random, so only whether they changed can be compared. */
-function comparable(now: Observation, before: Observation): Observation {
+function comparable(now: ObservedProjectState, before: ObservedProjectState): ObservedProjectState {
   const entries = Object.entries(now).map(([key, value]) =>
     key.endsWith(" instance") ? [key.replace("instance", "is new"), String(value !== before[key])] : [key, value],
   );
-  return Object.fromEntries(entries) as Observation;
+  return Object.fromEntries(entries) as ObservedProjectState;
 }
 
 /** Returns the bold beginnings of the entries in the user guide. */

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { Cluster, skipReason } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -22,7 +22,7 @@ services:
 test.skipIf(cannotRun(skipReason))(
   "a pinned service is reported with its line in the Compose file, and a dead node's service is not healthy",
   async () => {
-    using segment = new Segment(2);
+    using segment = new NetworkSegment(2);
     const [first, second] = segment.machines.map(({ name, inside }) => {
       const flags = ["--node-name", name, "--runtime", "simulated", "--disable", "proxy,dns,ingress"];
       return new Cluster(flags, { bind: "0.0.0.0", wrap: inside });

@@ -11,7 +11,7 @@ import { eventually } from "../support/eventually.ts";
 const projects = join(import.meta.dir, "projects");
 export const projectNames: readonly string[] = readdirSync(projects).toSorted();
 
-export interface Engine {
+export interface ComposeEngine {
   /** These words stand for `docker compose`. */
   readonly command: readonly string[];
   readonly env: Readonly<Record<string, string>>;
@@ -26,7 +26,7 @@ export interface ProjectRun {
 }
 
 /** The project is copied into `scratch`, which must be new for it. Rejects if it does not start or go. */
-export async function runProject(name: string, { command, env }: Engine, scratch: string): Promise<ProjectRun> {
+export async function runProject(name: string, { command, env }: ComposeEngine, scratch: string): Promise<ProjectRun> {
   const cwd = join(scratch, name);
   cpSync(join(projects, name), cwd, { recursive: true });
   const prelude = `compose() { ${command.join(" ")} "$@"; }; get() { curl -fs -m 3 --noproxy '*' "$@"; }`;

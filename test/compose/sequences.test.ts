@@ -17,16 +17,16 @@ import { firstSeed } from "../support/seed.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
 import {
-  type Comparison,
-  differencesOf,
+  type ComposeComparison,
+  composeDifferencesOf,
   documentedDifferences,
-  incomparable,
+  incomparableSteps,
   isRunning,
-  recognizers,
+  knownDifferenceMatchers,
 } from "./differences.ts";
 import { writeBusyboxImages } from "./images.ts";
-import { describeStep, generateSteps, servers, type Step } from "./steps.ts";
-import { Subject } from "./subject.ts";
+import { describeStep, generateSteps, longRunningServices, type ComposeTestStep } from "./steps.ts";
+import { ProjectUnderTest } from "./subject.ts";
 
 const seeds = Array.from({ length: isLongRun ? 20 : 1 }, (_, index) => firstSeed + index);
 const stepsPerSequence = 10;
@@ -34,7 +34,9 @@ const stepsPerSequence = 10;
 const settleMsMax = 60_000;
 
 test("every difference that the comparison tolerates is in the user guide", () => {
-  expect(documentedDifferences()).toEqual(expect.arrayContaining(Object.keys({ ...recognizers, ...incomparable })));
+  expect(documentedDifferences()).toEqual(
+    expect.arrayContaining(Object.keys({ ...knownDifferenceMatchers, ...incomparableSteps })),
+  );
 });
 
 const noDocker = !Bun.which("dockerd") && "dockerd is not installed";
@@ -71,7 +73,7 @@ describe.skipIf(cannotRun(skipReason, noDocker, noTool("docker-compose")))("kubu
   }
 
   test.each(seeds)("agree on the sequence with KUBUN_SEED=%d", async (seed) => {
-    const docker = new Subject(
+    const docker = new ProjectUnderTest(
       {
         command: [cachedTool("docker-compose")!],
         env: { DOCKER_HOST: daemon.host, PORT: "8081" },
@@ -79,25 +81,25 @@ describe.skipIf(cannotRun(skipReason, noDocker, noTool("docker-compose")))("kubu
       },
       join(testFolder(), `life${seed}`),
     );
-    const kubun = new Subject(
+    const kubun = new ProjectUnderTest(
       { command: [agentPath, "compose"], env: { KUBECONFIG: cluster.kubeconfig, PORT: "8082" }, reboot: rebootNode },
       join(testFolder(), `life${seed}`),
     );
     try {
       await compareSequence(generateSteps(seed, stepsPerSequence), { docker, kubun });
     } finally {
-      const cleanup: Step = { type: "command", words: ["down", "-v", "--remove-orphans", "-t", "0"] };
+      const cleanup: ComposeTestStep = { type: "command", words: ["down", "-v", "--remove-orphans", "-t", "0"] };
       await Promise.all([docker.perform(cleanup), kubun.perform(cleanup)]);
     }
   });
 });
 
-type Subjects = Readonly<Record<"docker" | "kubun", Subject>>;
+type Subjects = Readonly<Record<"docker" | "kubun", ProjectUnderTest>>;
 
-async function compareSequence(steps: readonly Step[], subjects: Subjects): Promise<void> {
+async function compareSequence(steps: readonly ComposeTestStep[], subjects: Subjects): Promise<void> {
   const history: string[] = [];
-  let before: Comparison["before"] = { docker: {}, kubun: {} };
-  const advance = async (step: Step) => {
+  let before: ComposeComparison["before"] = { docker: {}, kubun: {} };
+  const advance = async (step: ComposeTestStep) => {
     history.push(describeStep(step));
     before = await compareStep(step, subjects, before).catch((error: Error) => {
       const outputs = `Docker Compose printed:\n${subjects.docker.output}\nkubun printed:\n${subjects.kubun.output}`;
@@ -105,14 +107,17 @@ async function compareSequence(steps: readonly Step[], subjects: Subjects): Prom
     });
   };
   for (const [index, step] of steps.entries()) {
-    if (Object.values(incomparable).some((applies) => applies(step, before.kubun))) continue;
+    if (Object.values(incomparableSteps).some((applies) => applies(step, before.kubun))) continue;
     await advance(step);
     if (step.type === "edit") continue;
     // A reboot may leave different services running. Later steps are comparable only from the same state.
-    const divergent = servers.filter((name) => isRunning(before.docker, name) !== isRunning(before.kubun, name));
+    const divergent = longRunningServices.filter(
+      (name) => isRunning(before.docker, name) !== isRunning(before.kubun, name),
+    );
     if (divergent.length > 0)
       await advance({ type: "command", words: ["-p", subjects.kubun.project, "stop", ...divergent] });
-    if (index === 1) expect(servers.filter((name) => isRunning(before.kubun, name))).toEqual([...servers]);
+    if (index === 1)
+      expect(longRunningServices.filter((name) => isRunning(before.kubun, name))).toEqual([...longRunningServices]);
     const name = `step-${String(index).padStart(2, "0")}`;
     await Promise.all([subjects.docker.mark(name, before.docker), subjects.kubun.mark(name, before.kubun)]);
   }
@@ -120,10 +125,10 @@ async function compareSequence(steps: readonly Step[], subjects: Subjects): Prom
 
 /** Returns the observations once they agree. */
 async function compareStep(
-  step: Step,
+  step: ComposeTestStep,
   subjects: Subjects,
-  before: Comparison["before"],
-): Promise<Comparison["before"]> {
+  before: ComposeComparison["before"],
+): Promise<ComposeComparison["before"]> {
   const codes = await Promise.all([subjects.docker.perform(step), subjects.kubun.perform(step)]);
   if (codes[0] !== codes[1]) throw new Error(`Docker Compose exited with ${codes[0]}, and kubun with ${codes[1]}`);
   if (step.type === "edit") return before;
@@ -131,7 +136,7 @@ async function compareStep(
   const agree = async () => {
     const [docker, kubun] = await Promise.all([subjects.docker.observe(), subjects.kubun.observe()]);
     if (!docker || !kubun) return false;
-    const unintended = differencesOf({ step, hasSucceeded: codes[0] === 0, docker, kubun, before }).filter(
+    const unintended = composeDifferencesOf({ step, hasSucceeded: codes[0] === 0, docker, kubun, before }).filter(
       ({ entry }) => !entry,
     );
     problem = unintended.map((each) => JSON.stringify(each)).join("\n");

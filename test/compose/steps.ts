@@ -1,7 +1,7 @@
 /** Generates what a user does to a Compose project over its life. Pure. */
 import { SeededRandom } from "#lab/sim/random.ts";
 
-export type Step =
+export type ComposeTestStep =
   /** Changes the files, without running a command. */
   | { readonly type: "edit"; readonly what: string; readonly files: ProjectFiles }
   | { readonly type: "command"; readonly words: readonly string[] }
@@ -21,7 +21,7 @@ interface Settings {
 }
 
 /** The services that keep running. */
-export const servers = ["web", "db", "cache", "worker"] as const;
+export const longRunningServices = ["web", "db", "cache", "worker"] as const;
 
 const initial: Settings = {
   versions: { web: 1, db: 1, cache: 1, worker: 1, migrate: 1 },
@@ -33,29 +33,37 @@ const initial: Settings = {
 };
 
 /** Returns the initial files and `up`, followed by `count` random steps. */
-export function generateSteps(seed: number, count: number): readonly Step[] {
+export function generateSteps(seed: number, count: number): readonly ComposeTestStep[] {
   const random = new SeededRandom(seed);
-  const command = (...words: readonly string[]): Step => ({ type: "command", words });
-  const some = () => (random.chance(0.5) ? [] : [random.pick(servers)]);
+  const command = (...words: readonly string[]): ComposeTestStep => ({ type: "command", words });
+  const some = () => (random.chance(0.5) ? [] : [random.pick(longRunningServices)]);
   const up = () => {
     const flags = [[], [], [], ["--remove-orphans"], ["--force-recreate"], ["--no-recreate"], ["-V"], ["-t", "5"]];
-    return command("up", "-d", ...random.pick(flags), ...(random.chance(0.25) ? [random.pick(servers)] : []));
+    return command(
+      "up",
+      "-d",
+      ...random.pick(flags),
+      ...(random.chance(0.25) ? [random.pick(longRunningServices)] : []),
+    );
   };
-  const others: readonly (() => Step)[] = [
+  const others: readonly (() => ComposeTestStep)[] = [
     up,
     () => command("restart", ...some()),
     () => command("restart", ...some()),
     () => command("stop", ...some()),
     () => command("start", ...some()),
-    () => command("kill", random.pick(servers)),
-    () => command("rm", "-f", ...random.pick([[], ["-s"], ["-s", "-v"]]), random.pick(servers)),
+    () => command("kill", random.pick(longRunningServices)),
+    () => command("rm", "-f", ...random.pick([[], ["-s"], ["-s", "-v"]]), random.pick(longRunningServices)),
     () => command("down", ...random.pick([[], ["--remove-orphans"]])),
     () => command("down", "-v"),
-    () => ({ type: "crash", service: random.pick(servers) }),
+    () => ({ type: "crash", service: random.pick(longRunningServices) }),
     () => ({ type: "reboot" }),
   ];
   let settings = initial;
-  const steps: Step[] = [{ type: "edit", what: "create the project", files: filesOf(settings) }, command("up", "-d")];
+  const steps: ComposeTestStep[] = [
+    { type: "edit", what: "create the project", files: filesOf(settings) },
+    command("up", "-d"),
+  ];
   while (steps.length < count + 2) {
     const last = steps.at(-1)!;
     const verb = last.type === "command" ? last.words[0]! : last.type;
@@ -120,7 +128,7 @@ function filesOf({ versions, configuration, volume, hasAnonymousVolume, hasWorke
   };
 }
 
-export function describeStep(step: Step): string {
+export function describeStep(step: ComposeTestStep): string {
   if (step.type === "edit") return `edit ${step.what}`;
   return step.type === "command" ? step.words.join(" ") : step.type === "crash" ? `crash ${step.service}` : "reboot";
 }

@@ -3,16 +3,16 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { run } from "#scripts/run.ts";
 import { eventually } from "../support/eventually.ts";
-import type { Engine } from "./projects.ts";
-import { servers, type Step } from "./steps.ts";
+import type { ComposeEngine } from "./projects.ts";
+import { longRunningServices, type ComposeTestStep } from "./steps.ts";
 
 /**
  * Maps facts such as `db state` and `db /named` to their values. Only running services have facts other than `state`
  * and `exit code`.
  */
-export type Observation = Readonly<Record<string, string | undefined>>;
+export type ObservedProjectState = Readonly<Record<string, string | undefined>>;
 
-export interface RebootableEngine extends Engine {
+export interface RebootableComposeEngine extends ComposeEngine {
   /** `env.PORT` is the published port. */
   reboot(): Promise<void>;
 }
@@ -25,14 +25,14 @@ echo "configuration=$(cat /etc/web.conf)"; echo migrations=$(cat /named/migratio
 for directory in ${directories}; do echo "$directory="$(ls $directory | grep step-); done
 for peer; do echo "answer of $peer=$(timeout 2 wget -q -O - $peer)"; done`;
 
-export class Subject {
+export class ProjectUnderTest {
   /** The output of the last command, for error messages. */
   output = "";
   readonly project: string;
-  readonly #engine: RebootableEngine;
+  readonly #engine: RebootableComposeEngine;
   readonly #directory: string;
 
-  constructor(engine: RebootableEngine, directory: string) {
+  constructor(engine: RebootableComposeEngine, directory: string) {
     this.project = basename(directory);
     this.#engine = engine;
     this.#directory = directory;
@@ -40,7 +40,7 @@ export class Subject {
   }
 
   /** Returns the exit code of the step's command, or 0 if it has none. */
-  async perform(step: Step): Promise<number> {
+  async perform(step: ComposeTestStep): Promise<number> {
     this.output = "";
     if (step.type === "command") {
       const { code, stdout, stderr } = await this.#compose(...step.words);
@@ -54,7 +54,7 @@ export class Subject {
   }
 
   /** Returns undefined while a container is on its way to another state. */
-  async observe(): Promise<Observation | undefined> {
+  async observe(): Promise<ObservedProjectState | undefined> {
     const rows = await this.#list();
     const isChanging = ({ Service, State, Health }: Row) =>
       State === "restarting" || Health === "starting" || (Service === "migrate" && State === "running");
@@ -76,9 +76,9 @@ export class Subject {
   }
 
   /** Writes a file into each directory of the running services, so that later steps show what survives. */
-  async mark(name: string, observed: Observation): Promise<void> {
+  async mark(name: string, observed: ObservedProjectState): Promise<void> {
     const script = `for directory in ${directories}; do [ ! -d $directory ] || touch $directory/${name}; done`;
-    for (const service of servers.filter((each) => observed[`${each} instance`])) {
+    for (const service of longRunningServices.filter((each) => observed[`${each} instance`])) {
       const { code, stderr } = await this.#shell(service, script);
       if (code !== 0) throw new Error(`cannot write to ${service}: ${stderr}`);
     }

@@ -48,7 +48,7 @@ export type Kind = keyof typeof kinds;
 export const disabledAdmissionPlugins = ["ServiceAccount", "DefaultTolerationSeconds", "TaintNodesByCondition"];
 
 /** A custom resource with a scale subresource, which both clusters serve. */
-export const databaseDefinition = {
+export const databaseCrd = {
   apiVersion: "apiextensions.k8s.io/v1",
   kind: "CustomResourceDefinition",
   metadata: { name: "databases.example.com" },

@@ -22,12 +22,12 @@ import {
   workload,
   zoneKey,
 } from "./objects.ts";
-import type { Run, Scenario } from "./run.ts";
+import type { ScenarioRun, Scenario } from "./run.ts";
 
 type Choose = <const T extends readonly unknown[]>(...choices: T) => T[number];
 type Action = () => Promise<void>;
 /** Creates the first objects, and returns the actions to choose from. An action that is listed twice is twice as likely. */
-type Generate = (run: Run, pick: Choose) => Promise<Action[]>;
+type Generate = (run: ScenarioRun, pick: Choose) => Promise<Action[]>;
 
 const steps = 25;
 
@@ -44,7 +44,7 @@ export function generatedScenarios(seed: number): [name: string, Scenario][] {
   ]);
 }
 
-function podActions(run: Run, pick: Choose): Action[] {
+function podActions(run: ScenarioRun, pick: Choose): Action[] {
   const index = () => pick(0, 1, 2, 3, 4, 5);
   return [
     run.start,

@@ -10,7 +10,7 @@ import { Timeline } from "#lab/sim/timeline.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { World } from "#lib/base/index.ts";
 import { admin, startServerIn } from "../integration/apiserver/harness.ts";
-import { type Cluster, comparedResources, databaseDefinition, disabledAdmissionPlugins } from "./cluster.ts";
+import { type Cluster, comparedResources, databaseCrd, disabledAdmissionPlugins } from "./cluster.ts";
 import type { Trace } from "./trace.ts";
 import { runScenario, type Scenario } from "./run.ts";
 
@@ -20,12 +20,12 @@ const requestMsMax = 120_000;
 /** These need kubelets, or have no counterpart in kube-controller-manager. */
 const omittedControllers = /^(node-|local-volume|root-ca|kube-apiserver|cluster-dns|service-lb|snapshot)/;
 
-export interface Kubun extends AsyncDisposable {
+export interface KubunScenarioRunner extends AsyncDisposable {
   /** Runs one scenario at a time. Restarts the controllers and the scheduler after every `restartEvery` steps. */
   run(scenario: Scenario, restartEvery: number): Promise<Trace>;
 }
 
-export async function startKubun(): Promise<Kubun> {
+export async function startKubun(): Promise<KubunScenarioRunner> {
   const { world, drive, idle } = simulatedTime();
   const admission = { enable: [], disable: disabledAdmissionPlugins };
   const api = await drive(startServerIn(world, { controllerRules: controllerSet.permissions(), admission }));
@@ -46,7 +46,7 @@ export async function startKubun(): Promise<Kubun> {
     return { stop: () => drive(Promise.all([controllers.stop(), scheduler.stop()])) };
   }
 
-  await drive(clientAs(admin).create(resourceReferences.customResourceDefinitions, databaseDefinition));
+  await drive(clientAs(admin).create(resourceReferences.customResourceDefinitions, databaseCrd));
   const informers = createInformerSet({ client: clientAs(admin), world });
   for (const resource of comparedResources) informers.informer(resource);
   let leader = await startLeader();

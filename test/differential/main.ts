@@ -2,14 +2,14 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { ensurePrograms, programPath } from "../../scripts/conformance/programs.ts";
+import { ensureUpstreamBinaries, upstreamBinaryPath } from "../../scripts/conformance/programs.ts";
 import { mustRun } from "../../scripts/run.ts";
 import { generatedScenarios } from "./generators.ts";
 import { startKubun } from "./kubun.ts";
 import { runScenario, type Scenario } from "./run.ts";
 import { recordingsDirectory, writtenScenarios } from "./scenarios/index.ts";
 import { firstDifference, formatTrace, parseTrace, type Trace } from "./trace.ts";
-import { startUpstream, upstreamPrograms } from "./upstream.ts";
+import { startUpstream, upstreamBinaries } from "./upstream.ts";
 
 const { values: flags } = parseArgs({
   options: {
@@ -37,13 +37,13 @@ interface Case {
 }
 
 if (!flags.isolated) {
-  if (!flags.bin) await ensurePrograms(upstreamPrograms);
+  if (!flags.bin) await ensureUpstreamBinaries(upstreamBinaries);
   const unshare = ["unshare", "--net", "--pid", "--kill-child", "--mount-proc"];
   const command = [...unshare, "sh", "-c", 'ip link set lo up && exec "$@"', "sh", ...process.argv, "--isolated"];
   process.exit(await Bun.spawn(command, { stdio: ["ignore", "inherit", "inherit"] }).exited);
 }
 
-const binDirectory = resolve(flags.bin ?? dirname(programPath("etcd")));
+const binDirectory = resolve(flags.bin ?? dirname(upstreamBinaryPath("etcd")));
 const version = (await mustRun([join(binDirectory, "kube-scheduler"), "--version"])).trim();
 const cases = await runOnKubun();
 await runOnUpstream();

@@ -5,9 +5,9 @@ import type { ControllerRevision, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { targetNodeOf } from "#control/controllers/daemonset/daemon-pod.ts";
 import { isPodActive, isPodReady } from "#control/controllers/shared/pods.ts";
-import { templateOf } from "#control/controllers/shared/revision-plan.ts";
+import { revisionTemplateOf } from "#control/controllers/shared/revision-plan.ts";
 import { comparedResources } from "./cluster.ts";
-import type { Fields, State } from "./trace.ts";
+import type { FieldsByPath, TraceState } from "./trace.ts";
 
 /** Fields that identify an object, or that depend on the number and order of writes. */
 const omitted =
@@ -17,7 +17,7 @@ const digested = /^(data\.spec|podSpec|spec\.(template|jobTemplate|volumeClaimTe
 
 export const imageOf = ({ spec }: PodTemplateSpec): string => spec!.containers[0]!.image!;
 
-export class Observer implements Disposable {
+export class ObjectStateObserver implements Disposable {
   /** The number of watch events so far. */
   changes = 0;
   readonly #namespace: string;
@@ -47,7 +47,7 @@ export class Observer implements Disposable {
   }
 
   /** Objects that have the same name after normalization are numbered. */
-  state(): State {
+  state(): TraceState {
     const groups = Map.groupBy(this.#described([...this.#objects.values()]), ({ name }) => name);
     return Object.fromEntries(
       [...groups].flatMap(([name, group]) =>
@@ -74,7 +74,7 @@ export class Observer implements Disposable {
     if (generateName && name.length === generateName.length + 5) this.#generatedNames.set(name, `${generateName}*`);
     const template =
       object.kind === "ControllerRevision"
-        ? templateOf(object as ControllerRevision)
+        ? revisionTemplateOf(object as ControllerRevision)
         : object.kind === "ReplicaSet" && (object as ReplicaSet).spec?.template;
     if (template && ownerReferences) this.#hashes.set(name.split("-").at(-1)!, `<${imageOf(template)}>`);
   }
@@ -89,7 +89,7 @@ export class Observer implements Disposable {
       .sort((a, b) => compareText(a.order, b.order));
   }
 
-  #fieldsOf(object: KubeObject & { readonly status?: { readonly observedGeneration?: number } }): Fields {
+  #fieldsOf(object: KubeObject & { readonly status?: { readonly observedGeneration?: number } }): FieldsByPath {
     const { kind, metadata, status } = object;
     const view =
       kind === "Pod"

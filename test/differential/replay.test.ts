@@ -3,14 +3,14 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ignoredDifferences } from "./ignored.ts";
-import { type Kubun, startKubun } from "./kubun.ts";
+import { type KubunScenarioRunner, startKubun } from "./kubun.ts";
 import { recordingsDirectory, writtenScenarios } from "./scenarios/index.ts";
 import { firstDifference, parseTrace } from "./trace.ts";
 
 /** A restart costs as much as several steps. */
 const restartEvery = 20;
 
-let kubun: Kubun;
+let kubun: KubunScenarioRunner;
 beforeAll(async () => {
   kubun = await startKubun();
 });

@@ -9,10 +9,10 @@ import { targetNodeOf } from "#control/controllers/daemonset/daemon-pod.ts";
 import { isPodActive, isPodTerminal } from "#control/controllers/shared/pods.ts";
 import { type Cluster, type Kind, kinds } from "./cluster.ts";
 import { node, podSpec } from "./objects.ts";
-import { imageOf, Observer } from "./observer.ts";
-import type { Step, Trace } from "./trace.ts";
+import { imageOf, ObjectStateObserver } from "./observer.ts";
+import type { TraceStep, Trace } from "./trace.ts";
 
-export type Scenario = (run: Run) => Promise<void>;
+export type Scenario = (run: ScenarioRun) => Promise<void>;
 
 interface RunOptions {
   readonly beforeStep?: () => Promise<void>;
@@ -39,8 +39,8 @@ let runs = 0;
 
 export async function runScenario(cluster: Cluster, scenario: Scenario, options: RunOptions = {}): Promise<Trace> {
   const namespace = `case${++runs}x`;
-  using observer = new Observer(cluster.informers, namespace);
-  const run = new Run({ cluster, namespace, observer, ...options });
+  using observer = new ObjectStateObserver(cluster.informers, namespace);
+  const run = new ScenarioRun({ cluster, namespace, observer, ...options });
   await run.setUp();
   await scenario(run);
   return run.trace;
@@ -49,11 +49,11 @@ export async function runScenario(cluster: Cluster, scenario: Scenario, options:
 interface RunContext extends RunOptions {
   readonly cluster: Cluster;
   readonly namespace: string;
-  readonly observer: Observer;
+  readonly observer: ObjectStateObserver;
 }
 
-export class Run {
-  readonly trace: Step[] = [];
+export class ScenarioRun {
+  readonly trace: TraceStep[] = [];
   readonly startMs: number;
   readonly #context: RunContext;
   #addresses = 0;

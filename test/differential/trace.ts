@@ -2,28 +2,28 @@
 import { isIgnored } from "./ignored.ts";
 
 /** Values by field path. */
-export type Fields = Readonly<Record<string, string>>;
+export type FieldsByPath = Readonly<Record<string, string>>;
 /** Objects by `Kind name`. */
-export type State = Readonly<Record<string, Fields>>;
+export type TraceState = Readonly<Record<string, FieldsByPath>>;
 
-export interface Step {
+export interface TraceStep {
   /** What was done, and the response code. */
   readonly action: string;
   /** The objects after the control plane has settled. */
-  readonly state: State;
+  readonly state: TraceState;
 }
 
-export type Trace = readonly Step[];
+export type Trace = readonly TraceStep[];
 
-export interface Difference {
+export interface TraceDifference {
   /** The index of the step. */
   readonly step: number;
   /** The actions up to that step, and what differs after it. */
   readonly report: string;
 }
 
-export function firstDifference(upstream: Trace, kubun: Trace): Difference | undefined {
-  const end: Step = { action: "(end)", state: {} };
+export function firstDifference(upstream: Trace, kubun: Trace): TraceDifference | undefined {
+  const end: TraceStep = { action: "(end)", state: {} };
   for (let step = 0; step < Math.max(upstream.length, kubun.length); step++) {
     const found = [...differences(upstream[step] ?? end, kubun[step] ?? end)];
     if (found.length === 0) continue;
@@ -33,7 +33,7 @@ export function firstDifference(upstream: Trace, kubun: Trace): Difference | und
   return undefined;
 }
 
-function* differences(upstream: Step, kubun: Step): Generator<string> {
+function* differences(upstream: TraceStep, kubun: TraceStep): Generator<string> {
   if (upstream.action !== kubun.action) yield `kubun: ${kubun.action}`;
   for (const name of Object.keys({ ...upstream.state, ...kubun.state })) {
     const theirs = upstream.state[name];
@@ -48,13 +48,13 @@ function* differences(upstream: Step, kubun: Step): Generator<string> {
   }
 }
 
-const changedPaths = (a: Fields, b: Fields): string[] =>
+const changedPaths = (a: FieldsByPath, b: FieldsByPath): string[] =>
   Object.keys({ ...a, ...b }).filter((path) => a[path] !== b[path]);
 
 /** Writes each action, followed by an indented line for each object that it changed. A removed field has no value. */
 export function formatTrace(trace: Trace, version: string): string {
   const lines = [`# ${version}`];
-  let previous: State = {};
+  let previous: TraceState = {};
   for (const { action, state } of trace) {
     lines.push(action);
     for (const name of Object.keys(previous)) if (!state[name]) lines.push(`  ${name} | deleted`);
@@ -68,7 +68,7 @@ export function formatTrace(trace: Trace, version: string): string {
 }
 
 export function parseTrace(text: string): Trace {
-  const trace: Step[] = [];
+  const trace: TraceStep[] = [];
   for (const block of text
     .trimEnd()
     .split(/\n(?! )/)
@@ -85,7 +85,7 @@ export function parseTrace(text: string): Trace {
   return trace;
 }
 
-function withChanges(previous: Fields | undefined, changes: readonly string[]): Fields {
+function withChanges(previous: FieldsByPath | undefined, changes: readonly string[]): FieldsByPath {
   const fields = { ...previous };
   for (const change of changes) {
     const [path = "", value] = change.split(/=(.*)/);

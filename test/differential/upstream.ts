@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createClient, createInformerSet, resourceReferences, type Transport } from "#api/client/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { type Cluster, comparedResources, databaseDefinition, disabledAdmissionPlugins } from "./cluster.ts";
+import { type Cluster, comparedResources, databaseCrd, disabledAdmissionPlugins } from "./cluster.ts";
 
-export const upstreamPrograms = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
-type Program = (typeof upstreamPrograms)[number];
+export const upstreamBinaries = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
+type Program = (typeof upstreamBinaries)[number];
 
 const server = "https://127.0.0.1:6443";
 const sampleMs = 125;
@@ -97,7 +97,7 @@ export async function startUpstream(binDirectory: string): Promise<Cluster & Asy
   start("kube-apiserver");
   await served("/readyz");
   const client = createClient({ transport, userAgent: "test" });
-  await client.create(resourceReferences.customResourceDefinitions, databaseDefinition);
+  await client.create(resourceReferences.customResourceDefinitions, databaseCrd);
   await served("/apis/example.com/v1/databases");
   start("kube-controller-manager");
   start("kube-scheduler");

@@ -3,10 +3,10 @@ import { describe, expect, test } from "bun:test";
 import type { Command } from "commander";
 import { processIo } from "#cli/system/process-io.ts";
 import { createProgram } from "#cmd/agent/commands.ts";
-import { readBlocks, replaceBlocks } from "#scripts/docs/blocks.ts";
-import { programsOf, readScript, readTranscript } from "#scripts/docs/shell.ts";
-import { hasCommands, invocationsOf, pages, stepsOf } from "./pages.ts";
-import { isShownOutput } from "./shown-output.ts";
+import { parseCodeBlocks, replaceCodeBlocks } from "#scripts/docs/blocks.ts";
+import { splitSimpleCommands, parseShellScript, readTranscript } from "#scripts/docs/shell.ts";
+import { hasCommands, invocationsOf, pages, shellCommandsOf } from "./pages.ts";
+import { matchesDocumentedOutput } from "./shown-output.ts";
 
 const blocks = pages.flatMap((page) => page.blocks);
 const places = (wrong: typeof blocks) => wrong.map(({ place }) => place);
@@ -42,9 +42,9 @@ describe("commands of agent", () => {
   test("exist with their flags, in blocks and in the text", () => {
     const inBlocks = blocks
       .filter(hasCommands)
-      .flatMap((block) => stepsOf(block).map(({ command }) => [block.place, command]));
+      .flatMap((block) => shellCommandsOf(block).map(({ command }) => [block.place, command]));
     const inText = pages.flatMap(({ file, markdown }) =>
-      [...replaceBlocks(markdown, () => "").matchAll(/`([^`]+)`/g)].map(([, code]) => [
+      [...replaceCodeBlocks(markdown, () => "").matchAll(/`([^`]+)`/g)].map(([, code]) => [
         file,
         code!.replace(/\s+/g, " "),
       ]),
@@ -85,7 +85,7 @@ function unknownWords(command: Command, [word, ...rest]: readonly string[], path
 
 describe("Markdown parsing", () => {
   test("fences have marks, also in lists, and comments have commands", () => {
-    const found = readBlocks(
+    const found = parseCodeBlocks(
       "a.md",
       '- a\n  ```sh not-run="no GPU" new-machine\n  ls\n  ```\n\n<!-- setup\nrun_web\n-->\n',
     );
@@ -97,7 +97,7 @@ describe("Markdown parsing", () => {
 
   test("a command continues after a backslash, in quotes, in loops and in here-documents", () => {
     const commands = ["a \\\n  b", "c 'd\ne' # it's", "for f in g; do\n  h\ndone", "i <<'EOF'\nj's\nEOF", "k |\n  l"];
-    expect(readScript(`# comment\n${commands.join("\n")}\n`).map(({ command }) => command)).toEqual(commands);
+    expect(parseShellScript(`# comment\n${commands.join("\n")}\n`).map(({ command }) => command)).toEqual(commands);
   });
 
   test("a transcript has prompts and output", () => {
@@ -108,7 +108,12 @@ describe("Markdown parsing", () => {
   });
 
   test("commands are split into words, without quotes and redirections", () => {
-    expect(programsOf(`a 'b c' > d 2>&1 | e "f" && g $(h i)`)).toEqual([["a", "b c"], ["e", "f"], ["g"], ["h", "i"]]);
+    expect(splitSimpleCommands(`a 'b c' > d 2>&1 | e "f" && g $(h i)`)).toEqual([
+      ["a", "b c"],
+      ["e", "f"],
+      ["g"],
+      ["h", "i"],
+    ]);
   });
 
   test.each([
@@ -118,5 +123,5 @@ describe("Markdown parsing", () => {
     ["ready after 700 ms at 10.0.0.5", "ready after 1.2 s at 127.0.0.1", true],
     ["NAME\n…\nlast", "NAME\na\nb\nlast\n", true],
     ["created", "created\nWarning: something else", false],
-  ])("%j shows %j: %p", (shown, real, expected) => expect(isShownOutput(shown, real)).toBe(expected));
+  ])("%j shows %j: %p", (shown, real, expected) => expect(matchesDocumentedOutput(shown, real)).toBe(expected));
 });

@@ -14,7 +14,7 @@ export interface MachineOptions {
   readonly standIn: Uint8Array;
 }
 
-export interface Outcome {
+export interface ShellResult {
   readonly code: number;
   /** Combined stdout and stderr. */
   readonly output: string;
@@ -54,7 +54,7 @@ export class Machine {
   }
 
   /** Variables and the working directory persist between commands. */
-  async run(command: string): Promise<Outcome> {
+  async run(command: string): Promise<ShellResult> {
     const { line, readOutput } = this.#prepare(command);
     return { code: await this.#ask(line), output: readOutput() };
   }
@@ -63,7 +63,7 @@ export class Machine {
    * Runs `agent up` as if in a second terminal, and waits until the node is ready or has failed. Sends Ctrl-C to the
    * previous node.
    */
-  async startNode(command: string): Promise<Outcome> {
+  async startNode(command: string): Promise<ShellResult> {
     await this.#ask("stop_node");
     const { line, readOutput } = this.#prepare(command);
     await this.#ask(`${line} & node=$!`);

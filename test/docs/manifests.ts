@@ -1,5 +1,5 @@
 /** Parses a page's YAML blocks into objects that an API server can validate. */
-import type { Block } from "#scripts/docs/blocks.ts";
+import type { CodeBlock } from "#scripts/docs/blocks.ts";
 
 export interface Manifest {
   readonly place: string;
@@ -13,7 +13,7 @@ const configurationGroups = /^(audit|[\w.-]+\.config)\.k8s\.io\//;
 
 /** `versions` maps each kind to its `apiVersion`. */
 export function manifestsOf(
-  { place, language, marks, text }: Block,
+  { place, language, marks, text }: CodeBlock,
   versions: ReadonlyMap<string, string>,
 ): readonly Manifest[] {
   // A block that is not run has kinds of another product.

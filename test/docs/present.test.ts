@@ -4,8 +4,8 @@
  */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { replaceBlocks } from "#scripts/docs/blocks.ts";
-import { formatSection, withoutSections } from "#scripts/recording/sections.ts";
+import { replaceCodeBlocks } from "#scripts/docs/blocks.ts";
+import { formatSection, withoutGeneratedSections } from "#scripts/recording/sections.ts";
 
 const history = [
   /\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7,12}\b/g, // a commit
@@ -16,7 +16,7 @@ const history = [
 
 /** Ignores code and link targets, which may contain anything. */
 function findHistory(markdown: string): readonly string[] {
-  const prose = replaceBlocks(withoutSections(markdown), () => "")
+  const prose = replaceCodeBlocks(withoutGeneratedSections(markdown), () => "")
     .replace(/`[^`]*`|\]\([^)]*\)/g, "")
     .replace(/\s+/g, " ");
   return history.flatMap((pattern) => prose.match(pattern) ?? []);

@@ -1,34 +1,35 @@
 /** Follows a page's instructions from top to bottom, as a reader would. */
-import type { Status } from "#features/health/cli/status.ts";
-import type { Block } from "#scripts/docs/blocks.ts";
-import type { Step } from "#scripts/docs/shell.ts";
+import type { StatusReport } from "#features/health/cli/status.ts";
+import type { CodeBlock } from "#scripts/docs/blocks.ts";
+import type { DocShellCommand } from "#scripts/docs/shell.ts";
 import { eventually } from "../support/eventually.ts";
-import { Machine, type MachineOptions, type Outcome } from "./machine.ts";
-import { invocationsOf, isRun, stepsOf } from "./pages.ts";
-import { isShownOutput } from "./shown-output.ts";
+import { Machine, type MachineOptions, type ShellResult } from "./machine.ts";
+import { invocationsOf, isRunnableBlock, shellCommandsOf } from "./pages.ts";
+import { matchesDocumentedOutput } from "./shown-output.ts";
 
 /**
  * Throws at the first command that fails or whose output differs from the page. Also throws if the cluster ends up with
  * a problem that no block declares with `causes`.
  */
-export async function followPage(blocks: readonly Block[], options: MachineOptions): Promise<void> {
-  for (const part of splitByMachine(blocks).filter((each) => each.some(isRun))) {
+export async function runPageCommands(blocks: readonly CodeBlock[], options: MachineOptions): Promise<void> {
+  for (const part of splitByMachine(blocks).filter((each) => each.some(isRunnableBlock))) {
     await using machine = new Machine(options);
     if (!part[0]!.marks.has("new-machine")) await startCluster(machine, part);
     for (const block of part) {
       const file = block.marks.get("file");
       if (file) await machine.writeFile(file, block.text);
-      if (isRun(block)) for (const step of stepsOf(block)) await followStep(machine, step, block.place);
+      if (isRunnableBlock(block))
+        for (const step of shellCommandsOf(block)) await followStep(machine, step, block.place);
     }
     await expectNoFalseAlarm(machine, part);
   }
 }
 
-async function expectNoFalseAlarm(machine: Machine, blocks: readonly Block[]): Promise<void> {
+async function expectNoFalseAlarm(machine: Machine, blocks: readonly CodeBlock[]): Promise<void> {
   const intended = blocks.flatMap(({ marks }) => marks.get("causes")?.split(",") ?? []);
   const check = async () => {
     const { output } = await machine.run("agent status -o json 2>/dev/null");
-    const { node, problems } = JSON.parse(output) as Status;
+    const { node, problems } = JSON.parse(output) as StatusReport;
     const alarms = node?.agent ? problems.filter(({ code }) => !intended.includes(code)) : [];
     return alarms.length === 0 || Promise.reject(new Error(JSON.stringify(alarms, undefined, 2)));
   };
@@ -36,8 +37,8 @@ async function expectNoFalseAlarm(machine: Machine, blocks: readonly Block[]): P
 }
 
 /** Splits the blocks at each `new-machine` mark. */
-function splitByMachine(blocks: readonly Block[]): readonly (readonly Block[])[] {
-  const parts: Block[][] = [[]];
+function splitByMachine(blocks: readonly CodeBlock[]): readonly (readonly CodeBlock[])[] {
+  const parts: CodeBlock[][] = [[]];
   for (const block of blocks) {
     if (block.marks.has("new-machine")) parts.push([]);
     parts.at(-1)!.push(block);
@@ -46,14 +47,14 @@ function splitByMachine(blocks: readonly Block[]): readonly (readonly Block[])[]
 }
 
 /** Starts a cluster, unless the blocks begin by starting one. */
-async function startCluster(machine: Machine, blocks: readonly Block[]): Promise<void> {
+async function startCluster(machine: Machine, blocks: readonly CodeBlock[]): Promise<void> {
   await machine.run("export KUBECONFIG=/var/lib/kubun/admin.kubeconfig");
-  const [first] = blocks.filter(isRun).flatMap(stepsOf);
+  const [first] = blocks.filter(isRunnableBlock).flatMap(shellCommandsOf);
   if (first && startsNode(first.command)) return;
   await followStep(machine, { prompt: "", command: "agent up", output: "" }, "the first start");
 }
 
-async function followStep(machine: Machine, { command, output: shown }: Step, place: string): Promise<void> {
+async function followStep(machine: Machine, { command, output: shown }: DocShellCommand, place: string): Promise<void> {
   const attempt = async () => {
     const outcome = await (startsNode(command) ? machine.startNode(command) : machine.run(command));
     if (isAsShown(shown, outcome)) return true;
@@ -67,8 +68,8 @@ async function followStep(machine: Machine, { command, output: shown }: Step, pl
 const timeoutMs = Number(process.env.KUBUN_DOCS_PATIENCE_MS ?? 90_000);
 
 /** A command may fail if the page shows its error. Exit code 141 is SIGPIPE. */
-function isAsShown(shown: string, { code, output }: Outcome): boolean {
-  return /[^\s…]/.test(shown) ? isShownOutput(shown, output) : code === 0 || code === 141;
+function isAsShown(shown: string, { code, output }: ShellResult): boolean {
+  return /[^\s…]/.test(shown) ? matchesDocumentedOutput(shown, output) : code === 0 || code === 141;
 }
 
 const startsNode = (command: string): boolean =>

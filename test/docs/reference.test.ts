@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { listPublicNames, publicNamesPath } from "#scripts/docs/public-names.ts";
-import { generateReference, writer } from "#scripts/docs/reference.ts";
+import { generateReference, referenceGeneratorName } from "#scripts/docs/reference.ts";
 import { readSection } from "#scripts/recording/sections.ts";
 
 const sections = await generateReference();
 
 test.each([...sections.keys()])('%s is up to date; "npm run docs" regenerates it', (path) => {
-  expect(readSection(readFileSync(path, "utf8"), writer)).toBe(sections.get(path)!);
+  expect(readSection(readFileSync(path, "utf8"), referenceGeneratorName)).toBe(sections.get(path)!);
 });
 
 test.each([

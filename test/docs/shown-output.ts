@@ -15,7 +15,7 @@ const varying: readonly (readonly [pattern: RegExp, name: string])[] = [
 ];
 
 /** `…` matches any text, including several lines. Differences in whitespace are ignored. */
-export function isShownOutput(shown: string, real: string): boolean {
+export function matchesDocumentedOutput(shown: string, real: string): boolean {
   const pieces = normalize(shown)
     .split("…")
     .map((piece) => RegExp.escape(piece.trim()));

@@ -2,7 +2,7 @@
  * Tests Services with pool addresses on three nodes in one network segment. This process is a client on that segment.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason, request } from "./harness.ts";
@@ -11,12 +11,12 @@ import { selfImage } from "./images.ts";
 const group = "kubun.dev/v1alpha1";
 
 describe.skipIf(cannotRun(skipReason))("address pools", () => {
-  let segment: Segment;
+  let segment: NetworkSegment;
   const nodes = new Map<string, Cluster>();
   let first: Cluster;
 
   beforeAll(async () => {
-    segment = new Segment(3);
+    segment = new NetworkSegment(3);
     for (const { name, inside } of segment.machines) {
       nodes.set(name, new Cluster(["--node-name", name], { bind: "0.0.0.0", wrap: inside }));
     }

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { gatewayAddress, Segment } from "#lab/chaos/segment.ts";
+import { gatewayAddress, NetworkSegment } from "#lab/chaos/segment.ts";
 import { cachedTool } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -36,7 +36,7 @@ async function activeAlerts(): Promise<readonly string[]> {
 test.skipIf(cannotRun(skipReason))(
   "problems are sent once, through a proxy, across a lost majority and restarts",
   async () => {
-    using segment = new Segment(3);
+    using segment = new NetworkSegment(3);
     await using _alertmanager = startAlertmanager();
     const messages: string[] = [];
     // ntfy.example does not resolve, so its messages can arrive only through this proxy.

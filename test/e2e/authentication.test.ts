@@ -6,7 +6,7 @@ import { testFolder } from "../support/test-folder.ts";
 import { type IssuerServer, startIssuer } from "../integration/apiserver/issuer-server.ts";
 import { startReviewWebhook } from "../integration/apiserver/review-webhook.ts";
 import { eventually } from "../support/eventually.ts";
-import { newKeyAndRequest } from "../support/certificate-request.ts";
+import { newKeyAndCsr } from "../support/certificate-request.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
 
@@ -105,7 +105,7 @@ describe.skipIf(cannotRun(skipReason))("users and permissions by configuration",
     }
     const names = [{ O: ["system:nodes"] }, { CN: ["system:node:machine"] }];
     const signer = "kube-apiserver-client-kubelet";
-    const made = await newKeyAndRequest({ name: "machine", subject: names as never, signer });
+    const made = await newKeyAndCsr({ name: "machine", subject: names as never, signer });
     const request = { apiVersion: "certificates.k8s.io/v1", kind: "CertificateSigningRequest", ...made.request };
     const file = join(folder, "request.json");
     writeFileSync(file, JSON.stringify(request));

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
-import { buildSelf } from "./images.ts";
+import { buildAgentImage } from "./images.ts";
 
 const noIp = Bun.which("ip") ? undefined : "ip is not installed";
 
@@ -37,7 +37,7 @@ describe.skipIf(cannotRun(skipReason))("autoscaling", () => {
   beforeAll(async () => {
     cluster = new Cluster([], { bind: "0.0.0.0" });
     await cluster.start();
-    await buildSelf(cluster);
+    await buildAgentImage(cluster);
     // The first test needs no pool.
     const example = (await Bun.file("examples/autoscaled.yaml").text()).replace(/ +nodeSelector:.*\n/, "");
     await eventually("NodePools are served", () => cluster.must(["apply", "-f", "-"], { stdin: example }));

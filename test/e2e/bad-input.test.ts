@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
-import { buildSelf, selfImage } from "./images.ts";
+import { buildAgentImage, selfImage } from "./images.ts";
 
 describe.skipIf(cannotRun(skipReason))("bad input", () => {
   let cluster: Cluster;
@@ -11,7 +11,7 @@ describe.skipIf(cannotRun(skipReason))("bad input", () => {
   beforeAll(async () => {
     cluster = new Cluster();
     await cluster.start();
-    await buildSelf(cluster);
+    await buildAgentImage(cluster);
   });
 
   afterAll(async () => {

@@ -5,7 +5,7 @@ import { closeSync, copyFileSync, existsSync, mkdirSync, openSync, readFileSync,
 import { join, resolve } from "node:path";
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
-import { buildSelf, busyboxImage, importBusybox, selfImage } from "./images.ts";
+import { buildAgentImage, busyboxImage, importBusybox, selfImage } from "./images.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 
@@ -16,7 +16,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
   beforeAll(async () => {
     cluster = new Cluster();
     await cluster.start();
-    await Promise.all([buildSelf(cluster), importBusybox(cluster)]);
+    await Promise.all([buildAgentImage(cluster), importBusybox(cluster)]);
     await must(["apply", "-f", "examples/web.yaml"]);
     await must(["rollout", "status", "deployment/web", "--timeout=60s"]);
     await must(["apply", "-f", "-"], boxManifest);

@@ -7,7 +7,7 @@ import { eventually } from "../support/eventually.ts";
 import { isLongRun } from "../support/long-run.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
-import { buildSelf, selfImage } from "./images.ts";
+import { buildAgentImage, selfImage } from "./images.ts";
 
 const crashes = isLongRun ? 40 : 4;
 
@@ -15,7 +15,7 @@ describe.skipIf(cannotRun(skipReason))("crash", () => {
   test(`no acknowledged write is lost in ${crashes} SIGKILLs during a create loop`, async () => {
     await using cluster = new Cluster();
     await cluster.start();
-    await buildSelf(cluster);
+    await buildAgentImage(cluster);
     await cluster.must([
       "create",
       "deployment",

@@ -4,11 +4,11 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import { cachedTool } from "#scripts/tools.ts";
 import { Semaphore } from "#lib/base/index.ts";
-import { kernelHas } from "#lib/netlink/index.ts";
+import { kernelSupportsFamily } from "#lib/netlink/index.ts";
 import { Machine, type MachineOptions } from "../docs/machine.ts";
 import { manifestsOf } from "../docs/manifests.ts";
-import { hasCommands, invocationsOf, isRun, pages, stepsOf, type TestedPage } from "../docs/pages.ts";
-import { followPage } from "../docs/reader.ts";
+import { hasCommands, invocationsOf, isRunnableBlock, pages, shellCommandsOf, type TestedPage } from "../docs/pages.ts";
+import { runPageCommands } from "../docs/reader.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noIpv6 } from "../support/skip.ts";
 import { agentPath, kubectlPath, skipReason } from "./harness.ts";
@@ -21,7 +21,7 @@ const present: Readonly<Record<string, boolean>> = {
   docker: Bun.which("docker") !== null && Bun.which("dockerd") !== null,
   etcdctl: etcdctl !== undefined,
 };
-const hasIpv6 = kernelHas("IPv6");
+const hasIpv6 = kernelSupportsFamily("IPv6");
 const machines = new Semaphore(3);
 /** Includes the wait for a free machine. The last page waits for all other pages, while other test files run too. */
 const timeoutMs = 3_000_000;
@@ -35,17 +35,17 @@ describe.skipIf(cannotRun(skipReason))("the documentation", () => {
     const shown = pages
       .flatMap(({ blocks }) => blocks)
       .filter((block) => hasCommands(block) && block.language !== "setup");
-    const run = shown.filter(isRun);
+    const run = shown.filter(isRunnableBlock);
     console.log(
-      `${run.length} of ${shown.length} command blocks are run, with ${run.flatMap(stepsOf).length} commands`,
+      `${run.length} of ${shown.length} command blocks are run, with ${run.flatMap(shellCommandsOf).length} commands`,
     );
   });
 
-  for (const page of pages.filter(({ blocks }) => blocks.some(isRun))) {
+  for (const page of pages.filter(({ blocks }) => blocks.some(isRunnableBlock))) {
     const missing = missingProgram(page);
     test.concurrent.skipIf(
       cannotRun(skipReason, missing && `${missing} is not installed`, page.file === "docs/guides/ipv6.md" && noIpv6),
-    )(`the commands of ${page.file} work`, () => machines.run(() => followPage(page.blocks, options)), timeoutMs);
+    )(`the commands of ${page.file} work`, () => machines.run(() => runPageCommands(page.blocks, options)), timeoutMs);
   }
 
   test.concurrent("all manifests pass a strict dry run", () => machines.run(checkManifests), timeoutMs);
@@ -55,7 +55,7 @@ describe.skipIf(cannotRun(skipReason))("the documentation", () => {
     () =>
       machines.run(async () => {
         const follow = (text: string) =>
-          followPage(
+          runPageCommands(
             [{ place: "page.md:1", language: "console", marks: new Map([["new-machine", ""]]), text }],
             options,
           );
@@ -108,7 +108,7 @@ describe.skipIf(cannotRun(skipReason))("the documentation", () => {
 });
 
 function missingProgram({ blocks }: TestedPage): string | undefined {
-  const commands = blocks.filter(isRun).flatMap(stepsOf);
+  const commands = blocks.filter(isRunnableBlock).flatMap(shellCommandsOf);
   return commands
     .flatMap(({ command }) =>
       invocationsOf(command).map(([name, verb]) => (name === "agent" && verb === "backup" ? "restic" : name!)),

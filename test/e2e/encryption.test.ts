@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
-import { foldersWith } from "../support/folders-with.ts";
+import { directoriesContaining } from "../support/folders-with.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
@@ -37,8 +37,8 @@ describe.skipIf(cannotRun(skipReason))("encryption at rest", () => {
     const file = join(first.dataDirectory, "backups", "kubun-20260101T000000Z.db");
     expect(await first.cli(["snapshot", "save", file, ...local])).toMatchObject({ code: 0 });
     // The ConfigMap shows that the search would find a plaintext Secret. The history is compressed.
-    expect(foldersWith(first.dataDirectory, openText)).toEqual(["backups", "member"]);
-    expect(foldersWith(first.dataDirectory, secretText)).toEqual([]);
+    expect(directoriesContaining(first.dataDirectory, openText)).toEqual(["backups", "member"]);
+    expect(directoriesContaining(first.dataDirectory, secretText)).toEqual([]);
     const past = `${namespace}/secrets/s?at=${created.body.metadata.resourceVersion}`;
     expect((await node.ask(first, "GET", past)).body.data).toEqual({ text: secretText });
 
@@ -54,7 +54,7 @@ describe.skipIf(cannotRun(skipReason))("encryption at rest", () => {
     expect(imported).toMatchObject({ code: 0 });
     expect(await dataOf(restored)).toEqual({ text: secretText });
     expect(readFileSync(file).includes(readFileSync(keys, "utf8").trim().split("\n").at(-1)!)).toBe(false);
-    expect(foldersWith(folder, secretText)).toEqual([]);
+    expect(directoriesContaining(folder, secretText)).toEqual([]);
   });
 
   test("a server that joins can read it, also with the keys that come later", async () => {
@@ -89,7 +89,7 @@ describe.skipIf(cannotRun(skipReason))("encryption at rest", () => {
     await using worker = new Cluster([...flags, "--node-name", "w1"], { bind: "127.0.0.4" });
     await worker.join("127.0.0.1", token.trim());
     const [key] = readFileSync(join(first.dataDirectory, "encryption.keys"), "utf8").trim().split("\n").slice(-1);
-    expect(foldersWith(first.dataDirectory, key!)).toEqual(["encryption.keys"]);
-    expect(foldersWith(worker.dataDirectory, key!)).toEqual([]);
+    expect(directoriesContaining(first.dataDirectory, key!)).toEqual(["encryption.keys"]);
+    expect(directoriesContaining(worker.dataDirectory, key!)).toEqual([]);
   });
 });

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { builtGoProgram } from "#scripts/go-programs.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -23,7 +23,7 @@ interface Member {
 }
 
 describe.skipIf(cannotRun(skipReason, !checker && "etcd-robustness is not built"))("etcd's robustness checker", () => {
-  let segment: Segment;
+  let segment: NetworkSegment;
   let nodes: readonly Cluster[];
 
   const indexOf = ({ name }: Member) => segment.machines.findIndex((machine) => machine.name === name);
@@ -102,7 +102,7 @@ describe.skipIf(cannotRun(skipReason, !checker && "etcd-robustness is not built"
   }
 
   beforeAll(async () => {
-    segment = new Segment(3);
+    segment = new NetworkSegment(3);
     const flags = ["--runtime", "simulated", "--disable", "proxy,dns", "--log-level", "warn"];
     nodes = segment.machines.map(({ name, address, inside }) => {
       const own = ["--node-name", name, "--etcd-listen", `${address}:2379`];

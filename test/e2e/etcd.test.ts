@@ -5,7 +5,7 @@ import { cachedTool } from "#scripts/tools.ts";
 import { createTestCertificates, type TestCertificates } from "../etcd/certificates.ts";
 import { EtcdProcess } from "../etcd/etcd-process.ts";
 import { eventually } from "../support/eventually.ts";
-import { foldersWith } from "../support/folders-with.ts";
+import { directoriesContaining } from "../support/folders-with.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 
@@ -120,8 +120,8 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("an agent on an external 
     ];
     await cluster.must(create("secret generic", atob(texts.secret)));
     await cluster.must(create("configmap", texts.configmap));
-    expect(foldersWith(server.directory, texts.configmap)).toEqual(["data"]);
-    expect(foldersWith(server.directory, texts.secret)).toEqual([]);
+    expect(directoriesContaining(server.directory, texts.configmap)).toEqual(["data"]);
+    expect(directoriesContaining(server.directory, texts.secret)).toEqual([]);
     await cluster.crash();
     expect(await second.must(["get", "secret", "text", "-o", "jsonpath={.data.text}"])).toBe(texts.secret);
     await second.must(["scale", "deployment/web", "--replicas=7"]);

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, readlinkSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { askHost } from "#features/ingress/cli/https.ts";
+import { probeHttpsHost } from "#features/ingress/cli/https.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
@@ -47,7 +47,7 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
       const target = { address: "127.0.0.1", port: 8443, host: "shop.localhost" };
       await eventually("the host answers", async () => {
         const { stdout: ca } = await cli("certs", "ingress-ca");
-        return (await askHost({ ...target, ca }, AbortSignal.timeout(10_000)).catch(() => 0)) === 200;
+        return (await probeHttpsHost({ ...target, ca }, AbortSignal.timeout(10_000)).catch(() => 0)) === 200;
       });
     });
 

@@ -5,7 +5,7 @@ import { createCa, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { bunImage, importBun } from "./images.ts";
 
 const nowMs = Date.now();
@@ -16,14 +16,14 @@ const clusters = [
 ] as const;
 
 describe.skipIf(cannotRun(skipReason)).each(clusters)("a pod extends the API %s", (_, count) => {
-  let segment: Segment | undefined;
+  let segment: NetworkSegment | undefined;
   const servers: Cluster[] = [];
   /** The first node. */
   let cluster: Cluster;
   let ca: KeyPair;
 
   beforeAll(async () => {
-    if (count > 1) segment = new Segment(count);
+    if (count > 1) segment = new NetworkSegment(count);
     const machines = segment?.machines ?? [];
     for (const { name, inside } of machines) {
       servers.push(new Cluster(["--node-name", name], { bind: "0.0.0.0", wrap: inside }));

@@ -4,12 +4,12 @@ import { mustRun } from "#scripts/run.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { skipReason } from "./harness.ts";
-import { type PodPlace, ThreeMachines } from "./three-machines.ts";
+import { type PodLocation, ThreeMachines } from "./three-machines.ts";
 import { nowMs, Traffic } from "./traffic.ts";
 
 describe.skipIf(cannotRun(skipReason))("when m1 cannot reach the pods on m3, which stays ready", () => {
   let cluster: ThreeMachines;
-  let pods: readonly PodPlace[];
+  let pods: readonly PodLocation[];
 
   beforeAll(async () => {
     cluster = new ThreeMachines();

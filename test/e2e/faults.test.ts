@@ -13,7 +13,7 @@ import { cannotRun } from "../support/skip.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 import * as node from "./node-facts.ts";
-import type { Loose } from "./node-facts.ts";
+import type { UntypedJson } from "./node-facts.ts";
 import { firstSeed } from "../support/seed.ts";
 
 const rounds = isLongRun ? 40 : 4;
@@ -94,7 +94,7 @@ describe.skipIf(cannotRun(skipReason))("kill -9", () => {
 
 describe.skipIf(cannotRun(skipReason))("component failures", () => {
   let cluster: Cluster;
-  let pod: Loose;
+  let pod: UntypedJson;
 
   beforeAll(async () => {
     cluster = new Cluster(["--max-container-restart-period", "1s"]);
@@ -109,15 +109,15 @@ describe.skipIf(cannotRun(skipReason))("component failures", () => {
     await cluster[Symbol.asyncDispose]();
   });
 
-  const pausePidOf = ({ metadata }: Loose): number => {
+  const pausePidOf = ({ metadata }: UntypedJson): number => {
     const sandboxes = readdirSync(join(cluster.dataDirectory, "runtime/sandboxes"));
     const own = sandboxes.find((id) =>
       readFileSync(join(cluster.dataDirectory, "runtime/sandboxes", id, "sandbox.json"), "utf8").includes(metadata.uid),
     );
     return JSON.parse(readFileSync(join(cluster.dataDirectory, "runtime/sandboxes", own!, "pause.json"), "utf8")).pid;
   };
-  const containerOf = (current: Loose) => current.status.containerStatuses[0];
-  const monitorOf = (current: Loose) => {
+  const containerOf = (current: UntypedJson) => current.status.containerStatuses[0];
+  const monitorOf = (current: UntypedJson) => {
     const id = containerIdOf(current).split("/").at(-1)!;
     const monitor = node.monitors(cluster).find(({ command }) => command.endsWith(id));
     if (!monitor)
@@ -126,7 +126,7 @@ describe.skipIf(cannotRun(skipReason))("component failures", () => {
   };
   const killShim = () => process.kill(node.shims(cluster)[0]!.pid, "SIGKILL");
   const again = async () => (await node.ask(cluster, "GET", `${node.pods}/${pod.metadata.name}`)).body;
-  const restarted = (before: Loose) =>
+  const restarted = (before: UntypedJson) =>
     eventually("the container runs again", async () => {
       const current = await again();
       const { containerID, ready } = containerOf(current);
@@ -260,7 +260,9 @@ describe.skipIf(cannotRun(skipReason))("component failures", () => {
     process.kill(cluster.agent!.pid, "SIGCONT");
     await eventually("the node is ready", async () => {
       const { body } = await node.ask(cluster, "GET", "/api/v1/nodes");
-      return body.items[0].status.conditions.some((each: Loose) => each.type === "Ready" && each.status === "True");
+      return body.items[0].status.conditions.some(
+        (each: UntypedJson) => each.type === "Ready" && each.status === "True",
+      );
     });
     expect((await node.settled(cluster)).map((each) => containerOf(each).containerID).sort()).toEqual(before);
     await once();
@@ -327,7 +329,7 @@ describe.skipIf(cannotRun(skipReason))("the disk", () => {
     const fill = join(cluster.dataDirectory, "fill");
     await run(["sh", "-c", `cat /dev/zero > ${fill}`]);
     const acknowledged: string[] = [];
-    let refusal: node.Answer | undefined;
+    let refusal: node.AdminApiResponse | undefined;
     for (let index = 0; index < 2_000 && refusal === undefined; index++) {
       const name = `c-${index}`;
       const answer = await node.ask(cluster, "POST", configMaps, {
@@ -463,7 +465,7 @@ const webContainer = {
   readinessProbe: { httpGet: { path: "/", port: 8080 }, periodSeconds: 1 },
 };
 
-function web(replicas: number): Loose {
+function web(replicas: number): UntypedJson {
   const labels = { app: "web" };
   const spec = { containers: [webContainer], terminationGracePeriodSeconds: 1, automountServiceAccountToken: false };
   const strategy = { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } };
@@ -478,7 +480,7 @@ const webService = {
   spec: { selector: { app: "web" }, ports: [{ port: 80, targetPort: 8080 }] },
 };
 
-function sleeper(name: string): Loose {
+function sleeper(name: string): UntypedJson {
   return {
     metadata: { name },
     spec: {
@@ -494,7 +496,7 @@ async function answers(url: string): Promise<boolean> {
 }
 
 /** Checks that each pod has exactly one pause process, network device, main process, and so on. */
-async function expectNoMoreThan(cluster: Cluster, pods: readonly Loose[]): Promise<void> {
+async function expectNoMoreThan(cluster: Cluster, pods: readonly UntypedJson[]): Promise<void> {
   const uids = [...(await node.podUidsEver(cluster)), ...pods.map((pod) => pod.metadata.uid as string)];
   const { cgroups, mounts: _, ...now } = node.traces(cluster, uids);
   const count = pods.length;
@@ -515,7 +517,7 @@ async function expectNoMoreThan(cluster: Cluster, pods: readonly Loose[]): Promi
   expect(running.filter((each) => each !== 1)).toEqual([]);
 }
 
-const containerIdOf = ({ status }: Loose): string => status.containerStatuses[0].containerID;
+const containerIdOf = ({ status }: UntypedJson): string => status.containerStatuses[0].containerID;
 
 /** A data directory on a file system of a few megabytes. */
 class SmallDisk implements AsyncDisposable {

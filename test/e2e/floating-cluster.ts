@@ -2,14 +2,14 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberInfo } from "#cluster/membership/index.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, kubectlPath, run } from "./harness.ts";
 
 export const floatingAddress = "192.168.78.200";
 
 export class FloatingCluster implements AsyncDisposable {
-  readonly #segment = new Segment(3);
+  readonly #segment = new NetworkSegment(3);
   /** Changes to `flags` apply at the node's next start. */
   readonly servers = this.#segment.machines.map((machine) => {
     const flags = ["--node-name", machine.name, "--runtime", "simulated", "--external-ips", "192.168.78.0/24"];

@@ -8,12 +8,12 @@ import type { Problem } from "#api/problems/index.ts";
 import { architecture } from "#app/index.ts";
 import { sha256OfFile } from "#cluster/upgrade/binaries.ts";
 import { nginxPrefix } from "#features/ingress/api/routing/index.ts";
-import { basic, send } from "../integration/ingress/raw-http.ts";
+import { basicAuthHeader, sendRawRequest } from "../integration/ingress/raw-http.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
-import { buildSelf } from "./images.ts";
+import { buildAgentImage } from "./images.ts";
 import { processes } from "./node-facts.ts";
 
 const timeoutMs = 300_000;
@@ -26,7 +26,7 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
     copyFileSync(agentPath, program);
     cluster = new Cluster([], { program });
     await cluster.start();
-    await buildSelf(cluster);
+    await buildAgentImage(cluster);
     await cluster.must(["apply", "-f", "examples/web.yaml"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=120s"]);
     await cluster.must(["create", "ingress", "web", "--rule=shop.test/*=web:80"]);
@@ -36,7 +36,10 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   const answers = (host: string, status: number, headers = {}) =>
-    eventually(`${host} answers ${status}`, async () => (await send(80, { host, headers })).status === status);
+    eventually(
+      `${host} answers ${status}`,
+      async () => (await sendRawRequest(80, { host, headers })).status === status,
+    );
   const problems = async () =>
     (JSON.parse((await cluster.cli(["status", "-o", "json"])).stdout) as { problems: readonly Problem[] }).problems;
   const problemWith = (code: string) =>
@@ -65,10 +68,10 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
     expect(JSON.stringify(await problemWith("RouteReferenceInvalid"))).toContain("default/users");
     await cluster.must(["create", "secret", "generic", "users", "--from-literal=auth=ada:{PLAIN}pass"]);
     await answers("admin.test", 401);
-    await answers("admin.test", 200, basic("ada:pass"));
+    await answers("admin.test", 200, basicAuthHeader("ada:pass"));
     await isWell();
     await cluster.must(["delete", "secret", "users"]);
-    await answers("admin.test", 503, basic("ada:pass"));
+    await answers("admin.test", 503, basicAuthHeader("ada:pass"));
     await cluster.must(["delete", "ingress", "admin"]);
   });
 
@@ -149,9 +152,9 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
     await eventually("a refusal", async () =>
       (await cluster.must(["get", "gateway/low", "-o", "json"])).includes("gateway-ports"),
     );
-    await expect(send(53)).resolves.toMatchObject({ status: 0 });
+    await expect(sendRawRequest(53)).resolves.toMatchObject({ status: 0 });
     await cluster.must(["annotate", "ingressclass", "kubun", "kubun.dev/gateway-ports=53"]);
-    await eventually("the port", async () => (await send(53)).status === 404);
+    await eventually("the port", async () => (await sendRawRequest(53)).status === 404);
     await cluster.must(["delete", "gateway", "low"]);
   });
 
@@ -192,7 +195,7 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
       "new connections": () => ask("/", false),
       "a kept connection": () => ask("/", agent),
       "slow requests": () => ask("/slow?ms=3000", false),
-      TLS: async () => (await send(443, { host: "shop.test", tls: {} })).status,
+      TLS: async () => (await sendRawRequest(443, { host: "shop.test", tls: {} })).status,
       DNS: async () => (await resolver.resolve4("web.default.svc.cluster.local")).length,
     };
     let isOver = false;

@@ -2,12 +2,12 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { request as httpRequest } from "node:http";
 import { connect } from "node:tls";
-import { foreignRequests } from "#api/kubun/index.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { thirdPartyKeys } from "#api/kubun/index.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
-import { buildSelf } from "./images.ts";
+import { buildAgentImage } from "./images.ts";
 
 /** `fetch` cannot override the Host header. */
 async function statusOf(host: string, path: string, port = 80, address = "127.0.0.1"): Promise<number | undefined> {
@@ -28,7 +28,7 @@ describe.skipIf(cannotRun(skipReason))("Gateway", () => {
   beforeAll(async () => {
     cluster = new Cluster();
     await cluster.start();
-    await buildSelf(cluster);
+    await buildAgentImage(cluster);
     await cluster.must(["apply", "-f", "examples/web.yaml"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=60s"]);
   });
@@ -63,7 +63,7 @@ describe.skipIf(cannotRun(skipReason))("Gateway", () => {
 
   test("a route returns 503 while an Envoy SecurityPolicy targets it, and status says why", async () => {
     const apply = (object: object) => cluster.must(["apply", "-f", "-"], { stdin: JSON.stringify(object) });
-    const { group, kind, plural } = foreignRequests.routePolicies[0];
+    const { group, kind, plural } = thirdPartyKeys.routePolicies[0];
     const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
     await apply({
       apiVersion: "apiextensions.k8s.io/v1",
@@ -133,7 +133,7 @@ describe.skipIf(cannotRun(skipReason))("Gateway", () => {
 
 describe.skipIf(cannotRun(skipReason))("Gateways with addresses of their own", () => {
   test("two of them serve a shared host on the same port, for clients beside the nodes", async () => {
-    using segment = new Segment(2);
+    using segment = new NetworkSegment(2);
     const [first, second] = segment.machines.map(({ name, inside }) => {
       return new Cluster(["--node-name", name], { bind: "0.0.0.0", wrap: inside });
     }) as [Cluster, Cluster];

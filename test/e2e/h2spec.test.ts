@@ -2,11 +2,11 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { builtGoModule } from "#scripts/go-programs.ts";
-import { send } from "../integration/ingress/raw-http.ts";
+import { sendRawRequest } from "../integration/ingress/raw-http.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
-import { buildSelf } from "./images.ts";
+import { buildAgentImage } from "./images.ts";
 
 const folder = builtGoModule("h2spec");
 
@@ -16,11 +16,11 @@ describe.skipIf(cannotRun(skipReason, !folder && "h2spec could not be built"))("
   beforeAll(async () => {
     cluster = new Cluster();
     await cluster.start();
-    await buildSelf(cluster);
+    await buildAgentImage(cluster);
     await cluster.must(["apply", "-f", "examples/web.yaml"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=120s"]);
     await cluster.must(["create", "ingress", "web", "--default-backend=web:80"]);
-    await eventually("an answer", async () => (await send(443, { tls: {} })).status === 200);
+    await eventually("an answer", async () => (await sendRawRequest(443, { tls: {} })).status === 200);
   });
 
   afterAll(() => cluster?.[Symbol.asyncDispose]());

@@ -9,7 +9,7 @@ export const busyboxImage = "kubun.local/busybox:1";
 export const bunImage = "kubun.local/bun:1";
 export const selfImage = "kubun.local/agent:latest";
 
-export async function buildSelf(cluster: Cluster): Promise<void> {
+export async function buildAgentImage(cluster: Cluster): Promise<void> {
   await must([agentPath, "image", "build-self", "--data-dir", cluster.dataDirectory]);
 }
 

@@ -9,7 +9,7 @@ import { testFolder } from "../support/test-folder.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
-import { buildSelf } from "./images.ts";
+import { buildAgentImage } from "./images.ts";
 
 interface Answer {
   readonly status: number;
@@ -51,7 +51,7 @@ describe.skipIf(cannotRun(skipReason))("Ingress", () => {
     accessLog = join(testFolder(), "access.log");
     cluster = new Cluster(["--access-log-path", accessLog]);
     await cluster.start();
-    await buildSelf(cluster);
+    await buildAgentImage(cluster);
     await cluster.must(["apply", "-f", "examples/web.yaml"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=60s"]);
   });

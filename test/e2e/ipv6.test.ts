@@ -1,8 +1,8 @@
 /** Tests dual-stack and IPv6-only clusters of two nodes. This process is a client on their network. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { canonicalIp, familyOf, ipFamilies, joinHostPort, splitHostPort, withoutMapping } from "#lib/base/index.ts";
+import { canonicalIp, ipFamilyOf, ipFamilies, joinHostPort, splitHostPort, unmapIpv4 } from "#lib/base/index.ts";
 import type { Node, Pod, Service } from "#api/types/core.v1.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noIpv6 } from "../support/skip.ts";
@@ -16,12 +16,12 @@ const clusters = [
 const poolAddresses = { IPv4: "192.168.78.200", IPv6: "2001:db8:78::200" } as const;
 
 describe.skipIf(cannotRun(skipReason, noIpv6)).each([...clusters])("$name", ({ families, podCidr }) => {
-  let segment: Segment;
+  let segment: NetworkSegment;
   let nodes: readonly Cluster[] = [];
   let first: Cluster;
 
   beforeAll(async () => {
-    segment = new Segment(2, { families });
+    segment = new NetworkSegment(2, { families });
     nodes = segment.machines.map(
       ({ name, inside }, index) =>
         new Cluster(["--node-name", name, ...(index === 0 ? ["--pod-cidr", podCidr] : [])], {
@@ -77,7 +77,7 @@ describe.skipIf(cannotRun(skipReason, noIpv6)).each([...clusters])("$name", ({ f
     const internal = node.status!.addresses!.filter(({ type }) => type === "InternalIP").map(({ address }) => address);
     expect(internal).toEqual([...segment.machines[1]!.addresses]);
     expect(node.spec!.podCIDRs!.at(-1)).toBe("fd00:42:0:1::/64");
-    expect([client.map(familyOf), spec!.clusterIPs!.map(familyOf)]).toEqual([[...families], [...families]]);
+    expect([client.map(ipFamilyOf), spec!.clusterIPs!.map(ipFamilyOf)]).toEqual([[...families], [...families]]);
     for (const [index, clusterIp] of spec!.clusterIPs!.entries()) {
       expect(await askFromPod(clusterIp, 80)).toBe(client[index]!);
       for (const { addresses } of segment.machines) await askFromOutside(addresses[index]!, spec!.ports![0]!.nodePort!);
@@ -170,7 +170,7 @@ describe.skipIf(cannotRun(skipReason, noIpv6)).each([...clusters])("$name", ({ f
   });
 });
 
-const seenAddress = (answer: string): string => canonicalIp(withoutMapping(splitHostPort(answer.trim()).host))!;
+const seenAddress = (answer: string): string => canonicalIp(unmapIpv4(splitHostPort(answer.trim()).host))!;
 
 const serveClientAddress = `mkdir -p /tmp/cgi-bin; cd /tmp; echo ok > index.html
 printf '%s\\n' '#!/bin/sh' 'printf "Content-Type: text/plain\\r\\n\\r\\n$REMOTE_ADDR"' > cgi-bin/who

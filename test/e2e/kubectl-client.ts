@@ -111,24 +111,25 @@ export class Kubectl {
   /** Returns stdout. Throws if kubectl fails. */
   async must(command: string | readonly string[], options: RunOptions = {}): Promise<string> {
     const { code, stdout, stderr } = await this.run(command, options);
-    if (code !== 0) throw new Error(`kubectl ${words(command).join(" ")}: code ${code}\n${stderr}${stdout}`);
+    if (code !== 0) throw new Error(`kubectl ${splitArguments(command).join(" ")}: code ${code}\n${stderr}${stdout}`);
     return stdout;
   }
 
   /** Returns stderr. Throws if kubectl succeeds. */
   async fails(command: string | readonly string[], options: RunOptions = {}): Promise<string> {
     const { code, stdout, stderr } = await this.run(command, options);
-    if (code === 0) throw new Error(`kubectl ${words(command).join(" ")} should have failed\n${stderr}${stdout}`);
+    if (code === 0)
+      throw new Error(`kubectl ${splitArguments(command).join(" ")} should have failed\n${stderr}${stdout}`);
     return stderr;
   }
 
   /** Returns one field of an object or list. */
   value(what: string, path: string): Promise<string> {
-    return this.must([...words(`get ${what}`), "-o", `jsonpath=${path}`]);
+    return this.must([...splitArguments(`get ${what}`), "-o", `jsonpath=${path}`]);
   }
 
-  start(command: string | readonly string[], options: { readonly env?: Record<string, string> } = {}): Running {
-    return new Running(this.#argv(command), { ...this.#environment(), ...options.env });
+  start(command: string | readonly string[], options: { readonly env?: Record<string, string> } = {}): KubectlProcess {
+    return new KubectlProcess(this.#argv(command), { ...this.#environment(), ...options.env });
   }
 
   /** Runs kubectl in a terminal, types `typed`, and returns the terminal output. */
@@ -150,7 +151,7 @@ export class Kubectl {
   }
 
   #argv(command: string | readonly string[]): string[] {
-    return [this.version.path, ...words(command)];
+    return [this.version.path, ...splitArguments(command)];
   }
 
   #environment(): Record<string, string> {
@@ -160,7 +161,7 @@ export class Kubectl {
 }
 
 /** A kubectl that runs until it is stopped. */
-export class Running {
+export class KubectlProcess {
   readonly #child: Bun.Subprocess<"pipe", "pipe", "pipe">;
   readonly #read: Promise<unknown>;
   stdout = "";
@@ -214,7 +215,7 @@ export class Running {
 }
 
 /** Splits at spaces, but not inside single quotes. */
-export function words(command: string | readonly string[]): readonly string[] {
+export function splitArguments(command: string | readonly string[]): readonly string[] {
   if (typeof command !== "string") return command;
   return [...command.matchAll(/(?:'[^']*'|[^\s'])+/g)].map(([word]) => word.replaceAll("'", ""));
 }

@@ -5,7 +5,7 @@ import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, kubectlPath, skipReason, request, run } from "./harness.ts";
-import { buildSelf, busyboxImage, importBusybox, selfImage } from "./images.ts";
+import { buildAgentImage, busyboxImage, importBusybox, selfImage } from "./images.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 
@@ -16,7 +16,7 @@ describe.skipIf(cannotRun(skipReason))("kubectl", () => {
   beforeAll(async () => {
     cluster = new Cluster();
     await cluster.start();
-    await Promise.all([buildSelf(cluster), importBusybox(cluster)]);
+    await Promise.all([buildAgentImage(cluster), importBusybox(cluster)]);
     await cluster.must(["create", "deployment", "web", `--image=${selfImage}`, "--port=8080", "--", "agent", "hello"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=60s"]);
   });

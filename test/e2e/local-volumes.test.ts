@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RootProblem } from "#api/problems/index.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
@@ -64,7 +64,7 @@ interface Listed {
 }
 
 describe.skipIf(cannotRun(skipReason))("local volumes", () => {
-  let segment: Segment;
+  let segment: NetworkSegment;
   let nodes: Record<string, Cluster>;
   let server: Cluster;
 
@@ -111,7 +111,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
   }
 
   beforeAll(async () => {
-    segment = new Segment(3);
+    segment = new NetworkSegment(3);
     const flags = ["--log-level", "warn", "--disable", "proxy,dns,ingress"];
     nodes = Object.fromEntries(
       segment.machines.map(({ name, inside }) => [

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { inNetworkNamespace } from "#lib/linux/io.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
@@ -17,7 +17,7 @@ const friendsOnly = {
 };
 
 describe.skipIf(cannotRun(skipReason))("NetworkPolicies", () => {
-  let segment: Segment;
+  let segment: NetworkSegment;
   let cluster: Cluster;
   let worker: Cluster;
   /** The server's nftables socket. */
@@ -25,7 +25,7 @@ describe.skipIf(cannotRun(skipReason))("NetworkPolicies", () => {
   let webIp = "";
 
   beforeAll(async () => {
-    segment = new Segment(2);
+    segment = new NetworkSegment(2);
     [cluster, worker] = segment.machines.map(
       ({ name, inside }) => new Cluster(["--node-name", name], { bind: "0.0.0.0", wrap: inside }),
     ) as [Cluster, Cluster];

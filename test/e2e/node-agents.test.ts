@@ -9,7 +9,7 @@ import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 import { processes } from "./node-facts.ts";
-import { textOf } from "../support/problems.ts";
+import { diagnosesText } from "../support/problems.ts";
 
 const usualPods = "/var/lib/kubelet/pods";
 
@@ -58,7 +58,7 @@ describe.skipIf(cannotRun(skipReason))("node agents", () => {
   async function reported(): Promise<string> {
     const { stdout } = await cluster.cli(["status", "--data-dir", cluster.dataDirectory, "-o", "json"]);
     const { problems } = JSON.parse(stdout) as { problems: Problem[] };
-    return textOf(problems.filter(({ code }) => code === "NodeAgentImpaired"));
+    return diagnosesText(problems.filter(({ code }) => code === "NodeAgentImpaired"));
   }
 
   const shell = (name: string, script: string) => cluster.must(["exec", name, "--", "sh", "-ec", script]);

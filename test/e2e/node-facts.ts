@@ -10,18 +10,18 @@ import type { Cluster } from "../support/cluster.ts";
 
 // Responses have any type.
 // eslint-disable-next-line @typescript-eslint/no-explicit-any
-export type Loose = any;
+export type UntypedJson = any;
 
-export interface Answer {
+export interface AdminApiResponse {
   /** 0 if there was no response, in which case the outcome is unknown. */
   readonly code: number;
-  readonly body: Loose;
+  readonly body: UntypedJson;
 }
 
 /**
  * Sends one request as the administrator, on a new connection. Never throws. `url` overrides the kubeconfig's server.
  */
-export async function ask(cluster: Endpoint, method: string, path: string, body?: unknown): Promise<Answer> {
+export async function ask(cluster: Endpoint, method: string, path: string, body?: unknown): Promise<AdminApiResponse> {
   const { url, tls } = credentials(cluster);
   const isPatch = method === "PATCH";
   try {
@@ -54,10 +54,10 @@ export async function watch(cluster: Cluster, path: string, signal: AbortSignal)
   socket.resume();
 }
 
-export async function list(cluster: Cluster, path: string): Promise<Loose[]> {
+export async function list(cluster: Cluster, path: string): Promise<UntypedJson[]> {
   const { code, body } = await ask(cluster, "GET", path);
   if (code !== 200) throw new Error(`GET ${path}: ${code} ${body?.message}`);
-  return body.items as Loose[];
+  return body.items as UntypedJson[];
 }
 
 export const pods = "/api/v1/namespaces/default/pods";
@@ -65,7 +65,7 @@ export const pods = "/api/v1/namespaces/default/pods";
 type Endpoint = Pick<Cluster, "kubeconfig"> & { readonly url?: string };
 
 function credentials({ kubeconfig, url }: Endpoint) {
-  const [config] = parseYamlDocuments(readFileSync(kubeconfig, "utf8")) as Loose[];
+  const [config] = parseYamlDocuments(readFileSync(kubeconfig, "utf8")) as UntypedJson[];
   const text = (base64: string) => Buffer.from(base64, "base64").toString();
   const [{ cluster }] = config.clusters;
   const [{ user }] = config.users;
@@ -113,7 +113,7 @@ export function descendants(pid: number): readonly Process[] {
 }
 
 /** Counts of the processes, devices, rules and files that a node has created on its host. */
-export interface Traces {
+export interface HostResourceCounts {
   readonly pauses: number;
   readonly monitors: number;
   readonly devices: number;
@@ -126,7 +126,7 @@ export interface Traces {
   readonly cgroups: readonly string[];
 }
 
-export function traces(cluster: Cluster, podUids: Iterable<string>): Traces {
+export function traces(cluster: Cluster, podUids: Iterable<string>): HostResourceCounts {
   const data = cluster.dataDirectory;
   const entries = (path: string) => (existsSync(path) ? readdirSync(path) : []);
   const wanted = new Set(Array.from(podUids, (uid) => `pod${uid}`));
@@ -170,16 +170,16 @@ export async function podUidsEver(cluster: Cluster): Promise<ReadonlySet<string>
 }
 
 /** Waits until every pod that should run is ready and no pod is terminating. */
-export async function settled(cluster: Cluster, timeoutMs = 90_000): Promise<readonly Loose[]> {
+export async function settled(cluster: Cluster, timeoutMs = 90_000): Promise<readonly UntypedJson[]> {
   return eventually(
     "all pods are ready and none is going",
     async () => {
       const all = await list(cluster, "/api/v1/pods");
-      const isReady = (pod: Loose) =>
+      const isReady = (pod: UntypedJson) =>
         pod.metadata.deletionTimestamp === undefined &&
-        pod.status.conditions?.some((each: Loose) => each.type === "Ready" && each.status === "True");
+        pod.status.conditions?.some((each: UntypedJson) => each.type === "Ready" && each.status === "True");
       const deployments = await list(cluster, "/apis/apps/v1/deployments");
-      const isComplete = ({ metadata, spec, status }: Loose) =>
+      const isComplete = ({ metadata, spec, status }: UntypedJson) =>
         status?.observedGeneration === metadata.generation &&
         (status.replicas ?? 0) === spec.replicas &&
         (status.readyReplicas ?? 0) === spec.replicas &&

@@ -1,7 +1,7 @@
 /** Tests copying images between nodes without a registry. */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
@@ -10,7 +10,7 @@ import { busyboxTar } from "./images.ts";
 
 describe.skipIf(cannotRun(skipReason))("a server with a worker", () => {
   test("an image imported on one node runs on the other, only nodes can download it, and the worker reports its status", async () => {
-    using segment = new Segment(2);
+    using segment = new NetworkSegment(2);
     await using stack = new AsyncDisposableStack();
     const [server, worker] = segment.machines.map(({ name, inside }) =>
       stack.use(new Cluster(["--node-name", name, "--log-level", "warn"], { bind: "0.0.0.0", wrap: inside })),

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { isConditionTrue } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
@@ -109,7 +109,7 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
 
 describe.skipIf(cannotRun(skipReason))("a server with two workers", () => {
   test("loses no pods when the server is cut off from both", async () => {
-    using segment = new Segment(3);
+    using segment = new NetworkSegment(3);
     const flags = ["--runtime", "simulated", "--disable", "proxy,dns", "--log-level", "warn"];
     await using stack = new AsyncDisposableStack();
     const [server, ...workers] = segment.machines.map(({ name, inside }) =>

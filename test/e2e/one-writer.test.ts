@@ -6,10 +6,10 @@ import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createClientFromKubeconfig } from "#api/client/index.ts";
 import type { Problem } from "#api/problems/index.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { bindPrivately, mountPointsBelow, unmount } from "#lib/linux/io.ts";
 import { destroyEmbeddedRuntime } from "#node/runtime/io.ts";
-import { driverName, playAttacher, TestCsiDriver } from "../support/csi-driver.ts";
+import { driverName, startFakeAttacher, TestCsiDriver } from "../support/csi-driver.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
@@ -80,7 +80,7 @@ describe.skipIf(cannotRun(skipReason)).each([false, true])("a driver with attach
   const disks = testFolder();
   const stack = new AsyncDisposableStack();
   const drivers = [new TestCsiDriver(), new TestCsiDriver()] as const;
-  let segment: Segment;
+  let segment: NetworkSegment;
   let server: Cluster;
   let worker: Cluster;
 
@@ -118,7 +118,7 @@ describe.skipIf(cannotRun(skipReason)).each([false, true])("a driver with attach
   }
 
   beforeAll(async () => {
-    segment = stack.use(new Segment(2));
+    segment = stack.use(new NetworkSegment(2));
     const nodes = segment.machines.map(({ name, inside }) =>
       stack.use(new Cluster(["--node-name", name, "--log-level", "warn"], { bind: "0.0.0.0", wrap: inside })),
     );
@@ -135,7 +135,7 @@ describe.skipIf(cannotRun(skipReason)).each([false, true])("a driver with attach
       kubeconfig,
       readFileSync(server.kubeconfig, "utf8").replace("127.0.0.1", segment.machines[0]!.address),
     );
-    stack.defer(playAttacher(await createClientFromKubeconfig(kubeconfig, { userAgent: "attacher" })));
+    stack.defer(startFakeAttacher(await createClientFromKubeconfig(kubeconfig, { userAgent: "attacher" })));
     await server.must(["wait", "--for=condition=Ready", "--timeout=120s", "node/m1", "node/m2"]);
     await server.must(["cordon", "m1"]);
     const driver = {

@@ -1,11 +1,11 @@
 /** A node's components run in separate processes. A crash in one must not affect clients of the others. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import type { Status } from "#features/health/cli/status.ts";
+import type { StatusReport } from "#features/health/cli/status.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason, request } from "./harness.ts";
-import { buildSelf, selfImage } from "./images.ts";
+import { buildAgentImage, selfImage } from "./images.ts";
 
 describe.skipIf(cannotRun(skipReason))("a failing component", () => {
   let cluster: Cluster;
@@ -13,7 +13,7 @@ describe.skipIf(cannotRun(skipReason))("a failing component", () => {
   beforeAll(async () => {
     cluster = new Cluster();
     await cluster.start();
-    await buildSelf(cluster);
+    await buildAgentImage(cluster);
     await cluster.must(["run", "web", `--image=${selfImage}`, "--image-pull-policy=IfNotPresent", "--", "hello"]);
     await cluster.must(["wait", "pod/web", "--for=condition=Ready", "--timeout=60s"]);
   });
@@ -59,7 +59,7 @@ describe.skipIf(cannotRun(skipReason))("a failing component", () => {
   test("an HTTP proxy whose port is taken is reported as a problem in the status, until the port is free", async () => {
     const problems = async () => {
       const { stdout } = await cluster.cli(["status", "-o", "json"]);
-      return (JSON.parse(stdout) as Status).problems.filter(({ code }) => code === "PortUnavailable");
+      return (JSON.parse(stdout) as StatusReport).problems.filter(({ code }) => code === "PortUnavailable");
     };
     await cluster.must(["expose", "pod/web", "--port=8080"]);
     {

@@ -3,11 +3,19 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { Status } from "#features/health/cli/status.ts";
+import type { StatusReport } from "#features/health/cli/status.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { agentPath, run, skipReason } from "./harness.ts";
-import { podsSeenBy, startTraffic, SystemdCluster, until, untilReady, webServer, witness } from "./systemd-cluster.ts";
+import {
+  podsSeenBy,
+  startTraffic,
+  SystemdCluster,
+  until,
+  untilReady,
+  webServer,
+  lifecycleLoggingPodSpec,
+} from "./systemd-cluster.ts";
 import { noSystemd, type SystemdMachine } from "./systemd-machine.ts";
 
 describe.skipIf(cannotRun(skipReason, noSystemd))("a shutdown", () => {
@@ -18,7 +26,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a shutdown", () => {
 
   const uidsOf = (pods: readonly Pod[]) => pods.map(({ metadata }) => metadata.uid);
   const notesOf = (name: string) => readFileSync(join(notes, name), "utf8");
-  const statusOn = async (machine: SystemdMachine): Promise<Status> =>
+  const statusOn = async (machine: SystemdMachine): Promise<StatusReport> =>
     JSON.parse((await machine.run("agent", "status", "-o", "json")).stdout);
 
   function expectGracefulStop(): void {
@@ -37,9 +45,9 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a shutdown", () => {
     cluster = new SystemdCluster(3);
     [m1, m2, m3] = cluster.machines as [SystemdMachine, SystemdMachine, SystemdMachine];
     await cluster.install(m1);
-    const template = { spec: { ...witness("job", notes), restartPolicy: "OnFailure" } };
+    const template = { spec: { ...lifecycleLoggingPodSpec("job", notes), restartPolicy: "OnFailure" } };
     await cluster.apply(
-      { apiVersion: "v1", kind: "Pod", metadata: { name: "bare" }, spec: witness("bare", notes) },
+      { apiVersion: "v1", kind: "Pod", metadata: { name: "bare" }, spec: lifecycleLoggingPodSpec("bare", notes) },
       { apiVersion: "batch/v1", kind: "Job", metadata: { name: "job" }, spec: { backoffLimit: 20, template } },
     );
     original = uidsOf(await untilReady(m1, 2));

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
-import { password, type Registry, startRegistry, user } from "../support/docker-registry.ts";
+import { registryPassword, type Registry, startRegistry, registryUser } from "../support/docker-registry.ts";
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
@@ -17,7 +17,7 @@ describe.skipIf(cannotRun(why))("registry", () => {
   const registries = join(folder, "registries.yaml");
   const mirror = `
 mirrors: { example.com: { endpoint: ["127.0.0.1:5002"], rewrite: { "^": tools/ } } }
-configs: { "127.0.0.1:5002": { auth: { username: ${user}, password: ${password} } } }`;
+configs: { "127.0.0.1:5002": { auth: { username: ${registryUser}, password: ${registryPassword} } } }`;
   let cluster: Cluster;
   let open: Registry;
   let locked: Registry;
@@ -130,8 +130,8 @@ configs: { "127.0.0.1:5002": { auth: { username: ${user}, password: ${password} 
       "docker-registry",
       "pull",
       "--docker-server=127.0.0.1:5001",
-      `--docker-username=${user}`,
-      `--docker-password=${password}`,
+      `--docker-username=${registryUser}`,
+      `--docker-password=${registryPassword}`,
     ]);
     const stdin = pod("let-in", image, { imagePullSecrets: [{ name: "pull" }] });
     await cluster.must(["create", "-f", "-"], { stdin });

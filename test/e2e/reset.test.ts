@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { surveyDataDirectory } from "#app/config/data-directory/ownership.ts";
+import { scanDataDirectory } from "#app/config/data-directory/ownership.ts";
 import { bindPrivately, mountPointsBelow, unmount } from "#lib/linux/io.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -78,7 +78,7 @@ describe.skipIf(cannotRun(skipReason))("agent reset", () => {
         expect(stderr).not.toContain("Error");
       }
       // If this fails, declare the new path in src/app/config/data-directory/paths.ts, or add a rule to ownership.ts.
-      expect(surveyDataDirectory(cluster.dataDirectory).foreign).toEqual([]);
+      expect(scanDataDirectory(cluster.dataDirectory).foreign).toEqual([]);
       await cluster.stop();
       expect(await reset(cluster, "--delete-volumes")).toMatchObject({ code: 0 });
       expect(existsSync(cluster.dataDirectory)).toBe(false);

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason, request } from "./harness.ts";
-import { buildSelf, busyboxImage, importBusybox, selfImage } from "./images.ts";
+import { buildAgentImage, busyboxImage, importBusybox, selfImage } from "./images.ts";
 
 describe.skipIf(cannotRun(skipReason))("Services", () => {
   let cluster: Cluster;
@@ -11,7 +11,7 @@ describe.skipIf(cannotRun(skipReason))("Services", () => {
   beforeAll(async () => {
     cluster = new Cluster();
     await cluster.start();
-    await Promise.all([buildSelf(cluster), importBusybox(cluster)]);
+    await Promise.all([buildAgentImage(cluster), importBusybox(cluster)]);
     await cluster.must(["apply", "-f", "examples/web.yaml"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=60s"]);
   });

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { loadavg } from "node:os";
-import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
+import { NetworkSegment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
@@ -26,7 +26,7 @@ interface PodLine {
 describe.skipIf(cannotRun(skipReason))(`with a load average of ${load}`, () => {
   const agents = new Map<string, Cluster>();
   const busy: Bun.Subprocess[] = [];
-  let segment: Segment;
+  let segment: NetworkSegment;
 
   const first = (): Cluster => agents.get("m1")!;
   const machine = (name: string): SegmentMachine => segment.machines.find((each) => each.name === name)!;
@@ -59,7 +59,7 @@ describe.skipIf(cannotRun(skipReason))(`with a load average of ${load}`, () => {
   };
 
   beforeAll(async () => {
-    segment = new Segment(3);
+    segment = new NetworkSegment(3);
     for (const { name, inside } of segment.machines) {
       const flags = ["--node-name", name, "--runtime", "simulated", "--disable", "proxy,dns"];
       agents.set(name, new Cluster(flags, { bind: "0.0.0.0", wrap: inside }));

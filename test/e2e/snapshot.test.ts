@@ -4,7 +4,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { formats } from "#lib/base/index.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, skipReason, run, agentPath } from "./harness.ts";
 import * as node from "./node-facts.ts";
@@ -47,7 +47,7 @@ describe.skipIf(cannotRun(skipReason))("agent snapshot", () => {
     const { stdout: verified } = await snapshot("verify", file, "-o", "json");
     expect(JSON.parse(verified)).toMatchObject({
       revision: JSON.parse(saved.stdout).revision,
-      format: formats.backup.writes,
+      format: formatVersions.backup.writes,
     });
 
     await using restored = new Cluster([...flags, "--node-name", "elsewhere"]);

@@ -23,7 +23,7 @@ const growthMbMax = Math.min(60 + 4 * rounds, 1_000);
 /** The limit for an agent whose only clients are its own processes, which hold about 20 watch connections. */
 const fdsAtRestMax = 60;
 
-interface Sample extends node.Traces {
+interface Sample extends node.HostResourceCounts {
   readonly fds: number;
   readonly threads: number;
   readonly rssMb: number;

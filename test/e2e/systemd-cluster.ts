@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isConditionTrue } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { agentPath } from "./harness.ts";
@@ -15,11 +15,11 @@ export const until = <T>(what: string, probe: () => Promise<T | undefined | fals
 
 export class SystemdCluster implements AsyncDisposable {
   readonly machines: readonly SystemdMachine[];
-  readonly #segment: Segment;
+  readonly #segment: NetworkSegment;
   readonly #directory = testFolder();
 
   constructor(count: number) {
-    this.#segment = new Segment(count);
+    this.#segment = new NetworkSegment(count);
     this.machines = this.#segment.machines.map((each) => new SystemdMachine(each));
   }
 
@@ -134,7 +134,7 @@ export async function startTraffic(url: string) {
 }
 
 /** Returns a pod spec that appends `start`, `hook` and `stop` to the host file `directory/name`. It exits with 0 when stopped. */
-export function witness(name: string, directory: string) {
+export function lifecycleLoggingPodSpec(name: string, directory: string) {
   const note = (word: string) => `echo ${word} >>/notes/${name}`;
   const script = `trap 'sleep 0.3; ${note("stop")}; exit 0' TERM; ${note("start")}; sleep 100000 & wait`;
   const lifecycle = { preStop: { exec: { command: ["sh", "-c", note("hook")] } } };

@@ -1,17 +1,17 @@
 /** A cluster of three servers on one network segment, with real containers: six pods `web` and three pods `probe`. */
-import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
+import { NetworkSegment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, run } from "./harness.ts";
-import { buildSelf, busyboxImage, importBusybox, selfImage } from "./images.ts";
+import { buildAgentImage, busyboxImage, importBusybox, selfImage } from "./images.ts";
 
-export interface PodPlace {
+export interface PodLocation {
   readonly name: string;
   readonly ip: string;
   readonly node: string;
 }
 
 export class ThreeMachines implements AsyncDisposable {
-  readonly #segment = new Segment(3);
+  readonly #segment = new NetworkSegment(3);
   readonly machines = this.#segment.machines;
   readonly nodes: readonly Cluster[];
   readonly first: Cluster;
@@ -36,7 +36,7 @@ export class ThreeMachines implements AsyncDisposable {
     await first.start();
     const { stdout: token } = await first.cli(["token", "create", "--uses", "2"]);
     await Promise.all(nodes.slice(1).map((node) => node.join(machines[0]!.address, token.trim())));
-    await Promise.all([buildSelf(first), importBusybox(first)]);
+    await Promise.all([buildAgentImage(first), importBusybox(first)]);
     // Copy the images to the other nodes now, because some tests partition the first node.
     for (const node of nodes.slice(1)) {
       const pull = (image: string) => node.cli(["image", "pull", image, "--data-dir", node.dataDirectory]);
@@ -59,7 +59,7 @@ export class ThreeMachines implements AsyncDisposable {
   }
 
   /** Returns the non-terminating pods with this `app` label. */
-  async pods(app = "web"): Promise<readonly PodPlace[]> {
+  async pods(app = "web"): Promise<readonly PodLocation[]> {
     const { items } = JSON.parse(await this.first.must(["get", "pods", "-l", `app=${app}`, "-o", "json"]));
     return items
       .filter(({ metadata }: { metadata: { deletionTimestamp?: string } }) => !metadata.deletionTimestamp)

@@ -9,7 +9,7 @@ export interface TrafficOptions {
 }
 
 /** Times are in the scale of `nowMs`. */
-export interface Outcome {
+export interface TrafficResult {
   readonly startMs: number;
   readonly endMs: number;
   /** The pod that answered. */
@@ -21,7 +21,7 @@ export interface Outcome {
 export const nowMs = (): number => performance.timeOrigin + performance.now();
 
 export class Traffic implements AsyncDisposable {
-  readonly outcomes: Outcome[] = [];
+  readonly outcomes: TrafficResult[] = [];
   readonly #pending = new Set<Promise<void>>();
   readonly #timer: Timer;
 
@@ -52,8 +52,8 @@ export class Traffic implements AsyncDisposable {
   }
 }
 
-function requestOnce({ address, port, timeoutMs }: TrafficOptions): Promise<Outcome> {
-  const { promise, resolve } = Promise.withResolvers<Omit<Outcome, "startMs" | "endMs">>();
+function requestOnce({ address, port, timeoutMs }: TrafficOptions): Promise<TrafficResult> {
+  const { promise, resolve } = Promise.withResolvers<Omit<TrafficResult, "startMs" | "endMs">>();
   const startMs = nowMs();
   const timer = setTimeout(() => resolve({ error: "timeout" }), timeoutMs);
   const socket = connect({ host: address, port });

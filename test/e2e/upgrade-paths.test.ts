@@ -5,14 +5,14 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { binaryOf, futureReleases, gitSkipReason } from "#scripts/other-versions.ts";
+import { futureReleaseBinaryPath, futureReleases, gitSkipReason } from "#scripts/other-versions.ts";
 import { finishReleaseFolder } from "#scripts/release/folder.ts";
 import { kubernetesRelease } from "#api/index.ts";
 import { architecture } from "#app/index.ts";
 import { formatPublicKey } from "#cli/arguments/release-signature.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
 import { sha256OfFile } from "#cluster/upgrade/io.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
@@ -25,12 +25,12 @@ const timeoutMs = 600_000;
 describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded", () => {
   const nodes: Cluster[] = [];
   const first = () => nodes[0]!;
-  let segment: Segment;
+  let segment: NetworkSegment;
   let podProcesses: readonly number[];
 
   beforeAll(async () => {
     const folder = testFolder();
-    segment = new Segment(3);
+    segment = new NetworkSegment(3);
     for (const { name, inside } of segment.machines) {
       const program = join(folder, name, "agent");
       mkdirSync(join(folder, name));
@@ -99,7 +99,7 @@ describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded
     );
 
   step("not to a release that writes a format which this one cannot read", async () => {
-    expect(await upgrade([binaryOf(afterNext)])).toMatchObject({
+    expect(await upgrade([futureReleaseBinaryPath(afterNext)])).toMatchObject({
       code: 1,
       stderr: expect.stringContaining("the running binary cannot read upgradeState"),
     });
@@ -108,17 +108,19 @@ describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded
   step("to a signed release of the next minor version", async () => {
     const folder = testFolder();
     const { privateKey } = generateKeyPairSync("ed25519");
-    copyFileSync(binaryOf(next), join(folder, `agent-linux-${architecture}`));
+    copyFileSync(futureReleaseBinaryPath(next), join(folder, `agent-linux-${architecture}`));
     await finishReleaseFolder(folder, privateKey);
     const key = formatPublicKey(privateKey);
-    expect(await upgradeTo(binaryOf(next), next.kubernetesMinor, [folder, "--public-key", key])).toContain(
-      `signed by the key ${key}`,
-    );
+    expect(
+      await upgradeTo(futureReleaseBinaryPath(next), next.kubernetesMinor, [folder, "--public-key", key]),
+    ).toContain(`signed by the key ${key}`);
   });
 
-  step("to the release that writes the new format", () => upgradeTo(binaryOf(afterNext), afterNext.kubernetesMinor));
+  step("to the release that writes the new format", () =>
+    upgradeTo(futureReleaseBinaryPath(afterNext), afterNext.kubernetesMinor),
+  );
 
-  step("back to the release that only reads it", () => upgradeTo(binaryOf(next), next.kubernetesMinor));
+  step("back to the release that only reads it", () => upgradeTo(futureReleaseBinaryPath(next), next.kubernetesMinor));
 
   step("and back to this commit", () => upgradeTo(agentPath, kubernetesRelease.minor));
 });

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { architecture } from "#app/index.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
 import { sha256OfFile } from "#cluster/upgrade/binaries.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -19,7 +19,7 @@ const timeoutMs = 600_000;
 const configMaps = "/api/v1/namespaces/default/configmaps";
 
 describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
-  let segment: Segment;
+  let segment: NetworkSegment;
   let release = "";
   const sha256 = { old: "", new: "" };
   const nodes: Cluster[] = [];
@@ -32,7 +32,7 @@ describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
 
   beforeAll(async () => {
     const folder = testFolder();
-    segment = new Segment(4);
+    segment = new NetworkSegment(4);
     for (const { name, inside } of segment.machines) {
       const program = join(folder, name, "agent");
       const config = join(folder, name, "config.yaml");

@@ -4,7 +4,7 @@ import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { loadKubeconfig } from "#api/client/io.ts";
 import type { UserCredential } from "#api/kubun/index.ts";
-import { newRequest } from "../support/certificate-request.ts";
+import { newCsr } from "../support/certificate-request.ts";
 import { eventually } from "../support/eventually.ts";
 import { openStream } from "../support/open-stream.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -50,7 +50,7 @@ describe.skipIf(cannotRun(skipReason))("agent user", () => {
 
   test("lists the credentials from every source", async () => {
     await agent("kubeconfig --user bob --group system:masters", { saveAs: "bob", on: n2 });
-    const request = await newRequest({ name: "carol", subject: [{ CN: ["carol"] }], signer: "kube-apiserver-client" });
+    const request = await newCsr({ name: "carol", subject: [{ CN: ["carol"] }], signer: "kube-apiserver-client" });
     writeFileSync(
       fileOf("csr"),
       JSON.stringify({ apiVersion: "certificates.k8s.io/v1", kind: "CertificateSigningRequest", ...request }),

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createClientFromKubeconfig } from "#api/client/index.ts";
 import { mount, mountPointsBelow, unmount, unmountTree } from "#lib/linux/io.ts";
 import { MS } from "#lib/linux/index.ts";
-import { driverName, playAttacher, TestCsiDriver } from "../support/csi-driver.ts";
+import { driverName, startFakeAttacher, TestCsiDriver } from "../support/csi-driver.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -89,7 +89,7 @@ describe.skipIf(cannotRun(skipReason))("volumes", () => {
       unstage: ({ stagingPath }) => unmount(stagingPath),
     };
     ends.push(await driver.listen(join(root, "plugins_registry/disks.sock")));
-    ends.push(playAttacher(await createClientFromKubeconfig(cluster.kubeconfig, { userAgent: "attacher" })));
+    ends.push(startFakeAttacher(await createClientFromKubeconfig(cluster.kubeconfig, { userAgent: "attacher" })));
   });
 
   afterAll(async () => {

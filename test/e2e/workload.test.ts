@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason, request, run } from "./harness.ts";
-import { buildSelf, busyboxImage, importBusybox } from "./images.ts";
+import { buildAgentImage, busyboxImage, importBusybox } from "./images.ts";
 
 describe.skipIf(cannotRun(skipReason))("workload", () => {
   let cluster: Cluster;
@@ -16,7 +16,7 @@ describe.skipIf(cannotRun(skipReason))("workload", () => {
   beforeAll(async () => {
     cluster = new Cluster();
     await cluster.start();
-    await Promise.all([buildSelf(cluster), importBusybox(cluster)]);
+    await Promise.all([buildAgentImage(cluster), importBusybox(cluster)]);
     await cluster.must(["apply", "-f", "examples/web.yaml"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=60s"]);
   });

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createEtcdStorage, serveEtcd } from "#store/etcd/index.ts";
 import type { EtcdServer } from "#store/etcd/index.ts";
-import { bytes, contents, createTestWorld, put, write } from "../conformance/storage/harness.ts";
+import { bytes, dumpStorage, createTestWorld, put, write } from "../conformance/storage/harness.ts";
 import { noLongRun } from "../support/long-run.ts";
 import { createTestCertificates } from "./certificates.ts";
 import type { TestCertificates } from "./certificates.ts";
@@ -129,7 +129,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     expect(await run(["put", "/registry/pods/default/a", "x"])).toBe(refusal);
     expect(await run(["del", "", "--prefix"])).toBe(refusal);
     expect(await run(["txn"], { input: '\nput x 1\n\nput /registry/y "1"\n\n' })).toBe(refusal);
-    expect(await contents(storage)).toHaveLength(1);
+    expect(await dumpStorage(storage)).toHaveLength(1);
     expect(await run(["put", "/registry0", "x"])).toBe("OK");
   });
 
@@ -191,7 +191,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     await storage.leaseGrant({ id: 17, ttlSeconds: 60 });
     await write(storage, put("/registry/events/default/a", "event", { lease: 17 }));
     expect(await run(["lease", "revoke", "11"])).toContain("keys below /registry/ belong to the Kubernetes API");
-    expect(await contents(storage)).toHaveLength(1);
+    expect(await dumpStorage(storage)).toHaveLength(1);
   });
 
   test("compaction discards old revisions", async () => {
@@ -281,7 +281,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     expect(restore.exitCode).toBe(0);
     await using peer = await EtcdProcess.start({ binary: etcd!, dataDirectory: restored });
     const copy = await createEtcdStorage({ world, endpoints: [peer.endpoint] });
-    expect(await contents(copy)).toEqual(await contents(storage));
+    expect(await dumpStorage(copy)).toEqual(await dumpStorage(storage));
     expect(copy.revision).toBe(storage.revision);
     expect((await copy.range({ key: "big" })).kvs[0]?.value).toEqual(big);
     expect((await copy.leaseTimeToLive(9))?.keys).toEqual(["leased"]);

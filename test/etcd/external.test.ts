@@ -4,7 +4,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { createEtcdStorage, serveEtcd } from "#store/etcd/index.ts";
 import type { EtcdStorage } from "#store/etcd/index.ts";
 import { createMemoryStorage, StorageError } from "#store/mvcc/index.ts";
-import { createTestWorld, put, Recorder, text, write } from "../conformance/storage/harness.ts";
+import { createTestWorld, put, WatchRecorder, text, write } from "../conformance/storage/harness.ts";
 import { createTestCertificates } from "./certificates.ts";
 import type { TestCertificates } from "./certificates.ts";
 import { cachedTool } from "#scripts/tools.ts";
@@ -107,7 +107,7 @@ async function writeThrough(
   storage: EtcdStorage,
   disturb: (isDone: () => boolean) => Promise<void>,
 ): Promise<{ readonly acknowledged: number; readonly unknown: number }> {
-  const watch = new Recorder(storage, { key: "w", rangeEnd: "x", prevKv: true });
+  const watch = new WatchRecorder(storage, { key: "w", rangeEnd: "x", prevKv: true });
   let isOver = false;
   let acknowledged = 0;
   let unknown = 0;
@@ -224,7 +224,7 @@ describe.skipIf(cannotRun(noTool("etcd")))("faults", () => {
   test("closing ends open calls and watches", async () => {
     await using etcd = await EtcdProcess.start({ binary: binary! });
     const storage = await createEtcdStorage({ world, endpoints: [etcd.endpoint] });
-    const watch = new Recorder(storage, { key: "a" });
+    const watch = new WatchRecorder(storage, { key: "a" });
     await etcd.stop();
     const read = storage.range({ key: "a" }).catch((error: unknown) => error);
     await storage.close();

@@ -15,7 +15,7 @@ import type { LogFields, Logger, World } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { admin, readWatch, startServer, type TestServer, type WatchReader } from "../integration/apiserver/harness.ts";
 import { isLongRun } from "../support/long-run.ts";
-import { samples, type Loose } from "./objects.ts";
+import { fuzzSamples, type UntypedJson } from "./objects.ts";
 import { nextRequest, type FuzzRequest } from "./requests.ts";
 import { firstSeed } from "../support/seed.ts";
 
@@ -60,7 +60,7 @@ test.each(seeds)("random API requests violate no invariant (seed %d)", async (se
     if (burst === 1) checkWrites(requests[0]!, answers[0]!, api.storage.revision - before);
     expect({ logged: errors, last: requests.map(describeRequest) }).toEqual({ logged: [], last: expect.anything() });
   }
-  expect(({} as Loose).polluted).toBeUndefined();
+  expect(({} as UntypedJson).polluted).toBeUndefined();
   await checkObjects(api);
   await compareWatches(api, watches);
 });
@@ -99,7 +99,7 @@ async function prepare(api: TestServer): Promise<void> {
       stringData: { [secretMarker]: secretMarker },
     });
   }
-  for (const { path, make } of samples) {
+  for (const { path, make } of fuzzSamples) {
     // Both Event API groups serve the same objects.
     const { code, text } = await api.call("POST", path, make(path.includes("events.k8s.io") ? "b" : "a"));
     if (code !== 201) throw new Error(`the sample at ${path} is not valid: ${text}`);
@@ -160,7 +160,7 @@ function checkResponse(request: FuzzRequest, answer: FuzzAnswer, user: UserInfo 
   // `…/proxy` errors use upstream's format.
   if (code === 503 && text.startsWith("error trying to reach service: ")) return;
   const contentType = headers.get("content-type");
-  let status: Loose;
+  let status: UntypedJson;
   try {
     status = decodeBody({ bytes, contentType, type: "meta/v1.Status" }).object;
   } catch {
@@ -186,7 +186,7 @@ function isPublic(text: string): boolean {
 }
 
 /** Reports whether the error is legitimate: a future revision, or an unreachable node. */
-function isDocumented({ code, reason, message }: Loose): boolean {
+function isDocumented({ code, reason, message }: UntypedJson): boolean {
   if (code === 504) return reason === "Timeout" && message.includes("Too large resource version");
   return code === 503 && reason === "ServiceUnavailable";
 }
@@ -213,11 +213,11 @@ async function checkObjects(api: TestServer): Promise<void> {
       headers: { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" },
     });
     expect([table.code, table.body.rows.length]).toEqual([200, body.items.length]);
-    for (const row of table.body.rows as Loose[]) {
+    for (const row of table.body.rows as UntypedJson[]) {
       for (const cell of row.cells) expect(`${typeof cell}:${cell}`).toMatch(/^(string|number|boolean|object:null)/);
     }
     if (!verbs.includes("update")) continue;
-    for (const item of body.items as Loose[]) await rewrite(api, root, plural, item);
+    for (const item of body.items as UntypedJson[]) await rewrite(api, root, plural, item);
   }
 }
 
@@ -226,10 +226,10 @@ async function checkClaims(api: TestServer): Promise<void> {
   const wanted = new Map<string, string>();
   const wantedAddresses = new Map<string, string>();
   const { body } = await api.call("GET", "/api/v1/services");
-  for (const { metadata, spec } of body.items as Loose[]) {
+  for (const { metadata, spec } of body.items as UntypedJson[]) {
     const owner = `${metadata.namespace}/${metadata.name}`;
     for (const address of spec.clusterIPs ?? []) if (address !== "None") wantedAddresses.set(address, owner);
-    const ports = [...(spec.ports ?? []).map((each: Loose) => each.nodePort), spec.healthCheckNodePort];
+    const ports = [...(spec.ports ?? []).map((each: UntypedJson) => each.nodePort), spec.healthCheckNodePort];
     for (const port of ports) if (port) wanted.set(`nodeports/${port}`, owner);
   }
   const { kvs } = await api.storage.range({ key: claimPrefix, rangeEnd: prefixEnd(claimPrefix) });
@@ -239,14 +239,14 @@ async function checkClaims(api: TestServer): Promise<void> {
     "GET",
     "/apis/networking.k8s.io/v1/ipaddresses?labelSelector=ipaddress.kubernetes.io/managed-by",
   );
-  const owners = (addresses.body.items as Loose[]).map(({ metadata, spec }) => [
+  const owners = (addresses.body.items as UntypedJson[]).map(({ metadata, spec }) => [
     metadata.name,
     `${spec.parentRef.namespace}/${spec.parentRef.name}`,
   ]);
   expect(Object.fromEntries(owners)).toEqual(Object.fromEntries(wantedAddresses));
 }
 
-async function rewrite(api: TestServer, root: string, plural: string, item: Loose): Promise<void> {
+async function rewrite(api: TestServer, root: string, plural: string, item: UntypedJson): Promise<void> {
   const { namespace, name, resourceVersion } = item.metadata;
   const path = `${root}${namespace ? `/namespaces/${namespace}` : ""}/${plural}/${encodeURIComponent(name)}`;
   const read = await api.call("GET", path);
@@ -293,7 +293,7 @@ async function compareWatches(api: TestServer, watches: readonly OpenWatch[]): P
   const lists = await Promise.all(watches.map(({ path }) => api.call("GET", path)));
   await api.server.close();
   for (const [index, { path, reader }] of watches.entries()) {
-    const state = new Map<string, Loose>();
+    const state = new Map<string, UntypedJson>();
     for (let event = await reader.next(); event !== undefined; event = await reader.next()) {
       const { namespace, name } = event.object.metadata;
       const key = `${namespace}/${name}`;
@@ -302,7 +302,10 @@ async function compareWatches(api: TestServer, watches: readonly OpenWatch[]): P
       else state.set(key, event.object);
     }
     const listed = new Map(
-      (lists[index]!.body.items as Loose[]).map((each) => [`${each.metadata.namespace}/${each.metadata.name}`, each]),
+      (lists[index]!.body.items as UntypedJson[]).map((each) => [
+        `${each.metadata.namespace}/${each.metadata.name}`,
+        each,
+      ]),
     );
     expect([path, [...state.keys()].sort()]).toEqual([path, [...listed.keys()].sort()]);
     for (const [key, object] of state) {

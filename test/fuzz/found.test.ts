@@ -2,7 +2,14 @@
 import { describe, expect, test } from "bun:test";
 import { resources } from "#api/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
-import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "../integration/apiserver/fixtures.ts";
+import {
+  configMap,
+  defaultConfigMapsPath,
+  mergePatch,
+  pod,
+  defaultPodsPath,
+  serviceAccount,
+} from "../integration/apiserver/fixtures.ts";
 import { startServer, type CallOptions, type TestServer } from "../integration/apiserver/harness.ts";
 
 const serviceAccounts = "/api/v1/namespaces/default/serviceaccounts";
@@ -23,16 +30,16 @@ async function expectStable(api: TestServer, path: string): Promise<void> {
 
 test("a write with an unsupported Accept header does not happen (seed 1)", async () => {
   await using api = await start();
-  await api.call("POST", configMaps, configMap("old"));
+  await api.call("POST", defaultConfigMapsPath, configMap("old"));
   const { revision } = api.storage;
   const headers = { accept: "image/png" };
   const merge = { headers: { ...headers, "content-type": "application/merge-patch+json" } };
   const codes = [
-    (await api.call("POST", configMaps, configMap("a"), { headers })).code,
-    (await api.call("PUT", `${configMaps}/old`, configMap("old", {}, { x: "y" }), { headers })).code,
-    (await api.call("PATCH", `${configMaps}/old`, { data: { x: "y" } }, merge)).code,
-    (await api.call("DELETE", `${configMaps}/old`, undefined, { headers })).code,
-    (await api.call("DELETE", configMaps, undefined, { headers })).code,
+    (await api.call("POST", defaultConfigMapsPath, configMap("a"), { headers })).code,
+    (await api.call("PUT", `${defaultConfigMapsPath}/old`, configMap("old", {}, { x: "y" }), { headers })).code,
+    (await api.call("PATCH", `${defaultConfigMapsPath}/old`, { data: { x: "y" } }, merge)).code,
+    (await api.call("DELETE", `${defaultConfigMapsPath}/old`, undefined, { headers })).code,
+    (await api.call("DELETE", defaultConfigMapsPath, undefined, { headers })).code,
     (await api.call("POST", `${serviceAccounts}/default/token`, {}, { headers })).code,
   ];
   expect(codes).toEqual([406, 406, 406, 406, 406, 406]);
@@ -41,9 +48,9 @@ test("a write with an unsupported Accept header does not happen (seed 1)", async
 
 test("a deletion with Accept for a Table is answered with a Status", async () => {
   await using api = await start();
-  await api.call("POST", configMaps, configMap("a"));
+  await api.call("POST", defaultConfigMapsPath, configMap("a"));
   const headers = { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" };
-  const { code, body } = await api.call("DELETE", `${configMaps}/a`, undefined, { headers });
+  const { code, body } = await api.call("DELETE", `${defaultConfigMapsPath}/a`, undefined, { headers });
   expect([code, body.kind, body.status]).toEqual([200, "Status", "Success"]);
 });
 
@@ -53,29 +60,29 @@ describe("invalid pods are refused as invalid, and not with 500", () => {
     ["no containers", { containers: null, automountServiceAccountToken: true }],
   ])("%s", async (_, spec) => {
     await using api = await start();
-    const { code, body } = await api.call("POST", pods, pod("p", spec));
+    const { code, body } = await api.call("POST", defaultPodsPath, pod("p", spec));
     expect([code, body.reason]).toEqual([422, "Invalid"]);
   });
 
   test("a priorityClassName that is an inherited JavaScript property is not found", async () => {
     await using api = await start();
-    const { code, body } = await api.call("POST", pods, pod("p", { priorityClassName: "constructor" }));
+    const { code, body } = await api.call("POST", defaultPodsPath, pod("p", { priorityClassName: "constructor" }));
     expect([code, body.message]).toEqual([403, expect.stringContaining("no PriorityClass with name constructor")]);
   });
 });
 
 test("unknown operators of selectors are refused", async () => {
   await using api = await start();
-  expect((await api.call("GET", `${configMaps}?labelSelector=a%20constructor%20(b)`)).code).toBe(400);
+  expect((await api.call("GET", `${defaultConfigMapsPath}?labelSelector=a%20constructor%20(b)`)).code).toBe(400);
 });
 
 test("a binding to an invalid node name is refused (seed 36)", async () => {
   await using api = await start();
-  await api.call("POST", pods, pod("p"));
+  await api.call("POST", defaultPodsPath, pod("p"));
   const binding = { metadata: { name: "p" }, target: { kind: "Node", name: "a\0b" } };
-  const { code, body } = await api.call("POST", `${pods}/p/binding`, binding);
+  const { code, body } = await api.call("POST", `${defaultPodsPath}/p/binding`, binding);
   expect([code, body.details.causes[0].field]).toEqual([422, "target.name"]);
-  await expectStable(api, `${pods}/p`);
+  await expectStable(api, `${defaultPodsPath}/p`);
 });
 
 test("a node with a duplicate address is refused (seed 48)", async () => {
@@ -101,9 +108,9 @@ describe("YAML", () => {
   test("quotes texts that look like very large numbers (seed 23)", async () => {
     await using api = await start();
     const annotations = { a: "1e9999", b: "-1e9999", c: "9".repeat(400), d: "1_0", e: "0x1f", f: ".inf" };
-    await api.call("POST", configMaps, configMap("a", { annotations }));
-    const read = await api.call("GET", `${configMaps}/a`, undefined, yaml);
-    const written = await api.call("PUT", `${configMaps}/a`, read.text, {
+    await api.call("POST", defaultConfigMapsPath, configMap("a", { annotations }));
+    const read = await api.call("GET", `${defaultConfigMapsPath}/a`, undefined, yaml);
+    const written = await api.call("PUT", `${defaultConfigMapsPath}/a`, read.text, {
       headers: { "content-type": "application/yaml" },
     });
     expect([written.code, written.body.metadata.annotations]).toEqual([200, annotations]);
@@ -112,8 +119,8 @@ describe("YAML", () => {
   test("keeps the key __proto__ (seed 212)", async () => {
     await using api = await start();
     const text = "metadata: {name: a}\ndata: {__proto__: x, constructor: z}\n";
-    await api.call("POST", configMaps, text, { headers: { "content-type": "application/yaml" } });
-    const read = await api.call("GET", `${configMaps}/a`, undefined, yaml);
+    await api.call("POST", defaultConfigMapsPath, text, { headers: { "content-type": "application/yaml" } });
+    const read = await api.call("GET", `${defaultConfigMapsPath}/a`, undefined, yaml);
     expect(read.text).toContain("__proto__: x");
     expect(read.text).toContain("constructor: z");
   });
@@ -123,7 +130,7 @@ describe("YAML", () => {
     const level = (name: string, of: string) => `${name}: &${name} [${Array(9).fill(of).join(",")}]`;
     const names = [..."abcdefghi"];
     const bomb = names.map((name, index) => level(name, index === 0 ? "x" : `*${names[index - 1]}`)).join("\n");
-    const { code, text } = await api.call("POST", configMaps, bomb, yaml);
+    const { code, text } = await api.call("POST", defaultConfigMapsPath, bomb, yaml);
     expect([code, text]).toEqual([400, expect.stringContaining("excessive aliasing")]);
   });
 });
@@ -145,9 +152,9 @@ describe("exec, attach and port-forward over a WebSocket need more than permissi
     const rbac = "/apis/rbac.authorization.k8s.io/v1";
     await api.call("POST", `${rbac}/clusterroles`, { metadata: { name: "reader" }, rules });
     await api.call("POST", `${rbac}/namespaces/default/rolebindings`, binding);
-    await api.call("POST", pods, pod("p"));
-    expect((await api.call("GET", `${pods}/p`, undefined, { user: account })).code).toBe(200);
-    const { code, body } = await api.call("GET", `${pods}/p/${what}`, undefined, { user: account });
+    await api.call("POST", defaultPodsPath, pod("p"));
+    expect((await api.call("GET", `${defaultPodsPath}/p`, undefined, { user: account })).code).toBe(200);
+    const { code, body } = await api.call("GET", `${defaultPodsPath}/p/${what}`, undefined, { user: account });
     expect([code, body.reason]).toEqual([403, "Forbidden"]);
   });
 });
@@ -156,7 +163,7 @@ test("a user in the group of service accounts who is no service account sees no 
   await using api = await start();
   const user: UserInfo = { username: "eve", groups: ["system:serviceaccounts"] };
   expect((await api.call("GET", "/api/v1/pods", undefined, { user })).code).toBe(403);
-  expect((await api.call("GET", pods, undefined, { user })).code).toBe(403);
+  expect((await api.call("GET", defaultPodsPath, undefined, { user })).code).toBe(403);
 });
 
 test("an object with only a name is accepted or refused with a message, for every kind", async () => {
@@ -182,7 +189,7 @@ describe("values that a Go client cannot decode are not stored", () => {
     await using api = await start();
     const tolerations = `{"tolerations": [{"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": ${number}}]`;
     const text = `{"metadata": {"name": "p"}, "spec": ${tolerations}, "containers": [{"name": "c", "image": "i"}]}}`;
-    expect((await api.call("POST", pods, text, json)).code).toBe(400);
+    expect((await api.call("POST", defaultPodsPath, text, json)).code).toBe(400);
   });
 
   test.each(["9999-12-31T23:59:59-01:00", "0000-01-01T00:00:00+01:00"])("the time %s", async (time) => {
@@ -194,8 +201,8 @@ describe("values that a Go client cannot decode are not stored", () => {
 
 test("a patch can neither remove the metadata nor change the time of the creation", async () => {
   await using api = await start();
-  const { body: created } = await api.call("POST", configMaps, configMap("c"));
-  const patch = (metadata: object | null) => api.call("PATCH", `${configMaps}/c`, { metadata }, mergePatch);
+  const { body: created } = await api.call("POST", defaultConfigMapsPath, configMap("c"));
+  const patch = (metadata: object | null) => api.call("PATCH", `${defaultConfigMapsPath}/c`, { metadata }, mergePatch);
   expect((await patch(null)).code).toBe(400);
   expect((await patch({ creationTimestamp: "2020-01-01T00:00:00Z" })).body).toEqual(created);
 });

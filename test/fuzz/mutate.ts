@@ -1,7 +1,7 @@
 /** Mutates values and bytes before they are sent. */
 import type { SeededRandom } from "#lab/sim/index.ts";
 import { inheritedNames, replaceWords } from "./inherited/names.ts";
-import type { Loose } from "./objects.ts";
+import type { UntypedJson } from "./objects.ts";
 
 /** Placeholder for the key `__proto__`, which object literals cannot contain. `jsonText` replaces it. */
 const protoKey = "@@proto@@";
@@ -137,9 +137,9 @@ function nested(depth: number, isArray: boolean): unknown {
   return value;
 }
 
-type FieldLocation = { readonly holder: Loose; readonly key: string | number };
+type FieldLocation = { readonly holder: UntypedJson; readonly key: string | number };
 
-function fieldsOf(value: Loose, found: FieldLocation[] = []): FieldLocation[] {
+function fieldsOf(value: UntypedJson, found: FieldLocation[] = []): FieldLocation[] {
   if (typeof value !== "object" || value === null || found.length > 2_000) return found;
   for (const key of Array.isArray(value) ? value.keys() : Object.keys(value)) {
     found.push({ holder: value, key });
@@ -149,7 +149,7 @@ function fieldsOf(value: Loose, found: FieldLocation[] = []): FieldLocation[] {
 }
 
 /** Changes the object in place, `times` times. */
-export function mutate(random: SeededRandom, object: Loose, times: number): Loose {
+export function mutate(random: SeededRandom, object: UntypedJson, times: number): UntypedJson {
   for (let time = 0; time < times; time++) {
     const all = fieldsOf(object);
     if (all.length === 0) return object;
@@ -233,7 +233,7 @@ const bomb = ["a: &a [x,x,x,x,x,x,x,x,x]"]
   .join("\n");
 
 /** Misleading YAML. */
-export const yamlTricks: readonly string[] = [
+export const maliciousYamlInputs: readonly string[] = [
   bomb,
   `${bomb}\nkind: ConfigMap\napiVersion: v1\ndata: *j`,
   "&a [*a]",
@@ -267,7 +267,7 @@ export const yamlTricks: readonly string[] = [
 ];
 
 /** Misleading JSON. */
-export const jsonTricks: readonly string[] = [
+export const maliciousJsonInputs: readonly string[] = [
   "",
   "null",
   "0",

@@ -1,14 +1,14 @@
 /** A valid object of every kind, with many fields for mutations. */
 // Mutated objects have any type.
 // oxlint-disable-next-line typescript/no-explicit-any
-export type Loose = any;
+export type UntypedJson = any;
 
-export interface Sample {
+export interface FuzzSample {
   readonly path: string;
   readonly type: string;
   readonly namespaced: boolean;
   readonly subresources: readonly string[];
-  readonly make: (name: string) => Loose;
+  readonly make: (name: string) => UntypedJson;
 }
 
 const labels = { app: "web", tier: "front" };
@@ -94,7 +94,7 @@ const condition = {
   lastTransitionTime: "2026-01-01T00:00:00Z",
 };
 
-const core = (plural: string, kind: string, rest: object, subresources: readonly string[] = []): Sample => ({
+const core = (plural: string, kind: string, rest: object, subresources: readonly string[] = []): FuzzSample => ({
   path: `/api/v1/namespaces/default/${plural}`,
   type: `core/v1.${kind}`,
   namespaced: true,
@@ -102,7 +102,7 @@ const core = (plural: string, kind: string, rest: object, subresources: readonly
   make: object("v1", kind, rest),
 });
 
-export const samples: readonly Sample[] = [
+export const fuzzSamples: readonly FuzzSample[] = [
   core("configmaps", "ConfigMap", {
     data: { k: "v", "b.txt": "line\n" },
     binaryData: { bin: "AAECAw==" },
@@ -247,7 +247,7 @@ export const samples: readonly Sample[] = [
 ];
 
 /** Kinds that are never stored. */
-export const reviews: readonly Pick<Sample, "path" | "type" | "make">[] = [
+export const reviewSamples: readonly Pick<FuzzSample, "path" | "type" | "make">[] = [
   {
     path: "/apis/authentication.k8s.io/v1/tokenreviews",
     type: "authentication/v1.TokenReview",

@@ -1,8 +1,8 @@
 /** Random requests that are mostly valid, usually with one mistake. */
 import { dumpYaml, encodeBody } from "#api/index.ts";
 import type { SeededRandom } from "#lab/sim/index.ts";
-import { corrupt, jsonText, jsonTricks, mutate, yamlTricks } from "./mutate.ts";
-import { reviews, samples, type Loose, type Sample } from "./objects.ts";
+import { corrupt, jsonText, maliciousJsonInputs, mutate, maliciousYamlInputs } from "./mutate.ts";
+import { reviewSamples, fuzzSamples, type UntypedJson, type FuzzSample } from "./objects.ts";
 
 export interface FuzzRequest {
   readonly method: string;
@@ -213,7 +213,7 @@ export function nextRequest(random: SeededRandom): FuzzRequest {
   const isDryRun = random.chance(0.1);
   const query = queryOf(random, isDryRun);
   if (random.chance(0.04)) {
-    const { path, make, type } = random.pick(reviews);
+    const { path, make, type } = random.pick(reviewSamples);
     return {
       method: "POST",
       path: path + query,
@@ -222,7 +222,7 @@ export function nextRequest(random: SeededRandom): FuzzRequest {
       isDryRun,
     };
   }
-  const sample = random.pick(samples);
+  const sample = random.pick(fuzzSamples);
   const { path, name } = targetOf(random, sample);
   switch (random.integer(12)) {
     case 0:
@@ -284,7 +284,7 @@ export function nextRequest(random: SeededRandom): FuzzRequest {
   }
 }
 
-function targetOf(random: SeededRandom, sample: Sample): { path: string; name: string } {
+function targetOf(random: SeededRandom, sample: FuzzSample): { path: string; name: string } {
   // The ServiceAccount `default` is never deleted, because pods would wait for it.
   const known = sample.path.endsWith("/namespaces") ? [...names, "default"] : names;
   const name = random.chance(0.9) ? random.pick(known) : random.pick(strangeNames);
@@ -295,7 +295,7 @@ function targetOf(random: SeededRandom, sample: Sample): { path: string; name: s
   return { path, name };
 }
 
-function subresourceOf(random: SeededRandom, sample: Sample): string {
+function subresourceOf(random: SeededRandom, sample: FuzzSample): string {
   if (!random.chance(0.3)) return "";
   return `/${random.chance(0.8) && sample.subresources.length > 0 ? random.pick(sample.subresources) : random.pick(strangeNames)}`;
 }
@@ -356,7 +356,7 @@ function queryOf(random: SeededRandom, isDryRun: boolean): string {
 function bodyOf(
   random: SeededRandom,
   headers: Record<string, string>,
-  valid: Loose,
+  valid: UntypedJson,
   type: string,
 ): { body: Uint8Array } {
   const object = mutate(random, valid, random.pick([0, 0, 1, 1, 1, 1, 2, 3, 8]));
@@ -364,12 +364,12 @@ function bodyOf(
   headers["content-type"] = "application/json";
   switch (random.integer(20)) {
     case 0:
-      return { body: utf8(random.pick(jsonTricks)) };
+      return { body: utf8(random.pick(maliciousJsonInputs)) };
     case 1:
       return { body: corrupt(random, utf8(jsonText(object))) };
     case 2:
       headers["content-type"] = "application/yaml";
-      return { body: utf8(random.pick(yamlTricks)) };
+      return { body: utf8(random.pick(maliciousYamlInputs)) };
     case 3:
     case 4: {
       headers["content-type"] = "application/yaml";
@@ -397,7 +397,7 @@ function bodyOf(
   return { body: utf8(jsonText(object)) };
 }
 
-function yamlText(object: Loose): string {
+function yamlText(object: UntypedJson): string {
   try {
     return dumpYaml(object);
   } catch {
@@ -406,7 +406,7 @@ function yamlText(object: Loose): string {
 }
 
 /** Undefined if the mutated object cannot be encoded as protobuf. */
-function protobufBytes(object: Loose, type: string): Uint8Array | undefined {
+function protobufBytes(object: UntypedJson, type: string): Uint8Array | undefined {
   if (type === "") return undefined;
   try {
     return encodeBody(object, "application/vnd.kubernetes.protobuf");
@@ -415,11 +415,11 @@ function protobufBytes(object: Loose, type: string): Uint8Array | undefined {
   }
 }
 
-function patchOf(random: SeededRandom, valid: Loose, contentType: string): Uint8Array {
+function patchOf(random: SeededRandom, valid: UntypedJson, contentType: string): Uint8Array {
   const utf8 = (text: string) => new TextEncoder().encode(text);
-  if (random.chance(0.05)) return utf8(random.pick(jsonTricks));
+  if (random.chance(0.05)) return utf8(random.pick(maliciousJsonInputs));
   if (contentType === "application/json-patch+json") return utf8(jsonText(operationsOf(random, valid)));
-  const partial: Loose = {};
+  const partial: UntypedJson = {};
   for (const key of Object.keys(valid)) if (random.chance(0.4)) partial[key] = valid[key];
   if (contentType === "application/apply-patch+yaml")
     Object.assign(partial, { apiVersion: valid.apiVersion, kind: valid.kind });
@@ -430,8 +430,8 @@ function patchOf(random: SeededRandom, valid: Loose, contentType: string): Uint8
 }
 
 /** Directives of strategic merge patches, in valid and in invalid places. */
-function addDirective(random: SeededRandom, patch: Loose): void {
-  const spots: Loose[] = [patch];
+function addDirective(random: SeededRandom, patch: UntypedJson): void {
+  const spots: UntypedJson[] = [patch];
   for (const spot of spots) {
     for (const each of Object.values(spot as object)) {
       if (typeof each === "object" && each !== null && spots.length < 200) spots.push(each);
@@ -458,7 +458,7 @@ function addDirective(random: SeededRandom, patch: Loose): void {
   ]);
 }
 
-function operationsOf(random: SeededRandom, valid: Loose): Loose {
+function operationsOf(random: SeededRandom, valid: UntypedJson): UntypedJson {
   const pointers = [
     "",
     "/",

@@ -1,10 +1,17 @@
 /** Tests faults between hosts. `agent status` must report each one, and its remedy must work. */
 import { describe, expect, test } from "bun:test";
-import { gatewayAddress, Segment } from "#lab/chaos/segment.ts";
+import { gatewayAddress, NetworkSegment } from "#lab/chaos/segment.ts";
 import { skipReason } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { commandIn, coverSettings, isHealthy, problemOf, showsPath, waitMs } from "./expectations.ts";
+import {
+  suggestedCommandIn,
+  overlayHostConfig,
+  waitForHealthyHost,
+  waitForHostProblem,
+  waitForPeerPath,
+  waitMs,
+} from "./expectations.ts";
 import { Host } from "./host.ts";
 import { startFirewalld } from "./programs.ts";
 
@@ -14,10 +21,10 @@ const tokenOf = async ({ node }: Host, ...flags: readonly string[]) =>
   (await node.cli(["token", "create", "--uses", "0", ...flags])).stdout.trim();
 
 describe.skipIf(cannotRun(skipReason))("two hosts", () => {
-  async function twoHosts(options: ConstructorParameters<typeof Segment>[1] = {}) {
+  async function twoHosts(options: ConstructorParameters<typeof NetworkSegment>[1] = {}) {
     const stack = new AsyncDisposableStack();
-    stack.use(await coverSettings());
-    const { machines } = stack.use(new Segment(2, options));
+    stack.use(await overlayHostConfig());
+    const { machines } = stack.use(new NetworkSegment(2, options));
     const [first, second] = machines.map((machine) => stack.use(new Host(machine))) as [Host, Host];
     const join = async () => second.node.join(first.address, await tokenOf(first));
     return { first, second, join, [Symbol.asyncDispose]: () => stack.disposeAsync() };
@@ -32,17 +39,19 @@ describe.skipIf(cannotRun(skipReason))("two hosts", () => {
       await first.sh("ufw --force enable; ufw allow 6443,2380/tcp");
       await first.node.start();
       await hosts.join();
-      const { remedy, object } = await problemOf(first, /On m1, run: ufw/);
+      const { remedy, object } = await waitForHostProblem(first, /On m1, run: ufw/);
       expect(object.name).toBe("m1");
-      await problemOf(first, /cannot reach pods on node m1/);
-      await first.sh(commandIn(remedy));
+      await waitForHostProblem(first, /cannot reach pods on node m1/);
+      await first.sh(suggestedCommandIn(remedy));
       // The kubelet port is still closed, so the other server uses the reverse tunnel.
-      await isHealthy(first);
+      await waitForHealthyHost(first);
       await eventually("the kubelet", () => hosts.second.node.must(["get", "--raw", "/api/v1/nodes/m1/proxy/healthz"]));
       await first.sh(
-        commandIn((await first.check("--join", "192.168.78.2")).find(({ check }) => check === "firewall")?.message),
+        suggestedCommandIn(
+          (await first.check("--join", "192.168.78.2")).find(({ check }) => check === "firewall")?.message,
+        ),
       );
-      await isHealthy(first);
+      await waitForHealthyHost(first);
       expect(await first.sh("ufw status")).not.toMatch(/10250.*Anywhere/);
       const tunnel = "$(ip -o link show type vxlan | cut -d : -f 2)";
       await first.sh(`ip link set ${tunnel} address 02:00:00:00:00:07`);
@@ -60,7 +69,7 @@ describe.skipIf(cannotRun(skipReason))("two hosts", () => {
       await first.deploy();
       await first.node.must(["wait", "--for=condition=Ready", "pod/client", "--timeout=150s"]);
       await hosts.join();
-      await isHealthy(first);
+      await waitForHealthyHost(first);
       await second.sh(`
         ip address add 192.168.79.9/24 dev eth0
         nft add table ip seen; nft add set ip seen ports '{ type inet_service; flags dynamic; }'
@@ -81,21 +90,23 @@ describe.skipIf(cannotRun(skipReason))("two hosts", () => {
       const { first, second } = hosts;
       await startFirewalld(first);
       await first.node.start();
-      await first.sh(commandIn(first.node.output));
+      await first.sh(suggestedCommandIn(first.node.output));
       await hosts.join();
-      await first.sh(commandIn((await problemOf(first, /Node ports .* cannot reach the pods on node m1/)).remedy));
-      await isHealthy(first);
+      await first.sh(
+        suggestedCommandIn((await waitForHostProblem(first, /Node ports .* cannot reach the pods on node m1/)).remedy),
+      );
+      await waitForHealthyHost(first);
       expect((await first.node.cli(["status"])).stdout).toContain("not highly available: while m1 is down");
 
       await second.sh("ip link set eth0 mtu 1300");
-      await showsPath(first, /m1 +m2 +routes +1300/);
+      await waitForPeerPath(first, /m1 +m2 +routes +1300/);
       expect(await first.check()).toContainEqual(
         expect.objectContaining({ node: "m1", check: "pod-network", status: "ok" }),
       );
-      await isHealthy(first);
+      await waitForHealthyHost(first);
 
       await first.node.stop();
-      await problemOf(second, /cannot reach m1, the store's only voter/);
+      await waitForHostProblem(second, /cannot reach m1, the store's only voter/);
     },
     testMs,
   );
@@ -124,7 +135,7 @@ describe.skipIf(cannotRun(skipReason))("two hosts", () => {
       await hosts.join();
       const addresses = await first.node.must(["get", "nodes", "-o", "jsonpath={..addresses[0].address}"]);
       expect(addresses).toBe(`${first.address} ${second.address}`);
-      await isHealthy(first);
+      await waitForHealthyHost(first);
     },
     testMs,
   );
@@ -133,7 +144,7 @@ describe.skipIf(cannotRun(skipReason))("two hosts", () => {
 test.skipIf(cannotRun(skipReason))(
   "three servers and a worker recover from a partitioned server, a power failure, and new addresses for all",
   async () => {
-    using segment = new Segment(4);
+    using segment = new NetworkSegment(4);
     await using stack = new AsyncDisposableStack();
     const hosts = segment.machines.map((machine) =>
       stack.use(new Host(machine, ["--node-lease-duration-seconds", "15"])),
@@ -150,20 +161,26 @@ test.skipIf(cannotRun(skipReason))(
     const countOf = ({ address }: Host) => connections.split(` ${address}:6443`).length;
     const [cut, other] = servers.toSorted((a, b) => countOf(b) - countOf(a)) as [Host, Host];
     await cut.sh("for side in --dport --sport; do iptables -A INPUT -p tcp $side 2380 -j DROP; done");
-    const { remedy } = await problemOf(cut, /is cut off from the store, which is still working on the other servers/);
+    const { remedy } = await waitForHostProblem(
+      cut,
+      /is cut off from the store, which is still working on the other servers/,
+    );
     expect(remedy).not.toContain("agent recover");
     await eventually(
       "the worker's move",
       async () => worker.node.output.includes(`${cut.machine.name} is not ready, switching to`),
       waitMs,
     );
-    await isHealthy(worker);
+    await waitForHealthyHost(worker);
     await cut.sh("iptables -F INPUT");
-    await isHealthy(other);
+    await waitForHealthyHost(other);
 
     await Promise.all(hosts.map(({ node }) => node.stop()));
     const ended = first.node.start().catch((error: Error) => error.message);
-    await problemOf(first, /waiting for a majority of the servers: m2 at 192.168.78.2, m3 at.*agent member update/);
+    await waitForHostProblem(
+      first,
+      /waiting for a majority of the servers: m2 at 192.168.78.2, m3 at.*agent member update/,
+    );
     expect(await first.node.stop()).toBe(0);
     expect(await ended).toContain("SIGTERM: stopping");
 
@@ -178,10 +195,10 @@ test.skipIf(cannotRun(skipReason))(
     const update = (host: Host) =>
       host.agent("member", "update", ...servers.map((each) => `${each.machine.name}=${each.address}`));
     const starts = [first.node.start(), second.node.join()];
-    for (const host of [first, second]) await problemOf(host, /waiting for a majority/);
+    for (const host of [first, second]) await waitForHostProblem(host, /waiting for a majority/);
     for (const host of hosts) await update(host);
     await Promise.all([...starts, third.node.join(), worker.node.join()]);
-    await isHealthy(first);
+    await waitForHealthyHost(first);
     const addresses = () => first.node.must(["get", "nodes", "-o", "jsonpath={..addresses[0].address}"]);
     expect(await addresses()).toBe(hosts.map(({ address }) => address).join(" "));
     await first.node.must(["get", "configmap", "kept"]);

@@ -1,9 +1,9 @@
 /** Runs `--pod-network cni` on two nodes, with the reference plugins and static routes. */
 import { describe, expect } from "bun:test";
-import { boot } from "#lab/chaos/boot.ts";
+import { createBootNamespace } from "#lab/chaos/boot.ts";
 import type { SegmentMachine } from "#lab/chaos/segment.ts";
 import {
-  answerOf,
+  fetchBodyText,
   bridgePlugins,
   configDirectory,
   configListOf,
@@ -13,9 +13,9 @@ import { kubectlPath, skipReason } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
-import { problemOf, waitMs } from "./expectations.ts";
+import { waitForHostProblem, waitMs } from "./expectations.ts";
 import type { Host } from "./host.ts";
-import { profile, type Sites } from "./sites.ts";
+import { testWithSites, type Sites } from "./sites.ts";
 import { expectWebhookOn } from "./webhook.ts";
 
 /** Like Cilium's default allocator, the plugin ignores the ranges in the Nodes. */
@@ -23,7 +23,7 @@ const subnets = { m1: "10.42.201.0/24", m2: "10.42.202.0/24" };
 const poolAddress = "192.168.78.200";
 
 describe.skipIf(cannotRun(skipReason, noTool("cni-plugins")))("a third-party pod network", () => {
-  profile("carries Services, DNS, Ingresses, webhooks and streams between two nodes", async (sites) => {
+  testWithSites("carries Services, DNS, Ingresses, webhooks and streams between two nodes", async (sites) => {
     await installReferencePlugins();
     const first = sites.host(await withOwnConfiguration(sites.internet.machine()), "--pod-network", "cni");
     const second = sites.host(await withOwnConfiguration(sites.internet.machine()));
@@ -31,7 +31,7 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins")))("a third-party pod
     await installPlugin(first, subnets.m1);
     await sites.join(second, first.address);
     // The second node has inherited the setting.
-    await problemOf(first, /m2.*no CNI plugin is configured/);
+    await waitForHostProblem(first, /m2.*no CNI plugin is configured/);
     await installPlugin(second, subnets.m2);
     await first.sh(`ip route add ${subnets.m2} via ${second.address}`);
     await second.sh(`ip route add ${subnets.m1} via ${first.address}`);
@@ -52,7 +52,7 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins")))("a third-party pod
 
 /** Gives the machine a mount namespace with its own CNI configuration. */
 async function withOwnConfiguration(machine: SegmentMachine): Promise<SegmentMachine> {
-  const enter = await boot(machine);
+  const enter = await createBootNamespace(machine);
   return { ...machine, inside: (command) => machine.inside([...enter, ...command]) };
 }
 
@@ -93,5 +93,7 @@ async function expectPoolAddressOn(sites: Sites, host: Host): Promise<void> {
   );
   const announcers = () => sites.kubectl("get", "service/balanced", "-o", "jsonpath={.metadata.annotations}");
   await eventually("the announcer", async () => (await announcers()).includes(`announced-by":"${name}"`), waitMs);
-  expect(await eventually("the address answers", () => answerOf(`http://${poolAddress}`), waitMs)).toBe(`${name}\n`);
+  expect(await eventually("the address answers", () => fetchBodyText(`http://${poolAddress}`), waitMs)).toBe(
+    `${name}\n`,
+  );
 }

@@ -6,12 +6,12 @@ import { mustRun } from "#scripts/run.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import type { Host } from "./host.ts";
-import { textOf, withConsequences } from "../support/problems.ts";
+import { diagnosesText, withConsequences } from "../support/problems.ts";
 
 export const waitMs = 120_000;
 
 /** Mounts over the host's /etc and /run, because firewalls and DHCP clients write there. */
-export async function coverSettings(): Promise<AsyncDisposable> {
+export async function overlayHostConfig(): Promise<AsyncDisposable> {
   const folder = testFolder();
   for (const name of ["upper", "work"]) mkdirSync(join(folder, name));
   const layers = `lowerdir=/etc,upperdir=${folder}/upper,workdir=${folder}/work`;
@@ -25,18 +25,18 @@ export async function coverSettings(): Promise<AsyncDisposable> {
 }
 
 /** Waits for an `agent status` problem that matches `pattern`, and returns it. */
-export const problemOf = (host: Host, pattern: RegExp) =>
+export const waitForHostProblem = (host: Host, pattern: RegExp) =>
   eventually(
     `the problem ${pattern}`,
     async () => {
       const { problems } = await host.status();
-      const found = withConsequences(problems).find((each) => pattern.test(`${each.what} ${textOf([each])}`));
+      const found = withConsequences(problems).find((each) => pattern.test(`${each.what} ${diagnosesText([each])}`));
       return found ?? Promise.reject(new Error(JSON.stringify(problems)));
     },
     waitMs,
   );
 
-export const isHealthy = (host: Host) =>
+export const waitForHealthyHost = (host: Host) =>
   eventually(
     "no problems",
     async () => {
@@ -47,11 +47,11 @@ export const isHealthy = (host: Host) =>
   );
 
 /** Waits until `agent status` prints this line about the pod network. */
-export const showsPath = (host: Host, line: RegExp) =>
+export const waitForPeerPath = (host: Host, line: RegExp) =>
   eventually(`the path ${line}`, async () => expect((await host.agent("status")).stdout).toMatch(line) ?? true, waitMs);
 
 /** Returns the command at the end of a kubun message. */
-export function commandIn(text: string | undefined): string {
+export function suggestedCommandIn(text: string | undefined): string {
   expect(text).toContain(", run: ");
   return /, run: (.*)/.exec(text!)![1]!;
 }

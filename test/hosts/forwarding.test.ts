@@ -2,14 +2,14 @@
 import { describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { gatewayAddress, Segment } from "#lab/chaos/segment.ts";
+import { gatewayAddress, NetworkSegment } from "#lab/chaos/segment.ts";
 import { skipReason } from "../e2e/harness.ts";
 import { busyboxTar } from "../e2e/images.ts";
 import { run } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
-import { coverSettings, isHealthy, waitMs } from "./expectations.ts";
+import { overlayHostConfig, waitForHealthyHost, waitMs } from "./expectations.ts";
 import { Host } from "./host.ts";
 import { startDocker } from "./programs.ts";
 
@@ -25,13 +25,13 @@ async function startContainer(host: Host): Promise<string> {
 
 describe.skipIf(cannotRun(skipReason))("a node is not an open router, and Docker works", () => {
   test.each(["kubun", "Docker"])("if %s starts first", async (first) => {
-    await using _settings = await coverSettings();
+    await using _settings = await overlayHostConfig();
     await using outside = Bun.serve({ port: 0, fetch: () => new Response("outside\n") });
     const outsideUrl = `http://${gatewayAddress}:${outside.port}/`;
-    using segment = new Segment(2);
+    using segment = new NetworkSegment(2);
     const machine = segment.machines[0]!;
     const neighbour = segment.machines[1]!;
-    using second = new Segment(1, { site: { router: machine, name: "private", network: 80 } });
+    using second = new NetworkSegment(1, { site: { router: machine, name: "private", network: 80 } });
     const hidden = second.machines[0]!;
     await using _server = hidden.run(() => Bun.serve({ port: 80, fetch: () => new Response("private\n") }));
     await using host = new Host(machine);
@@ -59,7 +59,7 @@ describe.skipIf(cannotRun(skipReason))("a node is not an open router, and Docker
     };
     expect(await host.sh(`curl -s --noproxy '*' http://${hidden.address}/`)).toBe("private\n");
     expect(await reached()).toEqual(["container", "hello", "", "", "", ""]);
-    await isHealthy(host);
+    await waitForHealthyHost(host);
 
     await host.node.stop();
     expect(await reached()).toEqual(["container", "hello", "", "", "", ""]);

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ProblemCode } from "#cmd/agent/problems.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { mustRun } from "#scripts/run.ts";
 import { skipReason } from "../e2e/harness.ts";
 import { importBusybox } from "../e2e/images.ts";
@@ -11,7 +11,7 @@ import { eventually } from "../support/eventually.ts";
 import { withConsequences } from "../support/problems.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
-import { coverSettings, isHealthy, waitMs } from "./expectations.ts";
+import { overlayHostConfig, waitForHealthyHost, waitMs } from "./expectations.ts";
 import { Host, podOf } from "./host.ts";
 
 const testMs = 600_000;
@@ -19,8 +19,8 @@ const testMs = 600_000;
 /** Starts the first of `count` hosts. */
 async function startHosts(count: number) {
   const stack = new AsyncDisposableStack();
-  stack.use(await coverSettings());
-  const hosts = stack.use(new Segment(count)).machines.map((machine) => stack.use(new Host(machine)));
+  stack.use(await overlayHostConfig());
+  const hosts = stack.use(new NetworkSegment(count)).machines.map((machine) => stack.use(new Host(machine)));
   const [first, second, third] = hosts as [Host, Host, Host];
   await first.node.start();
   const joinAs = async (host: Host, role: "worker" | "voter") => {
@@ -115,7 +115,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
 
       await clone.node.stop();
       expect(await cloneStart).toBe("exited");
-      await isHealthy(first);
+      await waitForHealthyHost(first);
     },
     testMs,
   );
@@ -146,7 +146,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
 
       await mustRun(["mount", "-o", "remount,rw", volumes]);
       await isReady(first, "late");
-      await isHealthy(first);
+      await waitForHealthyHost(first);
     },
     testMs,
   );
@@ -170,7 +170,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
       rmSync(pathOf("node.json"));
       expect((await reports(first, "DataFilesMissing")).detail).toContain("node.json");
       writeFileSync(pathOf("node.json"), nodeFile, { mode: 0o600 });
-      await isHealthy(first);
+      await waitForHealthyHost(first);
 
       await first.node.stop();
       writeFileSync(pathOf("encryption.keys"), "garbage\n");
@@ -182,7 +182,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
       await first.node.start();
       expect((await reports(first, "SecretsUnreadable")).detail).toContain("secrets/default/password");
       expect(await first.agent("encryption", "import", copy)).toMatchObject({ code: 0 });
-      await isHealthy(first);
+      await waitForHealthyHost(first);
       await first.node.stop();
       expect((await reports(first, "AgentDown")).detail).not.toContain("encryption.keys");
     },
@@ -195,7 +195,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
       await using hosts = await startHosts(2);
       const { first, second } = hosts;
       await hosts.joinAs(second, "worker");
-      await isHealthy(first);
+      await waitForHealthyHost(first);
       const block = (host: Host, hook: string, rule: string) =>
         host.sh(
           `nft add table ip admin; nft 'add chain ip admin ${hook} { type filter hook ${hook} priority 5; }'; nft 'add rule ip admin ${hook} ${rule}'`,
@@ -206,7 +206,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
       expect(await reports(first, "PodEgressBlocked")).toMatchObject({ object: { name: "m2" } });
       expect((await reports(first, "ServerPortBlocked")).remedy).toContain("TCP port 6443 from m2 to m1");
       for (const host of [first, second]) await host.sh("nft delete table ip admin");
-      await isHealthy(first);
+      await waitForHealthyHost(first);
 
       // The limit is host-wide, so the test fills its own namespace's table instead of lowering it.
       const flows = Number(await second.sh("cat /proc/sys/net/netfilter/nf_conntrack_max"));
@@ -224,7 +224,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
       const stopFlood = second.serve(`${process.execPath} ${flood}`);
       await reports(second, "ConntrackFull");
       await stopFlood();
-      await isHealthy(first);
+      await waitForHealthyHost(first);
     },
     testMs,
   );
@@ -266,7 +266,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
       await first.node.stop();
       await first.node.start();
       await isReady(first, "web");
-      await isHealthy(first);
+      await waitForHealthyHost(first);
     },
     testMs,
   );

@@ -1,6 +1,6 @@
 /** A realistic host with a node and the standard application. */
 import type { ClusterCheckResult } from "#features/health/cli/cluster-checks.ts";
-import type { Status } from "#features/health/cli/status.ts";
+import type { StatusReport } from "#features/health/cli/status.ts";
 import type { SegmentMachine } from "#lab/chaos/segment.ts";
 import { mustRun, type RunResult } from "#scripts/run.ts";
 import { busyboxImage, importBusybox } from "../e2e/images.ts";
@@ -133,8 +133,8 @@ export class Host implements AsyncDisposable {
     return run(this.machine.inside(["env", ...this.variables, program, ...words, "--data-dir", dataDirectory]));
   }
 
-  async status(): Promise<Status> {
-    return JSON.parse((await this.agent("status", "-o", "json")).stdout) as Status;
+  async status(): Promise<StatusReport> {
+    return JSON.parse((await this.agent("status", "-o", "json")).stdout) as StatusReport;
   }
 
   async check(...flags: readonly string[]): Promise<readonly ClusterCheckResult[]> {

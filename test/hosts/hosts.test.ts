@@ -1,15 +1,21 @@
 /** On each host, either the application works, or `agent status` reports the cause and a remedy that works. */
 import { afterAll, describe, expect, test } from "bun:test";
-import { gatewayAddress, Segment } from "#lab/chaos/segment.ts";
+import { gatewayAddress, NetworkSegment } from "#lab/chaos/segment.ts";
 import { skipReason } from "../e2e/harness.ts";
 import { run } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { commandIn, coverSettings, isHealthy, problemOf, waitMs } from "./expectations.ts";
+import {
+  suggestedCommandIn,
+  overlayHostConfig,
+  waitForHealthyHost,
+  waitForHostProblem,
+  waitMs,
+} from "./expectations.ts";
 import { Host } from "./host.ts";
-import { type Fault, type Profile, profiles } from "./profiles.ts";
+import { type HostFault, type HostProfile, hostProfiles } from "./profiles.ts";
 
-const carryOut = (host: Host, step: Profile["before"]) => (typeof step === "string" ? host.sh(step) : step?.(host));
+const carryOut = (host: Host, step: HostProfile["before"]) => (typeof step === "string" ? host.sh(step) : step?.(host));
 
 describe.skipIf(cannotRun(skipReason))("a host with", () => {
   const server = Bun.serve({ port: 0, fetch: () => new Response("outside\n") });
@@ -20,22 +26,22 @@ describe.skipIf(cannotRun(skipReason))("a host with", () => {
     await eventually("the application", () => host.tryApplication(outside).then(() => true), waitMs);
     const address = await host.node.must(["get", "nodes", "-o", "jsonpath={..addresses[0].address}"]);
     expect(address).toBe(host.address);
-    await isHealthy(host);
+    await waitForHealthyHost(host);
   }
 
-  async function suffer(host: Host, { cause, problem, remedy }: Fault): Promise<void> {
+  async function suffer(host: Host, { cause, problem, remedy }: HostFault): Promise<void> {
     await carryOut(host, cause);
-    const { code, remedy: printed } = await problemOf(host, problem);
+    const { code, remedy: printed } = await waitForHostProblem(host, problem);
     await eventually("an Event", async () => problem.test(await host.node.must(["get", "events", "-A"])), waitMs);
     const metrics = () => host.node.must(["get", "--raw", "/metrics"]);
     await eventually("a metric", async () => (await metrics()).includes(`kubun_node_problem{node="m1",code="${code}"`));
-    await carryOut(host, remedy ?? commandIn(printed));
+    await carryOut(host, remedy ?? suggestedCommandIn(printed));
   }
 
-  test.each(Object.keys(profiles))("%s runs a working node", async (name) => {
-    const { before, afterStart, changes = [], rules, closesPorts } = profiles[name]!;
-    await using _settings = await coverSettings();
-    using segment = new Segment(1);
+  test.each(Object.keys(hostProfiles))("%s runs a working node", async (name) => {
+    const { before, afterStart, changes = [], rules, closesPorts } = hostProfiles[name]!;
+    await using _settings = await overlayHostConfig();
+    using segment = new NetworkSegment(1);
     await using host = new Host(segment.machines[0]!);
     await carryOut(host, before);
     const rulesBefore = rules && (await host.sh(rules));
@@ -52,7 +58,9 @@ describe.skipIf(cannotRun(skipReason))("a host with", () => {
       await expect(host.inPod(`nc -w 2 ${host.address} 2380 </dev/null`)).rejects.toThrow();
       const fromOutside = () => run(["curl", "--noproxy", "*", "--max-time", "2", `http://${host.address}/`]);
       expect((await fromOutside()).code).not.toBe(0);
-      await host.sh(commandIn((await host.check("--machine")).find(({ check }) => check === "firewall")?.message));
+      await host.sh(
+        suggestedCommandIn((await host.check("--machine")).find(({ check }) => check === "firewall")?.message),
+      );
       await eventually("the Ingress from outside", async () => (await fromOutside()).stdout === "hello\n");
     }
     if (rules === undefined) return;
@@ -64,7 +72,7 @@ describe.skipIf(cannotRun(skipReason))("a host with", () => {
   });
 
   test("a LAN that overlaps the pod CIDR is refused before anything changes", async () => {
-    using segment = new Segment(1);
+    using segment = new NetworkSegment(1);
     await using host = new Host(segment.machines[0]!);
     await host.sh("ip address add 10.42.0.50/24 dev eth0");
     await expect(host.node.start()).rejects.toThrow(/eth0 has the address 10.42.0.50.*--pod-cidr/);
@@ -72,8 +80,8 @@ describe.skipIf(cannotRun(skipReason))("a host with", () => {
   });
 
   test("a data directory on overlayfs is refused", async () => {
-    await using _settings = await coverSettings();
-    using segment = new Segment(1);
+    await using _settings = await overlayHostConfig();
+    using segment = new NetworkSegment(1);
     await using host = new Host(segment.machines[0]!);
     const { dataDirectory } = host.node;
     await host.sh(`mkdir /etc/data; rmdir ${dataDirectory}; ln -s /etc/data ${dataDirectory}`);

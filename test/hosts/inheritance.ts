@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { busyboxImage } from "../e2e/images.ts";
 import { eventually } from "../support/eventually.ts";
 import type { Host } from "./host.ts";
-import type { Profile } from "./profiles.ts";
+import type { HostProfile } from "./profiles.ts";
 
 /** The script runs from a ConfigMap, as a non-root user without `fsGroup`. */
 const report = `#!/bin/sh
@@ -116,7 +116,7 @@ async function restart(host: Host, ...launcher: string[]): Promise<void> {
   await host.node.start();
 }
 
-export const inheritanceProfiles: Readonly<Record<string, Profile>> = {
+export const inheritanceProfiles: Readonly<Record<string, HostProfile>> = {
   "a strict shell, and a data directory behind a link on a tmpfs that allows no programs": {
     async before(host) {
       host.launcher = ["bash", "-c", strictShell, "bash"];

@@ -1,7 +1,7 @@
 /**
  * A simulated internet (192.168.78.x) with sites. Like home networks, every site uses 192.168.1.x behind its router.
  */
-import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
+import { NetworkSegment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { mustRun } from "#scripts/run.ts";
 import { impairLink, type Impairment } from "./impaired-link.ts";
 
@@ -38,7 +38,7 @@ const routerRules = `
 export class Internet implements Disposable {
   readonly #stack = new DisposableStack();
   readonly #unused = [
-    ...this.#stack.use(new Segment(publicAddressesMax, { behindRouter: publicAddressesMax })).machines,
+    ...this.#stack.use(new NetworkSegment(publicAddressesMax, { behindRouter: publicAddressesMax })).machines,
   ];
 
   [Symbol.dispose](): void {
@@ -63,7 +63,7 @@ export async function siteBehind(
   router: SegmentMachine,
   { name, count = 1, network = 1 }: SiteOptions & { readonly name: string },
 ): Promise<Site> {
-  const segment = new Segment(count, { site: { router, name, network } });
+  const segment = new NetworkSegment(count, { site: { router, name, network } });
   const sh = (script: string) => mustRun(router.inside(["sh", "-ec", script]));
   await sh(`
       echo '${routerRules}' | nft -f -

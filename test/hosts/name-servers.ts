@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { gatewayAddress } from "#lab/chaos/segment.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { RemoteServers } from "#node/dns/upstream.ts";
+import { RemoteNameServers } from "#node/dns/upstream.ts";
 import { encodeQuery, recordTypes } from "#node/dns/wire.ts";
 import { cachedTool, debianArchitecture } from "#scripts/tools.ts";
 import { busyboxImage } from "../e2e/images.ts";
@@ -64,7 +64,7 @@ async function resolvesAt(server: string, address: string, transports: readonly 
   const question = encodeQuery({ id: 1, name: "ads.example.com", type: recordTypes.A });
   for (const transport of transports) {
     await eventually(`${address} from ${server} over ${transport}`, async () => {
-      const servers = new RemoteServers(createSystemWorld({ level: "error" }), [server]);
+      const servers = new RemoteNameServers(createSystemWorld({ level: "error" }), [server]);
       const answer = await servers.query(question, transport).finally(() => servers.close());
       return answer.join(".").includes(`.0.4.${address}`);
     });

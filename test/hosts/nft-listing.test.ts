@@ -7,7 +7,7 @@ import { ensureRedirect } from "#node/dns/redirect.ts";
 import { forwardGuardBatch } from "#node/network/forward-guard.ts";
 import { DestinationLog } from "#node/network/io.ts";
 import { overlayBatch } from "#node/network/overlay-rules.ts";
-import { tableBatch } from "#node/network/rules.ts";
+import { podNetworkTableBatch } from "#node/network/rules.ts";
 import type { SetDefinition } from "#node/policy/allowances.ts";
 import { NftPolicyTable } from "#node/policy/nft-policy-table.ts";
 import { NftDataplane } from "#node/proxy/dataplanes/nftables.ts";
@@ -66,7 +66,9 @@ describe.skipIf(cannotRun(noRoot))("the nft command", () => {
       const portMappings = [{ protocol: "TCP", containerPort: 80, hostPort: 8080, hostIp: "" }] as const;
       const network = { table: "kubun-pods", devicePrefix: "kub", podCidr, clusterCidr: podCidr };
       const directRoutes = [{ podCidr: formatCidr(rangeOf(46)), source: at(9, 4) }];
-      socket.commit(tableBatch({ ...network, directRoutes }, [{ sandboxId: "a", addresses: [pod], portMappings }]));
+      socket.commit(
+        podNetworkTableBatch({ ...network, directRoutes }, [{ sandboxId: "a", addresses: [pod], portMappings }]),
+      );
       const guard = { ...network, table: "kubun-forward", serviceCidr, routedNetworks: [rangeOf(9)] };
       socket.commit(forwardGuardBatch({ ...guard, lanBridges: [1], guardsForwarding: true }));
       const overlay = {

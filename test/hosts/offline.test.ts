@@ -5,9 +5,9 @@ import { describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Pod } from "#api/types/core.v1.ts";
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { killProcessesOf } from "#lab/chaos/machine-processes.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { mountPointsBelow, unmountTree } from "#lib/linux/io.ts";
 import { mustRun } from "#scripts/run.ts";
@@ -17,7 +17,7 @@ import { eventually } from "../support/eventually.ts";
 import { isLongRun } from "../support/long-run.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
-import { coverSettings, problemOf, waitMs } from "./expectations.ts";
+import { overlayHostConfig, waitForHostProblem, waitMs } from "./expectations.ts";
 import { Host } from "./host.ts";
 import { offlineApplication, secretText, virtualIp } from "./offline-application.ts";
 
@@ -28,7 +28,7 @@ describe.skipIf(cannotRun(skipReason))("offline mode", () => {
   test(
     "a worker serves after a restart and two reboots, runs no pod twice, and catches up",
     async () => {
-      await using shop = new Shop(await coverSettings());
+      await using shop = new Shop(await overlayHostConfig());
       const { server, edge } = shop;
       await shop.open(["--role", "worker"]);
       await server.node.must(["delete", "pod", "deleted"]);
@@ -70,7 +70,7 @@ describe.skipIf(cannotRun(skipReason))("offline mode", () => {
       await edge.node.crash();
       truncateSync(join(edge.node.dataDirectory, "offline/kubelet"), 100);
       const started = edge.node.join();
-      await problemOf(edge, /offline\/kubelet is damaged/);
+      await waitForHostProblem(edge, /offline\/kubelet is damaged/);
       edge.machine.setDeaf([]);
       server.machine.setDeaf([]);
       await started;
@@ -85,7 +85,7 @@ describe.skipIf(cannotRun(skipReason))("offline mode", () => {
   test(
     "a server that keeps its pods serves after a reboot, and loses none of them",
     async () => {
-      await using shop = new Shop(await coverSettings());
+      await using shop = new Shop(await overlayHostConfig());
       const { server, edge } = shop;
       edge.flags.push("--label", "kubun.dev/keep-pods=true");
       await shop.open([]);
@@ -94,7 +94,7 @@ describe.skipIf(cannotRun(skipReason))("offline mode", () => {
       const started = edge.node.join();
       await shop.serves("a reboot of a server");
       await eventually("the StatefulSet", async () => (await shop.statusOf("movable-0")) === "Running");
-      await problemOf(server, /m2 is offline. Its pods stay/);
+      await waitForHostProblem(server, /m2 is offline. Its pods stay/);
       await server.node.must(["taint", "node", "m2", "node.kubernetes.io/out-of-service:NoExecute"]);
       await server.node.must(["wait", "--for=condition=Ready=false", "pod/web", "--timeout=120s"]);
 
@@ -105,7 +105,7 @@ describe.skipIf(cannotRun(skipReason))("offline mode", () => {
       for (const name of ["fenced", "movable", "unwanted"]) expect(shop.startsOf(name)).toEqual(["m2", "m2"]);
 
       await shop.cutPower();
-      const { remedy } = await problemOf(server, /m2 is offline/);
+      const { remedy } = await waitForHostProblem(server, /m2 is offline/);
       await server.node.must(/"kubectl (.*)"/.exec(remedy)![1]!.split(" "));
       await eventually("the successor", async () => shop.startsOf("movable").at(-1) === "m1", waitMs);
     },
@@ -122,7 +122,7 @@ class Shop implements AsyncDisposable {
 
   constructor(settings: AsyncDisposable) {
     this.#stack.use(settings);
-    const { machines } = this.#stack.use(new Segment(2));
+    const { machines } = this.#stack.use(new NetworkSegment(2));
     this.server = this.#stack.use(new Host(machines[0]!));
     this.edge = this.#stack.use(new Host(machines[1]!));
   }
@@ -215,7 +215,7 @@ class Shop implements AsyncDisposable {
 
   offline() {
     const { dataDirectory } = this.edge.node;
-    return eventually("working alone", async () => (await askAgent({ dataDirectory }, "status")).agent.offline);
+    return eventually("working alone", async () => (await callAdminSocket({ dataDirectory }, "status")).agent.offline);
   }
 
   async statusOf(pod: string): Promise<string | undefined> {

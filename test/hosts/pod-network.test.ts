@@ -4,9 +4,9 @@ import { kernelHasWireGuard } from "#lib/netlink/index.ts";
 import { skipReason } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { commandIn, isHealthy, problemOf, showsPath, waitMs } from "./expectations.ts";
+import { suggestedCommandIn, waitForHealthyHost, waitForHostProblem, waitForPeerPath, waitMs } from "./expectations.ts";
 import type { Host } from "./host.ts";
-import { profile } from "./sites.ts";
+import { testWithSites } from "./sites.ts";
 
 const patient = ["--node-lease-duration-seconds", "60"];
 
@@ -15,7 +15,7 @@ const reachesFirst = (host: Host) =>
   host.sh("curl --silent --insecure --noproxy '*' --max-time 3 https://10.42.0.1:6443/version");
 
 describe.skipIf(cannotRun(skipReason))("the pod network", () => {
-  profile(
+  testWithSites(
     "names the remedies for a closed port and a missing WireGuard, and sends nothing in the clear",
     async (sites) => {
       const server = sites.host(sites.internet.machine(), ...patient);
@@ -24,9 +24,9 @@ describe.skipIf(cannotRun(skipReason))("the pod network", () => {
       await server.sh("ufw --force enable; ufw allow 6443/tcp");
       await server.node.start();
       await sites.join(worker, server.address);
-      await server.sh(commandIn((await problemOf(server, /no UDP passes.*On m1, run: ufw/)).remedy));
+      await server.sh(suggestedCommandIn((await waitForHostProblem(server, /no UDP passes.*On m1, run: ufw/)).remedy));
       await eventually("the tunnel", () => reachesFirst(worker), waitMs);
-      await showsPath(worker, /home1 +m1 +vxlan, not encrypted +1450\n.*NOT ENCRYPTED/);
+      await waitForPeerPath(worker, /home1 +m1 +vxlan, not encrypted +1450\n.*NOT ENCRYPTED/);
 
       await worker.node.stop();
       worker.flags.splice(-1, 1, "wireguard");
@@ -34,19 +34,19 @@ describe.skipIf(cannotRun(skipReason))("the pod network", () => {
       await worker.sh(`mount --bind /dev/null ${program}`);
       await worker.node.join();
       if (!kernelHasWireGuard()) {
-        await problemOf(server, /home1 has no WireGuard.*install the wireguard-go package/);
+        await waitForHostProblem(server, /home1 has no WireGuard.*install the wireguard-go package/);
         await expect(worker.sh("ip route get 10.42.0.1")).rejects.toThrow();
       }
       await worker.sh(`umount ${program}`);
-      await showsPath(server, /home1 +m1 +wireguard +1440/);
-      await isHealthy(server);
+      await waitForPeerPath(server, /home1 +m1 +wireguard +1440/);
+      await waitForHealthyHost(server);
       await eventually("the encrypted tunnel", () => reachesFirst(worker), waitMs);
 
       // The first byte of every WireGuard message is less than 5.
       await home.sh("nft add rule ip router through meta l4proto udp @th,64,8 lt 5 drop");
-      await problemOf(server, /WireGuard does not.*filters that protocol/);
+      await waitForHostProblem(server, /WireGuard does not.*filters that protocol/);
       await home.sh("nft flush chain ip router through");
-      await isHealthy(server);
+      await waitForHealthyHost(server);
       await worker.node.stop();
       await reachesFirst(worker);
     },

@@ -9,13 +9,13 @@ import { inheritanceProfiles } from "./inheritance.ts";
 
 type Step = string | ((host: Host) => Promise<unknown>);
 
-export interface Profile {
+export interface HostProfile {
   /** Prepares the host before the agent starts. A string is a shell script. */
   readonly before?: Step;
   /** Runs after the agent starts, before the application is deployed. */
   readonly afterStart?: Step;
   /** Applied in turn while the application runs. It must recover after each one. */
-  readonly changes?: readonly (Step | Fault)[];
+  readonly changes?: readonly (Step | HostFault)[];
   /** A script that lists the firewall rules. They must be the same before the agent starts and after it is removed. */
   readonly rules?: string;
   /** Whether the firewall closes the host's ports, which pods must then be unable to reach. */
@@ -23,7 +23,7 @@ export interface Profile {
 }
 
 /** A fault that kubun cannot fix. `agent status` must report it, and the suggested remedy must work. */
-export interface Fault {
+export interface HostFault {
   readonly cause: Step;
   readonly problem: RegExp;
   /** By default, the test runs the command that the problem prints. */
@@ -49,7 +49,7 @@ const deviceOfPod = "$(ip -o route show 10.42.0.2 | cut -d ' ' -f 3)";
 /** Set by a fault's cause, so that its remedy can stop the process that it started. */
 let stopProgram: Stop;
 
-export const profiles: Readonly<Record<string, Profile>> = {
+export const hostProfiles: Readonly<Record<string, HostProfile>> = {
   "ufw, which is reloaded": {
     before: "ufw --force enable",
     changes: ["ufw reload"],

@@ -9,9 +9,9 @@ import { kubectlPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
-import { isHealthy, problemOf, waitMs } from "./expectations.ts";
+import { waitForHealthyHost, waitForHostProblem, waitMs } from "./expectations.ts";
 import { type Host, podOf } from "./host.ts";
-import { profile } from "./sites.ts";
+import { testWithSites } from "./sites.ts";
 import { expectWebhookOn } from "./webhook.ts";
 
 const votersOf = async (host: Host) => (await host.status()).node?.replica?.voters.length;
@@ -23,7 +23,7 @@ async function must(host: Host, ...words: readonly string[]): Promise<string> {
 }
 
 describe.skipIf(cannotRun(skipReason))("reverse tunnels", () => {
-  profile("carry streams, webhooks, images, backups and volumes without UDP, and nothing else", async (sites) => {
+  testWithSites("carry streams, webhooks, images, backups and volumes without UDP, and nothing else", async (sites) => {
     const server = sites.host(sites.internet.machine());
     await server.node.start();
     for (const name of ["east", "west"]) {
@@ -35,7 +35,7 @@ describe.skipIf(cannotRun(skipReason))("reverse tunnels", () => {
     }
     await sites.deploy();
     await sites.expectControl();
-    await problemOf(server, /UDP/i);
+    await waitForHostProblem(server, /UDP/i);
 
     const kubectl = `${kubectlPath} --kubeconfig ${server.node.kubeconfig}`;
     const folder = testFolder();
@@ -97,7 +97,7 @@ describe.skipIf(cannotRun(skipReason))("reverse tunnels", () => {
     expect(await asThief("/streams/1?node=west1")).toContain("not waiting for this stream");
   });
 
-  profile("tell a paused worker from a dead one", async (sites) => {
+  testWithSites("tell a paused worker from a dead one", async (sites) => {
     const server = sites.host(sites.internet.machine());
     await server.node.start();
     const homes = [await sites.internet.site("paused"), await sites.internet.site("dead")];
@@ -115,7 +115,7 @@ describe.skipIf(cannotRun(skipReason))("reverse tunnels", () => {
     expect(await effectsOn(paused)).toEqual(["NoSchedule"]);
   });
 
-  profile(
+  testWithSites(
     "let a machine vote only when the servers reach it, and serve a worker that reaches only one",
     async (sites) => {
       const cloud = await sites.internet.site("cloud");
@@ -133,7 +133,7 @@ describe.skipIf(cannotRun(skipReason))("reverse tunnels", () => {
       const third = sites.host(office.machines[0]!, "--role", "voter");
       await first.node.start();
       for (const host of [second, third]) await sites.join(host, cloud.router.address);
-      await problemOf(first, /has --role voter but remains a worker.*cloud1, m4 cannot.*--node-external-ip/);
+      await waitForHostProblem(first, /has --role voter but remains a worker.*cloud1, m4 cannot.*--node-external-ip/);
       expect(await votersOf(first)).toBe(1);
       expect(await Bun.file(join(third.node.dataDirectory, "pki", "ca.key")).exists()).toBe(false);
 
@@ -153,7 +153,7 @@ describe.skipIf(cannotRun(skipReason))("reverse tunnels", () => {
       await sites.deploy();
       for (const server of [first, second, third]) await sites.expectControl(server);
       await sites.expectApplication();
-      await isHealthy(first);
+      await waitForHealthyHost(first);
 
       await Promise.all([first, second, third].map(({ node }) => node.stop()));
       await Promise.all([first.node.start(), third.node.join()]);

@@ -8,15 +8,15 @@ import { kubectlPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
-import { isHealthy, problemOf, waitMs } from "./expectations.ts";
+import { waitForHealthyHost, waitForHostProblem, waitMs } from "./expectations.ts";
 import { type Host, podOf } from "./host.ts";
-import { profile, type Sites } from "./sites.ts";
+import { testWithSites, type Sites } from "./sites.ts";
 
 const identitiesOfPods = (sites: Sites) =>
   sites.kubectl("get", "pods", "-o", "jsonpath={..metadata.uid} {..deletionTimestamp} {..containerID}");
 
 describe.skipIf(cannotRun(skipReason))("a cluster works across sites with", () => {
-  profile("a server behind one-to-one NAT, whose names can be changed", async (sites) => {
+  testWithSites("a server behind one-to-one NAT, whose names can be changed", async (sites) => {
     const cloud = await sites.internet.site("cloud");
     const outside = cloud.router.address;
     await cloud.forward(cloud.machines[0]!);
@@ -53,7 +53,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster works across sites with", () =
     await expect(fromOutside("--tls-server-name", "api.example.org")).rejects.toThrow("certificate is valid for");
   });
 
-  profile(
+  testWithSites(
     "a worker behind a masquerading router, which forgets its connections and changes its address",
     async (sites) => {
       const server = sites.host(sites.internet.machine());
@@ -83,9 +83,9 @@ describe.skipIf(cannotRun(skipReason))("a cluster works across sites with", () =
       const setPolicy = (externalTrafficPolicy: string) =>
         sites.kubectl("patch", "service/at-home", "-p", JSON.stringify({ spec: { externalTrafficPolicy } }));
       await setPolicy("Local");
-      await problemOf(server, /no node in the network of its address/);
+      await waitForHostProblem(server, /no node in the network of its address/);
       await setPolicy("Cluster");
-      await isHealthy(server);
+      await waitForHealthyHost(server);
 
       const before = await identitiesOfPods(sites);
       for (const [round, upset] of [home.forgetConnections, home.router.changeAddress].entries()) {
@@ -101,29 +101,32 @@ describe.skipIf(cannotRun(skipReason))("a cluster works across sites with", () =
     },
   );
 
-  profile("two workers behind different routers, and a server that does not know its public address", async (sites) => {
-    const cloud = await sites.internet.site("cloud");
-    await cloud.forward(cloud.machines[0]!);
-    const homes = [await sites.internet.site("east"), await sites.internet.site("west")];
-    await sites.host(cloud.machines[0]!).node.start();
-    for (const { machines } of homes) await sites.join(sites.host(machines[0]!), cloud.router.address);
-    expect(new Set(sites.hosts.map(({ address }) => address)).size).toBe(1);
-    await sites.deploy();
-    await sites.expectAll();
-    const onHost = podOf("on-host", "exec sleep 1000");
-    await sites.apply({
-      ...onHost,
-      metadata: { name: "on-host", labels: { app: "east1" } },
-      spec: { ...onHost.spec, hostNetwork: true },
-    });
-    await problemOf(sites.first, /cannot reach the pod on-host/);
-    await sites.kubectl("delete", "pod", "on-host");
-    await isHealthy(sites.first);
-    const findings = await sites.first.check();
-    expect(findings.filter(({ check, status }) => status === "failed" && /peers|network/.test(check))).toEqual([]);
-  });
+  testWithSites(
+    "two workers behind different routers, and a server that does not know its public address",
+    async (sites) => {
+      const cloud = await sites.internet.site("cloud");
+      await cloud.forward(cloud.machines[0]!);
+      const homes = [await sites.internet.site("east"), await sites.internet.site("west")];
+      await sites.host(cloud.machines[0]!).node.start();
+      for (const { machines } of homes) await sites.join(sites.host(machines[0]!), cloud.router.address);
+      expect(new Set(sites.hosts.map(({ address }) => address)).size).toBe(1);
+      await sites.deploy();
+      await sites.expectAll();
+      const onHost = podOf("on-host", "exec sleep 1000");
+      await sites.apply({
+        ...onHost,
+        metadata: { name: "on-host", labels: { app: "east1" } },
+        spec: { ...onHost.spec, hostNetwork: true },
+      });
+      await waitForHostProblem(sites.first, /cannot reach the pod on-host/);
+      await sites.kubectl("delete", "pod", "on-host");
+      await waitForHealthyHost(sites.first);
+      const findings = await sites.first.check();
+      expect(findings.filter(({ check, status }) => status === "failed" && /peers|network/.test(check))).toEqual([]);
+    },
+  );
 
-  profile("nodes on an existing VPN with an MTU of 1280", async (sites) => {
+  testWithSites("nodes on an existing VPN with an MTU of 1280", async (sites) => {
     const home = await sites.internet.site("home");
     const server = sites.host(sites.internet.machine(), "--advertise", "10.77.45.1");
     const other = sites.host(home.machines[0]!);
@@ -135,7 +138,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster works across sites with", () =
     expect(await sites.pathsOf(other)).toMatchObject([{ address: "10.77.45.1", reachableAddress: "10.77.45.2" }]);
   });
 
-  profile("a link with 80 ms and 2 % loss", async (sites) => {
+  testWithSites("a link with 80 ms and 2 % loss", async (sites) => {
     const server = sites.host(sites.internet.machine());
     const far = await sites.internet.site("far", { link: { roundTripMs: 80, loss: 0.02 } });
     await server.node.start();

@@ -5,16 +5,16 @@ import type { Node } from "#api/types/core.v1.ts";
 import type { SegmentMachine } from "#lab/chaos/segment.ts";
 import { importBusybox } from "../e2e/images.ts";
 import { eventually } from "../support/eventually.ts";
-import { coverSettings, isHealthy, waitMs } from "./expectations.ts";
+import { overlayHostConfig, waitForHealthyHost, waitMs } from "./expectations.ts";
 import { Host, podOf } from "./host.ts";
 import { Internet } from "./internet.ts";
 
 /** Defines a test with its own simulated internet. */
-export const profile = (name: string, body: (sites: Sites) => Promise<void>) =>
+export const testWithSites = (name: string, body: (sites: Sites) => Promise<void>) =>
   test(
     name,
     async () => {
-      await using _settings = await coverSettings();
+      await using _settings = await overlayHostConfig();
       await using sites = new Sites();
       await body(sites).catch((error: unknown) => {
         for (const { machine, node } of sites.hosts) console.log(`--- ${machine.name}\n${node.output.slice(-4000)}`);
@@ -113,7 +113,7 @@ export class Sites implements AsyncDisposable {
   async expectAll(): Promise<void> {
     await this.expectControl();
     await this.expectApplication();
-    await isHealthy(this.first);
+    await waitForHealthyHost(this.first);
   }
 }
 

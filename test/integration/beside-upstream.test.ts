@@ -2,12 +2,13 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { drawChart } from "../../bench/upstream/chart.ts";
-import { type Comparison, formatTables, reportOf } from "../../bench/upstream/report.ts";
-import { type Figures, fullSizes, rowsOf } from "../../bench/upstream/rows.ts";
+import { type UpstreamComparison, formatComparisonTables, comparisonReportOf } from "../../bench/upstream/report.ts";
+import { type BenchmarkValues, fullSizes, benchmarkMetricsOf } from "../../bench/upstream/rows.ts";
 
-const even: Figures = Object.fromEntries(Object.keys(rowsOf(fullSizes)).map((name) => [name, 1]));
-const rounds = (...all: readonly Figures[]) => all.map((each) => ({ cold: { ...even, ...each }, warm: { watch: 7 } }));
-const comparison: Comparison = {
+const even: BenchmarkValues = Object.fromEntries(Object.keys(benchmarkMetricsOf(fullSizes)).map((name) => [name, 1]));
+const rounds = (...all: readonly BenchmarkValues[]) =>
+  all.map((each) => ({ cold: { ...even, ...each }, warm: { watch: 7 } }));
+const comparison: UpstreamComparison = {
   sizes: fullSizes,
   turns: {
     kubun: rounds(
@@ -22,7 +23,7 @@ const comparison: Comparison = {
 };
 
 test("a benchmark meets its goal by its speedup or its share of the baseline, unless upstream wins a round", () => {
-  const table = formatTables(reportOf(comparison)).replace(/ +/g, " ");
+  const table = formatComparisonTables(comparisonReportOf(comparison)).replace(/ +/g, " ");
   expect(table).toContain("| start → API ready | 0.5 s (0.4–0.9) | 4 s | | 8 × (4.4–10) | | met |");
   expect(table).toContain("| 0.1 s (0.1–2) | 1 s | | 10 × (0.5–10) | | **missed** |");
   expect(table).toContain("| 90,000/s (80,000–90,000) | 30,000/s | 100,000/s | 3 × (2.7–3) | 90 % | met |");

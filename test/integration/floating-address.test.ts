@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { FloatingAddress, type NeighborDevice } from "#node/announcer/index.ts";
-import { answerTo, type NeighborPacket } from "#node/announcer/packets.ts";
+import { neighborReplyTo, type NeighborPacket } from "#node/announcer/packets.ts";
 import { apiAddressKey, ApiAddressLease } from "#store/cluster/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 
@@ -21,7 +21,7 @@ function startServers(states: Record<string, State>) {
     send(packet) {
       if (states[name] === "without power" || states[name] === "unheard") return;
       for (const inbox of inboxes.values()) inbox.push(packet);
-      if (network.hasRival) inboxes.get(name)!.push(answerTo(packet, new Uint8Array(6).fill(0xee)));
+      if (network.hasRival) inboxes.get(name)!.push(neighborReplyTo(packet, new Uint8Array(6).fill(0xee)));
     },
     receive: () => inboxes.get(name)!.splice(0),
     close: () => undefined,

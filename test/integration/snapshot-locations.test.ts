@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { openLocation, writeFileDurably } from "#store/cluster-snapshot/index.ts";
+import { openSnapshotLocation, writeFileDurably } from "#store/cluster-snapshot/index.ts";
 import { serveS3 } from "../e2e/s3-server.ts";
 import { testFolder } from "../support/test-folder.ts";
 
@@ -52,7 +52,7 @@ describe("an S3 store", () => {
   test("keeps a file whose name is used again", async () => {
     using s3 = serveS3();
     s3.objects.set("b/x/a.db", bytes("older"));
-    const location = openLocation("s3://b/x", { ...keys, endpoint: s3.endpoint });
+    const location = openSnapshotLocation("s3://b/x", { ...keys, endpoint: s3.endpoint });
     await expect(location.put("a.db", source)).rejects.toThrow("has a file a.db already");
     await location.put("a", source);
     expect([await location.sizeOf("a.db"), await location.sizeOf("a")]).toEqual([5, 3]);
@@ -71,7 +71,7 @@ describe("an S3 store", () => {
       [{ ...keys, endpoint: other.url.origin }, "an error that is not an S3 error"],
       [{ endpoint: s3.endpoint }, "AWS_ACCESS_KEY_ID"],
     ] as const) {
-      const message = await openLocation("s3://b/x", settings)
+      const message = await openSnapshotLocation("s3://b/x", settings)
         .put("a.db", source)
         .catch((error: Error) => error.message);
       expect(message).toContain(cause);

@@ -1,7 +1,16 @@
 import { describe, expect, test } from "bun:test";
 import { type ClusterOptions, type Image, resources, startCluster } from "#cmd/library/node.ts";
 import { eventually } from "../support/eventually.ts";
-import { deploymentOf, logOf, podOf, podsOf, readyPods, serviceOf, templateOf, textOf } from "./objects.ts";
+import {
+  deploymentOf,
+  fetchPodLog,
+  podOf,
+  listClusterPods,
+  waitForReadyPods,
+  serviceOf,
+  templateOf,
+  responseTextOf,
+} from "./objects.ts";
 
 const start = (options: ClusterOptions = {}) =>
   startCluster({ paused: true, seed: 1, startTime: new Date("2030-01-01"), ...options });
@@ -38,7 +47,7 @@ describe("objects", () => {
     });
     const { client } = cluster;
     await cluster.apply(deploymentOf(3, "web"));
-    const pods = await readyPods(cluster, 3);
+    const pods = await waitForReadyPods(cluster, 3);
     expect(pods.map(({ spec }) => spec!.nodeName).sort()).toEqual(["node-1", "node-2", "node-3"]);
     await client.delete(resources.deployments, inDefault("web"));
     await cluster.apply([{ apiVersion: "v1", kind: "Namespace", metadata: { name: "team" } }, podOf("a")], {
@@ -46,7 +55,7 @@ describe("objects", () => {
     });
     await client.delete(resources.namespaces, { name: "team" });
     await cluster.waitFor(async () => (await cluster.fetch("/api/v1/namespaces/team")).status === 404);
-    expect(await podsOf(cluster)).toEqual([]);
+    expect(await listClusterPods(cluster)).toEqual([]);
     expect(complaints).toEqual([]);
   });
 
@@ -72,7 +81,7 @@ describe("objects", () => {
     await cluster.clock.advance("6m");
     const correctedAt = cluster.clock.now().getTime();
     await cluster.apply(podOf("web"));
-    await readyPods(cluster, 1);
+    await waitForReadyPods(cluster, 1);
     expect(cluster.clock.now().getTime() - correctedAt).toBeLessThan(2_000);
   });
 
@@ -88,7 +97,7 @@ describe("objects", () => {
     const run = async (seed: number) => {
       await using cluster = await start({ nodes: 3, servers: 3, seed, startTime: new Date(2030, 0) });
       await cluster.apply(deploymentOf(3, "web"));
-      return await readyPods(cluster, 3);
+      return await waitForReadyPods(cluster, 3);
     };
     const first = await run(1);
     expect(await run(1)).toEqual(first);
@@ -118,7 +127,7 @@ describe("the clock", () => {
     await using cluster = await start({ images: { slow: ({ sleep }) => sleep("20s") } });
     await cluster.apply(podOf("slow", {}, { restartPolicy: "Never" }));
     cluster.clock.run(100);
-    await eventually("the end", async () => (await podsOf(cluster))[0]!.status!.phase === "Succeeded");
+    await eventually("the end", async () => (await listClusterPods(cluster))[0]!.status!.phase === "Succeeded");
   });
 });
 
@@ -139,12 +148,12 @@ describe("containers", () => {
       podOf("typo"),
     ]);
     await cluster.clock.advance("1m");
-    expect((await podsOf(cluster)).map(({ status }) => status!.containerStatuses![0]!.state)).toMatchObject([
+    expect((await listClusterPods(cluster)).map(({ status }) => status!.containerStatuses![0]!.state)).toMatchObject([
       { waiting: { reason: "CrashLoopBackOff" } },
       { terminated: { reason: "OOMKilled" } },
       { waiting: { reason: expect.stringContaining("ImagePull") } },
     ]);
-    expect(await logOf(cluster, "crash")).toStartWith("I am crash\nError: no database");
+    expect(await fetchPodLog(cluster, "crash")).toStartWith("I am crash\nError: no database");
   });
 
   test("keep only the end of a long log", async () => {
@@ -153,7 +162,7 @@ describe("containers", () => {
     await using cluster = await start({ images: { loud } });
     await cluster.apply(podOf("loud", {}, { restartPolicy: "Never" }));
     await cluster.clock.advance("1s");
-    const text = await logOf(cluster, "loud");
+    const text = await fetchPodLog(cluster, "loud");
     expect(text).toEndWith(" 2999\n");
     expect(text.length).toBeLessThan(2 ** 20);
   });
@@ -168,7 +177,7 @@ describe("containers", () => {
     };
     await using cluster = await start({ images: { stubborn } });
     await cluster.apply(podOf("stubborn", {}, { initContainers: [{ name: "init", image: "unknown" }] }));
-    await readyPods(cluster, 1);
+    await waitForReadyPods(cluster, 1);
     await cluster.client.delete(resources.pods, inDefault("stubborn"), { gracePeriodSeconds: 5 });
     await cluster.clock.advance("1m");
     expect(seconds).toBe(5);
@@ -177,12 +186,12 @@ describe("containers", () => {
   test("call the API with their token, under RBAC", async () => {
     const curious: Image = async ({ fetch, readFile, log }) => {
       const authorization = `Bearer ${readFile("/var/run/secrets/kubernetes.io/serviceaccount/token")}`;
-      log(await textOf(fetch("https://kubernetes.default/api/v1/secrets", { headers: { authorization } })));
+      log(await responseTextOf(fetch("https://kubernetes.default/api/v1/secrets", { headers: { authorization } })));
     };
     await using cluster = await start({ images: { curious } });
     await cluster.apply(podOf("curious", {}, { restartPolicy: "Never" }));
     await cluster.clock.advance("1s");
-    expect(await logOf(cluster, "curious")).toMatch(/system:serviceaccount:default:default.* cannot list/);
+    expect(await fetchPodLog(cluster, "curious")).toMatch(/system:serviceaccount:default:default.* cannot list/);
   });
 
   test("are scaled by their load", async () => {
@@ -196,7 +205,7 @@ describe("containers", () => {
       deploymentOf(1, "busy", { resources: { requests: { cpu: "100m" } } }),
       { apiVersion: "autoscaling/v2", kind: "HorizontalPodAutoscaler", metadata: { name: "busy" }, spec },
     ]);
-    await readyPods(cluster, 4);
+    await waitForReadyPods(cluster, 4);
   });
 });
 
@@ -213,9 +222,11 @@ describe("the network", () => {
     await cluster.clock.advance("5s");
     await expect(cluster.visit("http://web")).rejects.toThrow("no ready endpoint");
     await cluster.apply(deploymentOf(2, "web", { readinessProbe: { httpGet: { port: 8080 } } }));
-    const names = (await readyPods(cluster, 2)).map(({ metadata }) => `${metadata.name}!`);
+    const names = (await waitForReadyPods(cluster, 2)).map(({ metadata }) => `${metadata.name}!`);
     for (const url of ["http://web", "http://web.default.svc", "http://node-2:30080", "http://shop.example/cart"]) {
-      const answers = Array.from({ length: 20 }, () => textOf(cluster.visit(url, { method: "POST", body: "!" })));
+      const answers = Array.from({ length: 20 }, () =>
+        responseTextOf(cluster.visit(url, { method: "POST", body: "!" })),
+      );
       expect(new Set(await Promise.all(answers))).toEqual(new Set(names));
     }
     expect((await cluster.visit("http://shop.example/other")).status).toBe(404);
@@ -242,15 +253,15 @@ describe("nodes", () => {
   test.each(["kill", "partition"] as const)("after %s of the leader, another one moves its pods", async (fault) => {
     await using cluster = await start({ nodes: 4, servers: 3 });
     await cluster.apply(deploymentOf(4, "web"));
-    await readyPods(cluster, 4);
+    await waitForReadyPods(cluster, 4);
     const former = cluster.leader!;
     former[fault]();
-    await readyPods(cluster, 4, ({ spec }) => spec!.nodeName !== former.name);
+    await waitForReadyPods(cluster, 4, ({ spec }) => spec!.nodeName !== former.name);
     expect(cluster.leader!.name).not.toBe(former.name);
     former.start();
     former.reconnect();
     await cluster.apply(podOf("back", {}, { nodeSelector: { "kubernetes.io/hostname": former.name } }));
-    await readyPods(cluster, 5);
+    await waitForReadyPods(cluster, 5);
   });
 
   test("objects and volumes outlive a loss of power, and watches do not", async () => {
@@ -269,25 +280,25 @@ describe("nodes", () => {
       ),
       serviceOf("counter"),
     ]);
-    await readyPods(cluster, 1);
+    await waitForReadyPods(cluster, 1);
     const watch = await cluster.fetch("/api/v1/pods?watch=true");
     cluster.node("node-1").kill();
     await expect(watch.text()).rejects.toThrow("connection reset");
-    await expect(podsOf(cluster)).rejects.toThrow("no server");
+    await expect(listClusterPods(cluster)).rejects.toThrow("no server");
     cluster.node("node-1").start();
-    expect(await cluster.waitFor(() => textOf(cluster.visit("http://counter")))).toBe("xx x");
+    expect(await cluster.waitFor(() => responseTextOf(cluster.visit("http://counter")))).toBe("xx x");
   });
 
   test("a leader that reaches only a worker is replaced, and the pods of both move", async () => {
     await using cluster = await start({ nodes: 4, servers: 3 });
     await cluster.apply(deploymentOf(4, "web"));
-    await readyPods(cluster, 4);
+    await waitForReadyPods(cluster, 4);
     const minority = [cluster.leader!, cluster.node("node-4")];
     const majority = cluster.nodes.filter((node) => !minority.includes(node));
     for (const node of minority) node.partition(majority);
-    await readyPods(cluster, 4, ({ spec }) => majority.some(({ name }) => name === spec!.nodeName));
+    await waitForReadyPods(cluster, 4, ({ spec }) => majority.some(({ name }) => name === spec!.nodeName));
     for (const node of minority) node.reconnect();
-    await cluster.waitFor(async () => (await podsOf(cluster)).length === 4);
+    await cluster.waitFor(async () => (await listClusterPods(cluster)).length === 4);
     expect(() => minority[0]!.partition(["node-4"] as never)).toThrow("takes a list of nodes");
   });
 
@@ -299,7 +310,7 @@ describe("nodes", () => {
         isSlow && resource === "pods/status" ? new Promise<void>((resolve) => held.push(resolve)) : undefined,
     });
     await cluster.apply(podOf("web"));
-    await readyPods(cluster, 1);
+    await waitForReadyPods(cluster, 1);
     isSlow = true;
     cluster.node("node-1").kill();
     cluster.node("node-1").start();
@@ -308,7 +319,7 @@ describe("nodes", () => {
       await cluster.clock.advance("1s");
     }
     expect(held).toEqual([]);
-    expect((await podsOf(cluster))[0]!.status!.containerStatuses).toMatchObject([
+    expect((await listClusterPods(cluster))[0]!.status!.containerStatuses).toMatchObject([
       { ready: true, restartCount: 1, lastState: { terminated: { exitCode: 137 } } },
     ]);
   });
@@ -318,14 +329,14 @@ describe("nodes", () => {
     await using cluster = await start({ images: { prepare: (container) => prepare(container) } });
     const initContainers = [{ name: "prepare", image: "prepare" }];
     await cluster.apply(podOf("job", {}, { restartPolicy: "OnFailure", initContainers }));
-    await readyPods(cluster, 1);
+    await waitForReadyPods(cluster, 1);
     const exit = Promise.withResolvers<number>();
     prepare = () => exit.promise;
     cluster.node("node-1").kill();
     cluster.node("node-1").start();
     const statusAfter = async (time: string) => {
       await cluster.clock.advance(time);
-      return (await podsOf(cluster))[0]!.status!;
+      return (await listClusterPods(cluster))[0]!.status!;
     };
     const initializing = await statusAfter("20s");
     expect(initializing.initContainerStatuses).toMatchObject([{ ready: false, restartCount: 1 }]);
@@ -337,7 +348,7 @@ describe("nodes", () => {
       { state: { waiting: { reason: "CrashLoopBackOff" } }, lastState: { terminated: { exitCode: 3 } } },
     ]);
     prepare = () => 0;
-    await readyPods(cluster, 1);
+    await waitForReadyPods(cluster, 1);
   });
 
   test("after each reboot, the previous log comes from the preceding run", async () => {
@@ -348,12 +359,12 @@ describe("nodes", () => {
     };
     await using cluster = await start({ images: { counter } });
     await cluster.apply(podOf("counter"));
-    await readyPods(cluster, 1);
+    await waitForReadyPods(cluster, 1);
     for (const reboots of [1, 2]) {
       cluster.node("node-1").kill();
       cluster.node("node-1").start();
-      await readyPods(cluster, 1, ({ status }) => status!.containerStatuses![0]!.restartCount === reboots);
-      expect(await logOf(cluster, "counter", "?previous=true")).toBe(`run ${reboots}\n`);
+      await waitForReadyPods(cluster, 1, ({ status }) => status!.containerStatuses![0]!.restartCount === reboots);
+      expect(await fetchPodLog(cluster, "counter", "?previous=true")).toBe(`run ${reboots}\n`);
     }
   });
 
@@ -363,7 +374,7 @@ describe("nodes", () => {
     await cluster.apply([podOf("web", {}, { nodeName: "node-2" }), serviceOf("web", { type: "NodePort", ports })]);
     await cluster.waitFor(() => cluster.visit("http://node-2:30080"));
     cluster.node("node-2").partition([cluster.node("node-1")]);
-    expect(await textOf(cluster.visit("http://node-2:30080"))).toBe("web");
+    expect(await responseTextOf(cluster.visit("http://node-2:30080"))).toBe("web");
     await expect(cluster.visit("http://node-1:30080")).rejects.toThrow("refused");
   });
 
@@ -380,6 +391,6 @@ describe("nodes", () => {
     await using cluster = await start();
     await cluster.apply(podOf("large", { resources: { requests: { cpu: "10" } } }));
     await cluster.addNode({ name: "big", cpus: 16 });
-    expect((await readyPods(cluster, 1))[0]!.spec!.nodeName).toBe("big");
+    expect((await waitForReadyPods(cluster, 1))[0]!.spec!.nodeName).toBe("big");
   });
 });

@@ -1,7 +1,7 @@
 /** Tests the library features that the playground needs: messages, sockets and Raft members. */
 import { expect, test } from "bun:test";
 import { type ClusterOptions, type Message, startCluster } from "#cmd/library/node.ts";
-import { deploymentOf, podOf, podsOf, readyPods } from "./objects.ts";
+import { deploymentOf, podOf, listClusterPods, waitForReadyPods } from "./objects.ts";
 
 const start = (options: ClusterOptions) => startCluster({ paused: true, seed: 1, ...options });
 const lineOf = ({ from, to, verb, resource }: Message) => `${from.component} → ${to.component}: ${verb} ${resource}`;
@@ -10,7 +10,7 @@ test("the messages trace the steps from a Deployment to a running container", as
   const lines: string[] = [];
   await using cluster = await start({ nodes: 2, onMessage: (message) => void lines.push(lineOf(message)) });
   await cluster.apply(deploymentOf(1, "web"));
-  await readyPods(cluster, 1);
+  await waitForReadyPods(cluster, 1);
   const story = [
     "user → apiserver: patch deployments",
     "apiserver → store: put deployments",
@@ -38,9 +38,9 @@ test("a message that is held has no effect until it is released", async () => {
   await cluster.apply(podOf("web"));
   await arrived.promise;
   await cluster.clock.advance("1s");
-  expect((await podsOf(cluster))[0]!.spec!.nodeName).toBeUndefined();
+  expect((await listClusterPods(cluster))[0]!.spec!.nodeName).toBeUndefined();
   released.resolve();
-  await readyPods(cluster, 1);
+  await waitForReadyPods(cluster, 1);
 });
 
 test("a socket runs a command that takes time, and a refusal is an ApiError", async () => {
@@ -56,7 +56,7 @@ test("a socket runs a command that takes time, and a refusal is an ApiError", as
     },
   });
   await cluster.apply(podOf("web"));
-  await readyPods(cluster, 1);
+  await waitForReadyPods(cluster, 1);
   const open = (pod: string) =>
     cluster.openSocket(`/api/v1/namespaces/default/pods/${pod}/exec?stdout=true&command=a&command=b`, {
       protocol: "v5.channel.k8s.io",
@@ -82,8 +82,10 @@ test("a socket ends when it is closed, and breaks with its server", async () => 
 test("one image can be missing, and only servers that are up have a member of Raft", async () => {
   await using cluster = await start({ nodes: 4, servers: 3, images: { "web:broken": "missing" } });
   await cluster.apply([podOf("a", { image: "web:broken" }), podOf("b", { image: "web:1" })]);
-  await readyPods(cluster, 1, ({ metadata }) => metadata.name === "b");
-  expect((await podsOf(cluster))[0]!.status!.containerStatuses![0]!.state!.waiting!.reason).toMatch(/ImagePull/);
+  await waitForReadyPods(cluster, 1, ({ metadata }) => metadata.name === "b");
+  expect((await listClusterPods(cluster))[0]!.status!.containerStatuses![0]!.state!.waiting!.reason).toMatch(
+    /ImagePull/,
+  );
   cluster.nodes.find(({ raft }) => raft?.role === "follower")!.kill();
   expect(cluster.nodes.flatMap(({ raft }) => raft?.role ?? []).sort()).toEqual(["follower", "leader"]);
 });

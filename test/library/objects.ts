@@ -29,20 +29,20 @@ export const serviceOf = (name: string, spec: object = {}) => ({
   spec: { selector: { app: name }, ports: [{ port: 80, targetPort: 8080 }], ...spec },
 });
 
-export const podsOf = async ({ client }: Cluster): Promise<Pod[]> => (await client.list(resources.pods)).items;
+export const listClusterPods = async ({ client }: Cluster): Promise<Pod[]> => (await client.list(resources.pods)).items;
 
 /** Waits until exactly `count` pods are ready, and all satisfy `accepts`. */
-export const readyPods = (
+export const waitForReadyPods = (
   cluster: Cluster,
   count: number,
   accepts: (pod: Pod) => boolean = () => true,
 ): Promise<Pod[]> =>
   cluster.waitFor(async () => {
-    const ready = (await podsOf(cluster)).filter(({ status }) => isConditionTrue(status?.conditions, "Ready"));
+    const ready = (await listClusterPods(cluster)).filter(({ status }) => isConditionTrue(status?.conditions, "Ready"));
     return ready.length === count && ready.every(accepts) ? ready : undefined;
   });
 
-export const textOf = async (response: Promise<Response>): Promise<string> => (await response).text();
+export const responseTextOf = async (response: Promise<Response>): Promise<string> => (await response).text();
 
-export const logOf = (cluster: Cluster, pod: string, query = ""): Promise<string> =>
-  textOf(cluster.fetch(`/api/v1/namespaces/default/pods/${pod}/log${query}`));
+export const fetchPodLog = (cluster: Cluster, pod: string, query = ""): Promise<string> =>
+  responseTextOf(cluster.fetch(`/api/v1/namespaces/default/pods/${pod}/log${query}`));

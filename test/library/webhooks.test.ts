@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { startCluster } from "#cmd/library/node.ts";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
-import { podOf, readyPods, serviceOf } from "./objects.ts";
+import { podOf, waitForReadyPods, serviceOf } from "./objects.ts";
 
 async function refuse(request: Request): Promise<Response> {
   const { request: asked, ...review } = (await request.json()) as { request: { uid: string } };
@@ -34,7 +34,7 @@ test("a webhook runs in a pod", async () => {
     serviceOf("hook"),
     webhookAt({ service: { namespace: "default", name: "hook", port: 80 } }),
   ]);
-  await readyPods(cluster, 1);
+  await waitForReadyPods(cluster, 1);
   await cluster.clock.advance("1s");
   await expect(cluster.apply(secret)).rejects.toThrow("no secrets here");
 });

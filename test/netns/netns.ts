@@ -3,7 +3,7 @@
  * and no polling. The kernel completes TCP handshakes without an accept. Everything is on one host, so a sent packet
  * has already arrived.
  */
-import { familyOf, formatIpBytes, hostCidr, ipBytes, withoutMapping } from "#lib/base/index.ts";
+import { ipFamilyOf, formatIpBytes, hostCidr, ipBytes, unmapIpv4 } from "#lib/base/index.ts";
 import { dlopen, FFIType, ptr, read, type Pointer } from "bun:ffi";
 import { closeSync, openSync } from "node:fs";
 import { errnoName } from "#lib/linux/index.ts";
@@ -132,7 +132,7 @@ interface ConnectOptions {
 }
 
 const domains = { IPv4: 2, IPv6: 10 } as const;
-const domainOf = (address: string): number => domains[familyOf(address)];
+const domainOf = (address: string): number => domains[ipFamilyOf(address)];
 /** Large enough for an address of either family. */
 const addressBytes = 28;
 const SOCK = { stream: 1 | 0o2000000, datagram: 2 | 0o2000000, raw: 3 | 0o2000000 } as const;
@@ -257,7 +257,7 @@ export class UdpSocket implements Disposable {
 
   /** Consumes a datagram if there is one. */
   get hasDatagram(): boolean {
-    return codeOf(() => this.receiveBytes({ timeoutMs: 1 })) === undefined;
+    return thrownErrorCode(() => this.receiveBytes({ timeoutMs: 1 })) === undefined;
   }
 
   [Symbol.dispose](): void {
@@ -290,13 +290,13 @@ function setTimeouts(fd: number, timeoutMs: number): void {
 function socketAddress(address: string, port: number): Uint8Array {
   const bytes = new Uint8Array(addressBytes);
   bytes.set([domainOf(address), 0, port >> 8, port & 255]);
-  bytes.set(ipBytes(address), familyOf(address) === "IPv4" ? 4 : 8);
+  bytes.set(ipBytes(address), ipFamilyOf(address) === "IPv4" ? 4 : 8);
   return bytes;
 }
 
 function parseSocketAddress(bytes: Uint8Array): { readonly address: string; readonly port: number } {
   const address = bytes[0] === domains.IPv6 ? bytes.subarray(8, 24) : bytes.subarray(4, 8);
-  return { address: withoutMapping(formatIpBytes(address)), port: ((bytes[2] ?? 0) << 8) | (bytes[3] ?? 0) };
+  return { address: unmapIpv4(formatIpBytes(address)), port: ((bytes[2] ?? 0) << 8) | (bytes[3] ?? 0) };
 }
 
 function localAddress(fd: number): { readonly address: string; readonly port: number } {
@@ -324,7 +324,7 @@ export function connectMachines(
     socket.addAddress({ interfaceIndex, address: hostCidr(address) });
     socket.setRoute({ destination: on.subnet, interfaceIndex });
   }
-  if (familyOf(on.subnet) === "IPv6") {
+  if (ipFamilyOf(on.subnet) === "IPv6") {
     // A router sends neighbor solicitations only from its link-local address, which is tentative for a second or two.
     here.setNeighbour({ interfaceIndex: here.link("uplink")!.index, address: on.machineAddress, mac: mac(2) });
     there.setNeighbour({ interfaceIndex: there.link("eth0")!.index, address: on.nodeAddress, mac: mac(1) });
@@ -334,7 +334,7 @@ export function connectMachines(
 }
 
 /** Returns the code of the error that `body` throws, or undefined. */
-export function codeOf(body: () => unknown): string | undefined {
+export function thrownErrorCode(body: () => unknown): string | undefined {
   try {
     body();
     return undefined;

@@ -1,5 +1,5 @@
 /** Creates Services and EndpointSlices with one line each. */
-import { familyOf } from "#lib/base/index.ts";
+import { ipFamilyOf } from "#lib/base/index.ts";
 import type { Service, ServicePort, ServiceSpec } from "#api/types/core.v1.ts";
 import type { EndpointConditions, EndpointHints, EndpointSlice } from "#api/types/discovery.v1.ts";
 
@@ -50,7 +50,7 @@ export function slice(
       uid: `uid-${serviceName}-${options.suffix ?? "1"}`,
       labels: { "kubernetes.io/service-name": serviceName },
     },
-    addressType: options.addressType ?? familyOf(typeof first === "string" ? first : first.address),
+    addressType: options.addressType ?? ipFamilyOf(typeof first === "string" ? first : first.address),
     endpoints: endpoints.map((endpoint) => {
       const { address, conditions, nodeName, hostname, hints } =
         typeof endpoint === "string" ? ({ address: endpoint } as TestEndpoint) : endpoint;

@@ -1,5 +1,5 @@
 /** Each case has ingress-nginx annotations, an equivalent nginx configuration, and requests to send to both. */
-import { basic, type RawRequest } from "../integration/ingress/raw-http.ts";
+import { basicAuthHeader, type RawRequest } from "../integration/ingress/raw-http.ts";
 
 export interface CaseRequest extends RawRequest {
   /** Selects a client certificate from the route's CA, or from another CA. */
@@ -63,7 +63,7 @@ const canary = (source: string, choices: string, usual = "APP") => ({
   location: "proxy_pass http://$chosen;",
 });
 
-export const cases: Readonly<Record<string, AnnotationCase>> = {
+export const annotationCases: Readonly<Record<string, AnnotationCase>> = {
   "an allow list": {
     annotations: { "allowlist-source-range": "127.0.0.2, 127.0.0.8/30" },
     location: "allow 127.0.0.2; allow 127.0.0.8/30; deny all;",
@@ -79,7 +79,9 @@ export const cases: Readonly<Record<string, AnnotationCase>> = {
   "a password": {
     annotations: password,
     location: asksPassword,
-    requests: withHeaders({}, basic("ada:pass"), basic("ada:wrong"), basic("eve:pass"), { authorization: "Basic !" }),
+    requests: withHeaders({}, basicAuthHeader("ada:pass"), basicAuthHeader("ada:wrong"), basicAuthHeader("eve:pass"), {
+      authorization: "Basic !",
+    }),
     statuses: [401, 200, 401, 401, 401],
   },
   "a password from a map, or an address": {
@@ -91,7 +93,7 @@ export const cases: Readonly<Record<string, AnnotationCase>> = {
       "allowlist-source-range": "127.0.0.2",
     },
     location: `satisfy any; allow 127.0.0.2; deny all; ${asksPassword}`,
-    requests: [from(2), from(3), from(3, { headers: basic("ada:pass") })],
+    requests: [from(2), from(3), from(3, { headers: basicAuthHeader("ada:pass") })],
     statuses: [200, 401, 200],
   },
   "an authentication service": {
@@ -363,4 +365,4 @@ export const cases: Readonly<Record<string, AnnotationCase>> = {
 };
 
 /** Debian's nginx has no directive for these. `test/integration/ingress/affinity.test.ts` tests them. */
-export const withoutPeer = /^(affinity|session-cookie-|upstream-hash-by)/;
+export const annotationsNotInNginx = /^(affinity|session-cookie-|upstream-hash-by)/;

@@ -4,31 +4,37 @@
 import { describe, expect, test } from "bun:test";
 import type { TLSSocket } from "node:tls";
 import { nginxPrefix, routeAnnotations } from "#features/ingress/api/routing/index.ts";
-import { type RawResponse, type Reply, type Seen, send, startBackend } from "../integration/ingress/raw-http.ts";
-import { asSecret, makeAuthority, makePair, startTestProxy } from "../integration/ingress/test-proxy.ts";
+import {
+  type RawResponse,
+  type BackendReply,
+  type ReceivedRequest,
+  sendRawRequest,
+  startBackend,
+} from "../integration/ingress/raw-http.ts";
+import { tlsSecretData, createTestCa, createTestKeyPair, startTestProxy } from "../integration/ingress/test-proxy.ts";
 import { until } from "../support/eventually.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { cannotRun } from "../support/skip.ts";
-import { type AnnotationCase, cases, withoutPeer } from "./annotation-cases.ts";
+import { type AnnotationCase, annotationCases, annotationsNotInNginx } from "./annotation-cases.ts";
 import { noNginx, startNginx } from "./nginx.ts";
 
-const authority = await makeAuthority();
+const authority = await createTestCa();
 const pairs = {
-  ada: await makePair("ada", authority),
-  bob: await makePair("bob", authority),
-  stranger: await makePair("ada", await makeAuthority("other")),
-  front: await makePair("a.test", authority),
-  inner: await makePair("inner.test", authority),
+  ada: await createTestKeyPair("ada", authority),
+  bob: await createTestKeyPair("bob", authority),
+  stranger: await createTestKeyPair("ada", await createTestCa("other")),
+  front: await createTestKeyPair("a.test", authority),
+  inner: await createTestKeyPair("inner.test", authority),
 };
 const hash = "{SHA}" + new Bun.CryptoHasher("sha1").update("pass").digest("base64");
 
-function replyOfApplication({ target }: Seen): Reply | undefined {
+function replyOfApplication({ target }: ReceivedRequest): BackendReply | undefined {
   const headers = { location: "http://inner.test/new", "set-cookie": "id=1; Domain=inner.test; Path=/a" };
   if (target === "/moved") return { status: 302, headers };
   return target.startsWith("/silent") ? undefined : {};
 }
 
-function replyOfService({ headers }: Seen): Reply {
+function replyOfService({ headers }: ReceivedRequest): BackendReply {
   const status = { "user=ada": 202, "user=eve": 403, "user=bug": 404 }[headers["cookie"] ?? ""] ?? 401;
   return { status, body: "", headers: { "x-user": "ada", "set-cookie": "fresh=1", "www-authenticate": "Bearer" } };
 }
@@ -64,8 +70,8 @@ function httpBlockOf({ http = "", server = "", location = "", path }: Annotation
 async function compare(given: AnnotationCase): Promise<void> {
   await using stack = new AsyncDisposableStack();
   const secure = { ...pairs.inner, ca: authority.certificate, requestCert: true, rejectUnauthorized: false };
-  const clients = new Map<Seen, string>();
-  const noteClient = (seen: Seen): Reply => {
+  const clients = new Map<ReceivedRequest, string>();
+  const noteClient = (seen: ReceivedRequest): BackendReply => {
     const socket = seen.socket as TLSSocket & { readonly servername: string | false };
     clients.set(
       seen,
@@ -85,8 +91,8 @@ async function compare(given: AnnotationCase): Promise<void> {
   front.data("Secret", "users", { auth: `ada:${hash}` });
   front.data("Secret", "map", { ada: hash });
   front.data("Secret", "ca", { "ca.crt": authority.certificate });
-  front.data("Secret", "client", { ...asSecret(pairs.ada), "ca.crt": authority.certificate });
-  front.data("Secret", "front", asSecret(pairs.front));
+  front.data("Secret", "client", { ...tlsSecretData(pairs.ada), "ca.crt": authority.certificate });
+  front.data("Secret", "front", tlsSecretData(pairs.front));
   front.data("ConfigMap", "extra", { "X-Extra": "yes" });
   const rule = { host: "a.test", path: given.path ?? "/", pathType: "ImplementationSpecific" };
   front.route("main", {
@@ -143,7 +149,7 @@ async function compare(given: AnnotationCase): Promise<void> {
     const details: unknown[] = [];
     for (const { as, ...request } of given.requests) {
       const tls = as ? pairs[as] : request.tls;
-      const sent = send(tls ? ports.tlsPort : ports.port, { ...request, ...(tls && { tls }) });
+      const sent = sendRawRequest(tls ? ports.tlsPort : ports.port, { ...request, ...(tls && { tls }) });
       // This request stays open while the later ones run.
       const held = () => until(() => backends.APP.seen.length > 0).then(() => ({ status: 0, headers: {} }));
       const { status, headers } = await (request.target === "/silent" ? held() : sent);
@@ -162,13 +168,13 @@ async function compare(given: AnnotationCase): Promise<void> {
 }
 
 describe.skipIf(cannotRun(noNginx))("kubun agrees with nginx", () => {
-  test.each(Object.entries(cases))("on %s", (_, given) => compare(given));
+  test.each(Object.entries(annotationCases))("on %s", (_, given) => compare(given));
 });
 
 test("each honored annotation has a case", () => {
-  const compared = Object.values(cases).flatMap(({ annotations, canary }) =>
+  const compared = Object.values(annotationCases).flatMap(({ annotations, canary }) =>
     Object.keys({ ...annotations, ...canary, ...(canary && { canary }) }),
   );
   const honored = routeAnnotations[nginxPrefix]!.flatMap(({ names, outcome }) => (outcome === "honored" ? names : []));
-  expect(honored.filter((name) => !compared.includes(name) && !withoutPeer.test(name))).toEqual([]);
+  expect(honored.filter((name) => !compared.includes(name) && !annotationsNotInNginx.test(name))).toEqual([]);
 });

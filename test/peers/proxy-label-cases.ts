@@ -1,10 +1,10 @@
 /** Projects with Traefik and Caddy labels, and what the real proxies answer. `proxy-labels.test.ts` checks the answers. */
-import type { Texts } from "#features/compose/api/model.ts";
+import type { StringMapping } from "#features/compose/api/model.ts";
 
 export interface LabelCase {
   readonly name: string;
   /** The labels of each service in the project `shop`. Every service listens on `backendPort`. */
-  readonly services: Readonly<Record<string, Texts>>;
+  readonly services: Readonly<Record<string, StringMapping>>;
   /**
    * By URL: the service that answers an anonymous client outside all allow lists, `denied` for 401 and 403, `redirect`,
    * or `none`.
@@ -16,7 +16,7 @@ export interface LabelCase {
 
 export const backendPort = 18_431;
 
-const router = (name: string, rule: string, more: Texts = {}): Texts =>
+const router = (name: string, rule: string, more: StringMapping = {}): StringMapping =>
   Object.fromEntries(
     Object.entries({ rule, entrypoints: "websecure", tls: "true", ...more }).map(([key, value]) => [
       `traefik.http.routers.${name}.${key}`,
@@ -32,7 +32,7 @@ const middlewares = {
   "traefik.http.middlewares.depth.ipallowlist.sourcerange": "127.0.0.1",
   "traefik.http.middlewares.depth.ipallowlist.ipstrategy.depth": "1",
 };
-const site = (label: string, address: string, more: Texts = {}): Texts => ({
+const site = (label: string, address: string, more: StringMapping = {}): StringMapping => ({
   [label]: address,
   [`${label}.reverse_proxy`]: `{{upstreams ${backendPort}}}`,
   ...more,
@@ -180,7 +180,7 @@ export const caddyCases: readonly LabelCase[] = [
 ];
 
 /** Unlike `URL`, keeps the path as it is written. */
-export function partsOf(url: string) {
+export function splitRawUrl(url: string) {
   const [, scheme, host, target] = /^(\w+):\/\/([^/]+)(.*)$/.exec(url)!;
   return { isSecure: scheme === "https", host: host!, target: target! };
 }

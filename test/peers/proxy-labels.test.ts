@@ -9,7 +9,7 @@ import { freePorts } from "../support/free-ports.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { serve } from "./nginx.ts";
-import { backendPort, caddyCases, type LabelCase, partsOf, traefikCases } from "./proxy-label-cases.ts";
+import { backendPort, caddyCases, type LabelCase, splitRawUrl, traefikCases } from "./proxy-label-cases.ts";
 
 const addressOf = (index: number): string => `127.0.1.${index + 1}`;
 
@@ -23,7 +23,7 @@ function startBackends({ services }: LabelCase): Disposable {
 async function answersOf({ answers }: LabelCase, ports: { readonly http: number; readonly https: number }) {
   const outcomes: Readonly<Record<string, string>> = { 302: "redirect", 401: "denied", 403: "denied", 404: "none" };
   const ask = async (url: string) => {
-    const { isSecure } = partsOf(url);
+    const { isSecure } = splitRawUrl(url);
     const proxy = ["--noproxy", "*", "--connect-to", `::127.0.0.1:${isSecure ? ports.https : ports.http}`];
     const { stdout } = await run(["curl", "-sk", "--path-as-is", "-w", "%{http_code}", ...proxy, url]);
     return [url, outcomes[stdout.slice(-3)] ?? stdout.replace(/200$/, "")] as const;

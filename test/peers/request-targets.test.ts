@@ -4,7 +4,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { findGo } from "#scripts/go-programs.ts";
 import { mustRun } from "#scripts/run.ts";
-import { send } from "../integration/ingress/raw-http.ts";
+import { sendRawRequest } from "../integration/ingress/raw-http.ts";
 import { startTestProxy } from "../integration/ingress/test-proxy.ts";
 import { freePort } from "../support/free-ports.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -73,7 +73,7 @@ describe.skipIf(cannotRun(noNginx))("the path that a backend understands", () =>
     let served = 0;
     const property = fc.asyncProperty(targets, async (target) => {
       for (const [host, isAllowed] of Object.entries(mayBe)) {
-        const { status, text } = await send(front.port, { host, target: target.replace("a.test", host) });
+        const { status, text } = await sendRawRequest(front.port, { host, target: target.replace("a.test", host) });
         if (status !== 200) continue;
         served++;
         expect([host, text.split("\0").filter((path) => !isAllowed(path))]).toEqual([host, []]);

@@ -8,7 +8,7 @@ import fc from "fast-check";
 import { findGo } from "#scripts/go-programs.ts";
 import { installedPythonPackages } from "#scripts/python-packages.ts";
 import { mustRun } from "#scripts/run.ts";
-import { send } from "../integration/ingress/raw-http.ts";
+import { sendRawRequest } from "../integration/ingress/raw-http.ts";
 import { address, startTestProxy } from "../integration/ingress/test-proxy.ts";
 import { freePort } from "../support/free-ports.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -143,12 +143,12 @@ describe.skipIf(cannotRun(!packages && "uvicorn and gunicorn are not installed")
       const property = fc.asyncProperty(fc.array(attacks, { minLength: 20, maxLength: 20 }), async (batch) => {
         await Promise.all(batch.map((attack) => sendAttack(front.port, attack)));
         const targets = batch.map(() => `/slow/victim-${victims++}`);
-        const responses = await Promise.all(targets.map((target) => send(front.port, { target })));
+        const responses = await Promise.all(targets.map((target) => sendRawRequest(front.port, { target })));
         expect(responses.map(({ text }) => text)).toEqual(targets);
         expect(await Bun.file(log).text()).not.toContain("/admin");
       });
       await fc.assert(property, { numRuns: 25, endOnFailure: true, examples: [[[upgradeWithBody]]] });
-      await send(front.port, { target: "/admin/control", from: "127.0.0.2" });
+      await sendRawRequest(front.port, { target: "/admin/control", from: "127.0.0.2" });
       expect((await Bun.file(log).text()).split("\n")).toContainValues(["/admin/control", "/slow", "/fast"]);
     },
   );

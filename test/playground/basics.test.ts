@@ -1,12 +1,12 @@
 /** Follows upstream's Kubernetes Basics tutorial, https://kubernetes.io/docs/tutorials/kubernetes-basics/. */
 import { expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
-import { Headless } from "./headless.ts";
+import { HeadlessLearner } from "./headless.ts";
 
 const app = "kubernetes-bootcamp";
 
 test("the commands of Kubernetes Basics work in the terminal", async () => {
-  await using learner = await Headless.open({ lesson: "free-play" });
+  await using learner = await HeadlessLearner.open({ lesson: "free-play" });
   const type = (line: string) => learner.type(line);
   const awaitOutput = (line: string, text: string) =>
     eventually(`${line} prints ${text}`, async () => (await type(line)).includes(text), 20_000);
@@ -62,7 +62,7 @@ test("the commands of Kubernetes Basics work in the terminal", async () => {
 });
 
 test("kubectl run opens a shell or prints a command's output, and --rm deletes the pod", async () => {
-  await using learner = await Headless.open({ lesson: "free-play" });
+  await using learner = await HeadlessLearner.open({ lesson: "free-play" });
   await learner.type("kubectl run -it --rm box --image busybox --restart Never -- sh");
   expect(await learner.type("hostname")).toBe("box\n");
   expect(await learner.type("exit")).toContain('pod "box" deleted');

@@ -1,35 +1,35 @@
 /** Tests the built playground in Chromium. Set KUBUN_SCREENSHOTS to a directory to save a screenshot of each page. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lessons } from "#playground/lessons/index.ts";
-import { fragmentOf } from "#playground/scenario.ts";
+import { scenarioToFragment } from "#playground/scenario.ts";
 import { buildPlayground } from "#scripts/playground/site.ts";
 import { cachedTool } from "#scripts/tools.ts";
 import { accessibilityViolations, type Browser, launchBrowser } from "../support/browser.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { solutions } from "./solutions.ts";
-import { servePlainly, Tab } from "./tab.ts";
+import { serveStaticFiles, PlaygroundTab } from "./tab.ts";
 
 const timeoutMs = 180_000;
 
-async function keepPicture({ page }: Tab, name: string): Promise<void> {
+async function keepPicture({ page }: PlaygroundTab, name: string): Promise<void> {
   const folder = process.env["KUBUN_SCREENSHOTS"];
   if (folder) await page.screenshot({ path: `${folder}/${name}.png`, animations: "disabled" });
 }
 
 describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
   let browser: Browser;
-  let server: ReturnType<typeof servePlainly>;
+  let server: ReturnType<typeof serveStaticFiles>;
   beforeAll(async () => {
-    server = servePlainly(await buildPlayground());
+    server = serveStaticFiles(await buildPlayground());
     browser = await launchBrowser(cachedTool("chromium")!, ["--host-resolver-rules=MAP school.test 127.0.0.1"]);
   }, timeoutMs);
   afterAll(async () => {
     await browser.close();
     await server[Symbol.asyncDispose]();
   });
-  const open = (fragment: string, options?: Parameters<typeof Tab.open>[2]) =>
-    Tab.open(browser, server.url + fragment, options);
+  const open = (fragment: string, options?: Parameters<typeof PlaygroundTab.open>[2]) =>
+    PlaygroundTab.open(browser, server.url + fragment, options);
 
   describe.each(["en", "ko"] as const)("in %s", (locale) => {
     test.each(lessons.map((lesson) => [lesson.id, lesson] as const))(
@@ -120,14 +120,17 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
   test(
     "a link carries files, objects and nodes, also over plain HTTP",
     async () => {
-      await using first = await Tab.open(browser, `${server.url.replace("127.0.0.1", "school.test")}#workloads`);
+      await using first = await PlaygroundTab.open(
+        browser,
+        `${server.url.replace("127.0.0.1", "school.test")}#workloads`,
+      );
       expect(await first.page.evaluate("isSecureContext")).toBeFalse();
       await first.press("addNode");
       await first.edit("statefulset.yaml", "replicas: 1", "replicas: 2");
       await first.type("kubectl apply -f .");
       await first.button(first.t.share).click();
       await first.page.getByText(first.t.linkReady).waitFor();
-      await using second = await Tab.open(browser, first.page.url());
+      await using second = await PlaygroundTab.open(browser, first.page.url());
       await second.page.locator(".pod", { hasText: /db-1.*Running/ }).waitFor();
       await second.page.locator('[data-node="node-4"] .pod', { hasText: "collector-" }).waitFor();
       expect(await second.type("cat statefulset.yaml")).toContain("replicas: 2");
@@ -154,7 +157,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
           await Promise.try(attempt).then(() => console.log(name, "works"), () => console.log(name, "refused"));
         console.log("origin", origin, typeof parent, typeof localStorage, "<img src=x>");
         for (;;);`;
-      await using tab = await open(fragmentOf({ lesson: "free-play", files: { "x.js": attack } })!);
+      await using tab = await open(scenarioToFragment({ lesson: "free-play", files: { "x.js": attack } })!);
       await tab.page.getByText(tab.t.sharedNote).waitFor();
       expect(tab.page.frames()).toHaveLength(1);
       await tab.submit("x.js");

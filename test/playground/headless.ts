@@ -2,26 +2,26 @@
 import { expect } from "bun:test";
 import { startCluster } from "#cmd/library/node.ts";
 import { systemClock } from "#lib/base/io.ts";
-import { type Picture, Session, type Steps } from "#playground/engine/index.ts";
+import { type ClusterDiagram, PlaygroundSession, type SlowMotionSteps } from "#playground/engine/index.ts";
 import { lessonWithId } from "#playground/lessons/index.ts";
 import type { Scenario } from "#playground/scenario.ts";
 import { eventually, until } from "../support/eventually.ts";
 import type { Learner } from "./solutions.ts";
 
-export class Headless implements Learner {
-  session!: Session;
-  picture!: Picture;
-  steps: Steps = { current: undefined, passed: [] };
+export class HeadlessLearner implements Learner {
+  session!: PlaygroundSession;
+  picture!: ClusterDiagram;
+  steps: SlowMotionSteps = { current: undefined, passed: [] };
   metCount = 0;
   output = "";
   files: Record<string, string> = {};
   script: Worker | undefined;
   #isSlow = false;
 
-  static async open(scenario: Scenario): Promise<Headless> {
-    const self = new Headless();
+  static async open(scenario: Scenario): Promise<HeadlessLearner> {
+    const self = new HeadlessLearner();
     self.files = { ...(scenario.files ?? lessonWithId(scenario.lesson).files) };
-    self.session = await Session.start({
+    self.session = await PlaygroundSession.start({
       startCluster,
       realClock: systemClock,
       scenario,

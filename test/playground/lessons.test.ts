@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { blocksOf, lessons, spansOf, type Text } from "#playground/lessons/index.ts";
-import { Headless } from "./headless.ts";
+import { parseMarkdownBlocks, lessons, parseMarkdownSpans, type LocalizedText } from "#playground/lessons/index.ts";
+import { HeadlessLearner } from "./headless.ts";
 import { solutions } from "./solutions.ts";
 
 const withTask = lessons.filter(({ goals }) => goals.length > 0);
@@ -8,7 +8,7 @@ const withTask = lessons.filter(({ goals }) => goals.length > 0);
 test.each(withTask.map((lesson) => [lesson.id, lesson] as const))(
   "the lesson %s refuses a wrong solution, and accepts the right one",
   async (id, { goals }) => {
-    await using learner = await Headless.open({ lesson: id });
+    await using learner = await HeadlessLearner.open({ lesson: id });
     await learner.stayAt(0);
     await solutions[id]!(learner);
     await learner.reach(goals.length);
@@ -17,9 +17,9 @@ test.each(withTask.map((lesson) => [lesson.id, lesson] as const))(
 
 describe("texts", () => {
   const commandsOf = (text: string) =>
-    blocksOf(text).flatMap((block) => (block.type === "commands" ? block.lines : []));
-  const codeOf = (text: string) => spansOf(text).flatMap((span) => (span.type === "code" ? span.text : []));
-  const texts = lessons.flatMap(({ title, text, hint, goals }): Text[] => [
+    parseMarkdownBlocks(text).flatMap((block) => (block.type === "commands" ? block.lines : []));
+  const codeOf = (text: string) => parseMarkdownSpans(text).flatMap((span) => (span.type === "code" ? span.text : []));
+  const texts = lessons.flatMap(({ title, text, hint, goals }): LocalizedText[] => [
     title,
     text,
     ...goals,

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { resources, startCluster } from "#cmd/library/node.ts";
 import { pruneEvents } from "#playground/engine/tab-limits.ts";
-import { limits } from "#playground/scenario.ts";
+import { playgroundLimits } from "#playground/scenario.ts";
 import { eventually, until } from "../support/eventually.ts";
-import { Headless } from "./headless.ts";
+import { HeadlessLearner } from "./headless.ts";
 
 test("the terminal is outside of the cluster, and says what to do about each mistake", async () => {
-  await using learner = await Headless.open({ lesson: "real-cluster" });
+  await using learner = await HeadlessLearner.open({ lesson: "real-cluster" });
   await learner.type("kubectl rollout status deployment/shop");
   expect(await learner.type("curl shop.localhost")).toContain("I am shop-");
   const mistakes = {
@@ -25,7 +25,7 @@ test("the terminal is outside of the cluster, and says what to do about each mis
 });
 
 test("output becomes a file, ages follow the clock of the cluster, and a watch can be interrupted", async () => {
-  await using learner = await Headless.open({ lesson: "config" });
+  await using learner = await HeadlessLearner.open({ lesson: "config" });
   await learner.type("kubectl get configmap page -o yaml > page.yaml");
   expect(learner.files["page.yaml"]).toContain("Closed");
   for (let minute = 0; minute < 3; minute++) await learner.press("skipMinute");
@@ -38,19 +38,21 @@ test("output becomes a file, ages follow the clock of the cluster, and a watch c
 });
 
 test("the pods of a tab are limited, and an Event reports it", async () => {
-  await using learner = await Headless.open({ lesson: "real-cluster" });
+  await using learner = await HeadlessLearner.open({ lesson: "real-cluster" });
   await learner.type("kubectl cordon node-1 node-2 node-3; kubectl scale deployment shop --replicas 100000");
   const isLimited = async () => (await learner.type("kubectl get replicasets -o yaml")).includes("is limited to");
   await eventually("the limit is reached", isLimited, 300_000);
   await learner.press("skipMinute");
-  expect((await learner.type("kubectl get pods --no-headers")).split("\n").length).toBeLessThan(1.1 * limits.pods);
+  expect((await learner.type("kubectl get pods --no-headers")).split("\n").length).toBeLessThan(
+    1.1 * playgroundLimits.pods,
+  );
 });
 
 test("only the newest Events are kept", async () => {
   await using cluster = await startCluster({ paused: true });
   const { client } = cluster;
   await client.raw("/api/v1/namespaces/default/events", { method: "DELETE" });
-  const names = Array.from({ length: limits.events + 5 }, (_, at) => `event-${1000 + at}`);
+  const names = Array.from({ length: playgroundLimits.events + 5 }, (_, at) => `event-${1000 + at}`);
   for (const name of names)
     await client.create(resources.events, {
       metadata: { namespace: "default", name },
@@ -61,7 +63,7 @@ test("only the newest Events are kept", async () => {
 });
 
 test("a script that floods the cluster is stopped", async () => {
-  await using learner = await Headless.open({
+  await using learner = await HeadlessLearner.open({
     lesson: "pod",
     files: { "a.js": "for (let i = 0; i < 5000; i++) console.log(i)" },
   });
@@ -73,11 +75,11 @@ test("a script that floods the cluster is stopped", async () => {
 test.each(["volumes", "config", "rbac", "workloads", "controller", "service"])(
   "a new cluster accepts all shared objects of the lesson %s",
   async (lesson) => {
-    await using first = await Headless.open({ lesson });
+    await using first = await HeadlessLearner.open({ lesson });
     await first.type("kubectl apply -f .; kubectl label node node-2 a=b");
     await first.press("skipMinute");
     const shared = await first.session.share();
-    await using second = await Headless.open({ lesson, ...shared });
+    await using second = await HeadlessLearner.open({ lesson, ...shared });
     expect(second.output).toBe("");
     const namesOf = ({ objects }: typeof shared) =>
       objects!.map((each) =>

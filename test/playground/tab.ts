@@ -9,7 +9,7 @@ import { eventually } from "../support/eventually.ts";
 import type { Learner } from "./solutions.ts";
 
 /** Serves files under a path without kubun's headers, like a plain web server. */
-export function servePlainly({
+export function serveStaticFiles({
   files,
 }: WebAssets): { readonly url: string; readonly requests: string[] } & AsyncDisposable {
   const requests: string[] = [];
@@ -27,7 +27,7 @@ export function servePlainly({
   return { url: `${server.url.href}some/folder/`, requests, [Symbol.asyncDispose]: () => server.stop(true) };
 }
 
-export class Tab implements Learner {
+export class PlaygroundTab implements Learner {
   readonly page: Page;
   readonly t: Texts;
   /** Script errors and requests to other hosts. */
@@ -45,7 +45,7 @@ export class Tab implements Learner {
     const { origin, hash } = new URL(url);
     const page = await browser.newPage({ viewport: { width: 1400, height: 900 }, locale: "en", ...options });
     page.setDefaultTimeout(90_000);
-    const tab = new Tab(page, options.locale ?? "en", hash.slice(1));
+    const tab = new PlaygroundTab(page, options.locale ?? "en", hash.slice(1));
     page.on("pageerror", (error) => tab.faults.push(error.stack ?? error.message));
     page.on("console", (message) => message.type() === "error" && tab.faults.push(message.text()));
     page.on(

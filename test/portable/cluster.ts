@@ -6,7 +6,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { type Client, createClient, resourceReferences } from "#api/client/index.ts";
 import { resources } from "#api/index.ts";
 import { createApiServer, type UserInfo } from "#apiserver/index.ts";
-import { additions } from "#cmd/agent/api-server.ts";
+import { apiServerAdditions } from "#cmd/agent/api-server.ts";
 import { controllerSet } from "#cmd/agent/controllers.ts";
 import { startScheduler } from "#control/scheduler/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
@@ -27,7 +27,7 @@ const apiServer = await createApiServer({
   world,
   storage,
   resources,
-  additions,
+  additions: apiServerAdditions,
   serviceAccounts: { issuer: "https://kubernetes.default.svc", privateKeyPem: privateKey, publicKeyPem: publicKey },
   serviceCidr: "10.43.0.0/16",
   nodePortRange: { first: 30_000, last: 32_767 },

@@ -2,15 +2,15 @@
  * Raft members in one process, for the scripts of test/testdata/raft. Messages wait in one queue and are delivered in
  * order, unless a partition drops them. Each command returns its transcript.
  */
-import { Sessions } from "#store/member/consensus/sessions.ts";
-import { none, Raft } from "#store/raft/index.ts";
+import { ProposalSessions } from "#store/member/consensus/sessions.ts";
+import { noMemberId, Raft } from "#store/raft/index.ts";
 import type {
   Configuration,
   Entry,
   HardState,
   MemberId,
   Message,
-  Persist,
+  PersistBatch,
   Ready,
   SnapshotMeta,
 } from "#store/raft/index.ts";
@@ -22,14 +22,14 @@ interface Member {
   snapshot: SnapshotMeta | undefined;
   /** The configuration before the first log entry. */
   readonly configuration: Configuration;
-  sessions: Sessions;
+  sessions: ProposalSessions;
   /** A write that is blocked on a stuck disk. */
-  held: Persist | undefined;
+  held: PersistBatch | undefined;
   /** Data of applied entries, in order. */
   applied: string[];
 }
 
-const empty: HardState = { term: 0, vote: none, commit: 0 };
+const empty: HardState = { term: 0, vote: noMemberId, commit: 0 };
 
 export class Cluster {
   readonly #members = new Map<MemberId, Member>();
@@ -134,7 +134,11 @@ export class Cluster {
       case "forget":
         // The same, but the member knows that its disk may have lost entries.
         this.#member(first).entries = this.#member(first).entries.filter(({ index }) => index < second);
-        this.#member(first).hardState = { term: this.#member(first).entries.at(-1)?.term ?? 0, vote: none, commit: 0 };
+        this.#member(first).hardState = {
+          term: this.#member(first).entries.at(-1)?.term ?? 0,
+          vote: noMemberId,
+          commit: 0,
+        };
         this.#restart(first, true);
         break;
       case "drop":
@@ -176,7 +180,7 @@ export class Cluster {
   #create(ids: readonly MemberId[], configuration: Configuration): void {
     for (const id of ids) {
       const durable = { hardState: empty, entries: [], snapshot: undefined, configuration };
-      const volatile = { held: undefined, applied: [], sessions: new Sessions() };
+      const volatile = { held: undefined, applied: [], sessions: new ProposalSessions() };
       this.#members.set(id, { ...durable, ...volatile, raft: this.#start(id, durable) });
     }
   }
@@ -205,7 +209,7 @@ export class Cluster {
     const from = (member.snapshot?.index ?? 0) + 1;
     member.raft = this.#start(id, { ...member, entries: member.entries.filter(({ index }) => index >= from) }, mayLack);
     member.applied = [];
-    member.sessions = new Sessions();
+    member.sessions = new ProposalSessions();
     member.held = undefined;
     this.#stuck.delete(id);
     this.#network = this.#network.filter(({ to }) => to !== id);
@@ -289,7 +293,7 @@ export class Cluster {
     }
   }
 
-  #write(id: MemberId, member: Member, persist: Persist): void {
+  #write(id: MemberId, member: Member, persist: PersistBatch): void {
     member.held = undefined;
     if (persist.snapshot !== undefined) {
       member.snapshot = persist.snapshot;
@@ -315,7 +319,7 @@ export class Cluster {
   #status(id: MemberId): void {
     const status = this.#raft(id).status();
     const { role, term, leader, committed, lastIndex, lastTerm, progress, transferTo, isRecovering } = status;
-    const transfer = transferTo === none ? "" : ` handing over to ${transferTo}`;
+    const transfer = transferTo === noMemberId ? "" : ` handing over to ${transferTo}`;
     const position = `committed ${committed} last ${lastIndex}/${lastTerm}`;
     const recovering = isRecovering ? " recovering" : "";
     this.#say(`${id}: ${role} term ${term} leader ${leader} ${position}${transfer}${recovering}`);

@@ -4,9 +4,9 @@
  * Raft thesis (§3.2) are checked after each step. The seed determines how often each event happens.
  */
 import { assert } from "#lib/base/index.ts";
-import { isSettled, Sessions } from "#store/member/consensus/sessions.ts";
+import { isProposalResolved, ProposalSessions } from "#store/member/consensus/sessions.ts";
 import type { SavedSession } from "#store/member/consensus/sessions.ts";
-import { isMembershipOf, members, Raft } from "#store/raft/index.ts";
+import { isMembershipOf, memberIdsOf, Raft } from "#store/raft/index.ts";
 import type {
   Configuration,
   Entry,
@@ -14,7 +14,7 @@ import type {
   MemberId,
   Membership,
   Message,
-  Persist,
+  PersistBatch,
   SnapshotMeta,
 } from "#store/raft/index.ts";
 import { seededRandom } from "../conformance/storage/harness.ts";
@@ -40,11 +40,11 @@ interface Node extends Durable {
   raft: Raft;
   /** The number of starts so far. */
   run: number;
-  writing: Persist | undefined;
+  writing: PersistBatch | undefined;
   /** Chance that a write completes when it may. */
   readonly diskSpeed: number;
   applied: number;
-  sessions: Sessions;
+  sessions: ProposalSessions;
   /** Committed entries were checked up to this index. */
   seenCommit: number;
   /** Snapshots that arrived and are not installed yet. */
@@ -88,7 +88,7 @@ const usualWeights = {
 
 type Action = keyof typeof usualWeights;
 
-export interface Counts {
+export interface RaftEventCounts {
   commits: number;
   leaders: number;
   crashes: number;
@@ -102,7 +102,7 @@ export interface Counts {
   copies: number;
 }
 
-export const noCounts = (): Counts => ({
+export const zeroEventCounts = (): RaftEventCounts => ({
   commits: 0,
   leaders: 0,
   crashes: 0,
@@ -136,7 +136,7 @@ export class RandomHistory {
   readonly #weights: readonly (readonly [Action, number])[];
   readonly #appendSizeMaxBytes: number;
   readonly #hintDoubt: number;
-  readonly counts = noCounts();
+  readonly counts = zeroEventCounts();
 
   constructor(seed: number) {
     this.#random = seededRandom(seed);
@@ -245,7 +245,7 @@ export class RandomHistory {
     assert(leader !== undefined, "no leader after all faults ended");
     const { configuration } = leader.raft.status();
     assert(configuration.voters.length === 1, "a membership change is not complete after all faults ended");
-    const ends = members(configuration).map((id) => this.#node(id).applied);
+    const ends = memberIdsOf(configuration).map((id) => this.#node(id).applied);
     assert(new Set(ends).size === 1, `members applied different numbers of entries: ${ends.join(" ")}`);
     assert(this.#history.get(ends[0]!)?.endsWith("last@0.0.0.0") === true, "the last proposal was not committed");
   }
@@ -276,7 +276,7 @@ export class RandomHistory {
       writing: undefined,
       applied: meta?.index ?? 0,
       seenCommit: meta?.index ?? 0,
-      sessions: Sessions.restore(durable.snapshot?.sessions ?? []),
+      sessions: ProposalSessions.restore(durable.snapshot?.sessions ?? []),
       received: [],
       reads: new Map<number, number>(),
       pending: new Map<number, Uint8Array>(),
@@ -372,7 +372,9 @@ export class RandomHistory {
     const { configuration } = raft.status();
     let voters = [...(configuration.voters[0] ?? [])];
     let learners = [...configuration.learners];
-    const spare = Array.from({ length: idMax }, (_, i) => i + 1).filter((id) => !members(configuration).includes(id));
+    const spare = Array.from({ length: idMax }, (_, i) => i + 1).filter(
+      (id) => !memberIdsOf(configuration).includes(id),
+    );
     if (this.#random() < 0.5) learners.push(...spare.filter(() => this.#random() < 0.4));
     const promoted = learners.filter(() => this.#random() < 0.5);
     const removed = voters.filter(() => this.#random() < 0.3);
@@ -447,9 +449,9 @@ export class RandomHistory {
     this.#store(node, persist);
     if (persist.snapshot !== undefined) {
       node.applied = persist.snapshot.index;
-      node.sessions = Sessions.restore(node.snapshot!.sessions);
+      node.sessions = ProposalSessions.restore(node.snapshot!.sessions);
       for (const sequence of node.pending.keys()) {
-        if (isSettled(node.sessions.get(id), { run: node.run, sequence })) node.pending.delete(sequence);
+        if (isProposalResolved(node.sessions.get(id), { run: node.run, sequence })) node.pending.delete(sequence);
       }
     }
     this.#send(persist.messages);
@@ -457,7 +459,7 @@ export class RandomHistory {
     this.#checkConfiguration(node);
   }
 
-  #store(node: Node, persist: Persist): void {
+  #store(node: Node, persist: PersistBatch): void {
     const { snapshot } = persist;
     node.past.push({ hardState: node.hardState, entries: node.entries, snapshot: node.snapshot });
     if (node.past.length > forgottenWritesMax) node.past.shift();

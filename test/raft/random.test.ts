@@ -1,13 +1,13 @@
 /** Random histories of Raft (history.ts). `SEED=n` repeats one history, `SEEDS=n` runs more of them, from `FROM` on. */
 import { expect, test } from "bun:test";
-import { noCounts, RandomHistory } from "./history.ts";
-import type { Counts } from "./history.ts";
+import { zeroEventCounts, RandomHistory } from "./history.ts";
+import type { RaftEventCounts } from "./history.ts";
 import { firstSeed } from "../support/seed.ts";
 
 const { SEED, SEEDS, FROM } = process.env;
 const first = Number(SEED ?? FROM ?? firstSeed);
 const count = SEED === undefined ? Number(SEEDS ?? 150) : 1;
-const leastPerHistory: Partial<Counts> = {
+const leastPerHistory: Partial<RaftEventCounts> = {
   commits: 15,
   leaders: 2,
   crashes: 5,
@@ -22,13 +22,13 @@ const leastPerHistory: Partial<Counts> = {
 };
 
 test(`${count} random histories are safe, and all members agree at the end`, () => {
-  const total = noCounts();
+  const total = zeroEventCounts();
   for (let seed = first; seed < first + count; seed++) {
     try {
       const history = new RandomHistory(seed);
       for (let step = 0; step < 8_000; step++) history.step();
       history.heal();
-      for (const name of Object.keys(total) as (keyof Counts)[]) total[name] += history.counts[name];
+      for (const name of Object.keys(total) as (keyof RaftEventCounts)[]) total[name] += history.counts[name];
     } catch (cause) {
       throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
     }

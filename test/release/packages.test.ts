@@ -4,13 +4,13 @@ import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } fro
 import { join } from "node:path";
 import { debianSkipReason } from "#scripts/debian.ts";
 import { builtGoModule } from "#scripts/go-programs.ts";
-import { findComponents, formatNotices } from "#scripts/release/components.ts";
-import { makeImage } from "#scripts/release/image.ts";
+import { findSbomComponents, formatNotices } from "#scripts/release/components.ts";
+import { makeReleaseImage } from "#scripts/release/image.ts";
 import { makeLibraryPackage } from "#scripts/release/library-package.ts";
 import { makeLinuxPackages } from "#scripts/release/linux-packages.ts";
 import { makeNpmPackages } from "#scripts/release/npm-packages.ts";
 import { noticesName, type ReleasePlan } from "#scripts/release/plan.ts";
-import { platforms, programNameOf } from "#scripts/release/platforms.ts";
+import { platforms, binaryNameOf } from "#scripts/release/platforms.ts";
 import { mustRun, run } from "#scripts/run.ts";
 import { architecture } from "#app/index.ts";
 import { dependencies } from "../../package.json";
@@ -25,7 +25,7 @@ function planRelease(): ReleasePlan {
   const folder = testFolder();
   for (const platform of platforms) {
     const script = `#!/bin/sh\ntrap 'exit 7' TERM\nprintf '[%s]' ${platform.name} "$@"\n[ "$1" != wait ] || for _ in $(seq 600); do sleep 0.1; done\nexit 3\n`;
-    writeFileSync(join(folder, programNameOf(platform)), script, { mode: 0o755 });
+    writeFileSync(join(folder, binaryNameOf(platform)), script, { mode: 0o755 });
   }
   writeFileSync(join(folder, noticesName), "notices\n");
   const names = { version: "1.2.3", image: "registry.example/kubun:1.2.3", publicKey: "", repository: undefined };
@@ -33,7 +33,7 @@ function planRelease(): ReleasePlan {
 }
 
 test("the license notices list every library in the binary, and no test tool", () => {
-  const components = findComponents();
+  const components = findSbomComponents();
   const names = components.map(({ name }) => name);
   expect(names).toEqual(expect.arrayContaining([...Object.keys(dependencies), "docker-modem"]));
   expect(names).not.toContain("fast-check");
@@ -159,7 +159,7 @@ test.skipIf(cannotRun(noRoot, debianSkipReason(), missing("skopeo")))(
   async () => {
     const plan = planRelease();
     copyFileSync(process.execPath, join(plan.folder, `agent-linux-${architecture}`));
-    await makeImage(plan);
+    await makeReleaseImage(plan);
     const archive = `oci-archive:${join(plan.folder, "kubun-1.2.3-image.tar")}`;
     const machines = { amd64: "x86_64", arm64: "aarch64" };
     for (const [processor, machine] of Object.entries(machines)) {

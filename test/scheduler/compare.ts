@@ -7,19 +7,19 @@ import { selectorFromLabels, type Selector } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { ClusterState } from "#control/scheduler/state/cluster-state.ts";
 import { testDevices } from "#control/scheduler/devices/test-devices.ts";
-import type { Decision } from "#control/scheduler/decision/decision.ts";
-import { evicted } from "#control/scheduler/preemption/evict.ts";
-import type { Profile } from "#control/scheduler/configuration/profile.ts";
-import { plugins } from "#control/scheduler/plugins/index.ts";
+import type { SchedulingDecision } from "#control/scheduler/decision/decision.ts";
+import { asEvictedPod } from "#control/scheduler/preemption/evict.ts";
+import type { SchedulerProfile } from "#control/scheduler/configuration/profile.ts";
+import { schedulerPlugins } from "#control/scheduler/plugins/index.ts";
 import type { Plugin } from "#control/scheduler/plugins/plugin.ts";
-import { plan } from "#control/scheduler/plain/plan.ts";
+import { planScheduling } from "#control/scheduler/plain/plan.ts";
 import type { PodTemplate } from "#control/scheduler/state/pod-template.ts";
 import { testState } from "#control/scheduler/test-objects.ts";
-import type { Case, Step } from "./random-cluster.ts";
+import type { SchedulerTestCase, ClusterChangeStep } from "./random-cluster.ts";
 import { pluginOf } from "./random-plugin.ts";
 import { storageWith } from "./random-storage.ts";
 
-export interface Difference {
+export interface SchedulingDifference {
   readonly asked: Pod;
   readonly expected: Comparable;
   readonly actual: Comparable;
@@ -38,7 +38,7 @@ function spreadSelector({ labels }: PodTemplate): Selector | undefined {
   return selector;
 }
 
-export function compare(example: Case): Difference | undefined {
+export function compareWithReference(example: SchedulerTestCase): SchedulingDifference | undefined {
   const { devices, nodes, budgets, limits, templates, turns } = example;
   const labels = new Map<string, Record<string, string>>();
   const { lister, pools, cache: claimCache } = testDevices(devices[0].slices, undefined, devices[0].claims);
@@ -73,7 +73,7 @@ export function compare(example: Case): Difference | undefined {
     inBoth((cluster) => cluster.nominate(cluster.podInfo(pod), nodeName));
   }
 
-  function take(step: Step, uid: string): void {
+  function take(step: ClusterChangeStep, uid: string): void {
     switch (step.type) {
       case "node":
         return inBoth((cluster) => cluster.putNode(step.node));
@@ -106,20 +106,23 @@ export function compare(example: Case): Difference | undefined {
   }
 
   /** Applies the decision as the scheduler would. */
-  function follow(asked: Pod, decision: Decision): void {
+  function follow(asked: Pod, decision: SchedulingDecision): void {
     if (decision.type === "bind") return place(asked, decision.nodeName);
     if (!decision.preemption) return;
     nominate(asked, decision.preemption.nodeName);
     for (const { pod } of decision.preemption.victims) {
-      inBoth((cluster) => cluster.assumeUpdate(evicted(pod, { scheduler: "", nowMs: 0 })));
+      inBoth((cluster) => cluster.assumeUpdate(asEvictedPod(pod, { scheduler: "", nowMs: 0 })));
     }
   }
 
-  function ask(asked: Pod, seed: number): { readonly decision: Decision; readonly difference?: Difference } {
+  function ask(
+    asked: Pod,
+    seed: number,
+  ): { readonly decision: SchedulingDecision; readonly difference?: SchedulingDifference } {
     // Some pods have preempted others before, and are nominated.
     if (seed % 8 === 0) nominate(asked, `n${(seed % 6) + 1}`);
     const decision = fast.engine.decide(fast.cluster.podInfo(asked), { seed });
-    const planned = plan(plain.cluster.podInfo(asked), plain, { seed });
+    const planned = planScheduling(plain.cluster.podInfo(asked), plain, { seed });
     inBoth((cluster) => cluster.unnominate(asked.metadata.uid!));
     const expected = comparable(planned);
     const actual = comparable(decision);
@@ -139,20 +142,20 @@ export function compare(example: Case): Difference | undefined {
   return undefined;
 }
 
-function withPlugin({ profile, plugin: drawn }: Case): {
-  readonly profile: Profile;
+function withPlugin({ profile, plugin: drawn }: SchedulerTestCase): {
+  readonly profile: SchedulerProfile;
   readonly plugins: readonly Plugin[];
 } {
-  if (!drawn) return { profile, plugins };
+  if (!drawn) return { profile, plugins: schedulerPlugins };
   const plugin = pluginOf(drawn);
   const filters = new Set([...profile.filters, plugin.name]);
   return {
     profile: { ...profile, filters, weights: new Map([...profile.weights, [plugin.name, plugin.weight!]]) },
-    plugins: [...plugins, plugin],
+    plugins: [...schedulerPlugins, plugin],
   };
 }
 
-function comparable(decision: Decision): Comparable {
+function comparable(decision: SchedulingDecision): Comparable {
   if (decision.type === "bind") return { nodeName: decision.nodeName };
   const { type, message, refusedBy, preemption, idleClaim } = { idleClaim: undefined, ...decision };
   const victims = preemption?.victims.map((each) => each.uid);

@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { isLongRun } from "../support/long-run.ts";
-import { compare } from "./compare.ts";
-import { randomCase } from "./random-cluster.ts";
+import { compareWithReference } from "./compare.ts";
+import { randomSchedulerCase } from "./random-cluster.ts";
 
 const clusters = isLongRun ? 1_000 : 150;
 const turnsMax = 30;
@@ -14,8 +14,8 @@ test(
   "the engine and the reference implementation agree on random clusters",
   () => {
     fc.assert(
-      fc.property(randomCase(turnsMax), (example) => {
-        expect(compare(example)).toBeUndefined();
+      fc.property(randomSchedulerCase(turnsMax), (example) => {
+        expect(compareWithReference(example)).toBeUndefined();
       }),
       { numRuns: clusters },
     );

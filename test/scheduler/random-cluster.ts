@@ -18,7 +18,7 @@ import type {
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 import { defaultProfile } from "#control/scheduler/configuration/default-profile.ts";
-import type { Profile, ScoringStrategy } from "#control/scheduler/configuration/profile.ts";
+import type { SchedulerProfile, ScoringStrategy } from "#control/scheduler/configuration/profile.ts";
 import { claimNames, randomDevices, type RandomDevices } from "./random-devices.ts";
 import { randomPlugin, type RandomPlugin } from "./random-plugin.ts";
 import { randomLimits, volumeClaimNames } from "./random-storage.ts";
@@ -27,8 +27,8 @@ const names = ["n1", "n2", "n3", "n4", "n5", "n6"] as const;
 const nodeKeys = ["zone", "rack", "kubernetes.io/hostname"] as const;
 const namespaces = ["one", "two"] as const;
 
-/** `template` is an index into `Case.templates`, modulo their number. */
-export type Step =
+/** `template` is an index into `SchedulerTestCase.templates`, modulo their number. */
+export type ClusterChangeStep =
   | { readonly type: "node"; readonly node: Node }
   | { readonly type: "nodeGone"; readonly name: string }
   | {
@@ -41,11 +41,11 @@ export type Step =
   | { readonly type: "podGone"; readonly at: number }
   | { readonly type: "nominate"; readonly template: number; readonly name: string }
   | { readonly type: "namespace"; readonly name: string; readonly labels: Record<string, string> }
-  /** Replaces one slice and one claim with the ones in `Case.devices[from]`. */
+  /** Replaces one slice and one claim with the ones in `SchedulerTestCase.devices[from]`. */
   | { readonly type: "devices"; readonly from: number; readonly slice: number; readonly claim: number };
 
-export interface Turn {
-  readonly step: Step;
+export interface SchedulingRound {
+  readonly step: ClusterChangeStep;
   /** Templates of the pods to schedule after the step, in order. */
   readonly asks: readonly number[];
   readonly seed: number;
@@ -53,8 +53,8 @@ export interface Turn {
   readonly isFollowed: boolean;
 }
 
-export interface Case {
-  readonly profile: Profile;
+export interface SchedulerTestCase {
+  readonly profile: SchedulerProfile;
   /** An additional plugin. */
   readonly plugin: RandomPlugin | undefined;
   /** The devices at the start, and those that steps may change to. */
@@ -64,7 +64,7 @@ export interface Case {
   readonly limits: Readonly<Record<string, number>>;
   readonly nodes: readonly Node[];
   readonly templates: readonly Pod[];
-  readonly turns: readonly Turn[];
+  readonly turns: readonly SchedulingRound[];
 }
 
 /** Absent `rarity` times out of `rarity + 1`. With too many rules no pod would find a node. */
@@ -290,7 +290,7 @@ const node: fc.Arbitrary<Node> = fc
 const template = fc.nat(11);
 const name = fc.constantFrom(...names);
 
-const step: fc.Arbitrary<Step> = fc.oneof(
+const step: fc.Arbitrary<ClusterChangeStep> = fc.oneof(
   { weight: 3, arbitrary: fc.record({ type: fc.constant("node" as const), node }) },
   { weight: 1, arbitrary: fc.record({ type: fc.constant("nodeGone" as const), name }) },
   {
@@ -324,7 +324,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-const turn: fc.Arbitrary<Turn> = fc.record({
+const turn: fc.Arbitrary<SchedulingRound> = fc.record({
   step,
   asks: fc.array(template, { minLength: 1, maxLength: 4, size: "max" }),
   seed: fc.nat(2 ** 32 - 1),
@@ -356,7 +356,7 @@ const strategy: fc.Arbitrary<ScoringStrategy> = fc.record({
 });
 
 /** Mostly the default profile; otherwise other arguments, and fewer plugins. */
-const profile: fc.Arbitrary<Profile> = fc.oneof(
+const profile: fc.Arbitrary<SchedulerProfile> = fc.oneof(
   { weight: 3, arbitrary: fc.constant(defaultProfile) },
   {
     weight: 2,
@@ -391,7 +391,7 @@ const profile: fc.Arbitrary<Profile> = fc.oneof(
 );
 
 /** `turnsMax`: the longest history. */
-export const randomCase = (turnsMax: number): fc.Arbitrary<Case> =>
+export const randomSchedulerCase = (turnsMax: number): fc.Arbitrary<SchedulerTestCase> =>
   fc.record({
     profile,
     plugin: seldom(randomPlugin(names)),

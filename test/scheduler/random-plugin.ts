@@ -4,7 +4,7 @@
  */
 import fc from "fast-check";
 import { hashName } from "#control/scheduler/decision/tie-break.ts";
-import { proportional, type Plugin } from "#control/scheduler/plugins/plugin.ts";
+import { normalizeScores, type Plugin } from "#control/scheduler/plugins/plugin.ts";
 
 export interface RandomPlugin {
   /** The plugin rejects nodes with more pods than this. One in `uidDivisor` pods is exempt. */
@@ -50,7 +50,7 @@ export function pluginOf(drawn: RandomPlugin): Plugin {
     score: ({ uid }, _snapshot, feasible) => {
       if (scores === "none") return undefined;
       const of = (node: (typeof feasible)[number]) => hashName(`${uid}${node.name}${node.podCount}`) % 100;
-      return scores === "raw" ? { of } : { of, normalize: (raw) => proportional(raw) };
+      return scores === "raw" ? { of } : { of, normalize: (raw) => normalizeScores(raw) };
     },
   };
 }

@@ -7,8 +7,8 @@ import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { expireCaches, expiryIntervalMs } from "#lib/cache/index.ts";
-import { followCollections } from "../support/collection-sizes.ts";
-import { ClusterLife, jobImage } from "./cluster-life.ts";
+import { trackCollectionSizes } from "../support/collection-sizes.ts";
+import { ClusterChurnSimulation, jobImage } from "./cluster-life.ts";
 
 const { cronJobs, namespaces, deployments, secrets, services } = resourceReferences;
 const roundMinutes = Number(process.env.KUBUN_ROUND_MINUTES ?? 20);
@@ -21,8 +21,8 @@ const fillsSlowly = (place: string): boolean => place.startsWith("src/lib/metric
 test(
   "no collection is larger after a week than after its first day",
   async () => {
-    using collections = followCollections();
-    await using life = await ClusterLife.begin(1, 1);
+    using collections = trackCollectionSizes();
+    await using life = await ClusterChurnSimulation.begin(1, 1);
     const { client } = life.cluster;
     await life.during(client.create(deployments, deploymentOf("web", "default", 3)));
     for (const name of ["a", "b"]) await life.during(client.create(cronJobs, cronJobOf(name)));
@@ -59,7 +59,7 @@ function cronJobOf(name: string) {
   return { metadata: { name, namespace: "default" }, spec };
 }
 
-async function work({ cluster }: ClusterLife, round: number): Promise<void> {
+async function work({ cluster }: ClusterChurnSimulation, round: number): Promise<void> {
   const { client } = cluster;
   const name = `round-${round}`;
   const metadata = { name, namespace: name };
@@ -77,7 +77,7 @@ async function work({ cluster }: ClusterLife, round: number): Promise<void> {
 }
 
 /** The in-memory store does not compact itself, and no cache has a clock. */
-async function restUntil(life: ClusterLife, endMs: number): Promise<void> {
+async function restUntil(life: ClusterChurnSimulation, endMs: number): Promise<void> {
   const { storage } = life.cluster.api;
   const { revision } = storage;
   do {

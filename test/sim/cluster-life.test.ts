@@ -6,7 +6,7 @@ import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod, PodSpec } from "#api/types/core.v1.ts";
 import { findViolations } from "#lab/bench/invariants.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { badImage, ClusterLife, jobImage, workloadResources } from "./cluster-life.ts";
+import { badImage, ClusterChurnSimulation, jobImage, workloadResources } from "./cluster-life.ts";
 import { firstSeed } from "../support/seed.ts";
 
 const { SEEDS, FROM } = process.env;
@@ -25,7 +25,7 @@ const workload = (name: string, spec: Partial<PodSpec>) => ({
 });
 const metadataOf = (name: string) => ({ metadata: { name, namespace: "default" } });
 
-async function createWorkloads({ cluster: { client } }: ClusterLife): Promise<void> {
+async function createWorkloads({ cluster: { client } }: ClusterChurnSimulation): Promise<void> {
   for (const name of applications) {
     const spec = { replicas: 5, ...workload(name, { containers: containers(badImage) }) };
     await client.create(references.deployments, { ...metadataOf(name), spec } as Deployment);
@@ -43,7 +43,7 @@ async function createWorkloads({ cluster: { client } }: ClusterLife): Promise<vo
 }
 
 /** Causes one random fault or change. */
-async function disturb(life: ClusterLife): Promise<void> {
+async function disturb(life: ClusterChurnSimulation): Promise<void> {
   const { cluster, nodes, nodeNames, random } = life;
   const oneOf = <T>(list: readonly T[]): T => list[Math.floor(random.float() * list.length)]!;
   const change = (spec: object) =>
@@ -73,7 +73,7 @@ async function disturb(life: ClusterLife): Promise<void> {
 }
 
 /** Returns the differences from the expected state. */
-function unsettled({ cluster }: ClusterLife, replicas: number): readonly string[] {
+function unsettled({ cluster }: ClusterChurnSimulation, replicas: number): readonly string[] {
   const { informers } = cluster;
   const pods = [...cluster.pods.list()];
   const isWell = (pod: Pod) =>
@@ -116,7 +116,7 @@ function unsettled({ cluster }: ClusterLife, replicas: number): readonly string[
 
 describe("a cluster after many faults", () => {
   test.each(seeds)("reaches the desired state and then changes nothing (seed %d)", async (seed) => {
-    await using life = await ClusterLife.begin(seed, nodeCount);
+    await using life = await ClusterChurnSimulation.begin(seed, nodeCount);
     const { cluster, nodes, nodeNames, random } = life;
     await life.during(createWorkloads(life));
     for (let round = 0; round < 20; round++) {

@@ -7,7 +7,12 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
 import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
 import { createClient, type ResourceReference, resourceReferences } from "#api/client/index.ts";
-import { type HollowNodes, type PodLife, startHollowNodes, livesWithFailures } from "#lab/hollow/index.ts";
+import {
+  type HollowNodes,
+  type HollowPodLifecycle,
+  startHollowNodes,
+  podLifecyclesWithFailures,
+} from "#lab/hollow/index.ts";
 import { admin } from "../integration/apiserver/harness.ts";
 import { startCluster, type TestCluster } from "../integration/controllers/cluster.ts";
 
@@ -21,21 +26,21 @@ const stepMs = 100;
 const heartbeatMs = 5_000;
 const nodeResources = { cpu: "4", memory: "8Gi", pods: "20" };
 
-export class ClusterLife {
+export class ClusterChurnSimulation {
   readonly #world: FakeWorld;
   readonly cluster: TestCluster;
   readonly nodes: HollowNodes;
   readonly nodeNames: readonly string[];
 
-  static async begin(seed: number, nodes: number): Promise<ClusterLife> {
+  static async begin(seed: number, nodes: number): Promise<ClusterChurnSimulation> {
     const world = createFakeWorld({ seed });
     const cluster = await passing(world, startCluster({ controllers: true, scheduler: true, world }));
     const names = Array.from({ length: nodes }, (_, index) => `node-${index}`);
     const client = () =>
       createClient({ transport: cluster.transportAs(admin), userAgent: "test", batches: queueMicrotask });
-    const troubled = livesWithFailures({ startMs: 500, crashing: 0.2, unready: 0.2 });
-    const well = livesWithFailures({ startMs: 500, crashing: 0, unready: 0 });
-    const lives: Readonly<Record<string, (pod: Pod) => PodLife>> = {
+    const troubled = podLifecyclesWithFailures({ startMs: 500, crashing: 0.2, unready: 0.2 });
+    const well = podLifecyclesWithFailures({ startMs: 500, crashing: 0, unready: 0 });
+    const lives: Readonly<Record<string, (pod: Pod) => HollowPodLifecycle>> = {
       [badImage]: troubled,
       [jobImage]: (pod) => ({ ...well(pod), runMs: 3_000, exitCode: troubled(pod).exitCode ?? 0 }),
     };
@@ -48,7 +53,7 @@ export class ClusterLife {
       lifeOf: (pod) => (lives[pod.spec!.containers[0]!.image!] ?? well)(pod),
     });
     await passing(world, hollow.registered);
-    return new ClusterLife(world, cluster, hollow, names);
+    return new ClusterChurnSimulation(world, cluster, hollow, names);
   }
 
   private constructor(world: FakeWorld, cluster: TestCluster, nodes: HollowNodes, nodeNames: readonly string[]) {

@@ -103,7 +103,7 @@ export const mutations: readonly Mutation[] = [
     edits: [
       edit(
         "src/store/raft/leader.ts",
-        "const round = reachedByQuorum(state.log.configuration.voters, (id) => state.progress.get(id)?.readRound ?? 0);",
+        "const round = quorumValue(state.log.configuration.voters, (id) => state.progress.get(id)?.readRound ?? 0);",
         "const round = state.readRound;",
       ),
     ],

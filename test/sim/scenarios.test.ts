@@ -4,10 +4,10 @@
  */
 import { expect, test } from "bun:test";
 import { simulate } from "#lab/sim/index.ts";
-import type { Profile } from "#lab/sim/index.ts";
+import type { SimProfile } from "#lab/sim/index.ts";
 
-type Overrides = Partial<Omit<Profile, "network" | "disk" | "faults">> & {
-  readonly [Part in "network" | "disk" | "faults"]?: Partial<Profile[Part]>;
+type Overrides = Partial<Omit<SimProfile, "network" | "disk" | "faults">> & {
+  readonly [Part in "network" | "disk" | "faults"]?: Partial<SimProfile[Part]>;
 };
 
 interface Scenario {
@@ -204,7 +204,7 @@ test.each(scenarios)("the invariants hold in the scenario: $name", ({ world, see
   expect(missing.map(([name, least]) => `${name}: ${counts.get(name) ?? 0} of ${least}`)).toEqual([]);
 });
 
-function withOverrides(profile: Profile, { network, disk, faults, ...rest }: Overrides): Profile {
+function withOverrides(profile: SimProfile, { network, disk, faults, ...rest }: Overrides): SimProfile {
   return {
     ...profile,
     recoveryTicks: 30,

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
-import { simulation } from "#cmd/library/composition.ts";
+import { simulationComposition } from "#cmd/library/composition.ts";
 import { simulateCluster } from "#lab/cluster-sim/index.ts";
 import { nodePlatform } from "#lab/library/io.ts";
 
 test("a whole cluster survives its faults, and one seed gives one trace", async () => {
   const run = async () => {
     const lines: string[] = [];
-    await simulateCluster(nodePlatform, simulation, {
+    await simulateCluster(nodePlatform, simulationComposition, {
       seed: 2,
       seconds: 40,
       trace: (atMs, text) => lines.push(`${atMs} ${text}`),

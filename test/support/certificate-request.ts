@@ -13,12 +13,12 @@ export interface RequestOptions {
   readonly usages?: readonly KeyUsage[];
 }
 
-export async function newRequest(options: RequestOptions): Promise<CertificateSigningRequest> {
-  return (await newKeyAndRequest(options)).request;
+export async function newCsr(options: RequestOptions): Promise<CertificateSigningRequest> {
+  return (await newKeyAndCsr(options)).request;
 }
 
 /** `publicKey` is SPKI in PEM, as the API server reads it from a client certificate. */
-export async function newKeyAndRequest({ name, subject, signer, usages }: RequestOptions): Promise<{
+export async function newKeyAndCsr({ name, subject, signer, usages }: RequestOptions): Promise<{
   readonly request: CertificateSigningRequest;
   readonly publicKey: string;
   /** PEM. */

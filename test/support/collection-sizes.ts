@@ -4,7 +4,7 @@
 const sizeMin = 16;
 
 /** Tracks all collections that grow from now on, until the result is disposed. */
-export function followCollections(): Disposable & { sizes(): ReadonlyMap<string, number> } {
+export function trackCollectionSizes(): Disposable & { sizes(): ReadonlyMap<string, number> } {
   type Collection = Map<unknown, unknown> | Set<unknown>;
   const { set } = Map.prototype;
   const { add } = Set.prototype;

@@ -2,7 +2,7 @@
 import * as grpc from "@grpc/grpc-js";
 import { type Client, createInformer, resourceReferences } from "#api/client/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { type ClientMethod, type Init, type MessageOf, RpcError } from "#lib/grpc/index.ts";
+import { type ClientMethod, type MessageInit, type MessageOf, RpcError } from "#lib/grpc/index.ts";
 import type { PluginCall } from "#node/kubelet/plugins/plugin-call.ts";
 import { getInfo, notifyRegistrationStatus } from "#node/kubelet/plugins/registration-api.ts";
 import { nodeCapabilities, nodeService } from "#node/kubelet/storage/csi/node-api.ts";
@@ -13,7 +13,7 @@ type Name = keyof typeof nodeService;
 type RequestOf<N extends Name> = MessageOf<(typeof nodeService)[N]["request"]>;
 type Handler = { readonly method: ClientMethod<unknown, unknown>; readonly handle: (request: never) => unknown };
 
-export const recordOf = (entries: readonly { key: string; value: string }[]) =>
+export const entriesToRecord = (entries: readonly { key: string; value: string }[]) =>
   Object.fromEntries(entries.map(({ key, value }) => [key, value]));
 
 export class TestCsiDriver {
@@ -78,7 +78,7 @@ export class TestCsiDriver {
     });
     const always = <Request, Response>(
       method: ClientMethod<Request, Response>,
-      handle: (request: Request) => Init<Response>,
+      handle: (request: Request) => MessageInit<Response>,
     ) => ({ method, handle });
     const expect = (isTrue: boolean, what: string) => {
       if (!isTrue) throw new RpcError("FailedPrecondition", what);
@@ -115,7 +115,7 @@ export class TestCsiDriver {
 }
 
 /** Reports every VolumeAttachment as attached. Returns a function that stops doing so. */
-export function playAttacher(client: Client): () => void {
+export function startFakeAttacher(client: Client): () => void {
   const { volumeAttachments: resource } = resourceReferences;
   const informer = createInformer({ world: createSystemWorld({ level: "error" }), client, resource });
   informer.subscribe(({ type, object: { metadata, status } }) => {

@@ -4,8 +4,8 @@ import { cachedTool } from "#scripts/tools.ts";
 import { eventually } from "./eventually.ts";
 
 /** Credentials for a registry with `htpasswd`. */
-export const user = "reader";
-export const password = "open sesame";
+export const registryUser = "reader";
+export const registryPassword = "open sesame";
 
 export interface Registry extends AsyncDisposable {
   /** The digest of the last pushed manifest. */
@@ -22,8 +22,8 @@ export async function startRegistry(options: {
   const configFile = `${options.folder}.yml`;
   const auth = options.htpasswd ? `auth: { htpasswd: { realm: test, path: ${authFile} } }\n` : "";
   if (options.htpasswd) {
-    const hash = await Bun.password.hash(password, { algorithm: "bcrypt", cost: 5 });
-    writeFileSync(authFile, `${user}:${hash.replace("$2b$", "$2y$")}\n`);
+    const hash = await Bun.password.hash(registryPassword, { algorithm: "bcrypt", cost: 5 });
+    writeFileSync(authFile, `${registryUser}:${hash.replace("$2b$", "$2y$")}\n`);
   }
   writeFileSync(
     configFile,
@@ -36,7 +36,7 @@ export async function startRegistry(options: {
     stderr: Bun.file(`${options.folder}.log`),
   });
   const base = `http://127.0.0.1:${options.port}/v2`;
-  const headers = { Authorization: `Basic ${btoa(`${user}:${password}`)}` };
+  const headers = { Authorization: `Basic ${btoa(`${registryUser}:${registryPassword}`)}` };
   await eventually("the registry answers", async () => {
     if (child.exitCode !== null) throw new Error(readFileSync(`${options.folder}.log`, "utf8"));
     return (await fetch(`${base}/`, { headers })).ok;

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 /** Returns the top-level directories under `root` that have a file containing `text`. */
-export function foldersWith(root: string, text: string): readonly string[] {
+export function directoriesContaining(root: string, text: string): readonly string[] {
   const files = readdirSync(root, { recursive: true, encoding: "utf8" }).filter((path) =>
     statSync(join(root, path), { throwIfNoEntry: false })?.isFile(),
   );

@@ -10,7 +10,10 @@ const outcome = (type: string, nowMs: number) => [
 ];
 
 /** Returns the request with a certificate that is valid for two hours and due for renewal after ten minutes. */
-export async function issued(request: PodCertificateRequest, nowMs: number): Promise<PodCertificateRequest> {
+export async function withIssuedCertificate(
+  request: PodCertificateRequest,
+  nowMs: number,
+): Promise<PodCertificateRequest> {
   const authority = await createCa({ commonName: "signer", nowMs, validDays: 1 });
   // The signing function backdates by five minutes, which the API server would reject.
   const options = { usages: ["client auth"], nowMs: nowMs + 4 * 60_000, validSeconds: 7200 };
@@ -24,7 +27,7 @@ export async function issued(request: PodCertificateRequest, nowMs: number): Pro
   return { ...request, status: { conditions: outcome("Issued", nowMs), certificateChain, ...times } };
 }
 
-export const denied = (request: PodCertificateRequest, nowMs: number): PodCertificateRequest => ({
+export const withDeniedCondition = (request: PodCertificateRequest, nowMs: number): PodCertificateRequest => ({
   ...request,
   status: { conditions: outcome("Denied", nowMs) },
 });

@@ -2,7 +2,7 @@
 import type { ComponentProblem } from "#api/problems/index.ts";
 
 /** Returns the causes and remedies as one text, for `toContain` and `toMatch`. */
-export const textOf = (diagnoses: readonly Pick<ComponentProblem, "detail" | "remedy">[]): string =>
+export const diagnosesText = (diagnoses: readonly Pick<ComponentProblem, "detail" | "remedy">[]): string =>
   diagnoses.flatMap(({ detail, remedy }) => [detail ?? [], remedy ?? []].flat()).join(" ");
 
 /** Flattens the problems of `agent status -o json`. */

@@ -18,18 +18,18 @@ interface BuiltImage {
   readonly layers: readonly { readonly compressed: Bytes; readonly tar: Bytes }[];
 }
 
-export const directory = testFolder("/var/tmp");
+export const registryTestDirectory = testFolder("/var/tmp");
 let count = 0;
 
-export function scratch(): string {
-  const path = join(directory, String(++count));
+export function newScratchDirectory(): string {
+  const path = join(registryTestDirectory, String(++count));
   mkdirSync(path);
   return path;
 }
 
 /** Runs a shell script in an empty directory, and returns the result as a tar. `members` are tar's last arguments. */
 export function tarOf(script: string, format = "pax", members = "."): Bytes {
-  const root = scratch();
+  const root = newScratchDirectory();
   const flags = `--numeric-owner ${format === "pax" ? "--xattrs --xattrs-include='*'" : ""}`;
   const made = Bun.spawnSync([
     "sh",
@@ -80,7 +80,10 @@ export function manifestOf(image: BuiltImage, layerType: string): string {
   });
 }
 
-export function createService(path = scratch(), options: Partial<EmbeddedImagesOptions> = {}): EmbeddedImageService {
+export function createTestImageService(
+  path = newScratchDirectory(),
+  options: Partial<EmbeddedImagesOptions> = {},
+): EmbeddedImageService {
   const service = new EmbeddedImageService({
     world: createSystemWorld({ level: "error" }),
     directory: path,
@@ -142,7 +145,7 @@ export function serveImage(image: BuiltImage, name = "x", layerType = "applicati
   return { manifest, content };
 }
 
-export async function failure(promise: Promise<unknown>): Promise<RuntimeError> {
+export async function expectImageError(promise: Promise<unknown>): Promise<RuntimeError> {
   const error = await promise.then(
     () => undefined,
     (reason: unknown) => reason,

@@ -1,6 +1,6 @@
 /** Evaluates a seccomp filter like the kernel, for the subset of classic BPF that kubun's filters use. */
 
-export interface JudgedCall {
+export interface SeccompData {
   readonly number: number;
   /** From <linux/audit.h>. Default: x64. */
   readonly arch?: number;
@@ -10,7 +10,10 @@ export interface JudgedCall {
 const names: Readonly<Record<number, string>> = { 0x7fff: "allow", 0x7ffc: "log", 0x8000: "kill", 0: "kill thread" };
 
 /** Returns the errno, or the name of another verdict. */
-export function judge(filter: Uint8Array, { number, arch = 0xc000003e, args = [] }: JudgedCall): number | string {
+export function evaluateSeccompFilter(
+  filter: Uint8Array,
+  { number, arch = 0xc000003e, args = [] }: SeccompData,
+): number | string {
   const data = new DataView(new ArrayBuffer(64));
   data.setUint32(0, number, true);
   data.setUint32(4, arch, true);

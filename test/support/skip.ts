@@ -1,13 +1,13 @@
 /** Skips tests with a reason. The run summary lists the reasons, and CI accepts only known ones. */
 import { relative } from "node:path";
-import { kernelHas } from "#lib/netlink/index.ts";
+import { kernelSupportsFamily } from "#lib/netlink/index.ts";
 import { cachedTool, type ToolName } from "#scripts/tools.ts";
 
 /** Why a test cannot run on this machine. `undefined` and `false` mean that it can. */
 export type SkipReason = string | undefined | false;
 
 export const noRoot: SkipReason = process.getuid?.() !== 0 && "the tests need root";
-export const noIpv6: SkipReason = !kernelHas("IPv6") && "this kernel lacks IPv6";
+export const noIpv6: SkipReason = !kernelSupportsFamily("IPv6") && "this kernel lacks IPv6";
 
 /** Tests download nothing. The runner downloads the tools that scripts/test/tiers.ts names for a file. */
 export const noTool = (name: ToolName): SkipReason =>

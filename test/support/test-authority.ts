@@ -1,5 +1,5 @@
 /** A CA certificate whose private key no longer exists. */
-export const testAuthority = `-----BEGIN CERTIFICATE-----
+export const testCaCertificate = `-----BEGIN CERTIFICATE-----
 MIIBNDCB56ADAgECAhQORmbpFCTCetvZ6iwnqP0QULmNjDAFBgMrZXAwDzENMAsG
 A1UEAwwEdGVzdDAgFw0yNjEyMjUxODM1NTBaGA8yMTI2MTIwMTE4MzU1MFowDzEN
 MAsGA1UEAwwEdGVzdDAqMAUGAytlcAMhAPa9IwL2A8Z34QNRBCh7ON64akf0a8f6

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { Status } from "#features/health/cli/status.ts";
+import type { StatusReport } from "#features/health/cli/status.ts";
 import { mustRun } from "#scripts/run.ts";
 import { skipReason } from "../e2e/harness.ts";
 import { busyboxImage, busyboxTar } from "../e2e/images.ts";
@@ -93,7 +93,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-apparmor
 
   async function expectNoProblems(): Promise<void> {
     await until("no problems", async () => {
-      const { healthy, problems } = JSON.parse((await machine.run("agent status -o json")).stdout) as Status;
+      const { healthy, problems } = JSON.parse((await machine.run("agent status -o json")).stdout) as StatusReport;
       return healthy || Promise.reject(new Error(JSON.stringify(problems)));
     });
   }
@@ -283,7 +283,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-apparmor
 
   step("uninstalling leaves nothing behind", async () => {
     await machine.sh("agent uninstall --yes --delete-volumes");
-    // Empty driver and log directories remain, because another installation's kubelet may use them. `claimDataplane`
+    // Empty driver and log directories remain, because another installation's kubelet may use them. `lockDataplane`
     // explains why its lock remains.
     const traces = await machine.sh(`
       find /etc /run/systemd /usr/local /var/lib /sys/fs/cgroup -name '*kubun*' -o -name 'kubepods*' -o -name agent

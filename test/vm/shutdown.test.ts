@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { agentPath, skipReason } from "../e2e/harness.ts";
 import { busyboxImage, busyboxTar } from "../e2e/images.ts";
-import { witness } from "../e2e/systemd-cluster.ts";
+import { lifecycleLoggingPodSpec } from "../e2e/systemd-cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
@@ -14,7 +14,7 @@ test.skipIf(cannotRun(skipReason, noVirtualMachine()))(
   "a reboot stops a pod with its hook, leaves nothing for the final kill, and resumes the pod",
   async () => {
     const directory = testFolder();
-    const spec = { ...witness("work", "/root"), restartPolicy: "OnFailure" };
+    const spec = { ...lifecycleLoggingPodSpec("work", "/root"), restartPolicy: "OnFailure" };
     writeFileSync(
       join(directory, "pod.json"),
       JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "work" }, spec }),

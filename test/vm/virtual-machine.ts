@@ -15,14 +15,14 @@ export const noVirtualMachine = (): SkipReason =>
   noRoot || (process.arch !== "x64" && "the virtual machine needs x86-64") || noTool("qemu") || noTool("guest");
 
 /** Nehalem is the oldest x86-64 CPU that Bun runs on. The Cortex-A72 is the Raspberry Pi 4's CPU. */
-export const boards = {
+export const vmMachineTypes = {
   x64: { emulator: "qemu", guest: "guest", machine: "q35", cpu: "Nehalem", serialPort: "ttyS0" },
   arm64: { emulator: "qemu-arm64", guest: "guest-arm64", machine: "virt", cpu: "cortex-a72", serialPort: "ttyAMA0" },
 } as const;
 
 export interface VirtualMachineOptions {
   /** Defaults to x86-64. An arm64 VM also needs the `qemu` and `guest` tools, for mke2fs and depmod. */
-  readonly board?: (typeof boards)[keyof typeof boards];
+  readonly board?: (typeof vmMachineTypes)[keyof typeof vmMachineTypes];
   /** Maps guest paths to host files or directories, which the guest cannot modify. */
   readonly files?: Readonly<Record<string, string>>;
   /** Guest TCP ports to forward. See `outsidePort`. */
@@ -63,7 +63,10 @@ export class VirtualMachine implements AsyncDisposable {
     }
   }
 
-  private constructor(folder: string, { board = boards.x64, ports = [], memoryMebibytes }: VirtualMachineOptions) {
+  private constructor(
+    folder: string,
+    { board = vmMachineTypes.x64, ports = [], memoryMebibytes }: VirtualMachineOptions,
+  ) {
     const outside = freePorts(ports.length + 1);
     this.#ports = new Map([shellPort, ...ports].map((port, index) => [port, outside[index]!]));
     const forwards = [...this.#ports].map(([port, from]) => `hostfwd=tcp:127.0.0.1:${from}-:${port}`);
@@ -182,7 +185,7 @@ const maskedUnits = [
   .concat("getty.target", "timers.target", "systemd-udevd-control.socket", "systemd-udevd-kernel.socket");
 
 async function makeDisk(folder: string, options: VirtualMachineOptions): Promise<void> {
-  const { board = boards.x64, files = {}, tools = [] } = options;
+  const { board = vmMachineTypes.x64, files = {}, tools = [] } = options;
   const root = join(folder, "root");
   /** An existing file is a hard link into the tools, and must not be overwritten. */
   const vacant = (path: string) => {

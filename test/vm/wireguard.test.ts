@@ -1,7 +1,7 @@
 /** Tests kernel WireGuard on Debian's kernel. In each test, one of its peers is wireguard-go. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { skipReason } from "../e2e/harness.ts";
-import { showsPath } from "../hosts/expectations.ts";
+import { waitForPeerPath } from "../hosts/expectations.ts";
 import { Sites } from "../hosts/sites.ts";
 import { agentPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
@@ -49,7 +49,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-network"
         const ping = "busybox ping -c 1 -s 1400 -W 2 10.42.0.255 || { journalctl --unit agent --lines 20; false; }";
         await eventually("the echo of the server's probe", () => machine.sh(ping), emulationMsMax / 4, 10_000);
         expect(await machine.sh("ip link show type wireguard")).toContain("-wg");
-        await showsPath(server, /m1 +guest +wireguard +1440/);
+        await waitForPeerPath(server, /m1 +guest +wireguard +1440/);
         await machine.sh(`systemctl kill --signal KILL agent; ${ping}`);
       },
       emulationMsMax,

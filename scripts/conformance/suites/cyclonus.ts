@@ -1,15 +1,15 @@
 /** cyclonus generates NetworkPolicies, and checks connectivity among nine pods against its own model. */
 import { readFileSync } from "node:fs";
 import type { SpecResult } from "../report.ts";
-import { logPath, runProgram, type Suite } from "./suite.ts";
+import { suiteLogPath, runSuiteBinary, type ConformanceSuite } from "./suite.ts";
 
-export const cyclonus: Suite = {
+export const cyclonusSuite: ConformanceSuite = {
   programs: ["cyclonus-batches"],
   select:
     ({ focus = "", skip = "" }) =>
     async (run) => {
-      const isSuccess = await runProgram("cyclonus-batches", [`--include=${focus}`, `--exclude=${skip}`], run);
-      return { isSuccess, specs: parseCyclonusLog(readFileSync(logPath(run.results), "utf8")) };
+      const isSuccess = await runSuiteBinary("cyclonus-batches", [`--include=${focus}`, `--exclude=${skip}`], run);
+      return { isSuccess, specs: parseCyclonusLog(readFileSync(suiteLogPath(run.results), "utf8")) };
     },
 };
 

@@ -2,9 +2,9 @@
 import { readFileSync } from "node:fs";
 import { gatewayAddress } from "#lab/chaos/index.ts";
 import { mustRun } from "../../run.ts";
-import { programPath } from "../programs.ts";
+import { upstreamBinaryPath } from "../programs.ts";
 import type { SpecResult } from "../report.ts";
-import { logPath, runProgram, type Suite } from "./suite.ts";
+import { suiteLogPath, runSuiteBinary, type ConformanceSuite } from "./suite.ts";
 
 /** The suite's Gateways share ports and have no host names, so each needs its own address on the nodes' segment. */
 const pool = {
@@ -14,12 +14,12 @@ const pool = {
   spec: { addresses: [gatewayAddress.replace(/\d+$/, "128/26")] },
 };
 
-export const gateway: Suite = {
+export const gatewaySuite: ConformanceSuite = {
   programs: ["gateway.test"],
   select:
     ({ focus = ".", skip }) =>
     async (run) => {
-      const kubectl = [programPath("kubectl"), "--kubeconfig", run.kubeconfig];
+      const kubectl = [upstreamBinaryPath("kubectl"), "--kubeconfig", run.kubeconfig];
       await mustRun([...kubectl, "create", "-f", "-"], { stdin: JSON.stringify(pool) });
       await mustRun([...kubectl, "wait", "--for=create", "--for=condition=Accepted", "gatewayclass/kubun"]);
       const flags = [
@@ -29,8 +29,8 @@ export const gateway: Suite = {
         `-test.run=^TestConformance$/(${focus})`,
         ...(skip === undefined ? [] : [`-test.skip=TestConformance/(${skip})`]),
       ];
-      const isSuccess = await runProgram("gateway.test", flags, run);
-      return { isSuccess, specs: parseGatewayLog(readFileSync(logPath(run.results), "utf8")) };
+      const isSuccess = await runSuiteBinary("gateway.test", flags, run);
+      return { isSuccess, specs: parseGatewayLog(readFileSync(suiteLogPath(run.results), "utf8")) };
     },
 };
 

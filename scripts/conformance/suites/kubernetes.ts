@@ -1,14 +1,14 @@
 /** Runs Kubernetes' end-to-end specs. `[Serial]` specs run last, one at a time. */
 import { existsSync, readFileSync } from "node:fs";
-import { ownClassName } from "#api/kubun/feature-names.ts";
-import { ingressController } from "#features/ingress/api/routing/index.ts";
+import { builtInIngressClassName } from "#api/kubun/feature-names.ts";
+import { ingressControllerName } from "#features/ingress/api/routing/index.ts";
 import { mustRun } from "../../run.ts";
-import { programPath } from "../programs.ts";
+import { upstreamBinaryPath } from "../programs.ts";
 import { parseJunit } from "../report.ts";
-import { type Selection, selectSpecs } from "../selections.ts";
-import { junitPath, type Outcome, type Run, runProgram, type Suite } from "./suite.ts";
+import { type SpecSelection, selectSpecs } from "../selections.ts";
+import { junitPath, type SuiteResult, type SuiteRunOptions, runSuiteBinary, type ConformanceSuite } from "./suite.ts";
 
-export const kubernetes: Suite = {
+export const kubernetesSuite: ConformanceSuite = {
   programs: ["e2e.test", "ginkgo"],
   select(options) {
     const selection = selectSpecs(options);
@@ -20,20 +20,23 @@ export const kubernetes: Suite = {
 };
 
 /** One spec expects no default IngressClass. This also creates the class if its controller has not yet done so. */
-async function unsetDefaultIngressClass({ kubeconfig }: Run): Promise<void> {
+async function unsetDefaultIngressClass({ kubeconfig }: SuiteRunOptions): Promise<void> {
   const ingressClass = {
     apiVersion: "networking.k8s.io/v1",
     kind: "IngressClass",
-    metadata: { name: ownClassName, annotations: { "ingressclass.kubernetes.io/is-default-class": "false" } },
-    spec: { controller: ingressController },
+    metadata: {
+      name: builtInIngressClassName,
+      annotations: { "ingressclass.kubernetes.io/is-default-class": "false" },
+    },
+    spec: { controller: ingressControllerName },
   };
   const apply = ["apply", "--server-side", "--force-conflicts", "-f", "-"];
-  await mustRun([programPath("kubectl"), "--kubeconfig", kubeconfig, ...apply], {
+  await mustRun([upstreamBinaryPath("kubectl"), "--kubeconfig", kubeconfig, ...apply], {
     stdin: JSON.stringify(ingressClass),
   });
 }
 
-async function runSpecs({ focus, skip, labels }: Selection, run: Run): Promise<Outcome> {
+async function runSpecs({ focus, skip, labels }: SpecSelection, run: SuiteRunOptions): Promise<SuiteResult> {
   const ginkgoFlags = [
     `--procs=${run.procs}`,
     "--timeout=24h",
@@ -51,7 +54,11 @@ async function runSpecs({ focus, skip, labels }: Selection, run: Run): Promise<O
     `--num-nodes=${run.nodes}`,
     "--disable-log-dump",
   ];
-  const isSuccess = await runProgram("ginkgo", [...ginkgoFlags, programPath("e2e.test"), "--", ...suiteFlags], run);
+  const isSuccess = await runSuiteBinary(
+    "ginkgo",
+    [...ginkgoFlags, upstreamBinaryPath("e2e.test"), "--", ...suiteFlags],
+    run,
+  );
   const junit = junitPath(run.results);
   return { isSuccess, specs: existsSync(junit) ? parseJunit(readFileSync(junit, "utf8")) : [] };
 }

@@ -1,4 +1,4 @@
 /** The values of `--suite`. */
-export { cyclonus } from "./cyclonus.ts";
-export { gateway } from "./gateway.ts";
-export { kubernetes } from "./kubernetes.ts";
+export { cyclonusSuite } from "./cyclonus.ts";
+export { gatewaySuite } from "./gateway.ts";
+export { kubernetesSuite } from "./kubernetes.ts";

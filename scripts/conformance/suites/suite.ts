@@ -1,21 +1,21 @@
 /** The interface to third-party test suites, which run unmodified against the cluster. */
 import { closeSync, openSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type Program, programPath } from "../programs.ts";
+import { type UpstreamBinary, upstreamBinaryPath } from "../programs.ts";
 import type { SpecResult } from "../report.ts";
-import type { SelectionOptions } from "../selections.ts";
+import type { SpecSelectionOptions } from "../selections.ts";
 
-export interface Suite {
+export interface ConformanceSuite {
   /** Binaries that the suite needs in addition to the images. */
-  readonly programs: readonly Program[];
+  readonly programs: readonly UpstreamBinary[];
   /**
    * Returns a function that runs the selected specs, or throws if the selection is invalid. Called before the previous
    * run's results are deleted.
    */
-  select(options: SelectionOptions): (run: Run) => Promise<Outcome>;
+  select(options: SpecSelectionOptions): (run: SuiteRunOptions) => Promise<SuiteResult>;
 }
 
-export interface Run {
+export interface SuiteRunOptions {
   /** Maximum number of parallel specs. */
   readonly procs: number;
   readonly nodes: number;
@@ -26,22 +26,30 @@ export interface Run {
   readonly signal: AbortSignal;
 }
 
-export interface Outcome {
+export interface SuiteResult {
   /** Whether the test binary reported success. */
   readonly isSuccess: boolean;
   readonly specs: readonly SpecResult[];
 }
 
-export const logPath = (results: string): string => join(results, "e2e.log");
+export const suiteLogPath = (results: string): string => join(results, "e2e.log");
 export const junitPath = (results: string): string => join(results, "junit_01.xml");
 
 /** Runs a test binary, logging its output to `e2e.log`. Returns whether it exited with 0. */
-export async function runProgram(program: Program, flags: readonly string[], run: Run): Promise<boolean> {
+export async function runSuiteBinary(
+  program: UpstreamBinary,
+  flags: readonly string[],
+  run: SuiteRunOptions,
+): Promise<boolean> {
   const { kubeconfig, results, signal } = run;
-  const log = openSync(logPath(results), "w");
-  const child = Bun.spawn([programPath(program), ...flags], {
+  const log = openSync(suiteLogPath(results), "w");
+  const child = Bun.spawn([upstreamBinaryPath(program), ...flags], {
     cwd: results,
-    env: { ...process.env, KUBECONFIG: kubeconfig, PATH: `${dirname(programPath("kubectl"))}:${process.env["PATH"]}` },
+    env: {
+      ...process.env,
+      KUBECONFIG: kubeconfig,
+      PATH: `${dirname(upstreamBinaryPath("kubectl"))}:${process.env["PATH"]}`,
+    },
     stdio: ["ignore", log, log],
     detached: true,
   });

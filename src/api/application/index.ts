@@ -1,2 +1,8 @@
-export { type Application, imageIdAnnotation, literalText, managedBy, manifestsOf } from "./manifests.ts";
+export {
+  type Application,
+  imageIdAnnotation,
+  escapeEnvReferences,
+  managedByDeploy,
+  applicationManifestsOf,
+} from "./manifests.ts";
 export { evictOneAtATimeAnnotation, withResilientReplicas } from "./replicas.ts";

@@ -23,7 +23,7 @@ export interface Application {
 }
 
 /** `agent deploy` changes only objects with this label. */
-export const managedBy = { label: "app.kubernetes.io/managed-by", value: "agent-deploy" } as const;
+export const managedByDeploy = { label: "app.kubernetes.io/managed-by", value: "agent-deploy" } as const;
 
 export const imageIdAnnotation = "kubun.dev/image-id";
 
@@ -31,7 +31,7 @@ export const imageIdAnnotation = "kubun.dev/image-id";
  * Returns the objects in apply order. `imageId` identifies a loaded image. It is added to the pod template so that
  * loading a different image under the same name triggers a rollout.
  */
-export function manifestsOf(application: Application, imageId?: string): readonly KubeObject[] {
+export function applicationManifestsOf(application: Application, imageId?: string): readonly KubeObject[] {
   const { port, hosts, volumes } = application;
   return [
     ...volumes.map((volume) => claimOf(application, volume)),
@@ -41,7 +41,10 @@ export function manifestsOf(application: Application, imageId?: string): readonl
   ];
 }
 
-const metadataOf = (app: string, name = app) => ({ name, labels: { app, [managedBy.label]: managedBy.value } });
+const metadataOf = (app: string, name = app) => ({
+  name,
+  labels: { app, [managedByDeploy.label]: managedByDeploy.value },
+});
 
 /**
  * Derives the name from the path alone, so adding other volumes does not orphan the data. The hash distinguishes `/a/b`
@@ -100,15 +103,17 @@ function deploymentOf(application: Application, imageId: string | undefined): De
 }
 
 /** Escapes `$(NAME)` and `$$`, which the kubelet would expand. Docker passes both through unchanged. */
-export const literalText = (text: string): string => text.replace(/\$(?=[$(])/g, "$$$$");
+export const escapeEnvReferences = (text: string): string => text.replace(/\$(?=[$(])/g, "$$$$");
 
 function containerOf({ name, image, args, port, env, volumes, memory }: Application): Container {
   const volumeMounts = volumes.map(({ path }) => ({ name: volumeName(path), mountPath: path }));
   return {
     name,
     image,
-    ...(args.length > 0 ? { args: args.map(literalText) } : {}),
-    ...(env.size > 0 ? { env: Array.from(env, ([key, value]) => ({ name: key, value: literalText(value) })) } : {}),
+    ...(args.length > 0 ? { args: args.map(escapeEnvReferences) } : {}),
+    ...(env.size > 0
+      ? { env: Array.from(env, ([key, value]) => ({ name: key, value: escapeEnvReferences(value) })) }
+      : {}),
     ...(volumes.length > 0 ? { volumeMounts } : {}),
     ...(memory === undefined ? {} : { resources: { limits: { memory } } }),
     ...(port !== undefined && {

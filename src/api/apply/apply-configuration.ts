@@ -7,12 +7,12 @@ import { decodePatched } from "../codec/decode.ts";
 import { groupVersion, type KubeObject } from "../meta/object.ts";
 import { badRequest } from "../meta/status.ts";
 import type { KindName, StructType } from "../schema/index.ts";
-import { problemsOf } from "./type-check.ts";
+import { typeErrorsOf } from "./type-check.ts";
 import type { WithConversions } from "./conversion.ts";
 import { conflictError } from "./conflict.ts";
-import { updateLastApplied, withoutOwn } from "./last-applied.ts";
-import { managedFieldsOf, ownersOf, type Writer } from "./owners.ts";
-import { apply } from "./ownership.ts";
+import { updateLastApplied, withoutLastAppliedConflicts } from "./last-applied.ts";
+import { managedFieldsOf, fieldOwnersOf, type ManagerIdentity } from "./owners.ts";
+import { serverSideApply } from "./ownership.ts";
 import type { ApplyVersions } from "./version.ts";
 
 interface ApplyRequest {
@@ -21,7 +21,7 @@ interface ApplyRequest {
   readonly configuration: JsonObject;
   readonly kind: KindName;
   readonly versions: ApplyVersions;
-  readonly by: Writer;
+  readonly by: ManagerIdentity;
   /** RFC 3339, in whole seconds. */
   readonly time: string;
   readonly force: boolean;
@@ -30,16 +30,16 @@ interface ApplyRequest {
 /** Returns the new object with its managedFields. Throws 400 for an invalid configuration, 409 for conflicts. */
 export function* applyConfiguration(request: ApplyRequest): WithConversions<KubeObject> {
   const { live, configuration, versions, by, time, force } = request;
-  checkConfiguration(configuration, request.kind, versions.requested.type);
+  checkApplyConfiguration(configuration, request.kind, versions.requested.type);
   const { managedFields, ...metadata } = live.metadata;
   const current: KubeObject = { ...live, metadata };
-  const change = { live: current, configuration, owners: ownersOf(managedFields), versions, by, time };
-  let applied = yield* apply({ ...change, force });
+  const change = { live: current, configuration, owners: fieldOwnersOf(managedFields), versions, by, time };
+  let applied = yield* serverSideApply({ ...change, force });
   if ("conflicts" in applied) {
     const { requested } = versions;
-    const conflicts = withoutOwn(applied.conflicts, { manager: by.manager, live: current, requested });
+    const conflicts = withoutLastAppliedConflicts(applied.conflicts, { manager: by.manager, live: current, requested });
     if (conflicts.length > 0) throw conflictError(conflicts);
-    applied = yield* apply({ ...change, force: true });
+    applied = yield* serverSideApply({ ...change, force: true });
     if ("conflicts" in applied) throw conflictError(applied.conflicts);
   }
   const object = decodeMerged(applied.object, versions.requested.type);
@@ -61,11 +61,11 @@ export function decodeMerged(merged: JsonObject, type: StructType): KubeObject {
 }
 
 /** Throws a 400 error if the configuration does not match the kind and its schema. */
-export function checkConfiguration(configuration: JsonObject, kind: KindName, type: StructType): void {
+export function checkApplyConfiguration(configuration: JsonObject, kind: KindName, type: StructType): void {
   if (configuration["apiVersion"] !== groupVersion(kind) || configuration["kind"] !== kind.kind) {
     throw badRequest(`invalid object type: ${printKind(configuration)}`);
   }
-  const problems = problemsOf(configuration, type);
+  const problems = typeErrorsOf(configuration, type);
   const metadata = configuration["metadata"] as KubeObject["metadata"] | undefined;
   if (problems !== undefined) {
     const { namespace = "", name = "" } = Object(metadata) as KubeObject["metadata"];

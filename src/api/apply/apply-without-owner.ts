@@ -6,13 +6,13 @@ import type { KubeObject } from "../meta/object.ts";
 import { PatchError } from "../patch/errors.ts";
 import type { StructType, Type } from "../schema/index.ts";
 import { decodeMerged } from "./apply-configuration.ts";
-import { problemsOf } from "./type-check.ts";
+import { typeErrorsOf } from "./type-check.ts";
 import { mergeConfiguration } from "./merge.ts";
 import { type Shape, shapeOfField, shapeOfType } from "./shape.ts";
 
 /** Throws PatchError if the configuration does not match the type. Does not mutate its arguments. */
 export function applyWithoutOwner(object: KubeObject, configuration: JsonObject, type: StructType): KubeObject {
-  const problems = problemsOf(configuration, type);
+  const problems = typeErrorsOf(configuration, type);
   if (problems !== undefined) throw new PatchError(422, `failed to convert patch object to typed object: ${problems}`);
   const atomics = atomicPaths(configuration, type, shapeOfType(type), "");
   if (atomics.length > 0) {

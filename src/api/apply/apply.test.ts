@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type { KubeObject } from "../meta/object.ts";
-import { type Field, StructType, type Type, typeOf } from "../schema/index.ts";
-import { applyConfiguration, type ApplyVersions, decide, mergeConfiguration } from "./index.ts";
-import { ownersOf } from "./owners.ts";
+import { type Field, StructType, type Type, resolveStructType } from "../schema/index.ts";
+import { applyConfiguration, type ApplyVersions, runWithConversions, mergeConfiguration } from "./index.ts";
+import { fieldOwnersOf } from "./owners.ts";
 import { extractFields } from "./remove.ts";
 
 const kind = { group: "", version: "v1", kind: "Pod" };
@@ -21,7 +21,7 @@ interface Options {
 
 /** An apply request with `fields` for the object `live`. */
 function applied(live: KubeObject, fields: object, options: Options = {}): KubeObject {
-  const { by = "a", force = true, type = typeOf("core/v1.Pod") } = options;
+  const { by = "a", force = true, type = resolveStructType("core/v1.Pod") } = options;
   const decision = applyConfiguration({
     live,
     configuration: { apiVersion: "v1", kind: "Pod", ...fields },
@@ -31,7 +31,7 @@ function applied(live: KubeObject, fields: object, options: Options = {}): KubeO
     time: "2026-01-01T00:00:00Z",
     force,
   });
-  return decide(decision, ({ object }) => object) as KubeObject;
+  return runWithConversions(decision, ({ object }) => object) as KubeObject;
 }
 
 const nothing: KubeObject = { apiVersion: "v1", kind: "Pod", metadata: {} };
@@ -92,7 +92,9 @@ describe("random configurations", () => {
         const both = applied(applied(nothing, mine), others, { by: "b" });
         const left = applied(both, { metadata: {} });
         for (const object of [both, left]) {
-          const own = [...ownersOf(object.metadata.managedFields).values()].find(({ manager }) => manager === "b")!;
+          const own = [...fieldOwnersOf(object.metadata.managedFields).values()].find(
+            ({ manager }) => manager === "b",
+          )!;
           const { spec, metadata = {} } = extractFields(object, own.fields, podType);
           expect({ spec, metadata }).toEqual(others);
         }
@@ -101,7 +103,7 @@ describe("random configurations", () => {
   });
 });
 
-const podType = typeOf("core/v1.Pod");
+const podType = resolveStructType("core/v1.Pod");
 
 test("merging without field ownership removes nothing", () => {
   const live = { metadata: { labels: { a: "1" } }, spec: { containers: [{ name: "x", image: "1" }] } };
@@ -116,7 +118,7 @@ describe("custom resources", () => {
   const text: Type = { kind: "scalar", scalar: "string", name: "string", values: undefined };
   const any: Type = { ...text, scalar: "any" };
   const fieldOf = (key: string, type: Type, more: Partial<Field> = {}): Field => ({
-    ...typeOf("core/v1.PodSpec").field("hostname")!,
+    ...resolveStructType("core/v1.PodSpec").field("hostname")!,
     name: key,
     type,
     pointer: true,
@@ -129,7 +131,7 @@ describe("custom resources", () => {
   const typeWith = (listType: Field["listType"]) =>
     structOf([
       ...["apiVersion", "kind"].map((key) => fieldOf(key, text)),
-      fieldOf("metadata", typeOf("meta/v1.ObjectMeta")),
+      fieldOf("metadata", resolveStructType("meta/v1.ObjectMeta")),
       fieldOf("items", items, { listType, mapKeys: listType === "map" ? ["name"] : [] }),
       fieldOf("free", any),
     ]);

@@ -2,7 +2,7 @@
  * Determines whether a manager made a change, given two revisions of an object and the fields that the manager owns.
  */
 import { equalJson, getKey, isJsonObject, parseJson } from "#lib/base/index.ts";
-import { type FieldSet, isEmpty } from "./field-set.ts";
+import { type FieldSet, isEmptyFieldSet } from "./field-set.ts";
 import type { PathElement } from "./path-element.ts";
 
 /**
@@ -12,7 +12,7 @@ import type { PathElement } from "./path-element.ts";
 export function hasChangedField(fields: FieldSet, before: unknown, after: unknown): boolean {
   if (after === undefined) return false;
   if (before === undefined) return true;
-  if (isEmpty(fields)) return !isJsonObject(after) && !equalJson(before, after);
+  if (isEmptyFieldSet(fields)) return !isJsonObject(after) && !equalJson(before, after);
   return Object.entries(fields).some(([element, below]) =>
     hasChangedField(below, childOf(before, element), childOf(after, element)),
   );

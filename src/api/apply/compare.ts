@@ -1,8 +1,8 @@
 /** Compares two states of an object, and returns the removed, modified and added fields. */
 import { getKey, equalJson, isJsonObject } from "#lib/base/index.ts";
 import type { StructType } from "../schema/index.ts";
-import { type PathElement, fieldElement, sortElements } from "./path-element.ts";
-import { entryOf, type FieldSet, none, withoutTrees } from "./field-set.ts";
+import { type PathElement, fieldElement, sortPathElements } from "./path-element.ts";
+import { fieldSetEntry, type FieldSet, emptyFieldSet, recursiveDifference } from "./field-set.ts";
 import {
   asList,
   asMap,
@@ -19,23 +19,23 @@ import {
 } from "./shape.ts";
 
 /** The three sets are disjoint. */
-export interface Comparison {
+export interface FieldComparison {
   readonly removed: FieldSet;
   readonly modified: FieldSet;
   readonly added: FieldSet;
 }
 
 /** Both objects are decoded and of type `type`. */
-export function compare(old: object, next: object, type: StructType): Comparison {
+export function diffObjectFields(old: object, next: object, type: StructType): FieldComparison {
   const { removed, modified, added } = new Comparer().compare(old, next, shapeOfType(type));
   return { removed, modified, added };
 }
 
 /** Returns `comparison` without the fields in `trees` and everything below them. */
-export const without = ({ removed, modified, added }: Comparison, trees: FieldSet): Comparison => ({
-  removed: withoutTrees(removed, trees),
-  modified: withoutTrees(modified, trees),
-  added: withoutTrees(added, trees),
+export const excludeFields = ({ removed, modified, added }: FieldComparison, trees: FieldSet): FieldComparison => ({
+  removed: recursiveDifference(removed, trees),
+  modified: recursiveDifference(modified, trees),
+  added: recursiveDifference(added, trees),
 });
 
 type MutableFieldSet = Record<PathElement, FieldSet>;
@@ -70,7 +70,7 @@ class Comparer {
   }
 
   #atomic(old: unknown, next: unknown): void {
-    if (!equalJson(old, next)) this.#insert(this.modified, none);
+    if (!equalJson(old, next)) this.#insert(this.modified, emptyFieldSet);
   }
 
   #maps(old: JsonMap | undefined, next: JsonMap | undefined, shape: NamedShape): void {
@@ -80,7 +80,7 @@ class Comparer {
   #lists(old: readonly unknown[], next: readonly unknown[], shape: ListShape): void {
     const before = itemsByElement(old, shape);
     const after = itemsByElement(next, shape);
-    for (const element of sortElements([...new Set([...before.keys(), ...after.keys()])])) {
+    for (const element of sortPathElements([...new Set([...before.keys(), ...after.keys()])])) {
       const was = before.get(element) ?? [];
       const is = after.get(element) ?? [];
       if (was.length < 2 && is.length < 2) this.#step(element, was[0], is[0], shape.element);
@@ -93,8 +93,8 @@ class Comparer {
     if (was.length === 1) this.#step(element, was[0], undefined, shape);
     if (is.length === 1) this.#step(element, undefined, is[0], shape);
     this.#path.push(element);
-    if (was.length < 2) this.#insert(this.added, none);
-    else if (is.length < 2) this.#insert(this.removed, none);
+    if (was.length < 2) this.#insert(this.added, emptyFieldSet);
+    else if (is.length < 2) this.#insert(this.removed, emptyFieldSet);
     else this.#atomic(was, is);
     this.#path.pop();
   }
@@ -139,8 +139,9 @@ function everythingFlat(value: JsonMap | undefined, shape: StructShape): FieldSe
   let entry = entries.get(present);
   if (entry === undefined) {
     const within: MutableFieldSet = {};
-    for (const field of shape.fields.values()) if (fieldValue(value, field) !== undefined) within[field.element] = none;
-    entries.set(present, (entry = entryOf(true, within)!));
+    for (const field of shape.fields.values())
+      if (fieldValue(value, field) !== undefined) within[field.element] = emptyFieldSet;
+    entries.set(present, (entry = fieldSetEntry(true, within)!));
   }
   return entry;
 }
@@ -152,16 +153,16 @@ function everything(value: unknown, shape: Shape): FieldSet {
   const within: MutableFieldSet = {};
   if (shape.kind === "list") {
     const items = itemsByElement(asList(value), shape);
-    for (const element of sortElements([...items.keys()])) {
+    for (const element of sortPathElements([...items.keys()])) {
       const [item, ...others] = items.get(element)!;
-      within[element] = others.length > 0 ? none : everything(item, shape.element);
+      within[element] = others.length > 0 ? emptyFieldSet : everything(item, shape.element);
     }
   } else if (shape.kind !== "atomic") {
     eachMember(undefined, asMap(value), shape, (element, _, inner, innerShape) => {
       within[element] = everything(inner, innerShape);
     });
   }
-  return entryOf(true, within)!;
+  return fieldSetEntry(true, within)!;
 }
 
 type Visit = (element: PathElement, old: unknown, next: unknown, shape: Shape) => void;

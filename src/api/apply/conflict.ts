@@ -3,10 +3,10 @@
  */
 import { type ApiError, applyConflict } from "../meta/status.ts";
 import { printPath } from "./field-set.ts";
-import { idOf, type Writer } from "./owners.ts";
-import type { Conflict } from "./ownership.ts";
+import { managerIdOf, type ManagerIdentity } from "./owners.ts";
+import type { FieldConflict } from "./ownership.ts";
 
-export function conflictError(conflicts: readonly Conflict[]): ApiError {
+export function conflictError(conflicts: readonly FieldConflict[]): ApiError {
   const causes = conflicts.map(({ owner, path }) => ({
     reason: "FieldManagerConflict",
     message: `conflict with ${describe(owner)}`,
@@ -15,12 +15,12 @@ export function conflictError(conflicts: readonly Conflict[]): ApiError {
   return applyConflict(causes, messageOf(conflicts));
 }
 
-function messageOf(conflicts: readonly Conflict[]): string {
+function messageOf(conflicts: readonly FieldConflict[]): string {
   const [first] = conflicts;
   if (conflicts.length === 1) {
     return `Apply failed with 1 conflict: conflict with ${describe(first!.owner)}: ${printPath(first!.path)}`;
   }
-  const byOwner = Map.groupBy(conflicts, ({ owner }) => idOf(owner));
+  const byOwner = Map.groupBy(conflicts, ({ owner }) => managerIdOf(owner));
   const lines = [...byOwner.values()].flatMap((each) => [
     `conflicts with ${describe(each[0]!.owner)}:`,
     ...each.map(({ path }) => `- ${printPath(path)}`),
@@ -28,7 +28,7 @@ function messageOf(conflicts: readonly Conflict[]): string {
   return `Apply failed with ${conflicts.length} conflicts: ${lines.join("\n")}`;
 }
 
-function describe({ manager, subresource, operation, apiVersion }: Writer): string {
+function describe({ manager, subresource, operation, apiVersion }: ManagerIdentity): string {
   const where = subresource === "" ? "" : ` with subresource ${JSON.stringify(subresource)}`;
   return JSON.stringify(manager) + where + (operation === "Update" ? ` using ${apiVersion}` : "");
 }

@@ -4,28 +4,28 @@
  */
 import type { JsonObject } from "#lib/base/index.ts";
 
-export interface Conversion {
+export interface VersionConversion {
   readonly object: JsonObject;
   /** `from` and `to` are API versions. */
   readonly from: string;
   readonly to: string;
 }
 
-export type WithConversions<T> = Generator<Conversion, T, JsonObject>;
+export type WithConversions<T> = Generator<VersionConversion, T, JsonObject>;
 
-export function* convert(object: JsonObject, from: string, to: string): WithConversions<JsonObject> {
+export function* convertVersion(object: JsonObject, from: string, to: string): WithConversions<JsonObject> {
   return from === to ? object : yield { object, from, to };
 }
 
-type Convert = (conversion: Conversion) => JsonObject | Promise<JsonObject>;
+type Convert = (conversion: VersionConversion) => JsonObject | Promise<JsonObject>;
 
 /** Runs a generator to completion. Returns a promise only if `runConversion` does. */
-export const decide = <T>(decision: WithConversions<T>, runConversion: Convert): T | Promise<T> =>
+export const runWithConversions = <T>(decision: WithConversions<T>, runConversion: Convert): T | Promise<T> =>
   proceed(decision, decision.next(), runConversion);
 
 function proceed<T>(
   decision: WithConversions<T>,
-  next: IteratorResult<Conversion, T>,
+  next: IteratorResult<VersionConversion, T>,
   runConversion: Convert,
 ): T | Promise<T> {
   let step = next;

@@ -1,11 +1,11 @@
 /** The fields that an apply configuration sets. The applier owns them afterwards. */
 import { isJsonObject } from "#lib/base/index.ts";
 import type { StructType } from "../schema/index.ts";
-import { type PathElement, fieldElement, sortElements } from "./path-element.ts";
-import { entryOf, type FieldSet, none } from "./field-set.ts";
+import { type PathElement, fieldElement, sortPathElements } from "./path-element.ts";
+import { fieldSetEntry, type FieldSet, emptyFieldSet } from "./field-set.ts";
 import { asList, asMap, isBlank, itemsByElement, type Shape, shapeOfMember, shapeOfType } from "./shape.ts";
 
-export const fieldsOf = (object: object, type: StructType): FieldSet => within(object, shapeOfType(type)).below;
+export const toFieldSet = (object: object, type: StructType): FieldSet => within(object, shapeOfType(type)).below;
 
 interface Content {
   /** The value is itself a member of the set, in addition to its fields. */
@@ -15,17 +15,17 @@ interface Content {
 
 function within(value: unknown, shape: Shape): Content {
   if (shape.kind === "atomic" || (shape.kind === "untyped" && !isJsonObject(value)))
-    return { owned: true, below: none };
+    return { owned: true, below: emptyFieldSet };
   const below: Record<PathElement, FieldSet> = {};
   const add = (element: PathElement, owned: boolean, content: FieldSet) => {
-    const entry = entryOf(owned, content);
+    const entry = fieldSetEntry(owned, content);
     if (entry) below[element] = entry;
   };
   if (shape.kind === "list") {
     const items = itemsByElement(asList(value), shape);
-    for (const element of sortElements([...items.keys()])) {
+    for (const element of sortPathElements([...items.keys()])) {
       const [item, ...others] = items.get(element)!;
-      add(element, true, others.length > 0 ? none : within(item, shape.element).below);
+      add(element, true, others.length > 0 ? emptyFieldSet : within(item, shape.element).below);
     }
     return { owned: false, below };
   }

@@ -1,10 +1,10 @@
-export { applyConfiguration, checkConfiguration, decodeMerged } from "./apply-configuration.ts";
-export { type Configuration, readConfiguration } from "./read-configuration.ts";
+export { applyConfiguration, checkApplyConfiguration, decodeMerged } from "./apply-configuration.ts";
+export { type ParsedApplyConfiguration, parseApplyConfiguration } from "./read-configuration.ts";
 export { hasChangedField } from "./changed-fields.ts";
 export type { FieldSet } from "./field-set.ts";
 export { mergeConfiguration } from "./merge.ts";
-export { managedFieldsOf, managedFieldsText, ownersBefore, readOwners, type Writer } from "./owners.ts";
-export { type Conversion, decide } from "./conversion.ts";
+export { managedFieldsOf, managedFieldsText, ownersBeforeUpdate, readOwners, type ManagerIdentity } from "./owners.ts";
+export { type VersionConversion, runWithConversions } from "./conversion.ts";
 export { ownersAfterUpdate } from "./ownership.ts";
 export { applyWithoutOwner } from "./apply-without-owner.ts";
 export { type ApplyVersions, applyVersionOf } from "./version.ts";

@@ -7,10 +7,10 @@ import { isJsonObject, type JsonObject, parseJson } from "#lib/base/index.ts";
 import { canonicalJson } from "../meta/hash.ts";
 import { validateAnnotations } from "../meta/validate-meta.ts";
 import type { KubeObject } from "../meta/object.ts";
-import { compare } from "./compare.ts";
-import { difference, type FieldSet, hasPath, none, union } from "./field-set.ts";
-import { fieldsOf } from "./fields-of.ts";
-import type { Conflict } from "./ownership.ts";
+import { diffObjectFields } from "./compare.ts";
+import { difference, type FieldSet, hasPath, emptyFieldSet, union } from "./field-set.ts";
+import { toFieldSet } from "./fields-of.ts";
+import type { FieldConflict } from "./ownership.ts";
 import { isBlank } from "./shape.ts";
 import type { ApplyVersion } from "./version.ts";
 
@@ -18,14 +18,14 @@ const annotation = "kubectl.kubernetes.io/last-applied-configuration";
 const managerWithAnnotation = "kubectl";
 
 /** Returns `conflicts` without the fields that client-side apply has set. */
-export function withoutOwn(
-  conflicts: readonly Conflict[],
+export function withoutLastAppliedConflicts(
+  conflicts: readonly FieldConflict[],
   {
     manager,
     live,
     requested,
   }: { readonly manager: string; readonly live: KubeObject; readonly requested: ApplyVersion },
-): readonly Conflict[] {
+): readonly FieldConflict[] {
   if (manager !== managerWithAnnotation) return conflicts;
   const own = fieldsLastApplied(live, requested);
   return conflicts.filter(({ path }) => !hasPath(own, path));
@@ -33,9 +33,9 @@ export function withoutOwn(
 
 function fieldsLastApplied(live: KubeObject, { apiVersion, type }: ApplyVersion): FieldSet {
   const last = parseObject(live.metadata.annotations?.[annotation]);
-  if (last?.["apiVersion"] !== apiVersion) return none;
-  const { modified, added, removed } = compare(last, live, type);
-  return difference(fieldsOf(last, type), union(modified, union(added, removed)));
+  if (last?.["apiVersion"] !== apiVersion) return emptyFieldSet;
+  const { modified, added, removed } = diffObjectFields(last, live, type);
+  return difference(toFieldSet(last, type), union(modified, union(added, removed)));
 }
 
 function parseObject(text: string | undefined): JsonObject | undefined {

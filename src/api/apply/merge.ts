@@ -5,7 +5,7 @@ import type { PathElement } from "./path-element.ts";
 import {
   asList,
   asMap,
-  elementOf,
+  pathElementOf,
   isBlank,
   itemsByElement,
   type JsonMap,
@@ -89,6 +89,6 @@ function mergeLists(old: readonly unknown[], next: readonly unknown[], shape: Li
 
 /** Returns undefined for an item without key fields. Such an item may predate the list's keys, so it is kept. */
 function keyOf(item: unknown, shape: ListShape): PathElement | undefined {
-  const indexed = elementOf(shape, item);
+  const indexed = pathElementOf(shape, item);
   return "element" in indexed ? indexed.element : undefined;
 }

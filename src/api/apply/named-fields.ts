@@ -1,7 +1,7 @@
 /** `set`, and in addition every struct field that has members below it (upstream: EnsureNamedFieldsAreMembers). */
 import type { StructType } from "../schema/index.ts";
 import type { PathElement } from "./path-element.ts";
-import { entryOf, type FieldSet, owns } from "./field-set.ts";
+import { fieldSetEntry, type FieldSet, hasMember } from "./field-set.ts";
 import { type Shape, shapeOfMember, shapeOfType } from "./shape.ts";
 
 export const withNamedFields = (set: FieldSet, type: StructType): FieldSet => named(set, shapeOfType(type));
@@ -17,7 +17,7 @@ function named(set: FieldSet, shape: Shape): FieldSet {
       isField && shape.kind !== "list" ? shapeOfMember(shape, name) : shape.kind === "list" ? shape.element : undefined;
     const within = inner ? named(set[element]!, inner) : set[element]!;
     const isNamed = isField && shape.kind === "struct" && shape.fields.has(name);
-    const entry = entryOf(isNamed || owns(set, element), within);
+    const entry = fieldSetEntry(isNamed || hasMember(set, element), within);
     if (entry) result[element] = entry;
   }
   return result;

@@ -5,11 +5,11 @@
  */
 import { isJsonObject } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
-import { compare } from "./compare.ts";
-import { difference, type FieldSet, union, withoutTrees } from "./field-set.ts";
-import { keepText } from "./field-set-json.ts";
-import { elementOf, isBlank, type Shape, shapeOfMember, shapeOfType } from "./shape.ts";
-import { type ApplyVersion, neverOwned } from "./version.ts";
+import { diffObjectFields } from "./compare.ts";
+import { difference, type FieldSet, union, recursiveDifference } from "./field-set.ts";
+import { cacheFieldSetJson } from "./field-set-json.ts";
+import { pathElementOf, isBlank, type Shape, shapeOfMember, shapeOfType } from "./shape.ts";
+import { type ApplyVersion, unmanagedFields } from "./version.ts";
 
 /** Longer outlines are not cached, because such large objects are rare and seldom share an outline. */
 const outlineLengthMax = 3_000;
@@ -28,13 +28,13 @@ const byOutline = new Cache<string, KnownFields>({
   bytesOf: (_, outline) => 12 * outline.length,
 });
 
-export function fieldsOfNew(object: object, version: ApplyVersion): FieldSet {
+export function newObjectFieldSet(object: object, version: ApplyVersion): FieldSet {
   const outline = outlineOf(object, shapeOfType(version.type));
   const known = byOutline.get(outline);
   if (known?.version === version) return known.fields;
-  const { modified, added } = compare({}, object, version.type);
-  const fields = difference(withoutTrees(union(modified, added), version.reset), neverOwned);
-  if (outline.length <= outlineLengthMax) byOutline.set(outline, { version, fields: keepText(fields) });
+  const { modified, added } = diffObjectFields({}, object, version.type);
+  const fields = difference(recursiveDifference(union(modified, added), version.reset), unmanagedFields);
+  if (outline.length <= outlineLengthMax) byOutline.set(outline, { version, fields: cacheFieldSetJson(fields) });
   return fields;
 }
 
@@ -45,7 +45,7 @@ function outlineOf(value: unknown, shape: Shape): string {
     if (shape.kind !== "list") return ".";
     let items = "[";
     for (const item of value) {
-      const indexed = elementOf(shape, item);
+      const indexed = pathElementOf(shape, item);
       if ("element" in indexed) items += `${indexed.element.length}${indexed.element}${outlineOf(item, shape.element)}`;
     }
     return `${items}]`;

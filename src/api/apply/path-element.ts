@@ -25,7 +25,7 @@ function goJson(value: unknown): string {
 /**
  * Normalizes an element that a client wrote. Returns undefined for unknown kinds of elements. Throws on invalid JSON.
  */
-export function readElement(text: string): PathElement | undefined {
+export function parsePathElement(text: string): PathElement | undefined {
   switch (text.slice(0, 2)) {
     case "f:":
       return text;
@@ -42,7 +42,7 @@ const sortedKeys = (keys: Record<string, unknown>): Record<string, unknown> =>
   Object.fromEntries(Object.entries(keys).sort(([a], [b]) => compare(a, b)));
 
 /** Sorts fields first, then elements by key, then elements by value. */
-export function sortElements(elements: readonly PathElement[]): readonly PathElement[] {
+export function sortPathElements(elements: readonly PathElement[]): readonly PathElement[] {
   for (let index = 1; index < elements.length; index++) {
     if (compareElements(elements[index - 1]!, elements[index]!) > 0) return elements.toSorted(compareElements);
   }
@@ -93,7 +93,7 @@ function compareEntries(a: Entries, b: Entries): number {
 }
 
 /** Formats an element for messages: `.spec`, `[name="x"]`, `[="x"]`. */
-export function printElement(element: PathElement): string {
+export function formatPathElement(element: PathElement): string {
   const text = element.slice(2);
   if (element.startsWith("f:")) return `.${text}`;
   const value = parseJson(text);

@@ -7,14 +7,14 @@ import { countKeysOf } from "../codec/read-object.ts";
 import { parseYaml } from "../codec/yaml.ts";
 import { badRequest } from "../meta/status.ts";
 
-export interface Configuration {
+export interface ParsedApplyConfiguration {
   readonly object: JsonObject;
   /** Describes the first duplicate key, which only strict field validation rejects. */
   readonly problem: string | undefined;
 }
 
 /** Throws a 400 error if the body is not a YAML or JSON object. */
-export function readConfiguration(bytes: Uint8Array): Configuration {
+export function parseApplyConfiguration(bytes: Uint8Array): ParsedApplyConfiguration {
   const text = decodeYamlText(bytes);
   try {
     const { value, problems } = parseAsJson(text) ?? parseYaml(text);

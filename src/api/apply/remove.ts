@@ -2,9 +2,9 @@
 import { type JsonObject, setKey, isJsonObject } from "#lib/base/index.ts";
 import type { StructType } from "../schema/index.ts";
 import { type PathElement, fieldElement } from "./path-element.ts";
-import { below, type FieldSet, hasBelow, leavesOf, none, owns } from "./field-set.ts";
+import { childFieldSet, type FieldSet, hasChildFields, leafFieldsOf, emptyFieldSet, hasMember } from "./field-set.ts";
 import {
-  elementOf,
+  pathElementOf,
   isBlank,
   type ListShape,
   type NamedShape,
@@ -19,7 +19,7 @@ export const removeFields = (object: object, fields: FieldSet, type: StructType)
 
 /** Returns the part of `object` that `fields` describes, for example what one manager has applied. */
 export const extractFields = (object: object, fields: FieldSet, type: StructType): JsonObject =>
-  (pick(object, leavesOf(fields), shapeOfType(type), "named") ?? {}) as JsonObject;
+  (pick(object, leafFieldsOf(fields), shapeOfType(type), "named") ?? {}) as JsonObject;
 
 /** Which fields to keep: those in the set, or all others. */
 type Selection = "named" | "others";
@@ -43,10 +43,10 @@ function pickMembers(
     const inner = shapeOfMember(shape, key);
     if (inner === undefined) continue;
     const element = fieldElement(key);
-    if (owns(fields, element)) {
-      if (selection === "named") setKey(picked, key, pick(value, none, inner, selection));
-    } else if (hasBelow(fields, element)) {
-      setKey(picked, key, pick(value, below(fields, element), inner, selection));
+    if (hasMember(fields, element)) {
+      if (selection === "named") setKey(picked, key, pick(value, emptyFieldSet, inner, selection));
+    } else if (hasChildFields(fields, element)) {
+      setKey(picked, key, pick(value, childFieldSet(fields, element), inner, selection));
     } else if (selection === "others") {
       setKey(picked, key, value);
     }
@@ -57,12 +57,12 @@ function pickMembers(
 function pickItems(list: readonly unknown[], fields: FieldSet, shape: ListShape, selection: Selection): unknown {
   const picked: unknown[] = [];
   for (const item of list) {
-    const indexed = elementOf(shape, item);
+    const indexed = pathElementOf(shape, item);
     const element: PathElement | undefined = "element" in indexed ? indexed.element : undefined;
-    const isNamed = element !== undefined && owns(fields, element);
-    const isNamedBelow = element !== undefined && hasBelow(fields, element);
+    const isNamed = element !== undefined && hasMember(fields, element);
+    const isNamedBelow = element !== undefined && hasChildFields(fields, element);
     if (selection === "others" && isNamed) continue;
-    if (isNamedBelow) picked.push(pick(item, below(fields, element), shape.element, selection));
+    if (isNamedBelow) picked.push(pick(item, childFieldSet(fields, element), shape.element, selection));
     else if (isNamed || selection === "others") picked.push(item);
   }
   return picked.length > 0 ? picked : null;

@@ -217,20 +217,20 @@ export function isBlank(value: unknown): boolean {
 }
 
 /** The path element of a list item, or why it has none. */
-export type Indexed = { readonly element: PathElement } | { readonly problem: string };
+export type PathElementResult = { readonly element: PathElement } | { readonly problem: string };
 
-export function elementOf(shape: ListShape, item: unknown): Indexed {
+export function pathElementOf(shape: ListShape, item: unknown): PathElementResult {
   return shape.keys.length === 0 ? elementOfSet(item) : elementByKeys(shape.keys, item);
 }
 
-function elementOfSet(item: unknown): Indexed {
+function elementOfSet(item: unknown): PathElementResult {
   if (isJsonObject(item)) return { problem: "associative list without keys has an element that's a map type" };
   if (Array.isArray(item)) return { problem: "not supported: associative list with lists as elements" };
   if (item === null) return { problem: "associative list without keys has an element that's an explicit null" };
   return { element: valueElement(item) };
 }
 
-function elementByKeys(keys: readonly ListKey[], item: unknown): Indexed {
+function elementByKeys(keys: readonly ListKey[], item: unknown): PathElementResult {
   if (item === null) return { problem: "associative list with keys may not have a null element" };
   if (!isJsonObject(item)) return { problem: "associative list with keys may not have non-map elements" };
   const found: Record<string, unknown> = {};
@@ -258,7 +258,7 @@ export function itemsByElement(
 ): ReadonlyMap<PathElement, readonly unknown[]> {
   const items = new Map<PathElement, unknown[]>();
   for (const item of list) {
-    const indexed = elementOf(shape, item);
+    const indexed = pathElementOf(shape, item);
     if ("problem" in indexed) continue;
     const same = items.get(indexed.element);
     if (same === undefined) items.set(indexed.element, [item]);

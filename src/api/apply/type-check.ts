@@ -4,11 +4,11 @@
  */
 import { isJsonObject } from "#lib/base/index.ts";
 import type { Field, Scalar, StructType, Type } from "../schema/index.ts";
-import { fieldElement, printElement } from "./path-element.ts";
-import { elementOf, type ListShape, shapeOfField } from "./shape.ts";
+import { fieldElement, formatPathElement } from "./path-element.ts";
+import { pathElementOf, type ListShape, shapeOfField } from "./shape.ts";
 
 /** Returns all problems as one message, or undefined if there are none. */
-export function problemsOf(configuration: object, type: StructType): string | undefined {
+export function typeErrorsOf(configuration: object, type: StructType): string | undefined {
   const problems: string[] = [];
   check({ value: configuration, type, path: "", problems });
   if (problems.length === 0) return undefined;
@@ -51,7 +51,8 @@ function checkFields(checked: CheckedValue, struct: Readonly<Record<string, unkn
     const field = type.field(key);
     const fieldType = field?.type ?? type.rest;
     if (fieldType !== undefined) checkMember(checked, key, { value, type: fieldType, field });
-    else report({ ...checked, path: checked.path + printElement(fieldElement(key)) }, "field not declared in schema");
+    else
+      report({ ...checked, path: checked.path + formatPathElement(fieldElement(key)) }, "field not declared in schema");
   }
 }
 
@@ -60,7 +61,7 @@ function checkMember(
   key: string,
   member: Pick<CheckedValue, "value" | "type" | "field">,
 ): void {
-  check({ ...member, path: path + printElement(fieldElement(key)), problems });
+  check({ ...member, path: path + formatPathElement(fieldElement(key)), problems });
 }
 
 function checkItems(checked: CheckedValue, items: readonly unknown[], type: Type): void {
@@ -79,9 +80,9 @@ function checkElements(
 ): void {
   const seen = new Set<string>();
   for (const [index, item] of items.entries()) {
-    const indexed = elementOf(shape, item);
+    const indexed = pathElementOf(shape, item);
     if ("problem" in indexed) return report(checked, `element ${index}: ${indexed.problem}`);
-    const step = printElement(indexed.element);
+    const step = formatPathElement(indexed.element);
     if (seen.has(indexed.element)) report(checked, `duplicate entries for key ${step}`);
     seen.add(indexed.element);
     inner(item, step);

@@ -1,9 +1,9 @@
 /** The API versions in which managers own fields, and the fields that no manager can own. */
 import { groupVersion } from "../meta/object.ts";
 import type { ResourceDefinition } from "../kinds/resource-definition.ts";
-import { type StructType, typeOf } from "../schema/index.ts";
+import { type StructType, resolveStructType } from "../schema/index.ts";
 import { fieldElement } from "./path-element.ts";
-import { type FieldSet, setOf } from "./field-set.ts";
+import { type FieldSet, fieldSetFromPaths } from "./field-set.ts";
 
 /** One API version of a kind, for one subresource. */
 export interface ApplyVersion {
@@ -27,8 +27,10 @@ export function applyVersionOf(definition: ResourceDefinition, subresource: stri
   if (bySubresource === undefined) known.set(definition, (bySubresource = new Map()));
   let version = bySubresource.get(subresource);
   if (version === undefined) {
-    const reset = setOf(...pathsOf(definition, subresource).map((path) => path.split(".").map(fieldElement)));
-    version = { apiVersion: groupVersion(definition), type: typeOf(definition.type), reset };
+    const reset = fieldSetFromPaths(
+      ...pathsOf(definition, subresource).map((path) => path.split(".").map(fieldElement)),
+    );
+    version = { apiVersion: groupVersion(definition), type: resolveStructType(definition.type), reset };
     bySubresource.set(subresource, version);
   }
   return version;
@@ -39,7 +41,7 @@ function pathsOf(definition: ResourceDefinition, subresource: string): readonly 
   const { subresources, resetFields, prepareForStatusUpdate, type } = definition;
   if (subresource === "status") {
     // Unless the kind defines `prepareForStatusUpdate`, a status write can change only the status.
-    const others = [...typeOf(type).fields.keys()].filter((name) => name !== "status");
+    const others = [...resolveStructType(type).fields.keys()].filter((name) => name !== "status");
     return [...(prepareForStatusUpdate ? ["spec"] : others), ...(resetFields?.status ?? [])];
   }
   const own = subresources.find(({ name }) => name === subresource)?.resetFields;
@@ -49,7 +51,7 @@ function pathsOf(definition: ResourceDefinition, subresource: string): readonly 
 }
 
 /** Identity fields and server-set fields, which no manager owns. */
-export const neverOwned = setOf(
+export const unmanagedFields = fieldSetFromPaths(
   ...["apiVersion", "kind", "metadata"].map((name) => [fieldElement(name)]),
   ...[
     "name",

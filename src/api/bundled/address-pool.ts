@@ -1,7 +1,7 @@
 /** AddressPool: addresses that can be assigned to Services of type LoadBalancer. */
 import type { KubeObject } from "../meta/object.ts";
 import type { Condition } from "../types/meta.v1.ts";
-import { conditions, defineOwnKind, object, readyColumn } from "./own-kind.ts";
+import { conditionsProperty, defineBundledKind, objectProperty, readyColumn } from "./own-kind.ts";
 
 export interface AddressPool extends KubeObject {
   readonly spec: {
@@ -19,13 +19,13 @@ const addresses = {
   items: { type: "string", maxLength: 100, pattern: "^[0-9a-fA-F.:]+([/-][0-9a-fA-F.:]+)?$" },
 };
 
-export const { reference: addressPools, definition: addressPoolDefinition } = defineOwnKind<AddressPool>({
+export const { reference: addressPools, definition: addressPoolDefinition } = defineBundledKind<AddressPool>({
   kind: "AddressPool",
   plural: "addresspools",
   shortNames: ["pool"],
   namespaced: false,
   description: "Dedicated addresses that can be assigned to Services of type LoadBalancer.",
   columns: [{ name: "Addresses", type: "string", jsonPath: ".spec.addresses" }, readyColumn],
-  spec: object({ addresses }, ["addresses"]),
-  status: object({ conditions }),
+  spec: objectProperty({ addresses }, ["addresses"]),
+  status: objectProperty({ conditions: conditionsProperty }),
 });

@@ -1,6 +1,6 @@
 /** ClusterImage: maps an image name, cluster-wide, to an image that was loaded on a node. */
 import type { KubeObject } from "../meta/object.ts";
-import { count, defineOwnKind, object } from "./own-kind.ts";
+import { countProperty, defineBundledKind, objectProperty } from "./own-kind.ts";
 
 export interface ClusterImage extends KubeObject {
   readonly spec: {
@@ -35,7 +35,7 @@ const properties = {
   architecture: text("CPU architecture of the nodes that use this image, such as amd64."),
   id: digest("Digest of the image's configuration."),
   digest: digest("Digest of the image manifest. Nodes verify their copies against it."),
-  sizeBytes: { ...count, description: "Transfer size of the layers." },
+  sizeBytes: { ...countProperty, description: "Transfer size of the layers." },
   nodeName: text("The node on which the image was loaded."),
   nodeRole: {
     type: "string",
@@ -44,7 +44,7 @@ const properties = {
   },
 };
 
-export const { reference: clusterImages, definition: clusterImageDefinition } = defineOwnKind<ClusterImage>({
+export const { reference: clusterImages, definition: clusterImageDefinition } = defineBundledKind<ClusterImage>({
   kind: "ClusterImage",
   plural: "clusterimages",
   namespaced: false,
@@ -56,7 +56,7 @@ export const { reference: clusterImages, definition: clusterImageDefinition } = 
     { name: "Bytes", type: "integer", jsonPath: ".spec.sizeBytes" },
     { name: "Id", type: "string", jsonPath: ".spec.id", priority: 1 },
   ],
-  spec: object(
+  spec: objectProperty(
     {
       ...properties,
       pushedDigest: digest("For a pushed image, the digest of the manifest or index that the client sent."),

@@ -3,7 +3,7 @@ import { dnsServerPort } from "../kubun/index.ts";
 import { canonicalDomain, canonicalIp, isIp, splitHostPort } from "#lib/base/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { duplicate, type FieldError, invalidValue } from "../meta/status.ts";
-import { defineOwnKind, described, listOf, object, text } from "./own-kind.ts";
+import { defineBundledKind, describedString, arrayProperty, objectProperty, stringProperty } from "./own-kind.ts";
 
 export const dnsConfigName = "default";
 
@@ -18,37 +18,42 @@ export interface DNSConfigSpec {
   readonly rewrites?: readonly { readonly from: string; readonly to: string }[];
 }
 
-const entries = (description: string, maxItems: number, fields: Parameters<typeof object>[0]) => ({
-  ...listOf(object(fields, Object.keys(fields))),
+const entries = (description: string, maxItems: number, fields: Parameters<typeof objectProperty>[0]) => ({
+  ...arrayProperty(objectProperty(fields, Object.keys(fields))),
   description,
   maxItems,
   "x-kubernetes-list-type": "map",
   "x-kubernetes-list-map-keys": Object.keys(fields).slice(0, 1),
 });
 
-const texts = (description: string, maxItems: number) => ({ ...listOf(text), description, minItems: 1, maxItems });
+const texts = (description: string, maxItems: number) => ({
+  ...arrayProperty(stringProperty),
+  description,
+  minItems: 1,
+  maxItems,
+});
 
-export const { reference: dnsConfigs, definition: dnsConfigDefinition } = defineOwnKind<DNSConfig>({
+export const { reference: dnsConfigs, definition: dnsConfigDefinition } = defineBundledKind<DNSConfig>({
   kind: "DNSConfig",
   plural: "dnsconfigs",
   namespaced: false,
   description: `Forwarding zones, host entries and rewrites for the cluster DNS. The name must be "${dnsConfigName}".`,
   columns: [],
-  spec: object({
+  spec: objectProperty({
     forward: entries("Zones to forward to specific servers instead of the node's resolvers.", 100, {
-      zone: described('A domain, including its subdomains. "." matches all names outside the cluster.'),
+      zone: describedString('A domain, including its subdomains. "." matches all names outside the cluster.'),
       servers: texts(
         "Server addresses, such as 192.0.2.1, 192.0.2.1:5353 or [2001:db8::1]:5353. They are tried in turn.",
         3,
       ),
     }),
     hosts: entries("Names with fixed addresses.", 5_000, {
-      name: described("A name, or *.DOMAIN to match all subdomains."),
+      name: describedString("A name, or *.DOMAIN to match all subdomains."),
       addresses: texts("IPv4 and IPv6 addresses.", 16),
     }),
     rewrites: entries("Names that resolve to the records of another name.", 1_000, {
-      from: described("A name, or *.DOMAIN to match all subdomains."),
-      to: described(
+      from: describedString("A name, or *.DOMAIN to match all subdomains."),
+      to: describedString(
         'The name to look up instead. In *.DOMAIN, the wildcard stands for the labels that it matched in "from".',
       ),
     }),

@@ -8,15 +8,15 @@ import { volumeMoveDefinition } from "./volume-move.ts";
 
 export * from "./image-report.ts";
 export {
-  conditions,
-  count,
-  defineOwnKind,
-  described,
-  immutable,
-  listOf,
-  object,
+  conditionsProperty,
+  countProperty,
+  defineBundledKind,
+  describedString,
+  immutableSpecRule,
+  arrayProperty,
+  objectProperty,
   readyColumn,
-  text,
+  stringProperty,
 } from "./own-kind.ts";
 export * from "./volume-snapshots.ts";
 export { type AddressPool, addressPools } from "./address-pool.ts";
@@ -44,7 +44,7 @@ export {
 export * from "./service-traffic.ts";
 export { hasMoveEnded, type MovingVolume, type VolumeMove, volumeMoves, type VolumeMoveStatus } from "./volume-move.ts";
 
-export const bundledDefinitions: readonly CustomResourceDefinition[] = [
+export const bundledCrds: readonly CustomResourceDefinition[] = [
   addressPoolDefinition,
   clusterImageDefinition,
   dnsConfigDefinition,

@@ -1,7 +1,7 @@
 /** LocalVolumeInventory: the local volume and snapshot directories on one node's disk. */
-import type { LocalKind } from "../kinds/storage/local-volumes.ts";
+import type { LocalStorageKind } from "../kinds/storage/local-volumes.ts";
 import type { KubeObject } from "../meta/object.ts";
-import { count, defineOwnKind, object } from "./own-kind.ts";
+import { countProperty, defineBundledKind, objectProperty } from "./own-kind.ts";
 
 /** Named after its node and written by that node's kubelet. Does not exist until the node has had a directory. */
 export interface LocalVolumeInventory extends KubeObject {
@@ -9,7 +9,7 @@ export interface LocalVolumeInventory extends KubeObject {
 }
 
 export interface LocalFolder {
-  readonly kind: LocalKind;
+  readonly kind: LocalStorageKind;
   readonly name: string;
   /** `namespace/name` of the claim through which a pod last mounted the directory. */
   readonly claim?: string;
@@ -19,22 +19,24 @@ export interface LocalFolder {
 /** Keeps the object well below the store's size limit. */
 export const inventoryFoldersMax = 5_000;
 
-const folder = object(
+const folder = objectProperty(
   {
     kind: { type: "string", enum: ["localVolumes", "localSnapshots"] },
     name: { type: "string", maxLength: 255, description: "Directory name under kubelet/volumes or kubelet/snapshots." },
     claim: { type: "string", maxLength: 317, description: "The claim through which a pod last mounted the directory." },
-    capacityBytes: count,
+    capacityBytes: countProperty,
   },
   ["kind", "name"],
 );
 
 export const { reference: localVolumeInventories, definition: localVolumeInventoryDefinition } =
-  defineOwnKind<LocalVolumeInventory>({
+  defineBundledKind<LocalVolumeInventory>({
     kind: "LocalVolumeInventory",
     plural: "localvolumeinventories",
     namespaced: false,
     description: "The local volume and snapshot directories on one node, as reported by its kubelet.",
     columns: [],
-    spec: object({ directories: { type: "array", maxItems: inventoryFoldersMax, items: folder } }, ["directories"]),
+    spec: objectProperty({ directories: { type: "array", maxItems: inventoryFoldersMax, items: folder } }, [
+      "directories",
+    ]),
   });

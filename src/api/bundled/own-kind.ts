@@ -9,7 +9,7 @@ import type {
 const group = "kubun.dev";
 const version = "v1alpha1";
 
-export interface OwnKindOptions {
+export interface BundledKindOptions {
   readonly kind: string;
   readonly plural: string;
   readonly shortNames?: readonly string[];
@@ -21,8 +21,8 @@ export interface OwnKindOptions {
   readonly status?: JSONSchemaProps;
 }
 
-export interface OwnKind<T extends KubeObject> {
-  readonly reference: Pick<OwnKindOptions, "kind" | "plural" | "namespaced"> & {
+export interface BundledKind<T extends KubeObject> {
+  readonly reference: Pick<BundledKindOptions, "kind" | "plural" | "namespaced"> & {
     readonly group: string;
     readonly version: string;
     /** Phantom field that carries the object type. Never set. */
@@ -31,7 +31,7 @@ export interface OwnKind<T extends KubeObject> {
   readonly definition: CustomResourceDefinition;
 }
 
-export function defineOwnKind<T extends KubeObject>(options: OwnKindOptions): OwnKind<T> {
+export function defineBundledKind<T extends KubeObject>(options: BundledKindOptions): BundledKind<T> {
   const { kind, plural, shortNames, namespaced, description, columns, spec, status } = options;
   const names = { kind, plural, singular: kind.toLowerCase(), listKind: `${kind}List` };
   const served = {
@@ -40,7 +40,7 @@ export function defineOwnKind<T extends KubeObject>(options: OwnKindOptions): Ow
     storage: true,
     ...(status && { subresources: { status: {} } }),
     additionalPrinterColumns: [...columns, { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" }],
-    schema: { openAPIV3Schema: { ...object({ spec, ...(status && { status }) }, ["spec"]), description } },
+    schema: { openAPIV3Schema: { ...objectProperty({ spec, ...(status && { status }) }, ["spec"]), description } },
   };
   return {
     reference: { group, version, kind, plural, namespaced },
@@ -56,32 +56,38 @@ export function defineOwnKind<T extends KubeObject>(options: OwnKindOptions): Ow
   };
 }
 
-export const text: JSONSchemaProps = { type: "string" };
+export const stringProperty: JSONSchemaProps = { type: "string" };
 
 /** The maximum ensures that the value decodes as a number, not a bigint. */
-export const count: JSONSchemaProps = { type: "integer", minimum: 0, maximum: Number.MAX_SAFE_INTEGER };
+export const countProperty: JSONSchemaProps = { type: "integer", minimum: 0, maximum: Number.MAX_SAFE_INTEGER };
 
-export const described = (description: string): JSONSchemaProps => ({ ...text, description });
+export const describedString = (description: string): JSONSchemaProps => ({ ...stringProperty, description });
 
-export const listOf = (items: JSONSchemaProps): JSONSchemaProps => ({ type: "array", items });
+export const arrayProperty = (items: JSONSchemaProps): JSONSchemaProps => ({ type: "array", items });
 
 /** `what` is the object with its article, such as `a move`. */
-export const immutable = (what: string): JSONSchemaProps => ({
+export const immutableSpecRule = (what: string): JSONSchemaProps => ({
   "x-kubernetes-validations": [{ rule: "self == oldSelf", message: `the spec of ${what} cannot change` }],
 });
 
-export const object = (properties: Record<string, JSONSchemaProps>, required?: string[]): JSONSchemaProps => ({
+export const objectProperty = (properties: Record<string, JSONSchemaProps>, required?: string[]): JSONSchemaProps => ({
   type: "object",
   ...(required && { required }),
   properties,
 });
 
-export const conditions: JSONSchemaProps = {
+export const conditionsProperty: JSONSchemaProps = {
   type: "array",
-  items: object({ type: text, status: text, reason: text, message: text, lastTransitionTime: text }, [
-    "type",
-    "status",
-  ]),
+  items: objectProperty(
+    {
+      type: stringProperty,
+      status: stringProperty,
+      reason: stringProperty,
+      message: stringProperty,
+      lastTransitionTime: stringProperty,
+    },
+    ["type", "status"],
+  ),
 };
 
 export const readyColumn: CustomResourceColumnDefinition = {

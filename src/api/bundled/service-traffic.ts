@@ -3,7 +3,7 @@
  * named after its Service, and exists only while an autoscaler or a guarded Deployment needs it.
  */
 import type { KubeObject } from "../meta/object.ts";
-import { count, defineOwnKind, object, text } from "./own-kind.ts";
+import { countProperty, defineBundledKind, objectProperty, stringProperty } from "./own-kind.ts";
 
 export interface ServiceTraffic extends KubeObject {
   readonly spec: ServiceTrafficSpec;
@@ -56,20 +56,20 @@ export const sumOfTraffic = (a: TrafficCounts, b: Partial<TrafficCounts>): Traff
   canaryErrors: a.canaryErrors + (b.canaryErrors ?? 0),
 });
 
-const report = object(
+const report = objectProperty(
   {
-    time: { ...text, maxLength: 40 },
-    periodMs: { ...count, minimum: 1 },
-    requests: count,
-    responses: count,
-    errors: count,
-    canaryResponses: count,
-    canaryErrors: count,
+    time: { ...stringProperty, maxLength: 40 },
+    periodMs: { ...countProperty, minimum: 1 },
+    requests: countProperty,
+    responses: countProperty,
+    errors: countProperty,
+    canaryResponses: countProperty,
+    canaryErrors: countProperty,
   },
   ["time", "periodMs", "requests", "responses", "errors", "canaryResponses", "canaryErrors"],
 );
 
-export const { reference: serviceTraffic, definition: serviceTrafficDefinition } = defineOwnKind<ServiceTraffic>({
+export const { reference: serviceTraffic, definition: serviceTrafficDefinition } = defineBundledKind<ServiceTraffic>({
   kind: "ServiceTraffic",
   plural: "servicetraffic",
   namespaced: true,
@@ -78,9 +78,12 @@ export const { reference: serviceTraffic, definition: serviceTrafficDefinition }
     { name: "Holds", type: "boolean", jsonPath: ".spec.holdRequests" },
     { name: "Canary", type: "integer", jsonPath: ".spec.canary.percent" },
   ],
-  spec: object({
+  spec: objectProperty({
     holdRequests: { type: "boolean" },
-    canary: object({ addresses: { type: "array", items: text }, percent: { ...count, maximum: 100 } }, ["addresses"]),
+    canary: objectProperty(
+      { addresses: { type: "array", items: stringProperty }, percent: { ...countProperty, maximum: 100 } },
+      ["addresses"],
+    ),
   }),
-  status: object({ reports: { type: "object", additionalProperties: report } }),
+  status: objectProperty({ reports: { type: "object", additionalProperties: report } }),
 });

@@ -1,6 +1,14 @@
 /** VolumeMove: a request to move a local volume, and its pods, to another node. */
 import type { KubeObject } from "../meta/object.ts";
-import { count, defineOwnKind, described, immutable, listOf, object, text } from "./own-kind.ts";
+import {
+  countProperty,
+  defineBundledKind,
+  describedString,
+  immutableSpecRule,
+  arrayProperty,
+  objectProperty,
+  stringProperty,
+} from "./own-kind.ts";
 
 export interface VolumeMove extends KubeObject {
   readonly spec: {
@@ -51,7 +59,7 @@ export interface MovingVolume {
 export const hasMoveEnded = ({ status }: VolumeMove): boolean =>
   status?.phase === "Succeeded" || status?.phase === "Failed";
 
-export const { reference: volumeMoves, definition: volumeMoveDefinition } = defineOwnKind<VolumeMove>({
+export const { reference: volumeMoves, definition: volumeMoveDefinition } = defineBundledKind<VolumeMove>({
   kind: "VolumeMove",
   plural: "volumemoves",
   namespaced: false,
@@ -65,23 +73,25 @@ export const { reference: volumeMoves, definition: volumeMoveDefinition } = defi
     { name: "Message", type: "string", jsonPath: ".status.message" },
   ],
   spec: {
-    ...object(
+    ...objectProperty(
       {
-        volumeName: described("The name of the PersistentVolume."),
-        sourceNodeName: described("The node that currently holds the volume."),
-        targetNodeName: described("The destination node. Defaults to a node where the volume's pods fit."),
+        volumeName: describedString("The name of the PersistentVolume."),
+        sourceNodeName: describedString("The node that currently holds the volume."),
+        targetNodeName: describedString("The destination node. Defaults to a node where the volume's pods fit."),
         force: { type: "boolean", description: "Also delete pods that no controller would recreate." },
       },
       ["volumeName", "sourceNodeName"],
     ),
-    ...immutable("a move"),
+    ...immutableSpecRule("a move"),
   },
-  status: object({
+  status: objectProperty({
     phase: { type: "string", enum: [...volumeMovePhases] },
-    message: text,
-    lastTransitionTime: text,
-    targetNodeName: text,
-    volumes: listOf(object({ name: text, sourceDirectory: text, targetDirectory: text })),
-    completedPasses: count,
+    message: stringProperty,
+    lastTransitionTime: stringProperty,
+    targetNodeName: stringProperty,
+    volumes: arrayProperty(
+      objectProperty({ name: stringProperty, sourceDirectory: stringProperty, targetDirectory: stringProperty }),
+    ),
+    completedPasses: countProperty,
   }),
 });

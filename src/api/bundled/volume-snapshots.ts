@@ -87,7 +87,7 @@ const oneOf = (...names: string[]): JSONSchemaProps => ({
 const error = object({ message: text, time });
 
 /** Built on demand when the cluster is created, and not kept in memory. */
-export const snapshotDefinitions = (): readonly CustomResourceDefinition[] => [
+export const snapshotCrds = (): readonly CustomResourceDefinition[] => [
   snapshotDefinition(),
   contentDefinition(),
   definitionOf(snapshotResources.classes, {

@@ -1,5 +1,5 @@
 /** The syntax tree of an expression. Offsets are the positions that cel-go reports for errors in the node. */
-import type { Scalar } from "./values.ts";
+import type { CelScalar } from "./values.ts";
 
 export type Expr =
   | LiteralExpr
@@ -21,7 +21,7 @@ interface Node {
 
 export interface LiteralExpr extends Node {
   readonly kind: "literal";
-  readonly value: Scalar;
+  readonly value: CelScalar;
 }
 
 export interface IdentifierExpr extends Node {
@@ -61,10 +61,10 @@ export interface LogicalExpr extends Node {
 
 export interface ListExpr extends Node {
   readonly kind: "list";
-  readonly elements: readonly Element[];
+  readonly elements: readonly ListElement[];
 }
 
-export interface Element {
+export interface ListElement {
   readonly value: Expr;
   /** With `?value`, the element is left out if the optional is empty. */
   readonly optional: boolean;
@@ -72,14 +72,14 @@ export interface Element {
 
 export interface MapExpr extends Node {
   readonly kind: "map";
-  readonly entries: readonly (Element & { readonly key: Expr })[];
+  readonly entries: readonly (ListElement & { readonly key: Expr })[];
 }
 
 /** For example, `Object.spec{replicas: 3}`. */
 export interface StructExpr extends Node {
   readonly kind: "struct";
   readonly name: string;
-  readonly fields: readonly (Element & { readonly name: string; readonly at: number })[];
+  readonly fields: readonly (ListElement & { readonly name: string; readonly at: number })[];
 }
 
 /** A macro looks like a method, but its arguments can use names that it binds, such as `x` in `list.all(x, x > 0)`. */

@@ -5,10 +5,10 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import {
-  Budget,
-  compile,
+  CostBudget,
+  compileCel,
   dynType,
-  evaluate,
+  evaluateCel,
   EvaluationError,
   fromJson,
   kubernetesFunctions,
@@ -31,10 +31,10 @@ const words = (
 
 /** Compiles and evaluates an expression, and returns the kind of outcome. */
 function outcomeOf(expression: string): "refused" | "answered" | "failed" {
-  const { program } = compile(expression, environment);
+  const { program } = compileCel(expression, environment);
   if (!program) return "refused";
   try {
-    evaluate(program, { object: fromJson(object, dynType), x: 5n }, new Budget(20_000));
+    evaluateCel(program, { object: fromJson(object, dynType), x: 5n }, new CostBudget(20_000));
     return "answered";
   } catch (error) {
     expect([expression, error]).toEqual([expression, expect.any(Error)]);

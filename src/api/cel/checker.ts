@@ -4,8 +4,8 @@
  */
 import { lookupTable } from "#lib/base/index.ts";
 import type { CallExpr, Expr, MacroExpr, SelectExpr, StructExpr } from "./ast.ts";
-import type { Environment, StructDeclaration } from "./environment.ts";
-import { EvaluationError, type Issue } from "./errors.ts";
+import type { CelEnvironment, StructDeclaration } from "./environment.ts";
+import { EvaluationError, type CelIssue } from "./errors.ts";
 import type { Overload } from "./functions.ts";
 import { unescapeName } from "./names.ts";
 import {
@@ -24,24 +24,24 @@ import {
   opaqueType,
   optionalType,
   stringType,
-  substitute,
+  substituteTypeParameters,
   timestampType,
   durationType,
   uintType,
   unboundType,
 } from "./types.ts";
-import { Budget, type Scalar, TypeValue, Uint } from "./values.ts";
+import { CostBudget, type CelScalar, TypeValue, Uint } from "./values.ts";
 
 /** What the evaluator needs from the checker besides the tree. */
-export interface Checked {
+export interface CheckedExpr {
   readonly type: CelType;
-  readonly issues: readonly Issue[];
+  readonly issues: readonly CelIssue[];
   readonly overloads: ReadonlyMap<CallExpr, readonly Overload[]>;
   /**
    * The variable or type that each identifier or selection refers to. A name can contain dots, as in
    * `google.protobuf.Duration`.
    */
-  readonly references: ReadonlyMap<Expr, Reference>;
+  readonly references: ReadonlyMap<Expr, CelReference>;
   readonly structs: ReadonlyMap<StructExpr, StructDeclaration>;
   /** The slot of the first name that each macro binds. A second name uses the next slot. */
   readonly slots: ReadonlyMap<MacroExpr, number>;
@@ -49,7 +49,7 @@ export interface Checked {
   readonly untypedSorts: ReadonlySet<MacroExpr>;
 }
 
-export type Reference =
+export type CelReference =
   | { readonly kind: "variable"; readonly name: string }
   | { readonly kind: "type"; readonly value: TypeValue }
   | { readonly kind: "local"; readonly slot: number };
@@ -82,7 +82,7 @@ const literalArguments = lookupTable<"last" | "first">({
 });
 
 /** `nodeTypes` is filled with the type of each node. Programs do not need it, so it is not part of the result. */
-export function check(expr: Expr, environment: Environment, nodeTypes?: Map<Expr, CelType>): Checked {
+export function typeCheck(expr: Expr, environment: CelEnvironment, nodeTypes?: Map<Expr, CelType>): CheckedExpr {
   return new Checker(environment, nodeTypes).run(expr);
 }
 
@@ -92,11 +92,11 @@ interface Local {
 }
 
 class Checker {
-  readonly #environment: Environment;
+  readonly #environment: CelEnvironment;
   readonly #nodeTypes: Map<Expr, CelType> | undefined;
-  readonly #issues: Issue[] = [];
+  readonly #issues: CelIssue[] = [];
   readonly #overloads = new Map<CallExpr, readonly Overload[]>();
-  readonly #references = new Map<Expr, Reference>();
+  readonly #references = new Map<Expr, CelReference>();
   readonly #structs = new Map<StructExpr, StructDeclaration>();
   readonly #slots = new Map<MacroExpr, number>();
   readonly #untypedSorts = new Set<MacroExpr>();
@@ -105,12 +105,12 @@ class Checker {
   /** Whether lists and maps may have elements of different types, as in the arguments of `format`. */
   #allowsMixedTypes = false;
 
-  constructor(environment: Environment, nodeTypes: Map<Expr, CelType> | undefined) {
+  constructor(environment: CelEnvironment, nodeTypes: Map<Expr, CelType> | undefined) {
     this.#environment = environment;
     this.#nodeTypes = nodeTypes;
   }
 
-  run(expr: Expr): Checked {
+  run(expr: Expr): CheckedExpr {
     const type = this.#check(expr);
     return {
       type,
@@ -239,7 +239,7 @@ class Checker {
       if (each.params.length !== given.length) continue;
       if (!each.params.every((param, index) => isAssignable(param, given[index]!, bindings))) continue;
       fitting.push(each);
-      const own = substitute(each.result, bindings);
+      const own = substituteTypeParameters(each.result, bindings);
       result = result && formatType(result) !== formatType(own) ? dynType : own;
     }
     if (!result) return this.#noOverload(expr.at, name, receiver, args);
@@ -256,7 +256,7 @@ class Checker {
     const others = args.slice(1);
     const before = [...(target ? [""] : []), ...(isLast ? others.map(() => "") : [])];
     try {
-      call(...before, literal.value, ...(isLast ? [] : others.map(() => 0n)), new Budget(Infinity));
+      call(...before, literal.value, ...(isLast ? [] : others.map(() => 0n)), new CostBudget(Infinity));
     } catch (error) {
       if (!(error instanceof EvaluationError)) throw error;
       this.#report(literal.at, isLast ? `invalid ${name} argument` : error.message);
@@ -393,7 +393,7 @@ class Checker {
   }
 }
 
-function literalType(value: Scalar): CelType {
+function literalType(value: CelScalar): CelType {
   switch (typeof value) {
     case "string":
       return stringType;

@@ -1,17 +1,17 @@
 /** The CEL environment for device selectors (KEP-4381), such as `device.attributes["gpu.example.com"].model == "a"`. */
 import type { Device, DeviceAttribute } from "#api/types/resource.v1.ts";
 import { getKey } from "#lib/base/index.ts";
-import type { Environment } from "./environment.ts";
+import type { CelEnvironment } from "./environment.ts";
 import { EvaluationError } from "./errors.ts";
 import { kubernetesFunctions } from "./library/index.ts";
 import { toQuantity } from "./library/quantity.ts";
 import { toSemver } from "./library/semver.ts";
 import { boolType, dynType, mapType, objectType, opaqueType, stringType } from "./types.ts";
-import { LiteralMap, MapValue, StructValue, type Value } from "./values.ts";
+import { LiteralMap, MapValue, StructValue, type CelValue } from "./values.ts";
 
 const typeName = "kubernetes.DRADevice";
 
-export const deviceEnvironment: Environment = {
+export const deviceEnvironment: CelEnvironment = {
   variables: {
     device: objectType(typeName, {
       driver: stringType,
@@ -52,9 +52,9 @@ export function deviceValue(driver: string, device: Device): StructValue {
 function byDomain<T>(
   driver: string,
   properties: Readonly<Record<string, T>> = {},
-  valueOf: (property: T) => Value,
+  valueOf: (property: T) => CelValue,
 ): MapValue {
-  const domains = new Map<Value, [Value, Value][]>();
+  const domains = new Map<CelValue, [CelValue, CelValue][]>();
   for (const [name, property] of Object.entries(properties)) {
     const slash = name.indexOf("/");
     const domain = slash < 0 ? driver : name.slice(0, slash);
@@ -66,14 +66,14 @@ function byDomain<T>(
 
 class DeviceValue extends StructValue {
   readonly typeName = typeName;
-  readonly #fields: Readonly<Record<string, Value>>;
+  readonly #fields: Readonly<Record<string, CelValue>>;
 
-  constructor(fields: Readonly<Record<string, Value>>) {
+  constructor(fields: Readonly<Record<string, CelValue>>) {
     super();
     this.#fields = fields;
   }
 
-  get(field: string): Value | undefined {
+  get(field: string): CelValue | undefined {
     return getKey(this.#fields, field);
   }
 
@@ -85,9 +85,9 @@ class DeviceValue extends StructValue {
 /** Maps by domain. An unknown domain yields an empty map, so that `has` works on its properties. */
 class Domains extends MapValue {
   static readonly #empty = LiteralMap.of([]);
-  readonly #domains: ReadonlyMap<Value, MapValue>;
+  readonly #domains: ReadonlyMap<CelValue, MapValue>;
 
-  constructor(domains: ReadonlyMap<Value, MapValue>) {
+  constructor(domains: ReadonlyMap<CelValue, MapValue>) {
     super();
     this.#domains = domains;
   }
@@ -96,20 +96,20 @@ class Domains extends MapValue {
     return this.#domains.size;
   }
 
-  get(domain: Value): Value {
+  get(domain: CelValue): CelValue {
     return this.#domains.get(domain) ?? Domains.#empty;
   }
 
-  keys(): Iterable<Value> {
+  keys(): Iterable<CelValue> {
     return this.#domains.keys();
   }
 
-  override has(domain: Value): boolean {
+  override has(domain: CelValue): boolean {
     return this.#domains.has(domain);
   }
 }
 
-function attributeValue(attribute: DeviceAttribute): Value {
+function attributeValue(attribute: DeviceAttribute): CelValue {
   const { int, bool, string, version, ints, bools, strings, versions } = attribute;
   if (int !== undefined) return BigInt(int);
   if (version !== undefined) return toSemver(version);

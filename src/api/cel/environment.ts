@@ -1,9 +1,9 @@
 /** The variables, functions and structs that an expression can use. */
 import type { FunctionTable } from "./functions.ts";
 import type { CelType } from "./types.ts";
-import type { Value } from "./values.ts";
+import type { CelValue } from "./values.ts";
 
-export interface Environment {
+export interface CelEnvironment {
   /** Types by variable name. A name can contain a dot, as in `authorizer.requestResource`. */
   readonly variables: Readonly<Record<string, CelType>>;
   readonly functions: FunctionTable;
@@ -17,5 +17,5 @@ export interface StructDeclaration {
   readonly type: CelType;
   /** Returns undefined if there is no such field. */
   field(name: string): CelType | undefined;
-  make(fields: ReadonlyMap<string, Value>): Value;
+  make(fields: ReadonlyMap<string, CelValue>): CelValue;
 }

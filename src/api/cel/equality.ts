@@ -1,23 +1,23 @@
-import { matches } from "./merging-lists.ts";
+import { pairByListMapKeys } from "./merging-lists.ts";
 import {
-  type Budget,
+  type CostBudget,
   charactersPerStep,
   compareBytes,
   compareNumbers,
   Duration,
   isList,
   MapValue,
-  numberOf,
-  Opaque,
+  numericValueOf,
+  OpaqueValue,
   Optional,
   StructValue,
   Timestamp,
   TypeValue,
-  type Value,
+  type CelValue,
 } from "./values.ts";
 
 /** Implements CEL's `==`. Values of different types are not equal, except that 1, 1u and 1.0 are. */
-export function areEqual(a: Value, b: Value, budget: Budget): boolean {
+export function areEqual(a: CelValue, b: CelValue, budget: CostBudget): boolean {
   if (typeof a === "string") {
     if (typeof b !== "string" || a.length !== b.length) return false;
     budget.spend(a.length / charactersPerStep);
@@ -25,9 +25,9 @@ export function areEqual(a: Value, b: Value, budget: Budget): boolean {
   }
   if (a === b) return typeof a !== "number" || !Number.isNaN(a);
   if (typeof a === "boolean" || a === null) return false;
-  const numberA = numberOf(a);
+  const numberA = numericValueOf(a);
   if (numberA !== undefined) {
-    const numberB = numberOf(b);
+    const numberB = numericValueOf(b);
     return numberB !== undefined && compareNumbers(numberA, numberB) === 0;
   }
   budget.spend(1);
@@ -43,17 +43,17 @@ export function areEqual(a: Value, b: Value, budget: Budget): boolean {
     if (a.value === undefined || b.value === undefined) return a.value === b.value;
     return areEqual(a.value, b.value, budget);
   }
-  return a instanceof Opaque && b instanceof Opaque && a.typeName === b.typeName && a.equals(b);
+  return a instanceof OpaqueValue && b instanceof OpaqueValue && a.typeName === b.typeName && a.equals(b);
 }
 
-function areListsEqual(a: readonly Value[], b: readonly Value[], budget: Budget): boolean {
-  const pairs = matches(a, b);
+function areListsEqual(a: readonly CelValue[], b: readonly CelValue[], budget: CostBudget): boolean {
+  const pairs = pairByListMapKeys(a, b);
   if (pairs === undefined) return a.every((each, index) => areEqual(each, b[index]!, budget));
   budget.spend(pairs.length);
   return pairs.every(([own, other]) => own !== undefined && areEqual(own, other, budget));
 }
 
-function areMapsEqual(a: MapValue, b: MapValue, budget: Budget): boolean {
+function areMapsEqual(a: MapValue, b: MapValue, budget: CostBudget): boolean {
   if (a.size !== b.size) return false;
   for (const key of a.keys()) {
     const other = b.get(key);
@@ -62,7 +62,7 @@ function areMapsEqual(a: MapValue, b: MapValue, budget: Budget): boolean {
   return true;
 }
 
-function areStructsEqual(a: StructValue, b: StructValue, budget: Budget): boolean {
+function areStructsEqual(a: StructValue, b: StructValue, budget: CostBudget): boolean {
   const fields = a.fields();
   if (a.typeName !== b.typeName || fields.length !== b.fields().length) return false;
   if (!areEqual(a.rest, b.rest, budget)) return false;

@@ -1,6 +1,6 @@
 /** Compile-time and evaluation errors. */
 
-export interface Issue {
+export interface CelIssue {
   /** Offset in the expression. */
   readonly at: number;
   readonly message: string;
@@ -30,14 +30,14 @@ export class OutOfBudgetError extends Error {
 }
 
 /** Returns each error with its line and a mark below the position, in the format of cel-go. */
-export function formatIssues(expression: string, issues: readonly Issue[]): string {
+export function formatIssues(expression: string, issues: readonly CelIssue[]): string {
   return [...issues]
     .sort((a, b) => a.at - b.at)
     .map((issue) => formatIssue(expression, issue))
     .join("\n");
 }
 
-function formatIssue(expression: string, { at, message }: Issue): string {
+function formatIssue(expression: string, { at, message }: CelIssue): string {
   const start = expression.lastIndexOf("\n", at - 1) + 1;
   const end = expression.indexOf("\n", at);
   const source = expression.slice(start, end < 0 ? undefined : end);

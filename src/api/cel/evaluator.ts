@@ -2,51 +2,59 @@
  * Compiles a checked tree to nested closures. Each function call, and each element that a macro visits, consumes a
  * step. The closures also charge the costs defined in `cost/`.
  */
-import type { CallExpr, Element, Expr, LogicalExpr, MacroExpr, SelectExpr } from "./ast.ts";
-import type { Checked } from "./checker.ts";
+import type { CallExpr, ListElement, Expr, LogicalExpr, MacroExpr, SelectExpr } from "./ast.ts";
+import type { CheckedExpr } from "./checker.ts";
 import { type ActualCost, actualCostOf, actualSortCost } from "./cost/calls.ts";
-import { creationCosts, isConstant, isFreeCall, isIndex, isRead, type Loop, loopCosts } from "./cost/constructs.ts";
+import {
+  creationCosts,
+  isConstant,
+  isFreeCall,
+  isIndexCall,
+  isAttributeAccess,
+  type LoopMacro,
+  loopCosts,
+} from "./cost/constructs.ts";
 import { EvaluationError } from "./errors.ts";
 import type { Overload } from "./functions.ts";
 import { unescapeName } from "./names.ts";
 import { sortByKeys } from "./sort.ts";
 import {
-  type Budget,
+  type CostBudget,
   charactersPerStep,
   isList,
   LiteralMap,
   MapValue,
   Optional,
   StructValue,
-  type Value,
+  type CelValue,
 } from "./values.ts";
 
 /** Values of the declared variables. They may be getters, which run when the expression uses the variable. */
-export type Variables = Readonly<Record<string, Value | undefined>>;
+export type CelVariables = Readonly<Record<string, CelValue | undefined>>;
 
-export interface Frame {
-  readonly variables: Variables;
+export interface EvaluationFrame {
+  readonly variables: CelVariables;
   /** Values bound by macros, indexed by slot. A function entry computes its value on first use. */
-  readonly locals: (Value | (() => Value))[];
-  readonly budget: Budget;
+  readonly locals: (CelValue | (() => CelValue))[];
+  readonly budget: CostBudget;
 }
 
-export type Evaluate = (frame: Frame) => Value;
+export type Evaluate = (frame: EvaluationFrame) => CelValue;
 
-export function plan(expr: Expr, checked: Checked): Evaluate {
+export function planEvaluation(expr: Expr, checked: CheckedExpr): Evaluate {
   return new Planner(checked).plan(expr);
 }
 
 class Planner {
-  readonly #checked: Checked;
+  readonly #checked: CheckedExpr;
 
-  constructor(checked: Checked) {
+  constructor(checked: CheckedExpr) {
     this.#checked = checked;
   }
 
   plan(expr: Expr): Evaluate {
     const evaluate = this.#inner(expr);
-    return isRead(expr, this.#checked) ? charging(1, evaluate) : evaluate;
+    return isAttributeAccess(expr, this.#checked) ? charging(1, evaluate) : evaluate;
   }
 
   /** Plans part of a read or a branch of `?:`, without charging for a separate read. */
@@ -98,7 +106,7 @@ class Planner {
         const declaration = this.#checked.structs.get(expr)!;
         const fields = expr.fields.map((each) => [unescapeName(each.name), this.#element(each)] as const);
         return (frame) => {
-          const values = new Map<string, Value>();
+          const values = new Map<string, CelValue>();
           for (const [name, element] of fields) {
             const value = element(frame);
             if (value !== undefined) values.set(name, value);
@@ -112,7 +120,7 @@ class Planner {
   }
 
   /** Evaluates an element of a list, map or struct. Returns undefined if it is an empty optional. */
-  #element({ value, optional }: Element): (frame: Frame) => Value | undefined {
+  #element({ value, optional }: ListElement): (frame: EvaluationFrame) => CelValue | undefined {
     const evaluate = this.plan(value);
     if (!optional) return evaluate;
     return (frame) => {
@@ -123,7 +131,7 @@ class Planner {
 
   #select({ operand, field, mode }: SelectExpr): Evaluate {
     const evaluate = this.#inner(operand);
-    const read = (frame: Frame): Value | undefined => {
+    const read = (frame: EvaluationFrame): CelValue | undefined => {
       const found = fieldOf(evaluate(frame), field);
       const isSkipped = found === Optional.none || (found === undefined && mode === "optional");
       if (!isSkipped) frame.budget.charge(1);
@@ -148,7 +156,7 @@ class Planner {
 
   #call(expr: CallExpr): Evaluate {
     const overloads = this.#checked.overloads.get(expr)!;
-    if (isIndex(expr)) {
+    if (isIndexCall(expr)) {
       const parts = expr.args.map((arg) => this.#inner(arg));
       return callOf(overloads, parts, (_, found) => (found === Optional.none ? 0 : 1));
     }
@@ -199,7 +207,7 @@ class Planner {
     };
   }
 
-  #loop(expr: MacroExpr, loop: Loop): Evaluate {
+  #loop(expr: MacroExpr, loop: LoopMacro): Evaluate {
     const target = this.plan(expr.target);
     const args = expr.args.map((arg) => this.plan(arg));
     const slot = this.#checked.slots.get(expr)!;
@@ -214,7 +222,7 @@ class Planner {
      * Binds each element and calls `visit`, which can return true to stop. Its argument is the element of a list. For a
      * map or a macro with two names it is the key or index.
      */
-    const each = (frame: Frame, visit: (key: Value) => boolean | void): void => {
+    const each = (frame: EvaluationFrame, visit: (key: CelValue) => boolean | void): void => {
       const range = target(frame);
       const { locals, budget } = frame;
       const isMap = range instanceof MapValue;
@@ -232,9 +240,9 @@ class Planner {
         isDone = visit(key);
       }
     };
-    const isWanted = (frame: Frame): boolean => args.length < 2 || asBool(first(frame));
+    const isWanted = (frame: EvaluationFrame): boolean => args.length < 2 || asBool(first(frame));
     /** Returns the results of `make` for each element, without undefined. */
-    const collect = <Made>(frame: Frame, make: (key: Value) => Made | undefined): Made[] => {
+    const collect = <Made>(frame: EvaluationFrame, make: (key: CelValue) => Made | undefined): Made[] => {
       const found: Made[] = [];
       each(frame, (key) => {
         const made = make(key);
@@ -291,8 +299,8 @@ function charging(cost: number, evaluate: Evaluate): Evaluate {
 }
 
 /** Returns a function that lazily evaluates the value of `cel.bind`, and memoizes the result or error. */
-function bound(value: Evaluate, frame: Frame, slot: number): () => Value {
-  let outcome: { readonly value: Value } | { readonly error: unknown } | undefined;
+function bound(value: Evaluate, frame: EvaluationFrame, slot: number): () => CelValue {
+  let outcome: { readonly value: CelValue } | { readonly error: unknown } | undefined;
   return () => {
     try {
       // Macros in the value use the same slots as macros in the body, which is already running.
@@ -305,12 +313,12 @@ function bound(value: Evaluate, frame: Frame, slot: number): () => Value {
   };
 }
 
-function localOf(locals: Frame["locals"], slot: number): Value {
+function localOf(locals: EvaluationFrame["locals"], slot: number): CelValue {
   const local = locals[slot]!;
   return typeof local === "function" ? (locals[slot] = local()) : local;
 }
 
-const entriesOf = (map: MapValue): (readonly [Value, Value])[] =>
+const entriesOf = (map: MapValue): (readonly [CelValue, CelValue])[] =>
   [...map.keys()].map((key) => [key, map.get(key)!] as const);
 
 /** Combines several conditions. One condition with the value `decisive` decides the result, even if others failed. */
@@ -323,7 +331,7 @@ class LogicalResult {
     this.#decisive = decisive;
   }
 
-  isDecidedBy(condition: Evaluate, frame: Frame): boolean {
+  isDecidedBy(condition: Evaluate, frame: EvaluationFrame): boolean {
     try {
       this.#isDecided = asBool(condition(frame)) === this.#decisive;
     } catch (error) {
@@ -345,7 +353,7 @@ class LogicalResult {
 function callOf(overloads: readonly Overload[], args: readonly Evaluate[], costOf: ActualCost): Evaluate {
   return (frame) => {
     const { budget } = frame;
-    const values: Value[] = [];
+    const values: CelValue[] = [];
     let steps = 1;
     for (const arg of args) {
       const value = arg(frame);
@@ -363,12 +371,12 @@ function callOf(overloads: readonly Overload[], args: readonly Evaluate[], costO
   };
 }
 
-function apply(call: Overload["call"], values: readonly Value[], budget: Budget): Value {
+function apply(call: Overload["call"], values: readonly CelValue[], budget: CostBudget): CelValue {
   if (values.length === 2) return call(values[0], values[1], budget);
   return values.length === 1 ? call(values[0], budget) : call(...values, budget);
 }
 
-function areAccepted(accepts: Overload["accepts"], values: readonly Value[]): boolean {
+function areAccepted(accepts: Overload["accepts"], values: readonly CelValue[]): boolean {
   for (let index = 0; index < values.length; index++) if (!accepts[index]!(values[index]!)) return false;
   return true;
 }
@@ -385,7 +393,7 @@ function otherwise(target: Evaluate, other: Evaluate, name: "or" | "orValue"): E
 }
 
 /** Returns undefined if the field is not set or the operand has no fields. The field of an optional is an optional. */
-function fieldOf(operand: Value, field: string): Value | undefined {
+function fieldOf(operand: CelValue, field: string): CelValue | undefined {
   if (operand instanceof StructValue) return operand.get(unescapeName(field));
   if (operand instanceof MapValue) {
     const found = operand.get(field);
@@ -397,7 +405,7 @@ function fieldOf(operand: Value, field: string): Value | undefined {
   return found instanceof Optional ? found : found === undefined ? Optional.none : new Optional(found);
 }
 
-function asBool(value: Value): boolean {
+function asBool(value: CelValue): boolean {
   return typeof value === "boolean" ? value : noOverload();
 }
 
@@ -409,7 +417,7 @@ function noSuchKey(key: string): never {
   throw new EvaluationError(`no such key: ${key}`);
 }
 
-function valueOf(variables: Variables, name: string): Value {
+function valueOf(variables: CelVariables, name: string): CelValue {
   const value = variables[name];
   return value === undefined ? missingVariable(name) : value;
 }

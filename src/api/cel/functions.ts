@@ -20,10 +20,10 @@ import {
   timestampType,
   uintType,
 } from "./types.ts";
-import { Duration, MapValue, Opaque, Optional, Timestamp, TypeValue, Uint, type Value } from "./values.ts";
+import { Duration, MapValue, OpaqueValue, Optional, Timestamp, TypeValue, Uint, type CelValue } from "./values.ts";
 
 /** Takes the signature's parameters, followed by the budget. */
-type Implementation = (...args: never[]) => Value;
+type Implementation = (...args: never[]) => CelValue;
 
 export interface Overload {
   readonly name: string;
@@ -32,19 +32,19 @@ export interface Overload {
   readonly params: readonly CelType[];
   readonly result: CelType;
   /** A type test for each parameter. It does not check list and map elements. */
-  readonly accepts: readonly ((value: Value) => boolean)[];
-  readonly call: (...args: readonly unknown[]) => Value;
+  readonly accepts: readonly ((value: CelValue) => boolean)[];
+  readonly call: (...args: readonly unknown[]) => CelValue;
 }
 
 /** Defines a function by a signature such as `size(string): int`, `math.abs(int): int` or `_+_(int, int): int`. */
-export function define(signature: string, implementation: Implementation): Overload {
+export function globalOverload(signature: string, implementation: Implementation): Overload {
   const [, name, params, result] = /^(\S+?)\((.*)\): (.+)$/.exec(signature) ?? [];
   assert(name !== undefined && params !== undefined && result !== undefined, `no signature: ${signature}`);
   return overload(name, false, splitTypes(params), result, implementation);
 }
 
 /** Defines a method by a signature such as `string.contains(string): bool`. */
-export function method(signature: string, implementation: Implementation): Overload {
+export function memberOverload(signature: string, implementation: Implementation): Overload {
   const [, receiver, name, params, result] = /^(.+?)\.(\w+)\((.*)\): (.+)$/.exec(signature) ?? [];
   assert(receiver && name && params !== undefined && result, `no signature: ${signature}`);
   return overload(name, true, [receiver, ...splitTypes(params)], result, implementation);
@@ -109,7 +109,7 @@ function readType(text: string): CelType {
   return named[text] ?? opaqueType(text);
 }
 
-const scalarAcceptors = new Map<CelType, (value: Value) => boolean>([
+const scalarAcceptors = new Map<CelType, (value: CelValue) => boolean>([
   [nullType, (value) => value === null],
   [boolType, (value) => typeof value === "boolean"],
   [intType, (value) => typeof value === "bigint"],
@@ -121,7 +121,7 @@ const scalarAcceptors = new Map<CelType, (value: Value) => boolean>([
   [durationType, (value) => value instanceof Duration],
 ]);
 
-function acceptor(type: CelType): (value: Value) => boolean {
+function acceptor(type: CelType): (value: CelValue) => boolean {
   switch (type.kind) {
     case "dyn":
     case "parameter":
@@ -138,7 +138,7 @@ function acceptor(type: CelType): (value: Value) => boolean {
     case "type":
       return (value) => value instanceof TypeValue;
     case "simple":
-      return scalarAcceptors.get(type) ?? ((value) => value instanceof Opaque && value.typeName === type.name);
+      return scalarAcceptors.get(type) ?? ((value) => value instanceof OpaqueValue && value.typeName === type.name);
   }
 }
 

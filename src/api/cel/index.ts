@@ -1,15 +1,22 @@
-export { estimateCost, type SizeAt } from "./cost/estimate.ts";
+export { estimateCost, type SizeEstimator } from "./cost/estimate.ts";
 export { deviceEnvironment, deviceSizeAt, deviceValue } from "./devices.ts";
-export type { Environment, StructDeclaration } from "./environment.ts";
-export { EvaluationError, type Issue, OutOfBudgetError } from "./errors.ts";
-export type { Variables } from "./evaluator.ts";
+export type { CelEnvironment, StructDeclaration } from "./environment.ts";
+export { EvaluationError, type CelIssue, OutOfBudgetError } from "./errors.ts";
+export type { CelVariables } from "./evaluator.ts";
 export { fromJson, toJson } from "./json.ts";
 export { type AuthorizationResult, type AuthorizationQuery, Authorizer, ResourceCheck } from "./library/authorizer.ts";
 export { kubernetesFunctions, mutationFunctions } from "./library/index.ts";
 export { applyConfigurationType, checkStructNames, jsonPatchType, patchStruct } from "./library/patches.ts";
 export { isKeyword, unescapeName } from "./names.ts";
-export { SharedBudget, type Compilation, compile, evaluate, expressionCostMax, type Program } from "./program.ts";
+export {
+  SharedBudget,
+  type Compilation,
+  compileCel,
+  evaluateCel,
+  expressionCostMax,
+  type CelProgram,
+} from "./program.ts";
 export { celTypeOf } from "./schema-type.ts";
 export * from "./types.ts";
 export { patternCost, PatternError, Regex } from "./regex.ts";
-export { Budget, Optional, StructValue, type Value } from "./values.ts";
+export { CostBudget, Optional, StructValue, type CelValue } from "./values.ts";

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "bun:test";
 import { typeOfKind } from "#api/index.ts";
 import {
-  Budget,
+  CostBudget,
   celTypeOf,
-  compile,
+  compileCel,
   durationType,
   dynType,
-  evaluate,
+  evaluateCel,
   EvaluationError,
   fromJson,
   intType,
@@ -27,9 +27,11 @@ const pod = {
 };
 
 const ask = (expression: string): unknown => {
-  const { program, text } = compile(expression, environment);
+  const { program, text } = compileCel(expression, environment);
   if (!program) return text.split("\n")[0];
-  return toJson(evaluate(program, { pod: fromJson(pod, podType), any: fromJson(pod, dynType) }, new Budget(1000)));
+  return toJson(
+    evaluateCel(program, { pod: fromJson(pod, podType), any: fromJson(pod, dynType) }, new CostBudget(1000)),
+  );
 };
 
 describe("with the schema of the API", () => {
@@ -63,18 +65,18 @@ describe("conversion to JSON", () => {
 });
 
 test("a variable may be null, but not missing", () => {
-  const { program } = compile("any == null", environment);
-  expect(evaluate(program!, { any: null }, new Budget(10))).toBe(true);
-  expect(() => evaluate(program!, {}, new Budget(10))).toThrow("no such attribute(s): any");
+  const { program } = compileCel("any == null", environment);
+  expect(evaluateCel(program!, { any: null }, new CostBudget(10))).toBe(true);
+  expect(() => evaluateCel(program!, {}, new CostBudget(10))).toThrow("no such attribute(s): any");
 });
 
 test("a string that does not fit its type makes the expression fail", () => {
   const type = objectType("T", {
     at: celTypeOf(typeOfKind({ group: "", version: "v1", kind: "Pod" })!.field("metadata")!.type),
   });
-  const { program } = compile("x.at.creationTimestamp", { ...environment, variables: { x: type } });
+  const { program } = compileCel("x.at.creationTimestamp", { ...environment, variables: { x: type } });
   const x = fromJson({ at: { creationTimestamp: "yesterday" } }, type);
-  expect(() => evaluate(program!, { x }, new Budget(10))).toThrow(EvaluationError);
+  expect(() => evaluateCel(program!, { x }, new CostBudget(10))).toThrow(EvaluationError);
 });
 
 describe("lists that are sets or maps", () => {
@@ -95,9 +97,9 @@ describe("lists that are sets or maps", () => {
   const turned = (key: keyof typeof spec) => ({ ...spec, [key]: spec[key].toReversed() });
   const of = { ...environment, variables: { a: type, b: type } };
   const given = (expression: string, a: unknown, b: unknown) => {
-    const { program, text } = compile(expression, of);
+    const { program, text } = compileCel(expression, of);
     if (!program) throw new Error(text);
-    return toJson(evaluate(program, { a: fromJson(a, type), b: fromJson(b, type) }, new Budget(1000)));
+    return toJson(evaluateCel(program, { a: fromJson(a, type), b: fromJson(b, type) }, new CostBudget(1000)));
   };
 
   test("are equal in any order", () => {
@@ -125,9 +127,9 @@ describe("lists that are sets or maps", () => {
 
 test("undeclared fields are not visible, but matter to ==", () => {
   const type = objectType("T", { known: intType });
-  const { program } = compile("a == b", { ...environment, variables: { a: type, b: type } });
+  const { program } = compileCel("a == b", { ...environment, variables: { a: type, b: type } });
   const same = (a: unknown, b: unknown) =>
-    evaluate(program!, { a: fromJson(a, type), b: fromJson(b, type) }, new Budget(100));
+    evaluateCel(program!, { a: fromJson(a, type), b: fromJson(b, type) }, new CostBudget(100));
   expect(same({ known: 1, other: { x: [1] } }, { known: 1, other: { x: [1] } })).toBe(true);
   expect(same({ known: 1, other: { x: [1] } }, { known: 1, other: { x: [2] } })).toBe(false);
   expect(same({ known: 1 }, { known: 1, other: null })).toBe(false);
@@ -142,7 +144,7 @@ test("custom resource values are converted to their declared types", () => {
   });
   const of = { ...environment, variables: { self: type } };
   const self = fromJson({ day: "2024-02-29", none: null, map: { a: null }, waits: [] }, type);
-  const is = (expression: string) => evaluate(compile(expression, of).program!, { self }, new Budget(100));
+  const is = (expression: string) => evaluateCel(compileCel(expression, of).program!, { self }, new CostBudget(100));
   expect(is("self.day == timestamp('2024-02-29T00:00:00Z')")).toBe(true);
   expect(is("!has(self.none) && has(self.map.a) && 'a' in self.map")).toBe(true);
   expect(is("self.waits.sum() == duration('0')")).toBe(true);

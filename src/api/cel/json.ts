@@ -4,16 +4,16 @@
 import { type Int64, jsonInteger } from "#lib/base/index.ts";
 import type { CelType, ObjectType } from "./types.ts";
 import { EvaluationError } from "./errors.ts";
-import { asMerging } from "./merging-lists.ts";
+import { withListMapKeys } from "./merging-lists.ts";
 import { formatDuration, formatTimestamp, parseGoDuration, parseTimestamp } from "./time.ts";
-import { Duration, isList, MapValue, Optional, StructValue, Timestamp, Uint, type Value } from "./values.ts";
+import { Duration, isList, MapValue, Optional, StructValue, Timestamp, Uint, type CelValue } from "./values.ts";
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
 /**
  * If the type is not known (`dyn`), numbers without a fraction become ints, as in upstream, and strings stay strings.
  */
-export function fromJson(json: unknown, type: CelType): Value {
+export function fromJson(json: unknown, type: CelType): CelValue {
   switch (typeof json) {
     case "string":
       return fromText(json, type);
@@ -32,7 +32,7 @@ export function fromJson(json: unknown, type: CelType): Value {
   if (Array.isArray(json)) {
     const { element = dyn, keys } = type.kind === "list" ? type : {};
     const list = json.map((each) => fromJson(each, element));
-    return keys ? asMerging(list, keys) : list;
+    return keys ? withListMapKeys(list, keys) : list;
   }
   if (type.kind === "object") return new JsonStruct(json as JsonObject, type);
   return new JsonMap(json as JsonObject, type.kind === "map" ? type.value : dyn);
@@ -45,7 +45,7 @@ const isDouble = (type: CelType): boolean => type.kind === "simple" && type.name
 /** A string with `format: date` matches this pattern. */
 const dateOnly = /^\d{4}-\d{2}-\d{2}$/;
 
-function fromText(text: string, type: CelType): Value {
+function fromText(text: string, type: CelType): CelValue {
   if (type.kind !== "simple") return text;
   switch (type.name) {
     case "timestamp":
@@ -69,7 +69,7 @@ function refuse(message: string): never {
 class JsonMap extends MapValue {
   readonly #json: JsonObject;
   readonly #value: CelType;
-  readonly #seen = new Map<string, Value>();
+  readonly #seen = new Map<string, CelValue>();
   #keys: readonly string[] | undefined;
 
   constructor(json: JsonObject, value: CelType) {
@@ -82,11 +82,11 @@ class JsonMap extends MapValue {
     return this.#names.length;
   }
 
-  get(key: Value): Value | undefined {
+  get(key: CelValue): CelValue | undefined {
     return typeof key === "string" ? read(this.#json, key, this.#value, this.#seen) : undefined;
   }
 
-  keys(): Iterable<Value> {
+  keys(): Iterable<CelValue> {
     return this.#names;
   }
 
@@ -98,7 +98,7 @@ class JsonMap extends MapValue {
 class JsonStruct extends StructValue {
   readonly #json: JsonObject;
   readonly #type: ObjectType;
-  readonly #seen = new Map<string, Value>();
+  readonly #seen = new Map<string, CelValue>();
 
   constructor(json: JsonObject, type: ObjectType) {
     super();
@@ -111,7 +111,7 @@ class JsonStruct extends StructValue {
   }
 
   /** A field that is null counts as not set. Elements of lists and values of maps can be null. */
-  get(field: string): Value | undefined {
+  get(field: string): CelValue | undefined {
     const type = this.#type.field(field);
     return (type && read(this.#json, field, type, this.#seen)) ?? undefined;
   }
@@ -120,7 +120,7 @@ class JsonStruct extends StructValue {
     return Object.keys(this.#json).filter((field) => this.get(field) !== undefined);
   }
 
-  override get rest(): Value {
+  override get rest(): CelValue {
     const others = Object.entries(this.#json).filter(
       ([key, value]) => value === null || this.#type.field(key) === undefined,
     );
@@ -128,7 +128,7 @@ class JsonStruct extends StructValue {
   }
 }
 
-function read(json: JsonObject, key: string, type: CelType, seen: Map<string, Value>): Value | undefined {
+function read(json: JsonObject, key: string, type: CelType, seen: Map<string, CelValue>): CelValue | undefined {
   const known = seen.get(key);
   if (known !== undefined) return known;
   const found = Object.hasOwn(json, key) ? json[key] : undefined;
@@ -139,7 +139,7 @@ function read(json: JsonObject, key: string, type: CelType, seen: Map<string, Va
 }
 
 /** Throws EvaluationError for values that JSON cannot represent. */
-export function toJson(value: Value): unknown {
+export function toJson(value: CelValue): unknown {
   if (typeof value === "bigint") return toNumber(value);
   if (value === null || typeof value !== "object") return value;
   if (isList(value)) return value.map(toJson);

@@ -1,9 +1,9 @@
 /** The topics of cel-spec's conformance tests, without protobuf. */
 import { describe, expect, test } from "bun:test";
 import {
-  Budget,
-  compile,
-  evaluate,
+  CostBudget,
+  compileCel,
+  evaluateCel,
   fromJson,
   intType,
   kubernetesFunctions,
@@ -11,7 +11,7 @@ import {
   OutOfBudgetError,
   stringType,
 } from "./index.ts";
-import { run, wrong } from "./test-examples.ts";
+import { evaluateExample, failingExamples } from "./test-examples.ts";
 
 const pod = {
   object: {
@@ -23,7 +23,7 @@ const pod = {
 describe("CEL values", () => {
   test("evaluates literals", () => {
     expect(
-      wrong(`
+      failingExamples(`
     0x1F == 31 && -0x10 == -16
     1u != 2u && 0xFFu == 255u
     -9223372036854775808 < 9223372036854775807
@@ -39,7 +39,7 @@ describe("CEL values", () => {
   });
   test("compares numbers of different types", () => {
     expect(
-      wrong(`
+      failingExamples(`
     dyn(1) == 1.0 && dyn(1u) == 1 && !(dyn(1) == 1.5)
     1 < 1.5 && 2u > 1 && 1.0 <= 1u
     dyn(9007199254740993) != 9007199254740992.0
@@ -52,7 +52,7 @@ describe("CEL values", () => {
   });
   test("values of different types are not equal", () => {
     expect(
-      wrong(`
+      failingExamples(`
     dyn('1') != 1 && dyn(null) != false && dyn([]) != {} && dyn([1]) != [2, 3]
     [dyn(1), 2.0] == [dyn(1.0), 2]
     `),
@@ -60,7 +60,7 @@ describe("CEL values", () => {
   });
   test("strings are compared and measured in code points", () => {
     expect(
-      wrong(`
+      failingExamples(`
     '\\uffff' < '\\U00010000' && 'a' < 'b' && 'a' < 'aa' && '' < 'a'
     size('😀é') == 2 && '😀é'.size() == 2
     `),
@@ -71,7 +71,7 @@ describe("CEL values", () => {
 describe("CEL operators", () => {
   test("evaluates arithmetic", () => {
     expect(
-      wrong(`
+      failingExamples(`
     1 + 2 * 3 - 4 / 2 == 5
     (1 + 2) * 3 == 9
     7 / -2 == -3 && 7 % -2 == 1 && -7 % 2 == -1
@@ -86,7 +86,7 @@ describe("CEL operators", () => {
   });
   test("reports arithmetic errors", () => {
     expect(
-      wrong(`
+      failingExamples(`
     9223372036854775807 + 1 → error: integer overflow
     -(-9223372036854775808) → error: integer overflow
     -9223372036854775808 / -1 → error: integer overflow
@@ -102,7 +102,7 @@ describe("CEL operators", () => {
   });
   test("an operand's error is ignored if the other operand decides the result", () => {
     expect(
-      wrong(`
+      failingExamples(`
     1 / 0 > 1 || true
     true || 1 / 0 > 1
     !(1 / 0 > 1 && false)
@@ -114,7 +114,7 @@ describe("CEL operators", () => {
   });
   test("fails if no operand decides", () => {
     expect(
-      wrong(`
+      failingExamples(`
     1 / 0 > 1 || false → error: division by zero
     1 / 0 > 1 && true → error: division by zero
     [0, 1].exists(x, 1 / x == 2) → error: division by zero
@@ -128,7 +128,7 @@ describe("CEL operators", () => {
 describe("CEL macros", () => {
   test("can bind one variable", () => {
     expect(
-      wrong(`
+      failingExamples(`
     [1, 2, 3].all(x, x > 0) && [].all(x, x > 0)
     [1, 2, 3].exists(x, x == 2) && !([].exists(x, true))
     [1, 2, 2].exists_one(x, x == 1) && !([1, 2, 2].exists_one(x, x == 2))
@@ -143,7 +143,7 @@ describe("CEL macros", () => {
   });
   test("can bind two variables", () => {
     expect(
-      wrong(`
+      failingExamples(`
     [5, 6].all(i, v, v == i + 5) && {'a': 1}.all(k, v, k == 'a' && v == 1)
     [5, 6].exists(i, v, i == 1 && v == 6) && [5, 5].existsOne(i, v, v == 5 && i == 0)
     [5, 6].transformList(i, v, i * v) == [0, 6] && [5, 6].transformList(i, v, i > 0, v) == [6]
@@ -155,7 +155,7 @@ describe("CEL macros", () => {
   });
   test("report incorrect use", () => {
     expect(
-      wrong(`
+      failingExamples(`
     [1].all(x.y, true) → ERROR: <input>:1:10: argument must be a simple name
     (1).all(x, true) → ERROR: <input>:1:8: expression of type 'int' cannot be range of a comprehension (must be list, map, or dynamic)
     [1].all(x, 1) → ERROR: <input>:1:12: expected type 'bool' but found 'int'
@@ -169,7 +169,7 @@ describe("CEL macros", () => {
 describe("CEL fields", () => {
   test("can be selected on objects of unknown type", () => {
     expect(
-      wrong(
+      failingExamples(
         `
     object.metadata.name == 'web' && object.metadata['name'] == 'web'
     has(object.spec.replicas) && !has(object.spec.missing) && has(object.spec.nothing)
@@ -185,7 +185,7 @@ describe("CEL fields", () => {
   });
   test("can be optional", () => {
     expect(
-      wrong(
+      failingExamples(
         `
     object.?spec.replicas == optional.of(3) && object.?x.y.z == optional.none()
     object.?spec.?x.orValue(1) == 1 && object.spec.?replicas.hasValue()
@@ -203,7 +203,7 @@ describe("CEL fields", () => {
   });
   test("cause an error if they are missing", () => {
     expect(
-      wrong(
+      failingExamples(
         `
     object.missing → error: no such key: missing
     object.spec.missing.deeper → error: no such key: missing
@@ -222,7 +222,7 @@ describe("CEL fields", () => {
   test("of declared types are checked at compilation", () => {
     const variables = { labels: mapType(stringType, intType) };
     const environment = { variables, functions: kubernetesFunctions };
-    const refusal = compile("labels.x + 'a' == labels.y.z\n  || foo", environment);
+    const refusal = compileCel("labels.x + 'a' == labels.y.z\n  || foo", environment);
     expect(refusal.text).toBe(
       [
         "ERROR: <input>:1:10: found no matching overload for '_+_' applied to '(int, string)'",
@@ -236,14 +236,14 @@ describe("CEL fields", () => {
         " | .....^",
       ].join("\n"),
     );
-    const { program } = compile("labels.x", environment);
-    expect(evaluate(program!, { labels: fromJson({ x: 7 }, variables.labels) }, new Budget(10))).toBe(7n);
+    const { program } = compileCel("labels.x", environment);
+    expect(evaluateCel(program!, { labels: fromJson({ x: 7 }, variables.labels) }, new CostBudget(10))).toBe(7n);
   });
 });
 
 test("reports syntax errors", () => {
   expect(
-    wrong(`
+    failingExamples(`
   1 + → ERROR: <input>:1:4: Syntax error: mismatched input '<EOF>' expecting an expression
   'abc → ERROR: <input>:1:1: Syntax error: token recognition error at: ''abc'
   a # b → ERROR: <input>:1:3: Syntax error: token recognition error at: '#'
@@ -262,49 +262,52 @@ test("reports syntax errors", () => {
 });
 
 test("a key whose value is null exists", () => {
-  expect(run("object.a == null", { object: { a: null } })).toBe(true);
+  expect(evaluateExample("object.a == null", { object: { a: null } })).toBe(true);
 });
 
 test("cel.bind evaluates its value on first use, and is available only if the environment enables it", () => {
   const environment = { variables: {}, functions: kubernetesFunctions, hasBind: true };
-  const result = (expression: string) => evaluate(compile(expression, environment).program!, {}, new Budget(100));
+  const result = (expression: string) =>
+    evaluateCel(compileCel(expression, environment).program!, {}, new CostBudget(100));
   expect(result("cel.bind(x, 1 / 0, true || x > 0)")).toBe(true);
   expect(result("cel.bind(x, [1].map(a, [2].map(b, a + b)), [10, 20].map(y, x[0][0] + y))")).toEqual([13n, 23n]);
-  expect(run("cel.bind(x, 1, x)")).toContain("undeclared reference to 'bind'");
+  expect(evaluateExample("cel.bind(x, 1, x)")).toContain("undeclared reference to 'bind'");
 });
 
 describe("CEL limits", () => {
   const exhausted = "error: operation cancelled: actual cost limit exceeded";
 
   test("stops an expression that takes too long, and the expression cannot catch this", () => {
-    const { program } = compile("[1, 2, 3].exists(x, true || x > 0)", {
+    const { program } = compileCel("[1, 2, 3].exists(x, true || x > 0)", {
       variables: {},
       functions: kubernetesFunctions,
     });
-    expect(() => evaluate(program!, {}, new Budget(0))).toThrow(OutOfBudgetError);
+    expect(() => evaluateCel(program!, {}, new CostBudget(0))).toThrow(OutOfBudgetError);
     const many = "lists.range(1000)";
-    expect(run(`${many}.all(x, ${many}.all(y, ${many}.all(z, true))) || true`)).toBe(exhausted);
+    expect(evaluateExample(`${many}.all(x, ${many}.all(y, ${many}.all(z, true))) || true`)).toBe(exhausted);
   });
 
   test("limits the size of strings and lists", () => {
     const doubled = (start: string, times: number) => `optional.of(${start})${".optMap(x, x + x)".repeat(times)}`;
-    expect(run(`${doubled("'aaaaaaaaaa'", 60)}.value().size()`)).toBe(exhausted);
-    expect(run(`${doubled("[1]", 60)}.value().size()`)).toBe(exhausted);
+    expect(evaluateExample(`${doubled("'aaaaaaaaaa'", 60)}.value().size()`)).toBe(exhausted);
+    expect(evaluateExample(`${doubled("[1]", 60)}.value().size()`)).toBe(exhausted);
     const long = `lists.range(10000).map(x, 'a').join()`;
-    expect(run(`${long}.replace('a', ${long}).replace('a', ${long})`)).toBe(exhausted);
+    expect(evaluateExample(`${long}.replace('a', ${long}).replace('a', ${long})`)).toBe(exhausted);
   });
 
   test("limits the work of computing a call's cost", () => {
-    expect(run(`optional.of(dyn(''))${".optMap(x, dyn([x, x]))".repeat(60)}.value().indexOf(1)`)).toBe(exhausted);
+    expect(evaluateExample(`optional.of(dyn(''))${".optMap(x, dyn([x, x]))".repeat(60)}.value().indexOf(1)`)).toBe(
+      exhausted,
+    );
   });
 
   test("rejects deep expressions but not long ones", () => {
     const tooDeep = "ERROR: <input>:1:251: expression recursion limit exceeded: 250";
-    expect(run("(".repeat(5000))).toBe(tooDeep);
-    expect(run(`${"[".repeat(5000)}${"]".repeat(5000)}`)).toBe(tooDeep);
-    expect(run(`1${" + 1".repeat(5000)}`)).toMatch(/recursion limit/);
-    expect(run(`a${".b".repeat(5000)}`)).toMatch(/recursion limit/);
-    expect(run(`true${" && true".repeat(5000)}`)).toBe(true);
-    expect(run(" ".repeat(100_001))).toMatch(/size exceeds limit: size: 100001, limit 100000/);
+    expect(evaluateExample("(".repeat(5000))).toBe(tooDeep);
+    expect(evaluateExample(`${"[".repeat(5000)}${"]".repeat(5000)}`)).toBe(tooDeep);
+    expect(evaluateExample(`1${" + 1".repeat(5000)}`)).toMatch(/recursion limit/);
+    expect(evaluateExample(`a${".b".repeat(5000)}`)).toMatch(/recursion limit/);
+    expect(evaluateExample(`true${" && true".repeat(5000)}`)).toBe(true);
+    expect(evaluateExample(" ".repeat(100_001))).toMatch(/size exceeds limit: size: 100001, limit 100000/);
   });
 });

@@ -1,10 +1,10 @@
 /** Splits an expression into tokens. */
 import { lookupTable } from "#lib/base/index.ts";
 import { CelSyntaxError } from "./errors.ts";
-import { type Scalar, Uint } from "./values.ts";
+import { type CelScalar, Uint } from "./values.ts";
 
 export type Token =
-  | { readonly kind: "literal"; readonly at: number; readonly text: string; readonly value: Scalar }
+  | { readonly kind: "literal"; readonly at: number; readonly text: string; readonly value: CelScalar }
   | { readonly kind: "identifier" | "symbol" | "end"; readonly at: number; readonly text: string };
 
 const skipped = /(?:[ \t\r\n\f]|\/\/[^\n]*)*/y;
@@ -15,7 +15,7 @@ const quote = /([rR]?[bB]?|[bB][rR])("""|'''|"|')/y;
 const escape = /\\(?:[abfnrtv\\?"'`]|x[0-9a-fA-F]{2}|X[0-9a-fA-F]{2}|u[0-9a-fA-F]{4}|U[0-9a-fA-F]{8}|[0-3][0-7]{2})/y;
 
 const uint64Max = 2n ** 64n - 1n;
-const keywords = lookupTable<Scalar>({ true: true, false: false, null: null });
+const keywords = lookupTable<CelScalar>({ true: true, false: false, null: null });
 const controls = lookupTable<number>({ a: 7, b: 8, f: 12, n: 10, r: 13, t: 9, v: 11 });
 
 export function tokenize(source: string): readonly Token[] {
@@ -53,7 +53,7 @@ export function tokenize(source: string): readonly Token[] {
 }
 
 /** Does not check the range of ints: the parser does, because the range depends on the sign before the number. */
-function readNumber(text: string, at: number): Scalar {
+function readNumber(text: string, at: number): CelScalar {
   if (/[uU]$/.test(text)) {
     const value = BigInt(text.slice(0, -1));
     if (value > uint64Max) throw new CelSyntaxError(at, "invalid uint literal");

@@ -1,6 +1,6 @@
 /** A recursive descent parser for CEL. As in cel-go, the parser recognizes macros by name and number of arguments. */
 import { lookupTable } from "#lib/base/index.ts";
-import type { Element, Expr, Macro, StructExpr } from "./ast.ts";
+import type { ListElement, Expr, Macro, StructExpr } from "./ast.ts";
 import { CelSyntaxError } from "./errors.ts";
 import { type Token, tokenize } from "./lexer.ts";
 
@@ -51,7 +51,7 @@ const macros = lookupTable<readonly { macro: Macro; names: number; args: number 
 });
 
 /** Throws CelSyntaxError. */
-export function parse(expression: string): Expr {
+export function parseCel(expression: string): Expr {
   if (expression.length > lengthMax) {
     const sizes = `size: ${expression.length}, limit ${lengthMax}`;
     throw new CelSyntaxError(0, `expression code point size exceeds limit: ${sizes}`);
@@ -332,7 +332,7 @@ class Parser {
   }
 }
 
-const valueOf = ({ value }: Pick<Element, "value">): Expr => value;
+const valueOf = ({ value }: Pick<ListElement, "value">): Expr => value;
 
 const isSignless = ({ value }: Token & { kind: "literal" }): boolean =>
   typeof value === "bigint" || typeof value === "number";

@@ -1,42 +1,42 @@
 /** Compilation and evaluation of expressions. */
-import { check } from "./checker.ts";
-import type { Environment } from "./environment.ts";
-import { formatIssues, type Issue, OutOfBudgetError, CelSyntaxError } from "./errors.ts";
-import { type Evaluate, plan, type Variables } from "./evaluator.ts";
-import { parse } from "./parser.ts";
+import { typeCheck } from "./checker.ts";
+import type { CelEnvironment } from "./environment.ts";
+import { formatIssues, type CelIssue, OutOfBudgetError, CelSyntaxError } from "./errors.ts";
+import { type Evaluate, planEvaluation, type CelVariables } from "./evaluator.ts";
+import { parseCel } from "./parser.ts";
 import type { CelType } from "./types.ts";
-import { Budget, type Value } from "./values.ts";
+import { CostBudget, type CelValue } from "./values.ts";
 
-export interface Program {
+export interface CelProgram {
   readonly expression: string;
   readonly type: CelType;
   readonly run: Evaluate;
 }
 
 export type Compilation =
-  | { readonly program: Program; readonly issues?: undefined; readonly text?: undefined }
+  | { readonly program: CelProgram; readonly issues?: undefined; readonly text?: undefined }
   /** `text` contains all issues with their lines, in upstream's format. */
-  | { readonly program?: undefined; readonly issues: readonly Issue[]; readonly text: string };
+  | { readonly program?: undefined; readonly issues: readonly CelIssue[]; readonly text: string };
 
-export function compile(expression: string, environment: Environment): Compilation {
+export function compileCel(expression: string, environment: CelEnvironment): Compilation {
   try {
-    const tree = parse(expression);
-    const checked = check(tree, environment);
+    const tree = parseCel(expression);
+    const checked = typeCheck(tree, environment);
     if (checked.issues.length > 0) return failed(expression, checked.issues);
-    return { program: { expression, type: checked.type, run: plan(tree, checked) } };
+    return { program: { expression, type: checked.type, run: planEvaluation(tree, checked) } };
   } catch (error) {
     if (error instanceof CelSyntaxError) return failed(expression, [{ at: error.at, message: error.message }]);
     throw error;
   }
 }
 
-const failed = (expression: string, issues: readonly Issue[]): Compilation => ({
+const failed = (expression: string, issues: readonly CelIssue[]): Compilation => ({
   issues,
   text: formatIssues(expression, issues),
 });
 
 /** Throws EvaluationError if the expression fails for these values, OutOfBudgetError if it takes too long. */
-export function evaluate(program: Program, variables: Variables, budget: Budget): Value {
+export function evaluateCel(program: CelProgram, variables: CelVariables, budget: CostBudget): CelValue {
   try {
     return program.run({ variables, locals: [], budget });
   } catch (error) {
@@ -80,11 +80,11 @@ export class SharedBudget {
   }
 
   /** Evaluates a program within the shared budget. It can be called while another expression is running. */
-  evaluate(program: Program, variables: Variables): Value {
+  evaluate(program: CelProgram, variables: CelVariables): CelValue {
     const steps = Math.min(this.#stepsLeft, this.#stepsOfEach);
-    const budget = new Budget(steps, { costMax: Math.min(this.#costLeft, expressionCostMax) });
+    const budget = new CostBudget(steps, { costMax: Math.min(this.#costLeft, expressionCostMax) });
     try {
-      return evaluate(program, variables, budget);
+      return evaluateCel(program, variables, budget);
     } finally {
       const spent = steps - Math.max(budget.left, 0);
       this.#costLeft -= budget.cost;

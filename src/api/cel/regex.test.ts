@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import { measureProcessorTime } from "#test/support/processor-time.ts";
-import { Budget } from "./values.ts";
+import { CostBudget } from "./values.ts";
 import { Regex } from "./regex.ts";
 
-const plenty = (): Budget => new Budget(10_000_000);
+const plenty = (): CostBudget => new CostBudget(10_000_000);
 
 /** The text of the first match. */
 function find(pattern: string, text: string): string | undefined {
@@ -94,7 +94,7 @@ test("the cost of a match grows linearly with the text", () => {
     return plenty().left - budget.left;
   };
   expect(cost(20_000) / cost(10_000)).toBeLessThan(2.1);
-  expect(() => new Regex("(x+x+)+y").test("x".repeat(100_000), new Budget(1000))).toThrow("cost limit exceeded");
+  expect(() => new Regex("(x+x+)+y").test("x".repeat(100_000), new CostBudget(1000))).toThrow("cost limit exceeded");
 });
 
 test("an evaluation is charged only once for compiling a pattern", () => {

@@ -3,7 +3,7 @@
  * and is charged to the budget in advance. Only this file imports `re2js`.
  */
 import { RE2JS, RE2JSSyntaxException } from "re2js";
-import type { Budget } from "./values.ts";
+import type { CostBudget } from "./values.ts";
 
 // One budget step is half a microsecond in the worst case.
 
@@ -26,7 +26,7 @@ export class PatternError extends Error {
   override readonly name = "PatternError";
 }
 
-export interface Found {
+export interface RegexMatch {
   readonly start: number;
   readonly end: number;
 }
@@ -47,7 +47,7 @@ export class Regex {
     this.size = this.#compiled.programSize();
   }
 
-  test(text: string, budget: Budget): boolean {
+  test(text: string, budget: CostBudget): boolean {
     this.#pay(text.length, budget);
     if (this.size > tableInstructionsMax) return this.#compiled.matcher(text).find();
     const table = this.#compiled.re2().dfa;
@@ -56,7 +56,7 @@ export class Regex {
   }
 
   /** Returns the leftmost match that starts at `from` or later. Prefers the same alternatives as Perl. */
-  find(text: string, from: number, budget: Budget): Found | undefined {
+  find(text: string, from: number, budget: CostBudget): RegexMatch | undefined {
     // Charges for the rest of the text, because even a short match can require reading all of it: `a.*b|a`.
     this.#pay(text.length - from, budget);
     const matcher = this.#compiled.matcher(text);
@@ -69,7 +69,7 @@ export class Regex {
     return matcher.find() ? Array.from({ length: matcher.groupCount() + 1 }, (_, at) => matcher.group(at) ?? "") : [];
   }
 
-  #pay(length: number, budget: Budget): void {
+  #pay(length: number, budget: CostBudget): void {
     budget.spendOnce(this.#pattern, this.#compileSteps);
     budget.spend((this.size * length) / workPerStep);
   }

@@ -1,8 +1,11 @@
 import { EvaluationError } from "./errors.ts";
-import { type Budget, compareValues, typeName, type Value } from "./values.ts";
+import { type CostBudget, compareValues, typeName, type CelValue } from "./values.ts";
 
 /** Sorts the values by their keys. All keys must have the same type. */
-export function sortByKeys(pairs: readonly (readonly [key: Value, value: Value])[], budget: Budget): readonly Value[] {
+export function sortByKeys(
+  pairs: readonly (readonly [key: CelValue, value: CelValue])[],
+  budget: CostBudget,
+): readonly CelValue[] {
   const type = pairs[0] && typeName(pairs[0][0]);
   if (pairs.some(([key]) => typeName(key) !== type)) {
     throw new EvaluationError("list elements must have the same type");

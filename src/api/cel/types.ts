@@ -94,13 +94,13 @@ export function formatType(type: CelType): string {
 }
 
 /** The types bound to type parameters in one call. */
-export type Bindings = Map<string, CelType>;
+export type TypeBindings = Map<string, CelType>;
 
 /**
  * Returns whether a value of type `source` can be used where `target` is expected. `dyn` is always accepted, because
  * its type is checked at evaluation. Binds the type parameters of `target`.
  */
-export function isAssignable(target: CelType, source: CelType, bindings: Bindings): boolean {
+export function isAssignable(target: CelType, source: CelType, bindings: TypeBindings): boolean {
   if (target.kind === "parameter") return bind(target.name, source, bindings);
   if (target.kind === "dyn" || source.kind === "dyn") return true;
   if (source === nullType) return isNullable(target);
@@ -130,7 +130,7 @@ function isNullable(type: CelType): boolean {
   return type.kind === "object" || type.kind === "optional" || (type.kind === "simple" && !scalars.has(type));
 }
 
-function bind(name: string, source: CelType, bindings: Bindings): boolean {
+function bind(name: string, source: CelType, bindings: TypeBindings): boolean {
   const bound = bindings.get(name);
   if (!bound) {
     bindings.set(name, source);
@@ -142,18 +142,18 @@ function bind(name: string, source: CelType, bindings: Bindings): boolean {
 }
 
 /** Replaces type parameters by their types. Parameters without one become `unboundType`. */
-export function substitute(type: CelType, bindings: Bindings): CelType {
+export function substituteTypeParameters(type: CelType, bindings: TypeBindings): CelType {
   switch (type.kind) {
     case "parameter":
       return bindings.get(type.name) ?? unboundType;
     case "list":
-      return listType(substitute(type.element, bindings));
+      return listType(substituteTypeParameters(type.element, bindings));
     case "optional":
-      return optionalType(substitute(type.element, bindings));
+      return optionalType(substituteTypeParameters(type.element, bindings));
     case "map":
-      return mapType(substitute(type.key, bindings), substitute(type.value, bindings));
+      return mapType(substituteTypeParameters(type.key, bindings), substituteTypeParameters(type.value, bindings));
     case "type":
-      return { kind: "type", of: substitute(type.of, bindings) };
+      return { kind: "type", of: substituteTypeParameters(type.of, bindings) };
     default:
       return type;
   }

@@ -1,10 +1,10 @@
 /** The values of expressions. Ints are bigints and doubles are numbers. Maps, structs and library types are classes. */
 import { EvaluationError, OutOfBudgetError } from "./errors.ts";
 
-export type Scalar = null | boolean | bigint | number | string | Uint8Array | Uint;
+export type CelScalar = null | boolean | bigint | number | string | Uint8Array | Uint;
 
-export type Value =
-  Scalar | Timestamp | Duration | readonly Value[] | MapValue | StructValue | Optional | TypeValue | Opaque;
+export type CelValue =
+  CelScalar | Timestamp | Duration | readonly CelValue[] | MapValue | StructValue | Optional | TypeValue | OpaqueValue;
 
 /** Wraps an unsigned integer, to distinguish it from a signed one. */
 export class Uint {
@@ -35,10 +35,10 @@ export class Duration {
 export abstract class MapValue {
   abstract readonly size: number;
   /** Returns undefined if there is no such key. The keys 1, 1u and 1.0 are the same. */
-  abstract get(key: Value): Value | undefined;
-  abstract keys(): Iterable<Value>;
+  abstract get(key: CelValue): CelValue | undefined;
+  abstract keys(): Iterable<CelValue>;
   /** Returns the result of `in`. A map can have values for keys that it does not contain. */
-  has(key: Value): boolean {
+  has(key: CelValue): boolean {
     return this.get(key) !== undefined;
   }
 }
@@ -46,18 +46,18 @@ export abstract class MapValue {
 export abstract class StructValue {
   abstract readonly typeName: string;
   /** Returns undefined if the field is not set. */
-  abstract get(field: string): Value | undefined;
+  abstract get(field: string): CelValue | undefined;
   abstract fields(): readonly string[];
   /** Returns the undeclared fields. Expressions cannot read them, but `==` compares them. */
-  get rest(): Value {
+  get rest(): CelValue {
     return null;
   }
 }
 
 export class Optional {
   static readonly none = new Optional(undefined);
-  readonly value: Value | undefined;
-  constructor(value: Value | undefined) {
+  readonly value: CelValue | undefined;
+  constructor(value: CelValue | undefined) {
     this.value = value;
   }
 }
@@ -70,9 +70,9 @@ export class TypeValue {
 }
 
 /** A value of a library type, such as a quantity. Only that library's functions can read it. */
-export abstract class Opaque {
+export abstract class OpaqueValue {
   abstract readonly typeName: string;
-  abstract equals(other: Opaque): boolean;
+  abstract equals(other: OpaqueValue): boolean;
 }
 
 /** Reading this many characters costs one step. */
@@ -82,7 +82,7 @@ export const charactersPerStep = 10;
  * Limits an evaluation in two ways. Cost is upstream's measure, which determines what a cluster accepts. Steps measure
  * the work actually done here, and bound time and memory where cost does not (decision 0021).
  */
-export class Budget {
+export class CostBudget {
   #left: number;
   #paid: Set<string> | undefined;
   #cost = 0;
@@ -122,16 +122,16 @@ export class Budget {
 }
 
 export class LiteralMap extends MapValue {
-  readonly #entries: ReadonlyMap<unknown, readonly [key: Value, value: Value]>;
+  readonly #entries: ReadonlyMap<unknown, readonly [key: CelValue, value: CelValue]>;
 
-  constructor(entries: ReadonlyMap<unknown, readonly [key: Value, value: Value]>) {
+  constructor(entries: ReadonlyMap<unknown, readonly [key: CelValue, value: CelValue]>) {
     super();
     this.#entries = entries;
   }
 
   /** Throws EvaluationError for repeated keys. */
-  static of(entries: Iterable<readonly [key: Value, value: Value]>): LiteralMap {
-    const map = new Map<unknown, readonly [Value, Value]>();
+  static of(entries: Iterable<readonly [key: CelValue, value: CelValue]>): LiteralMap {
+    const map = new Map<unknown, readonly [CelValue, CelValue]>();
     for (const entry of entries) {
       const key = mapKey(entry[0]);
       if (key === undefined) throw new EvaluationError(`unsupported key type: ${typeName(entry[0])}`);
@@ -145,24 +145,24 @@ export class LiteralMap extends MapValue {
     return this.#entries.size;
   }
 
-  get(key: Value): Value | undefined {
+  get(key: CelValue): CelValue | undefined {
     return this.#entries.get(mapKey(key))?.[1];
   }
 
-  *keys(): Iterable<Value> {
+  *keys(): Iterable<CelValue> {
     for (const [key] of this.#entries.values()) yield key;
   }
 }
 
 /** Returns the same value for equal keys: 1, 1u and 1.0 are the same key. */
-function mapKey(key: Value): string | boolean | bigint | undefined {
+function mapKey(key: CelValue): string | boolean | bigint | undefined {
   if (typeof key === "string" || typeof key === "boolean" || typeof key === "bigint") return key;
   if (key instanceof Uint) return key.value;
   return typeof key === "number" && Number.isInteger(key) ? BigInt(key) : undefined;
 }
 
 /** Returns the name of the type that `type()` returns. */
-export function typeName(value: Value): string {
+export function typeName(value: CelValue): string {
   switch (typeof value) {
     case "string":
       return "string";
@@ -182,16 +182,16 @@ export function typeName(value: Value): string {
   if (value instanceof Uint8Array) return "bytes";
   if (value instanceof Optional) return "optional_type";
   if (value instanceof TypeValue) return "type";
-  return (value as StructValue | Opaque).typeName;
+  return (value as StructValue | OpaqueValue).typeName;
 }
 
 /** Returns the number in an int, uint or double. JavaScript can compare bigints and numbers exactly. */
-export function numberOf(value: Value): bigint | number | undefined {
+export function numericValueOf(value: CelValue): bigint | number | undefined {
   if (typeof value === "bigint" || typeof value === "number") return value;
   return value instanceof Uint ? value.value : undefined;
 }
 
-export function isList(value: Value): value is readonly Value[] {
+export function isList(value: CelValue): value is readonly CelValue[] {
   return Array.isArray(value);
 }
 
@@ -199,10 +199,10 @@ export function isList(value: Value): value is readonly Value[] {
  * Returns a negative number, zero or a positive number, and NaN if one of the values is NaN. Strings are compared by
  * code points.
  */
-export function compareValues(a: Value, b: Value): number {
+export function compareValues(a: CelValue, b: CelValue): number {
   if (typeof a === "string" && typeof b === "string") return compareStrings(a, b);
-  const numberA = numberOf(a);
-  const numberB = numberOf(b);
+  const numberA = numericValueOf(a);
+  const numberB = numericValueOf(b);
   if (numberA !== undefined && numberB !== undefined) return compareNumbers(numberA, numberB);
   if (typeof a === "boolean" && typeof b === "boolean") return Number(a) - Number(b);
   if (a instanceof Timestamp && b instanceof Timestamp) return compareNumbers(a.nanos, b.nanos);

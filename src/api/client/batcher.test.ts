@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { isReason } from "#api/index.ts";
-import { batched, type BatchAnswer } from "./batcher.ts";
+import { createBatchingSender, type BatchResponse } from "./batcher.ts";
 
-type ItemAnswer = Awaited<BatchAnswer["items"][number]>;
+type ItemAnswer = Awaited<BatchResponse["items"][number]>;
 
 interface Sent {
   readonly path: string;
@@ -21,7 +21,7 @@ function server() {
     sent.push({ path, items, answer });
     return { items: [...answers.values()].map(({ promise }) => promise) };
   };
-  return { sent, write: batched(sendBatch, queueMicrotask) };
+  return { sent, write: createBatchingSender(sendBatch, queueMicrotask) };
 }
 
 const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
@@ -51,7 +51,7 @@ describe("writes made in one event loop turn", () => {
 
   test("all fail if the whole request fails", async () => {
     const fail = () => Promise.reject(new Error("gone"));
-    const write = batched(fail, queueMicrotask);
+    const write = createBatchingSender(fail, queueMicrotask);
     const outcomes = await Promise.allSettled([write("POST", "/a", {}), write("POST", "/b", {})]);
     expect(outcomes.map(({ status }) => status)).toEqual(["rejected", "rejected"]);
   });

@@ -12,9 +12,9 @@ import type { RequestMetrics } from "./metrics.ts";
 export type SendJson = <R>(method: string, path: string, body: unknown, contentType?: string) => Promise<R>;
 
 /** Items are passed as objects, not JSON. Do not mutate them until the response arrives. */
-export type SendBatch = (path: string, body: { readonly items: readonly object[] }) => Promise<BatchAnswer>;
+export type SendBatch = (path: string, body: { readonly items: readonly object[] }) => Promise<BatchResponse>;
 
-export interface BatchAnswer {
+export interface BatchResponse {
   readonly items: readonly Promise<{ readonly code: number; readonly body: unknown }>[];
 }
 
@@ -36,9 +36,9 @@ const itemsMax = 250;
 const path = "/apis/kubun.dev/v1alpha1/batch";
 
 /** Calls back once, at the end of this turn of the event loop. */
-export type AfterTurn = (callback: () => void) => void;
+export type ScheduleFlush = (callback: () => void) => void;
 
-export function batched(send: SendBatch, afterTurn: AfterTurn, metrics?: RequestMetrics): SendJson {
+export function createBatchingSender(send: SendBatch, afterTurn: ScheduleFlush, metrics?: RequestMetrics): SendJson {
   let waiting: Waiting[] = [];
 
   function flush(): void {

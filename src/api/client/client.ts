@@ -6,14 +6,20 @@ import {
   ApiError,
   type KubeList,
   type KubeObject,
-  localDocument,
-  type LocalEvent,
+  localResponseObject,
+  type LocalWatchEvent,
   sendLocalObject,
   acceptLocalObjects,
 } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { readJson } from "#lib/base/index.ts";
-import { type AfterTurn, type BatchAnswer, batched, type SendBatch, type SendJson } from "./batcher.ts";
+import {
+  type ScheduleFlush,
+  type BatchResponse,
+  createBatchingSender,
+  type SendBatch,
+  type SendJson,
+} from "./batcher.ts";
 import { apiVersionOf } from "./resources.ts";
 import type {
   Client,
@@ -38,7 +44,7 @@ export interface ClientOptions {
   /**
    * Sends all writes in one event loop turn as one request (see batcher.ts). Works only with an in-process API server.
    */
-  readonly batches?: AfterTurn;
+  readonly batches?: ScheduleFlush;
   /** Counts each write in a batch as a request, and does not count the batch itself. */
   readonly metrics?: RequestMetrics | undefined;
 }
@@ -82,11 +88,11 @@ export function createClient(options: ClientOptions): Client {
   const sendOne: SendJson = async <R>(method: string, path: string, body: unknown, contentType?: string) => {
     const headers: Record<string, string> = contentType ? { "Content-Type": contentType } : {};
     const response = await send(path, { method, body: JSON.stringify(body), headers }, {});
-    return (localDocument(response) ?? (await readJson(response))) as R;
+    return (localResponseObject(response) ?? (await readJson(response))) as R;
   };
   const sendBatch: SendBatch = async (path, body) =>
-    localDocument(await send(path, { method: "POST" }, { body })) as BatchAnswer;
-  const sendJson = options.batches ? batched(sendBatch, options.batches, options.metrics) : sendOne;
+    localResponseObject(await send(path, { method: "POST" }, { body })) as BatchResponse;
+  const sendJson = options.batches ? createBatchingSender(sendBatch, options.batches, options.metrics) : sendOne;
 
   return {
     async get<T extends KubeObject>(resource: ResourceReference<T>, name: ObjectName) {
@@ -99,7 +105,7 @@ export function createClient(options: ClientOptions): Client {
         ? { Accept: metadataOf("PartialObjectMetadataList") }
         : {};
       const response = await send(path, { headers }, list.isShared ? {} : undefined);
-      const answer = (localDocument(response) ?? (await readJson(response))) as KubeList<T>;
+      const answer = (localResponseObject(response) ?? (await readJson(response))) as KubeList<T>;
       // List items lack kind and apiVersion. Add them so that an item can be used like any other object.
       const apiVersion = apiVersionOf(resource);
       for (const item of (answer.items ??= [])) {
@@ -183,7 +189,7 @@ async function* watchEvents<T extends KubeObject>(
   if (!response.body) return;
 
   // From a server in the same process, events arrive as objects, after a first chunk of bytes.
-  const reader = (response.body as ReadableStream<Uint8Array | readonly LocalEvent[]>).getReader();
+  const reader = (response.body as ReadableStream<Uint8Array | readonly LocalWatchEvent[]>).getReader();
   const decoder = createWatchDecoder<T>();
   // Not every stream ends when its request is aborted. Canceling the reader guarantees that the loop exits.
   const abort = (): void => {

@@ -45,7 +45,7 @@ export class RequestMetrics {
 }
 
 /** A work queue writes these values. */
-export interface QueueMeasures {
+export interface WorkQueueCounters {
   adds: number;
   retries: number;
   depth: number;
@@ -71,9 +71,9 @@ export class QueueMetrics {
     "Time spent processing a key",
     queueBounds,
   );
-  readonly #byLabels = new Map<string, QueueMeasures>();
+  readonly #byLabels = new Map<string, WorkQueueCounters>();
 
-  of(name: string): QueueMeasures {
+  of(name: string): WorkQueueCounters {
     return this.#byLabels.getOrInsertComputed(formatLabels({ name }), (labels) => ({
       adds: 0,
       retries: 0,

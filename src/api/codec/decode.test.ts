@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { ApiError } from "../meta/status.ts";
 import { decodeBody, type DecodeOptions, decodePatched, jsonMediaType, strictDecodingError } from "./decode.ts";
-import { countKeys, nestingMax, scanJson } from "./json-scan.ts";
+import { countKeys, jsonDepthMax, scanJson } from "./json-scan.ts";
 import { countKeysOf } from "./read-object.ts";
 
 type Loose = Record<string, unknown>;
@@ -244,7 +244,7 @@ describe("error messages", () => {
   });
 
   test("reports excessive nesting", () => {
-    const text = `{"apiVersion":"example.com/v1","kind":"Thing","a":${"[".repeat(nestingMax * 2)}${"]".repeat(nestingMax * 2)}}`;
+    const text = `{"apiVersion":"example.com/v1","kind":"Thing","a":${"[".repeat(jsonDepthMax * 2)}${"]".repeat(jsonDepthMax * 2)}}`;
     expect(refusal(() => decode(text)).message).toContain("exceeded max depth");
   });
 

@@ -8,12 +8,19 @@ import { decodeYamlText } from "#lib/yaml/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { groupVersion } from "../meta/object.ts";
 import { badRequest, invalid, invalidValue, unsupportedMediaType } from "../meta/status.ts";
-import { kindOf, type KindName, type StructType, typeOf, typeOfKind, type TypeReference } from "../schema/index.ts";
+import {
+  kindOfType,
+  type KindName,
+  type StructType,
+  resolveStructType,
+  typeOfKind,
+  type TypeReference,
+} from "../schema/index.ts";
 import { DecodeError } from "./errors.ts";
 import { countKeys, scanJson } from "./json-scan.ts";
-import { readEnvelope, readMessage } from "./protobuf-read.ts";
+import { readEnvelope, readProtobufMessage } from "./protobuf-read.ts";
 import { readCustomObject } from "./read-custom.ts";
-import { countKeysOf, problemsMax, readObject, type ReadResult } from "./read-object.ts";
+import { countKeysOf, strictErrorsMax, readObject, type ReadResult } from "./read-object.ts";
 import { parseYaml } from "./yaml.ts";
 
 export interface DecodeOptions {
@@ -27,7 +34,7 @@ export interface DecodeOptions {
   readonly type?: TypeReference;
 }
 
-export interface Decoded<T extends object = KubeObject> {
+export interface DecodeResult<T extends object = KubeObject> {
   readonly object: T;
   /**
    * The items of upstream's `strict decoding error: …`, such as `unknown field "spec.foo"` and `duplicate field
@@ -42,24 +49,27 @@ export const protobufMediaType = "application/vnd.kubernetes.protobuf";
 export const supportedMediaTypes: readonly string[] = [jsonMediaType, yamlMediaType, protobufMediaType];
 
 /** Throws a 400 error for a malformed body, and 415 for an unknown content type. */
-export function decodeBody<T extends object = KubeObject>(options: DecodeOptions): Decoded<T> {
+export function decodeBody<T extends object = KubeObject>(options: DecodeOptions): DecodeResult<T> {
   const mediaType = (options.contentType ?? "").split(";", 1)[0]!.trim().toLowerCase();
   switch (mediaType) {
     case "":
     case jsonMediaType:
-      return finish(options, parseJsonBody(options)) as Decoded<T>;
+      return finish(options, parseJsonBody(options)) as DecodeResult<T>;
     case yamlMediaType:
-      return finish(options, parseYamlBody(options)) as Decoded<T>;
+      return finish(options, parseYamlBody(options)) as DecodeResult<T>;
     case protobufMediaType:
-      return decodeProtobuf(options) as Decoded<T>;
+      return decodeProtobuf(options) as DecodeResult<T>;
     default:
       throw unsupportedMediaType(supportedMediaTypes);
   }
 }
 
 /** Decodes JSON that has already been parsed and checked for duplicate keys. Mutates `value`. */
-export function decodeParsed<T extends object = KubeObject>(value: unknown, type: TypeReference): Decoded<T> {
-  return finish({ bytes: new Uint8Array(), contentType: jsonMediaType, type }, { value, problems: [] }) as Decoded<T>;
+export function decodeParsed<T extends object = KubeObject>(value: unknown, type: TypeReference): DecodeResult<T> {
+  return finish(
+    { bytes: new Uint8Array(), contentType: jsonMediaType, type },
+    { value, problems: [] },
+  ) as DecodeResult<T>;
 }
 
 interface ParsedBody {
@@ -81,17 +91,17 @@ function parseJsonBody(options: DecodeOptions): ParsedBody {
 const parseYamlBody = (options: DecodeOptions): ParsedBody =>
   orBadRequest(options, () => parseYaml(decodeYamlText(options.bytes)));
 
-function decodeProtobuf(options: DecodeOptions): Decoded<object> {
+function decodeProtobuf(options: DecodeOptions): DecodeResult<object> {
   const { apiVersion, kind, raw } = orBadRequest(options, () => readEnvelope(options.bytes));
-  const given = givenKind({ apiVersion, kind });
-  const type = options.type === undefined ? given && typeOfKind(given) : typeOf(options.type);
+  const given = declaredKindOf({ apiVersion, kind });
+  const type = options.type === undefined ? given && typeOfKind(given) : resolveStructType(options.type);
   if (!type)
     throw unrecognized(options, `no kind ${JSON.stringify(kind)} is registered for ${JSON.stringify(apiVersion)}`);
-  const expected = kindOf(type);
+  const expected = kindOfType(type);
   if (expected) checkKind(given, expected);
   try {
     const object: Record<string, unknown> = given ? { apiVersion, kind } : {};
-    Object.assign(object, readMessage(raw, type));
+    Object.assign(object, readProtobufMessage(raw, type));
     readObject(object, type);
     if (expected) setKind(object, expected);
     return { object, problems: [] };
@@ -115,7 +125,7 @@ function unrecognized(options: DecodeOptions, why: string): Error {
   const message = `couldn't get version/kind; ${why}`;
   if (options.type === undefined) return badRequest(message);
   return badRequest(
-    `the object provided is unrecognized (must be of type ${simpleName(typeOf(options.type).name)}): ${message} (${summary(options.bytes)})`,
+    `the object provided is unrecognized (must be of type ${simpleName(resolveStructType(options.type).name)}): ${message} (${summary(options.bytes)})`,
   );
 }
 
@@ -131,19 +141,19 @@ function summary(bytes: Uint8Array): string {
   return bytes.length > summaryBytesMax ? `${text} ...` : text;
 }
 
-function finish(options: DecodeOptions, body: ParsedBody): Decoded<object> {
+function finish(options: DecodeOptions, body: ParsedBody): DecodeResult<object> {
   const object = body.value ?? {};
   if (!isJsonObject(object)) {
     const found = Array.isArray(object) ? "array" : typeof object === "boolean" ? "bool" : typeof object;
     throw unrecognized(options, `json parse error: json: cannot unmarshal ${found} into Go value of type object`);
   }
-  const given = givenKind(object);
-  const type = options.type === undefined ? given && typeOfKind(given) : typeOf(options.type);
+  const given = declaredKindOf(object);
+  const type = options.type === undefined ? given && typeOfKind(given) : resolveStructType(options.type);
   if (!type) {
     const keyCount = orBadRequest(options, () => countKeysOf(object));
     return { object, problems: [...body.problems, ...duplicates(body.text, keyCount)] };
   }
-  const expected = kindOf(type);
+  const expected = kindOfType(type);
   if (expected) checkKind(given, expected);
   try {
     const { problems, keyCount } = readAs(object, type);
@@ -157,7 +167,7 @@ function finish(options: DecodeOptions, body: ParsedBody): Decoded<object> {
 
 /** Returns the 400 for a body with problems when the client asked for strict field validation. */
 export function strictDecodingError(object: KubeObject, problems: readonly string[]): Error {
-  const given = givenKind(object as unknown as Record<string, unknown>);
+  const given = declaredKindOf(object as unknown as Record<string, unknown>);
   const why = `strict decoding error: ${problems.join(", ")}`;
   if (!given) return badRequest(why);
   return badRequest(
@@ -173,11 +183,11 @@ export function decodePatched<T extends object>(options: {
   readonly patchText: () => string;
   /** Top-level fields that the patch may have changed. All others are already decoded. */
   readonly touched?: readonly string[];
-}): Decoded<T> {
+}): DecodeResult<T> {
   const { object, touched } = options;
-  const type = options.type === undefined ? undefined : typeOf(options.type);
-  const expected = type && kindOf(type);
-  if (expected) checkKind(givenKind(object), expected);
+  const type = options.type === undefined ? undefined : resolveStructType(options.type);
+  const expected = type && kindOfType(type);
+  if (expected) checkKind(declaredKindOf(object), expected);
   try {
     if (!type) {
       countKeysOf(object); // rejects excessive nesting
@@ -211,11 +221,11 @@ function readMembers(object: Record<string, unknown>, type: StructType, names: r
 function duplicates(text: string | undefined, keyCount: number): string[] {
   if (text === undefined || countKeys(text) === keyCount) return [];
   return scanJson(text)
-    .duplicates.slice(0, problemsMax)
+    .duplicates.slice(0, strictErrorsMax)
     .map((path) => `duplicate field "${path}"`);
 }
 
-export function givenKind({ apiVersion, kind }: Record<string, unknown>): KindName | undefined {
+export function declaredKindOf({ apiVersion, kind }: Record<string, unknown>): KindName | undefined {
   if (typeof apiVersion !== "string" || typeof kind !== "string" || kind === "") return undefined;
   const slash = apiVersion.indexOf("/");
   return { group: slash < 0 ? "" : apiVersion.slice(0, slash), version: apiVersion.slice(slash + 1), kind };
@@ -247,7 +257,7 @@ function setKind(object: Record<string, unknown>, { group, version, kind }: Kind
 
 function cannotBeHandled(given: KindName | undefined, type: StructType, why: string): Error {
   const kind = simpleName(type.name);
-  const version = given?.version ?? kindOf(type)?.version ?? "v1";
+  const version = given?.version ?? kindOfType(type)?.version ?? "v1";
   return badRequest(
     `${given?.kind ?? kind} in version ${JSON.stringify(version)} cannot be handled as a ${kind}: ${why}`,
   );

@@ -2,7 +2,7 @@
 import { badRequest } from "../meta/status.ts";
 import type { StructType } from "../schema/index.ts";
 import { typeOfKind } from "../schema/index.ts";
-import { givenKind, jsonMediaType, protobufMediaType, yamlMediaType } from "./decode.ts";
+import { declaredKindOf, jsonMediaType, protobufMediaType, yamlMediaType } from "./decode.ts";
 import { encodeProtobuf } from "./protobuf-write.ts";
 import { dumpYaml } from "./yaml.ts";
 
@@ -28,6 +28,6 @@ function mustType(object: object): StructType {
 
 /** Returns undefined if the kind is not built in. */
 export function typeOfObject(object: object): StructType | undefined {
-  const given = givenKind(object as Record<string, unknown>);
+  const given = declaredKindOf(object as Record<string, unknown>);
   return given && typeOfKind(given);
 }

@@ -1,6 +1,6 @@
 export {
   type DecodeOptions,
-  type Decoded,
+  type DecodeResult,
   decodeBody,
   decodeParsed,
   jsonMediaType,
@@ -8,7 +8,7 @@ export {
   yamlMediaType,
 } from "./decode.ts";
 export { encodeBody, typeOfObject } from "./encode.ts";
-export { encodeList, encodeMessage, encodeWatchFrame, enveloped } from "./protobuf-write.ts";
+export { encodeProtobufList, encodeProtobufMessage, encodeWatchFrame, wrapInEnvelope } from "./protobuf-write.ts";
 export { readCustomObject } from "./read-custom.ts";
 export { isInt32, isInt64 } from "./scalars.ts";
 export { dumpYaml, parseLocatedYamlDocuments, parseYamlDocuments } from "./yaml.ts";

@@ -3,7 +3,7 @@
  * check for every body. The scanner runs only if that check finds extra keys, or if JSON.parse fails.
  */
 
-export const nestingMax = 1000;
+export const jsonDepthMax = 1000;
 
 /**
  * Counts the object keys in valid JSON text. A count higher than the parsed object's means that there are duplicates.
@@ -79,7 +79,7 @@ class Scanner {
   }
 
   #nested(read: () => void): void {
-    if (++this.#depth > nestingMax) throw new SyntaxProblem("exceeded max depth");
+    if (++this.#depth > jsonDepthMax) throw new SyntaxProblem("exceeded max depth");
     this.#at++;
     read();
     this.#at++;

@@ -6,8 +6,8 @@ import { FIXED64, LENGTH, WireReader } from "#lib/protobuf/index.ts";
 import { errorMessage, formatDurationNanos, parseJson } from "#lib/base/index.ts";
 import type { EitherType, Field, ListType, ScalarType, StructType, Type } from "../schema/index.ts";
 import { DecodeError } from "./errors.ts";
-import { nestingMax } from "./json-scan.ts";
-import { formatMicroSeconds, formatSeconds, isEmptyScalar, zeroScalar } from "./scalars.ts";
+import { jsonDepthMax } from "./json-scan.ts";
+import { formatUnixMicroTime, formatUnixTime, isEmptyScalar, zeroScalar } from "./scalars.ts";
 
 export interface Envelope {
   readonly apiVersion: string;
@@ -47,7 +47,7 @@ export function readEnvelope(bytes: Uint8Array): Envelope {
 }
 
 /** Throws DecodeError or ProtoError. */
-export function readMessage(bytes: Uint8Array, type: StructType): Record<string, unknown> {
+export function readProtobufMessage(bytes: Uint8Array, type: StructType): Record<string, unknown> {
   const reader = new MessageReader(bytes);
   const object: Record<string, unknown> = {};
   reader.struct(object, type);
@@ -85,7 +85,7 @@ class MessageReader extends WireReader {
   }
 
   struct(target: Record<string, unknown>, type: StructType): void {
-    if (++this.#depth > nestingMax) throw new DecodeError("exceeded max depth");
+    if (++this.#depth > jsonDepthMax) throw new DecodeError("exceeded max depth");
     const table = tableOf(type);
     while (this.at < this.end) {
       const tag = this.tag();
@@ -215,11 +215,11 @@ class MessageReader extends WireReader {
         return this.#only(1, () => this.string()) ?? "0";
       case "time": {
         const { seconds } = this.#timestamp();
-        return seconds === undefined ? undefined : formatSeconds(seconds);
+        return seconds === undefined ? undefined : formatUnixTime(seconds);
       }
       case "microTime": {
         const { seconds, nanos } = this.#timestamp();
-        return seconds === undefined ? undefined : formatMicroSeconds(seconds, Math.floor(nanos / 1000));
+        return seconds === undefined ? undefined : formatUnixMicroTime(seconds, Math.floor(nanos / 1000));
       }
       case "duration":
         return formatDurationNanos(this.#only(1, () => this.varint()) ?? 0);

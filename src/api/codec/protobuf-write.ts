@@ -11,25 +11,25 @@ import {
   type Scalar,
   type StructType,
   type Type,
-  typeOf,
+  resolveStructType,
 } from "../schema/index.ts";
 import { zeroScalar } from "./scalars.ts";
 
 /** Encodes an object with its envelope: a body of the type `application/vnd.kubernetes.protobuf`. */
 export function encodeProtobuf(object: object, type: StructType): Uint8Array {
   const { apiVersion = "", kind = "" } = object as { readonly apiVersion?: string; readonly kind?: string };
-  return concatBytes(enveloped({ apiVersion, kind }, [encodeMessage(object, type)]));
+  return concatBytes(wrapInEnvelope({ apiVersion, kind }, [encodeProtobufMessage(object, type)]));
 }
 
 /** Encodes an object without envelope, as items of lists are encoded. It does not contain its kind. */
-export function encodeMessage(object: object, type: StructType): Uint8Array {
+export function encodeProtobufMessage(object: object, type: StructType): Uint8Array {
   writer.clear();
   writer.struct(object as JsonObject, type);
   return writer.take();
 }
 
 /** Wraps a message in `runtime.Unknown`. The message and the result are lists of chunks, which are not copied. */
-export function enveloped(
+export function wrapInEnvelope(
   of: { readonly apiVersion: string; readonly kind: string },
   message: readonly Uint8Array[],
 ): readonly Uint8Array[] {
@@ -49,14 +49,14 @@ export function enveloped(
  * Encodes a list from already encoded items, and returns it in chunks. All list types have the same two fields. The
  * envelope holds the list's kind, and the items' kind is not written.
  */
-export function encodeList(
+export function encodeProtobufList(
   of: { readonly apiVersion: string; readonly kind: string; readonly metadata: object },
   items: Iterable<Uint8Array>,
 ): readonly Uint8Array[] {
-  const metadata = encodeMessage(of.metadata, typeOf("meta/v1.ListMeta"));
+  const metadata = encodeProtobufMessage(of.metadata, resolveStructType("meta/v1.ListMeta"));
   const pieces = [fieldHead(1, metadata.length), metadata];
   for (const item of items) pieces.push(fieldHead(2, item.length), item);
-  return enveloped(of, pieces);
+  return wrapInEnvelope(of, pieces);
 }
 
 /** Returns the tag and length in front of a message that is a field of another message. */

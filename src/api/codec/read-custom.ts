@@ -4,7 +4,14 @@
  */
 import { isJsonObject } from "#lib/base/index.ts";
 import type { StructType, Type } from "../schema/index.ts";
-import { countKeysOf, formatPath, type Path, problemsMax, readObject, type ReadResult } from "./read-object.ts";
+import {
+  countKeysOf,
+  formatPath,
+  type DecodePath,
+  strictErrorsMax,
+  readObject,
+  type ReadResult,
+} from "./read-object.ts";
 
 /** Mutates `object`. Throws DecodeError for invalid metadata. */
 export function readCustomObject(object: Record<string, unknown>, type: StructType): ReadResult {
@@ -16,7 +23,7 @@ export function readCustomObject(object: Record<string, unknown>, type: StructTy
 class Reader implements ReadResult {
   readonly problems: string[] = [];
   keyCount = 0;
-  readonly #path: Path = [];
+  readonly #path: DecodePath = [];
 
   struct(object: Record<string, unknown>, type: StructType): void {
     const fields = type.fields;
@@ -27,7 +34,7 @@ class Reader implements ReadResult {
       if (known !== undefined) this.#value(object[key], known);
       else {
         this.keyCount += countKeysOf(object[key], this.#path.length);
-        if (this.problems.length < problemsMax) this.problems.push(`unknown field "${formatPath(this.#path)}"`);
+        if (this.problems.length < strictErrorsMax) this.problems.push(`unknown field "${formatPath(this.#path)}"`);
         delete object[key];
       }
       this.#path.pop();

@@ -3,10 +3,10 @@
  * errors; null means absent; zero values are dropped where Go's encoder omits them; scalars get their stored form.
  */
 import { isJsonObject, isNumeric } from "#lib/base/index.ts";
-import { type EitherType, type Field, goName, type StructType, type Type } from "../schema/index.ts";
+import { type EitherType, type Field, goTypeName, type StructType, type Type } from "../schema/index.ts";
 import { DecodeError } from "./errors.ts";
-import { nestingMax } from "./json-scan.ts";
-import { describeValue, isEmptyScalar, MISMATCH, readScalar, zeroScalar } from "./scalars.ts";
+import { jsonDepthMax } from "./json-scan.ts";
+import { jsonTypeNameOf, isEmptyScalar, MISMATCH, readScalar, zeroScalar } from "./scalars.ts";
 
 /**
  * Maximum number of structs in a request. Decoding this many blocks other requests for up to 100 ms. A struct can be as
@@ -15,7 +15,7 @@ import { describeValue, isEmptyScalar, MISMATCH, readScalar, zeroScalar } from "
 const partsMax = 50_000;
 
 /** Same limit as upstream. */
-export const problemsMax = 100;
+export const strictErrorsMax = 100;
 
 export interface ReadResult {
   /** Messages such as `unknown field "spec.foo"`, in order of appearance. */
@@ -25,7 +25,7 @@ export interface ReadResult {
 }
 
 /** Mutates `object`. Throws DecodeError. `path` locates `object` in the body, for error messages. */
-export function readObject(object: Record<string, unknown>, type: StructType, path: Path = []): ReadResult {
+export function readObject(object: Record<string, unknown>, type: StructType, path: DecodePath = []): ReadResult {
   const reader = new Reader(path);
   reader.struct(object, type);
   return reader;
@@ -39,7 +39,7 @@ export function countKeysOf(value: unknown, depth = 0): number {
   if (typeof value === "number" && !Number.isFinite(value))
     throw new DecodeError("a number is out of the range of float64");
   if (typeof value !== "object" || value === null) return 0;
-  if (depth > nestingMax) throw new DecodeError("exceeded max depth");
+  if (depth > jsonDepthMax) throw new DecodeError("exceeded max depth");
   let count = 0;
   if (Array.isArray(value)) {
     for (const element of value) count += countKeysOf(element, depth + 1);
@@ -49,22 +49,22 @@ export function countKeysOf(value: unknown, depth = 0): number {
   return count;
 }
 
-export type Path = (string | number)[];
+export type DecodePath = (string | number)[];
 
 class Reader implements ReadResult {
   readonly problems: string[] = [];
   keyCount = 0;
   #parts = 0;
-  readonly #path: Path;
+  readonly #path: DecodePath;
   #struct: StructType | undefined;
 
-  constructor(path: Path) {
+  constructor(path: DecodePath) {
     this.#path = path;
   }
 
   struct(object: Record<string, unknown>, type: StructType): void {
     if (++this.#parts > partsMax) throw new DecodeError(`the object has more than ${partsMax} parts`);
-    if (this.#path.length > nestingMax) throw new DecodeError("exceeded max depth");
+    if (this.#path.length > jsonDepthMax) throw new DecodeError("exceeded max depth");
     const outer = this.#struct;
     const fields = type.fields;
     this.#struct = type;
@@ -140,14 +140,14 @@ class Reader implements ReadResult {
 
   #unknown(value: unknown): void {
     this.keyCount += countKeysOf(value);
-    if (this.problems.length < problemsMax) this.problems.push(`unknown field "${formatPath(this.#path)}"`);
+    if (this.problems.length < strictErrorsMax) this.problems.push(`unknown field "${formatPath(this.#path)}"`);
   }
 
   #mismatch(value: unknown, type: Type): never {
-    const found = isNumeric(value) && isNumericType(type) ? `number ${value}` : describeValue(value);
+    const found = isNumeric(value) && isNumericType(type) ? `number ${value}` : jsonTypeNameOf(value);
     const field = this.#path.filter((each, at) => typeof each === "string" && !this.#isMapKey(at)).join(".");
     const where = this.#struct ? `struct field ${goStruct(this.#struct)}.${field}` : "value";
-    throw new DecodeError(`json: cannot unmarshal ${found} into Go ${where} of type ${goName(type)}`);
+    throw new DecodeError(`json: cannot unmarshal ${found} into Go ${where} of type ${goTypeName(type)}`);
   }
 
   /**
@@ -191,7 +191,7 @@ function isEmpty(value: unknown, type: Type): boolean {
   }
 }
 
-export function formatPath(path: Path): string {
+export function formatPath(path: DecodePath): string {
   let text = "";
   for (const each of path) {
     if (typeof each === "number") text += `[${each}]`;

@@ -91,7 +91,7 @@ export function isEmptyScalar(scalar: Scalar, value: unknown): boolean {
 }
 
 /** Returns the JSON type of a value, as Go's decoder names it in messages. */
-export function describeValue(value: unknown): string {
+export function jsonTypeNameOf(value: unknown): string {
   switch (typeof value) {
     case "string":
       return "string";
@@ -112,12 +112,12 @@ export const isInt64 = (value: unknown): value is Int64 =>
   typeof value === "bigint" || (Number.isInteger(value) && Math.abs(value as number) < 2 ** 63);
 
 function notAString(value: unknown): never {
-  throw new DecodeError(`json: cannot unmarshal ${describeValue(value)} into Go value of type string`);
+  throw new DecodeError(`json: cannot unmarshal ${jsonTypeNameOf(value)} into Go value of type string`);
 }
 
 function readIntOrString(value: unknown): unknown {
   if (typeof value === "string" || isInt32(value)) return value;
-  const what = isNumeric(value) ? `number ${value}` : describeValue(value);
+  const what = isNumeric(value) ? `number ${value}` : jsonTypeNameOf(value);
   throw new DecodeError(`json: cannot unmarshal ${what} into Go value of type int32`);
 }
 
@@ -145,14 +145,14 @@ let lastTime: string | undefined;
 function readTime(text: string): string | undefined {
   if (text === lastTime) return lastTime;
   const parsed = parseRfc3339(text, "2006-01-02T15:04:05Z07:00");
-  return parsed.seconds === ZERO_TIME_SECONDS ? undefined : (lastTime = formatSeconds(parsed.seconds));
+  return parsed.seconds === ZERO_TIME_SECONDS ? undefined : (lastTime = formatUnixTime(parsed.seconds));
 }
 
 /** Reads a metav1.MicroTime, which has six digits of fraction and is in UTC. */
 function readMicroTime(text: string): string | undefined {
   const parsed = parseRfc3339(text, "2006-01-02T15:04:05.000000Z07:00");
   if (parsed.seconds === ZERO_TIME_SECONDS && Number(parsed.fraction) === 0) return undefined;
-  return formatMicroSeconds(parsed.seconds, Number(parsed.fraction.padEnd(6, "0").slice(0, 6)));
+  return formatUnixMicroTime(parsed.seconds, Number(parsed.fraction.padEnd(6, "0").slice(0, 6)));
 }
 
 function parseRfc3339(text: string, layout: string): { seconds: number; fraction: string } {
@@ -175,8 +175,8 @@ function isCalendarDay([, year, month, day]: RegExpExecArray): boolean {
 }
 
 /** Formats as RFC 3339 in UTC without a fraction. */
-export const formatSeconds = (seconds: number): string => `${new Date(seconds * 1000).toISOString().slice(0, 19)}Z`;
+export const formatUnixTime = (seconds: number): string => `${new Date(seconds * 1000).toISOString().slice(0, 19)}Z`;
 
 /** Formats as RFC 3339 in UTC with microseconds. */
-export const formatMicroSeconds = (seconds: number, micros: number): string =>
+export const formatUnixMicroTime = (seconds: number, micros: number): string =>
   `${new Date(seconds * 1000).toISOString().slice(0, 19)}.${String(micros).padStart(6, "0")}Z`;

@@ -13,19 +13,19 @@ import {
   timestampType,
 } from "#api/cel/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
-import { isEmbedded, isIntOrString, itemsOf, type Schema, valuesOf } from "./schema.ts";
+import { isEmbeddedResource, isIntOrString, itemSchemaOf, type Schema, mapValueSchemaOf } from "./schema.ts";
 
 /** `isResource` is true for the schema of a whole object, which always has a kind and a name. */
-export function celTypeOf(schema: Schema, name: string, isResource = isEmbedded(schema)): CelType | undefined {
+export function celTypeOf(schema: Schema, name: string, isResource = isEmbeddedResource(schema)): CelType | undefined {
   if (isIntOrString(schema)) return dynType;
   switch (schema.type) {
     case "array": {
-      const items = itemsOf(schema);
+      const items = itemSchemaOf(schema);
       const element = items && celTypeOf(items, `${name}.@items`);
       return element && listType(element, keysOf(schema));
     }
     case "object": {
-      const values = valuesOf(schema);
+      const values = mapValueSchemaOf(schema);
       if (values === undefined) return structOf(schema, name, isResource);
       const value = celTypeOf(values, `${name}.@values`);
       return value && mapType(stringType, value);
@@ -59,7 +59,7 @@ const formats = lookupTable<CelType>({
 const nameLengthMax = 253;
 
 /** Returns the fields that rules see. A whole object always has an apiVersion, a kind and a name. */
-export function fieldsOf(schema: Schema, isResource = isEmbedded(schema)): Readonly<Record<string, Schema>> {
+export function celFieldsOf(schema: Schema, isResource = isEmbeddedResource(schema)): Readonly<Record<string, Schema>> {
   const own = schema.properties ?? {};
   if (!isResource) return own;
   const { apiVersion, kind, metadata } = own;
@@ -82,7 +82,7 @@ const textUpTo = (lengthMax: number, own: Schema | undefined): Schema => ({
 
 function structOf(schema: Schema, name: string, isResource: boolean): CelType {
   const fields = new Map<string, CelType | undefined>();
-  const properties = fieldsOf(schema, isResource);
+  const properties = celFieldsOf(schema, isResource);
   return {
     kind: "object",
     name,

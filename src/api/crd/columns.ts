@@ -12,7 +12,7 @@ const ageOnly: readonly CustomResourceColumnDefinition[] = [
   },
 ];
 
-export function columnsOf(
+export function printerColumnsOf(
   definitions: readonly CustomResourceColumnDefinition[] | undefined,
 ): readonly TableColumn<KubeObject>[] {
   const columns = definitions?.length ? definitions : ageOnly;

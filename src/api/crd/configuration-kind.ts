@@ -2,7 +2,14 @@
  * Configuration file kinds, such as the audit policy. They are declared by a schema and validated like custom
  * resources, but never stored.
  */
-import { ApiError, type Decoded, decodeBody, type FieldError, formatFieldError, yamlMediaType } from "#api/index.ts";
+import {
+  ApiError,
+  type DecodeResult,
+  decodeBody,
+  type FieldError,
+  formatFieldError,
+  yamlMediaType,
+} from "#api/index.ts";
 import { applyDefaults } from "./object/apply-defaults.ts";
 import { validateValue } from "./object/validate-values.ts";
 import type { Schema } from "./schema.ts";
@@ -53,7 +60,7 @@ export function configurationKind<T>(options: ConfigurationKindOptions<T>): Conf
   return { parse, read: (document) => parse(JSON.stringify(document ?? {})) };
 }
 
-function decode(text: string, type?: ReturnType<typeof typeOfSchema>): Decoded<object> {
+function decode(text: string, type?: ReturnType<typeof typeOfSchema>): DecodeResult<object> {
   const bytes = new TextEncoder().encode(text);
   try {
     return decodeBody<object>({ bytes, contentType: yamlMediaType, ...(type ? { type } : {}) });

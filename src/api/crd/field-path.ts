@@ -1,6 +1,6 @@
 /** Resolves paths to fields in a schema: `.spec.color`, `.metadata['name']`. Wildcards are not allowed. */
 import { getKey } from "#lib/base/index.ts";
-import { type Schema, valuesOf } from "./schema.ts";
+import { type Schema, mapValueSchemaOf } from "./schema.ts";
 
 export interface FoundField {
   /** The path as written in error messages: `spec.color`, `spec.labels[a/b]`. */
@@ -38,7 +38,7 @@ export function findField(
       return `expected [ or . but got: ${token}`;
     }
     const isNamed = schema.properties !== undefined;
-    const next: Schema | undefined = isNamed ? getKey(schema.properties, key) : valuesOf(schema);
+    const next: Schema | undefined = isNamed ? getKey(schema.properties, key) : mapValueSchemaOf(schema);
     if (next === undefined) return "does not refer to a valid field";
     path = isNamed ? (path === "" ? key : `${path}.${key}`) : `${path}[${key}]`;
     keys.push(key);

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { formatFieldError, type KubeObject, parseJsonPath } from "#api/index.ts";
 import { applyDefaults } from "./object/apply-defaults.ts";
-import { validateNew, validateUpdated } from "./object/validate-object.ts";
+import { validateCustomResource, validateCustomResourceUpdate } from "./object/validate-object.ts";
 import { validateValue } from "./object/validate-values.ts";
 import { ValidationBudget } from "./object/validation-budget.ts";
 import type { Schema } from "./schema.ts";
@@ -18,7 +18,10 @@ const thing = (spec: unknown): KubeObject =>
 
 function problems(spec: Schema, next: unknown, old?: unknown): string[] {
   const rules = { schema: schemaOf(spec), scale: undefined };
-  const errors = old === undefined ? validateNew(rules, thing(next)) : validateUpdated(rules, thing(next), thing(old));
+  const errors =
+    old === undefined
+      ? validateCustomResource(rules, thing(next))
+      : validateCustomResourceUpdate(rules, thing(next), thing(old));
   return errors.map(formatFieldError);
 }
 

@@ -7,18 +7,23 @@ import {
   type KubeObject,
   parseJsonPath,
   type ResourceDefinition,
-  separateStatus,
+  separateStatusStrategy,
   statusSubresource,
   type Subresource,
 } from "#api/index.ts";
 import type { CustomResourceDefinition, CustomResourceDefinitionVersion } from "#api/types/apiextensions.v1.ts";
-import { columnsOf } from "./columns.ts";
-import { validateNew, validateNextStatus, validateUpdated, warningsOf } from "./object/validate-object.ts";
-import { type Convert, StoredVersions } from "./versions.ts";
+import { printerColumnsOf } from "./columns.ts";
+import {
+  validateCustomResource,
+  validateCustomResourceStatus,
+  validateCustomResourceUpdate,
+  finalizerWarningsOf,
+} from "./object/validate-object.ts";
+import { type ConvertObjects, StoredVersions } from "./versions.ts";
 
-export interface ResourceOptions {
+export interface CrdResourceOptions {
   /** Calls the conversion webhook. Undefined if versions differ only in `apiVersion`. */
-  readonly convert?: Convert | undefined;
+  readonly convert?: ConvertObjects | undefined;
   /** Reloads the CRD with its schemas, which `definition` may lack. */
   readonly load?: () => CustomResourceDefinition;
   /** A function, so that the resources need not be recreated when the CRD is deleted. */
@@ -26,9 +31,9 @@ export interface ResourceOptions {
 }
 
 /** Returns an empty list until the CRD's names are accepted. */
-export function resourcesOf(
+export function crdResourcesOf(
   definition: CustomResourceDefinition,
-  options: ResourceOptions = {},
+  options: CrdResourceOptions = {},
 ): readonly ResourceDefinition[] {
   if (!isConditionTrue(definition.status?.conditions, "Established")) return [];
   const { convert, load = () => definition, isTerminating = () => isBeingDeleted(definition) } = options;
@@ -75,14 +80,15 @@ function resourceOf(
       ? {
           // A new object of a built-in kind has an empty status, but a custom resource has none.
           prepareForCreate: (object) => void Reflect.deleteProperty(object, "status"),
-          prepareForUpdate: separateStatus.prepareForUpdate,
+          prepareForUpdate: separateStatusStrategy.prepareForUpdate,
         }
       : {}),
-    validateCreate: (object) => validateNew({ schema: versionSchema.schema, scale }, object),
-    validateUpdate: (next, old) => validateUpdated({ schema: versionSchema.schema, scale }, next, old),
-    validateStatusUpdate: (next, old) => validateNextStatus({ schema: versionSchema.schema, scale }, next, old),
-    warnings: warningsOf,
-    columns: columnsOf(version.additionalPrinterColumns),
+    validateCreate: (object) => validateCustomResource({ schema: versionSchema.schema, scale }, object),
+    validateUpdate: (next, old) => validateCustomResourceUpdate({ schema: versionSchema.schema, scale }, next, old),
+    validateStatusUpdate: (next, old) =>
+      validateCustomResourceStatus({ schema: versionSchema.schema, scale }, next, old),
+    warnings: finalizerWarningsOf,
+    columns: printerColumnsOf(version.additionalPrinterColumns),
     ...(fields.length > 0 ? { selectableFields: (object: KubeObject) => readFields(fields, object) } : {}),
     custom: {
       id: JSON.stringify([metadata.uid, metadata.generation, names]),

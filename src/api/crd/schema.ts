@@ -3,33 +3,33 @@ import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 
 export type Schema = JSONSchemaProps;
 
-export function itemsOf({ items }: Schema): Schema | undefined {
+export function itemSchemaOf({ items }: Schema): Schema | undefined {
   return Array.isArray(items) ? undefined : items;
 }
 
-export function valuesOf({ additionalProperties }: Schema): Schema | undefined {
+export function mapValueSchemaOf({ additionalProperties }: Schema): Schema | undefined {
   return typeof additionalProperties === "object" ? additionalProperties : undefined;
 }
 
-export function propertyOf(schema: Schema, key: string): Schema | undefined {
+export function propertySchemaOf(schema: Schema, key: string): Schema | undefined {
   const { properties } = schema;
-  return properties !== undefined && Object.hasOwn(properties, key) ? properties[key] : valuesOf(schema);
+  return properties !== undefined && Object.hasOwn(properties, key) ? properties[key] : mapValueSchemaOf(schema);
 }
 
 export const preservesUnknown = (schema: Schema): boolean => schema["x-kubernetes-preserve-unknown-fields"] === true;
 
-export const isEmbedded = (schema: Schema): boolean => schema["x-kubernetes-embedded-resource"] === true;
+export const isEmbeddedResource = (schema: Schema): boolean => schema["x-kubernetes-embedded-resource"] === true;
 
 export const isIntOrString = (schema: Schema): boolean => schema["x-kubernetes-int-or-string"] === true;
 
 /** Returns whether the condition is true for the schema or any schema inside it. */
-export function hasSchema(schema: Schema, is: (schema: Schema) => boolean): boolean {
+export function someSubschema(schema: Schema, is: (schema: Schema) => boolean): boolean {
   if (is(schema)) return true;
-  for (const each of schemasBelow(schema)) if (hasSchema(each, is)) return true;
+  for (const each of subschemasOf(schema)) if (someSubschema(each, is)) return true;
   return false;
 }
 
-export function* schemasBelow(schema: Schema): Generator<Schema> {
+export function* subschemasOf(schema: Schema): Generator<Schema> {
   const { items, additionalProperties, additionalItems, not, dependencies } = schema;
   if (Array.isArray(items)) yield* items;
   else if (items !== undefined) yield items;

@@ -2,9 +2,16 @@
  * Converts structural schemas to API types, so that custom resources share the decoding and patch code of built-in
  * kinds.
  */
-import { type Field, type KindName, type ScalarType, StructType, type Type, typeOf } from "#api/index.ts";
+import { type Field, type KindName, type ScalarType, StructType, type Type, resolveStructType } from "#api/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
-import { isEmbedded, isIntOrString, itemsOf, preservesUnknown, type Schema, valuesOf } from "./schema.ts";
+import {
+  isEmbeddedResource,
+  isIntOrString,
+  itemSchemaOf,
+  preservesUnknown,
+  type Schema,
+  mapValueSchemaOf,
+} from "./schema.ts";
 
 export function typeOfSchema(of: KindName, schema: Schema): StructType {
   const name = `${of.group}/${of.version}.${of.kind}`;
@@ -25,7 +32,7 @@ function structOf(schema: Schema, name: string, facts: KindFacts = {}): StructTy
     ...(preservesUnknown(schema) ? { rest: anyType } : {}),
     members: () => {
       const own = Object.entries(schema.properties ?? {}).map(([key, each]) => fieldOf(schema, key, each, name));
-      if (!facts.isKind && !isEmbedded(schema)) return own;
+      if (!facts.isKind && !isEmbeddedResource(schema)) return own;
       const common = new Set(commonFields().map((field) => field.name));
       return [...commonFields(), ...own.filter((field) => !common.has(field.name))];
     },
@@ -47,7 +54,7 @@ function typeOfPart(schema: Schema, name: string): Type {
   if (isIntOrString(schema)) return scalar("intOrString");
   switch (schema.type) {
     case "array": {
-      const items = itemsOf(schema);
+      const items = itemSchemaOf(schema);
       return { kind: "list", name, element: items ? typeOfPart(items, `${name}[]`) : anyType, wrapped: false };
     }
     case "object":
@@ -66,9 +73,9 @@ function typeOfPart(schema: Schema, name: string): Type {
 }
 
 function typeOfObject(schema: Schema, name: string): Type {
-  const values = valuesOf(schema);
+  const values = mapValueSchemaOf(schema);
   if (values !== undefined) return { kind: "map", name, value: typeOfPart(values, `${name}{}`) };
-  const isPlain = schema.properties === undefined && !isEmbedded(schema);
+  const isPlain = schema.properties === undefined && !isEmbeddedResource(schema);
   return isPlain && (preservesUnknown(schema) || schema.additionalProperties === true)
     ? anyType
     : structOf(schema, name);
@@ -88,7 +95,7 @@ const anyType = scalar("any");
 const commonFields = (): readonly Field[] => [
   plainField("apiVersion", scalar("string")),
   plainField("kind", scalar("string")),
-  plainField("metadata", typeOf("meta/v1.ObjectMeta")),
+  plainField("metadata", resolveStructType("meta/v1.ObjectMeta")),
 ];
 
 const plainField = (name: string, type: Type): Field => ({

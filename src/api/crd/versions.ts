@@ -6,7 +6,7 @@ import type { Schema } from "./schema.ts";
 import { typeOfSchema } from "./type.ts";
 
 /** Converts objects to one version with the conversion webhook. Keeps their order. */
-export type Convert = (objects: readonly KubeObject[], apiVersion: string) => Promise<readonly KubeObject[]>;
+export type ConvertObjects = (objects: readonly KubeObject[], apiVersion: string) => Promise<readonly KubeObject[]>;
 
 /** The schema of one version. Loaded on first use, because most versions never have objects. */
 export class VersionSchema {
@@ -43,14 +43,18 @@ export class VersionSchema {
 export class StoredVersions {
   readonly #schemas: ReadonlyMap<string, VersionSchema>;
   readonly storageApiVersion: string;
-  readonly #convert: Convert | undefined;
+  readonly #convert: ConvertObjects | undefined;
   readonly load: () => CustomResourceDefinition;
 
   /**
    * Without `convert`, conversion only changes `apiVersion`. `load` reloads the CRD with its schemas, which can be
    * megabytes and are rarely needed.
    */
-  constructor({ spec }: CustomResourceDefinition, convert: Convert | undefined, load: () => CustomResourceDefinition) {
+  constructor(
+    { spec }: CustomResourceDefinition,
+    convert: ConvertObjects | undefined,
+    load: () => CustomResourceDefinition,
+  ) {
     const { group, names, versions } = spec;
     let loaded: CustomResourceDefinition | undefined;
     const schemaOf = (index: number): Schema => (loaded ??= load()).spec.versions[index]?.schema?.openAPIV3Schema ?? {};

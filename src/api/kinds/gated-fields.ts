@@ -3,7 +3,7 @@
  * so that no object claims behavior it does not get, but warns the client.
  */
 import type { KubeObject } from "../meta/object.ts";
-import { type Field, type StructType, type Type, typeOf } from "../schema/index.ts";
+import { type Field, type StructType, type Type, resolveStructType } from "../schema/index.ts";
 import type { ResourceDefinition } from "./resource-definition.ts";
 
 /** Gates that are disabled upstream but whose fields kubun supports. */
@@ -20,7 +20,7 @@ export function dropGatedFields(
   old: KubeObject | undefined,
 ): string[] {
   if (definition.custom) return [];
-  const type = typeOf(definition.type);
+  const type = resolveStructType(definition.type);
   const found = find(object, type);
   if (found.length === 0 || (old && find(old, type).length > 0)) return [];
   return found.map(({ parent, name, path, gate }) => {

@@ -208,7 +208,7 @@ interface WithStatus extends KubeObject {
  * Kinds with a status use these hooks: writes to `/status` cannot change the spec, and other writes cannot change the
  * status.
  */
-export const separateStatus = {
+export const separateStatusStrategy = {
   prepareForCreate(object: WithStatus): void {
     object.status = {};
   },
@@ -228,9 +228,9 @@ export function initialStatus<T extends { status?: unknown }>(status: T["status"
 }
 
 /** Hooks for kinds whose metadata also cannot be written through `/status`. This is the registry's default. */
-export const statusOnly = {
-  prepareForCreate: separateStatus.prepareForCreate,
-  prepareForUpdate: separateStatus.prepareForUpdate,
+export const statusOnlyStrategy = {
+  prepareForCreate: separateStatusStrategy.prepareForCreate,
+  prepareForUpdate: separateStatusStrategy.prepareForUpdate,
 };
 
 type Optional = "categories" | "hasGeneration" | "shortNames" | "singular" | "subresources" | "type" | "verbs";

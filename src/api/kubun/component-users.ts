@@ -8,7 +8,7 @@ interface ComponentUser {
 /** Client name used by the informers that all controllers share. */
 export const informerIdentity = "kube-controller-manager";
 
-export const administrator: ComponentUser = {
+export const systemAdminUser: ComponentUser = {
   username: "system:admin",
   groups: ["system:masters", "system:authenticated"],
 };
@@ -17,7 +17,7 @@ export function systemUser(username: string): ComponentUser {
   return { username, groups: ["system:authenticated"] };
 }
 
-export const controllerManager = systemUser("system:kube-controller-manager");
+export const controllerManagerUser = systemUser("system:kube-controller-manager");
 
 export function nodeUser(nodeName: string): ComponentUser {
   return { username: `system:node:${nodeName}`, groups: ["system:nodes", "kubun:servers", "system:authenticated"] };
@@ -28,6 +28,6 @@ export function nodeUser(nodeName: string): ComponentUser {
  * manager.
  */
 export function controllerUser(name: string): ComponentUser {
-  if (name === informerIdentity) return controllerManager;
+  if (name === informerIdentity) return controllerManagerUser;
   return { username: `system:serviceaccount:kube-system:${name}`, groups: ["system:authenticated"] };
 }

@@ -9,4 +9,4 @@ export const restoredByAnnotation = "kubun.dev/restored-by";
 export const gatewayGroup = "gateway.networking.k8s.io";
 
 /** Name of the built-in IngressClass. */
-export const ownClassName = "kubun";
+export const builtInIngressClassName = "kubun";

@@ -14,7 +14,7 @@ export const networkStatusAnnotation = "k8s.v1.cni.cncf.io/network-status";
 
 const multusPlugins = ["multus", "multus-shim"] as const;
 
-export const foreignRequests = {
+export const thirdPartyKeys = {
   /** Annotations of Services and Gateways that kubun honors. Each may list one address per IP family. */
   fixedAddress: [
     "metallb.io/loadBalancerIPs",
@@ -62,7 +62,7 @@ export const cniPluginsOf = ({ metadata }: Node): readonly string[] =>
 export function isWaitingForMultus({ metadata: { annotations = {} }, spec }: Pod, plugins: readonly string[]): boolean {
   if (spec?.hostNetwork || !annotations[networkStatusAnnotation]) return false;
   if (multusPlugins.some((each) => plugins.includes(each))) return false;
-  return foreignRequests.needsPlugin.some((each) => each.plugins === multusPlugins && annotations[each.annotation]);
+  return thirdPartyKeys.needsPlugin.some((each) => each.plugins === multusPlugins && annotations[each.annotation]);
 }
 
 /**

@@ -9,7 +9,7 @@
 export const heartbeatPath = "/kubun/v1/heartbeat";
 
 /** Heartbeat response body. The common case, `taken` without a clone, is sent as an empty 204 instead. */
-export type HeartbeatAnswer =
+export type NodeHeartbeatResponse =
   { readonly type: "taken"; readonly cloneAddress?: string } | { readonly type: "contested" | "refused" };
 
 /** A node is considered unresponsive this long after its last heartbeat. */

@@ -3,7 +3,7 @@
  */
 import type { Service, ServicePort } from "../types/core.v1.ts";
 
-export type MeasuredComponent = "kube-scheduler" | "kube-controller-manager" | "etcd" | "kube-proxy" | "kube-dns";
+export type MetricsComponent = "kube-scheduler" | "kube-controller-manager" | "etcd" | "kube-proxy" | "kube-dns";
 
 interface ComponentFacts {
   /** The pod labels and the metrics port that kubeadm uses for the component. */
@@ -14,7 +14,7 @@ interface ComponentFacts {
 
 const tier = "control-plane";
 
-export const measuredComponents: Readonly<Record<MeasuredComponent, ComponentFacts>> = {
+export const metricsComponents: Readonly<Record<MetricsComponent, ComponentFacts>> = {
   "kube-scheduler": { labels: { tier, component: "kube-scheduler" }, port: 10259, hasTls: true },
   "kube-controller-manager": { labels: { tier, component: "kube-controller-manager" }, port: 10257, hasTls: true },
   etcd: { labels: { tier, component: "etcd" }, port: 2381, hasTls: false },
@@ -26,15 +26,15 @@ export const measuredComponents: Readonly<Record<MeasuredComponent, ComponentFac
  * Returns the component that a monitoring Service selects and the Service port for its metrics, or undefined for any
  * other Service.
  */
-export function metricsRequestOf({
+export function scrapeTargetOf({
   metadata,
   spec,
-}: Service): { readonly component: MeasuredComponent; readonly servicePort: ServicePort } | undefined {
+}: Service): { readonly component: MetricsComponent; readonly servicePort: ServicePort } | undefined {
   if (metadata.namespace !== "kube-system" || spec?.type === "ExternalName") return undefined;
   const selector = Object.entries(spec?.selector ?? {});
   if (selector.length === 0) return undefined;
-  for (const component of Object.keys(measuredComponents) as MeasuredComponent[]) {
-    const { labels, port } = measuredComponents[component];
+  for (const component of Object.keys(metricsComponents) as MetricsComponent[]) {
+    const { labels, port } = metricsComponents[component];
     const servicePort = spec?.ports?.find((each) => each.targetPort === port && each.protocol === "TCP");
     if (servicePort && selector.every(([key, value]) => labels[key] === value)) return { component, servicePort };
   }

@@ -2,16 +2,16 @@
 import type { Node } from "../types/core.v1.ts";
 
 /** Set after a cluster restore on Nodes that have not reconnected yet. */
-export const awaitedAnnotation = "kubun.dev/awaiting-reconnect";
+export const awaitingReconnectAnnotation = "kubun.dev/awaiting-reconnect";
 
 /**
  * A `worker` reconnects on its own. A former `server` must rejoin, as must most `other` nodes. `taken` is a worker that
  * still belongs to the original cluster, which is still running.
  */
-export type AwaitedAs = "worker" | "server" | "other" | "taken";
+export type ReconnectRole = "worker" | "server" | "other" | "taken";
 
-export const awaitedAs = ({ metadata }: Node): AwaitedAs | undefined =>
-  metadata.annotations?.[awaitedAnnotation] as AwaitedAs | undefined;
+export const reconnectRoleOf = ({ metadata }: Node): ReconnectRole | undefined =>
+  metadata.annotations?.[awaitingReconnectAnnotation] as ReconnectRole | undefined;
 
 /** If this label is `true`, the node's pods are not evicted while it is unreachable or not ready. */
 export const keepPodsLabel = "kubun.dev/keep-pods";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { serverLabel } from "../meta/node-selector.ts";
-import { metricsRequestOf } from "./measured-components.ts";
+import { scrapeTargetOf } from "./measured-components.ts";
 import { metricsAddressOf, metricsPortsAnnotation } from "./ports.ts";
 
 test.each([
@@ -12,7 +12,7 @@ test.each([
   ["kube-system", {}, 9153, undefined],
 ] as const)("a Service in %s that selects %j at port %d scrapes %p", (namespace, selector, targetPort, component) => {
   const spec = { selector, ports: [{ port: 80, protocol: "TCP" as const, targetPort }] };
-  expect<unknown>(metricsRequestOf({ metadata: { namespace }, spec })?.component).toBe(component);
+  expect<unknown>(scrapeTargetOf({ metadata: { namespace }, spec })?.component).toBe(component);
 });
 
 const nodeWith = (ports: string, labels = {}) => ({

@@ -8,7 +8,7 @@
 import { serverLabel } from "../meta/node-selector.ts";
 import type { Node } from "../types/core.v1.ts";
 import { canonicalIp, cidrHas, cidrOf, joinHostPort, splitHostPort } from "#lib/base/index.ts";
-import { type MeasuredComponent, measuredComponents } from "./measured-components.ts";
+import { type MetricsComponent, metricsComponents } from "./measured-components.ts";
 
 /** The value is a list such as `etcd=10.42.0.1:2381,kube-dns=10.42.0.1:9153`. */
 export const metricsPortsAnnotation = "kubun.dev/metrics-ports";
@@ -18,15 +18,15 @@ export interface MetricsAddress {
   readonly port: number;
 }
 
-export const formatMetricsPorts = (ports: readonly (MetricsAddress & { component: MeasuredComponent })[]): string =>
+export const formatMetricsPorts = (ports: readonly (MetricsAddress & { component: MetricsComponent })[]): string =>
   ports.map(({ component, address, port }) => `${component}=${joinHostPort(address, port)}`).join();
 
 /**
  * Returns where a node serves a component's metrics. The node writes the annotation itself, so only addresses in its
  * pod CIDR are accepted, and control plane components are ignored on workers.
  */
-export function metricsAddressOf({ metadata, spec }: Node, component: MeasuredComponent): MetricsAddress | undefined {
-  const isOfServers = measuredComponents[component].labels["tier"] === "control-plane";
+export function metricsAddressOf({ metadata, spec }: Node, component: MetricsComponent): MetricsAddress | undefined {
+  const isOfServers = metricsComponents[component].labels["tier"] === "control-plane";
   if (isOfServers && metadata.labels?.[serverLabel] === undefined) return undefined;
   const entry = metadata.annotations?.[metricsPortsAnnotation]
     ?.split(",")

@@ -96,7 +96,7 @@ export function validateCountOrPercent(value: IntOrString, path: string): FieldE
   return validateNonnegative(value, path);
 }
 
-export function validateAtMostAll(value: IntOrString, path: string): FieldError[] {
+export function validateAtMost100Percent(value: IntOrString, path: string): FieldError[] {
   return (percentOf(value) ?? 0) > 100 ? [invalidValue(path, value, "must not be greater than 100%")] : [];
 }
 

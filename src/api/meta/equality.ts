@@ -5,7 +5,7 @@
  */
 import { getKey, isJsonObject } from "#lib/base/index.ts";
 
-export const fieldsWhereZeroCounts: ReadonlySet<string> = new Set([
+export const scalarPointerFields: ReadonlySet<string> = new Set([
   "activeDeadlineSeconds",
   "adminAccess",
   "allNodes",
@@ -245,5 +245,5 @@ function isUnset(value: unknown, field: string): boolean {
     return Object.entries(value).every(([name, member]) => isUnset(member, name));
   }
   if (typeof value === "object") return mapFields.has(field) && Object.keys(value).length === 0;
-  return (value === false || value === 0 || value === "") && !fieldsWhereZeroCounts.has(field);
+  return (value === false || value === 0 || value === "") && !scalarPointerFields.has(field);
 }

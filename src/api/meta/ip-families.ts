@@ -1,12 +1,12 @@
 /** The IP families of Services and nodes (KEP-563). */
-import { canonicalIp, type Cidr, familyOf, type IpFamily } from "#lib/base/index.ts";
+import { canonicalIp, type Cidr, ipFamilyOf, type IpFamily } from "#lib/base/index.ts";
 import type { Node, Service } from "../types/core.v1.ts";
 
 /** The first entry is the Service's primary family. */
-export function familiesOf({ spec }: Service): readonly IpFamily[] {
+export function serviceIpFamiliesOf({ spec }: Service): readonly IpFamily[] {
   const { clusterIPs = [], ipFamilies: named = [] } = spec ?? {};
-  if (clusterIPs.length > 0 && clusterIPs[0] !== "None") return clusterIPs.map(familyOf);
-  return named.length > 0 ? (named as IpFamily[]) : [familyOf(spec?.clusterIP ?? "")];
+  if (clusterIPs.length > 0 && clusterIPs[0] !== "None") return clusterIPs.map(ipFamilyOf);
+  return named.length > 0 ? (named as IpFamily[]) : [ipFamilyOf(spec?.clusterIP ?? "")];
 }
 
 /** Returns the address at which other nodes reach this one, in the primary IP family. */
@@ -19,7 +19,7 @@ export function nodeAddressOf(
   type: "InternalIP" | "ExternalIP",
   family: IpFamily,
 ): string | undefined {
-  const found = status?.addresses?.find((each) => each.type === type && familyOf(each.address) === family);
+  const found = status?.addresses?.find((each) => each.type === type && ipFamilyOf(each.address) === family);
   return found && canonicalIp(found.address);
 }
 

@@ -166,13 +166,13 @@ export function validateLabelSelector(
   if (!selector) return [];
   const errors = validateLabels(selector.matchLabels, `${path}.matchLabels`);
   for (const [index, expression] of (selector.matchExpressions ?? []).entries()) {
-    errors.push(...validateExpression(expression, `${path}.matchExpressions[${index}]`, rules));
+    errors.push(...validateSelectorRequirement(expression, `${path}.matchExpressions[${index}]`, rules));
   }
   return errors;
 }
 
 /** Validates an expression of a label selector or a node selector. Only node selectors can compare numbers. */
-export function validateExpression(
+export function validateSelectorRequirement(
   expression: Partial<LabelSelectorRequirement>,
   path: string,
   rules: LabelSelectorRules & { readonly comparesNumbers?: boolean },

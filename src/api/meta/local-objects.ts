@@ -5,7 +5,7 @@
  */
 import type { KubeObject, WatchEventType } from "./object.ts";
 
-export interface LocalEvent {
+export interface LocalWatchEvent {
   readonly type: WatchEventType;
   readonly object: KubeObject;
 }
@@ -40,6 +40,6 @@ export function localResponse(document: object, status = 200): Response {
 }
 
 /** Returns the object of a response, or undefined if the response has a body instead. */
-export function localDocument(response: Response): object | undefined {
+export function localResponseObject(response: Response): object | undefined {
   return documents.get(response);
 }

@@ -2,10 +2,10 @@
 import type { Node, NodeSelector, NodeSelectorTerm, Pod } from "../types/core.v1.ts";
 import { requirementFromExpression, selectorFromLabels, selectorMatches } from "./labels.ts";
 
-export type NodeTest = (node: Node) => boolean;
+export type NodePredicate = (node: Node) => boolean;
 
 /** A term without requirements matches nothing. */
-export function nodeTestFromTerm({ matchExpressions = [], matchFields = [] }: NodeSelectorTerm): NodeTest {
+export function nodePredicateFromTerm({ matchExpressions = [], matchFields = [] }: NodeSelectorTerm): NodePredicate {
   if (matchExpressions.length === 0 && matchFields.length === 0) return () => false;
   const labels = matchExpressions.map(requirementFromExpression);
   const fields = matchFields.map(requirementFromExpression);
@@ -13,17 +13,17 @@ export function nodeTestFromTerm({ matchExpressions = [], matchFields = [] }: No
     selectorMatches(labels, metadata.labels) && selectorMatches(fields, { "metadata.name": metadata.name ?? "" });
 }
 
-export function nodeTestFromSelector({ nodeSelectorTerms = [] }: NodeSelector): NodeTest {
-  const terms = nodeSelectorTerms.map(nodeTestFromTerm);
+export function nodePredicateFromSelector({ nodeSelectorTerms = [] }: NodeSelector): NodePredicate {
+  const terms = nodeSelectorTerms.map(nodePredicateFromTerm);
   return (node) => terms.some((matches) => matches(node));
 }
 
 /** Returns a test for `nodeSelector` and the required node affinity of a pod, or undefined if the pod has neither. */
-export function nodeTestFromPod({ spec }: Pod): NodeTest | undefined {
+export function nodePredicateFromPod({ spec }: Pod): NodePredicate | undefined {
   const required = spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
   if (Object.keys(spec?.nodeSelector ?? {}).length === 0 && !required) return undefined;
   const selector = selectorFromLabels(spec?.nodeSelector);
-  const isWanted = required && nodeTestFromSelector(required);
+  const isWanted = required && nodePredicateFromSelector(required);
   return (node) => selectorMatches(selector, node.metadata.labels) && (!isWanted || isWanted(node));
 }
 

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import type { JSONSchemaProps } from "../types/apiextensions.v1.ts";
 import { customSchema } from "./custom.ts";
-import type { Dialect } from "./dialect.ts";
+import type { OpenApiDialect } from "./dialect.ts";
 
 function publish(list: JSONSchemaProps, hasAllKeywords: boolean): unknown {
   const common = { typeMeta: {}, metadata: () => ({}) };
-  const schema = customSchema({ type: "object", properties: { list } }, { hasAllKeywords } as Dialect, common);
+  const schema = customSchema({ type: "object", properties: { list } }, { hasAllKeywords } as OpenApiDialect, common);
   return (schema["properties"] as Record<string, unknown>)["list"];
 }
 

@@ -4,16 +4,16 @@
  */
 import { equalJson, getKey } from "#lib/base/index.ts";
 import type { JSONSchemaProps } from "../types/apiextensions.v1.ts";
-import type { Dialect, Schema } from "./dialect.ts";
+import type { OpenApiDialect, OpenApiSchema } from "./dialect.ts";
 
-export interface CommonParts {
+export interface CommonSchemas {
   /** The schemas of `apiVersion` and `kind`. */
-  readonly typeMeta: Schema;
+  readonly typeMeta: OpenApiSchema;
   /** Returns a new reference to ObjectMeta. */
-  readonly metadata: () => Schema;
+  readonly metadata: () => OpenApiSchema;
 }
 
-export function customSchema(schema: JSONSchemaProps, dialect: Dialect, common: CommonParts): Schema {
+export function customSchema(schema: JSONSchemaProps, dialect: OpenApiDialect, common: CommonSchemas): OpenApiSchema {
   // Clients that do not support `x-kubernetes-preserve-unknown-fields` would reject undeclared fields.
   if (!dialect.hasAllKeywords && preservesUnknown(schema)) return { type: "object" };
   const published = publish(schema, dialect, common);
@@ -23,15 +23,15 @@ export function customSchema(schema: JSONSchemaProps, dialect: Dialect, common: 
 
 const preservesUnknown = (schema: JSONSchemaProps): boolean => schema["x-kubernetes-preserve-unknown-fields"] === true;
 
-function withoutMeta(properties: unknown): Schema {
-  const { apiVersion: _a, kind: _k, metadata: _m, ...rest } = (properties ?? {}) as Schema;
+function withoutMeta(properties: unknown): OpenApiSchema {
+  const { apiVersion: _a, kind: _k, metadata: _m, ...rest } = (properties ?? {}) as OpenApiSchema;
   return rest;
 }
 
-function publish(own: JSONSchemaProps, dialect: Dialect, common: CommonParts): Schema {
+function publish(own: JSONSchemaProps, dialect: OpenApiDialect, common: CommonSchemas): OpenApiSchema {
   const schema = dialect.hasAllKeywords ? withAlternatives(own) : forVersion2(own);
   const { items, properties, additionalProperties } = schema;
-  const published: Schema = { ...schema };
+  const published: OpenApiSchema = { ...schema };
   if (items !== undefined) published["items"] = publish(items as JSONSchemaProps, dialect, common);
   if (typeof additionalProperties === "object") {
     published["additionalProperties"] = publish(additionalProperties, dialect, common);
@@ -82,8 +82,8 @@ function forVersion2(own: JSONSchemaProps): JSONSchemaProps {
 }
 
 /** An embedded object has apiVersion, kind and metadata. */
-function embedded(schema: Schema, { typeMeta, metadata }: CommonParts): Schema {
+function embedded(schema: OpenApiSchema, { typeMeta, metadata }: CommonSchemas): OpenApiSchema {
   const required = new Set([...((schema["required"] ?? []) as string[]), "kind", "apiVersion"]);
-  const properties = { ...(schema["properties"] as Schema), ...typeMeta, metadata: metadata() };
+  const properties = { ...(schema["properties"] as OpenApiSchema), ...typeMeta, metadata: metadata() };
   return { ...schema, properties, required: [...required] };
 }

@@ -4,57 +4,57 @@
  */
 import type { GroupVersionKind } from "../types/meta.v1.ts";
 
-export type Schema = Record<string, unknown>;
+export type OpenApiSchema = Record<string, unknown>;
 
-export interface Dialect {
-  reference(componentName: string): Schema;
+export interface OpenApiDialect {
+  reference(componentName: string): OpenApiSchema;
   /**
    * Returns the schema of a field or element. Other keywords may be added. `typeText` is the description of the type,
    * for a field without description.
    */
-  property(reference: Schema, typeText?: string): Schema;
-  readonly quantity: Schema;
-  readonly intOrString: Schema;
+  property(reference: OpenApiSchema, typeText?: string): OpenApiSchema;
+  readonly quantity: OpenApiSchema;
+  readonly intOrString: OpenApiSchema;
   /** False for v2, because old clients would apply the defaults. */
   readonly hasDefaults: boolean;
   /** False for v2, which has no keywords for alternatives, null and undeclared fields. */
   readonly hasAllKeywords: boolean;
-  pathItem(item: PathItem): Schema;
-  document(parts: DocumentParts): Schema;
+  pathItem(item: PathItem): OpenApiSchema;
+  document(parts: DocumentParts): OpenApiSchema;
 }
 
 export interface DocumentParts {
   readonly version: string;
-  readonly paths: Readonly<Record<string, Schema>>;
-  readonly schemas: Readonly<Record<string, Schema>>;
+  readonly paths: Readonly<Record<string, OpenApiSchema>>;
+  readonly schemas: Readonly<Record<string, OpenApiSchema>>;
 }
 
 export interface PathItem {
-  readonly parameters: readonly Parameter[];
-  readonly operations: Readonly<Partial<Record<Method, Operation>>>;
+  readonly parameters: readonly OpenApiParameter[];
+  readonly operations: Readonly<Partial<Record<OpenApiMethod, OpenApiOperation>>>;
 }
 
-export type Method = "get" | "put" | "post" | "delete" | "patch" | "head" | "options";
+export type OpenApiMethod = "get" | "put" | "post" | "delete" | "patch" | "head" | "options";
 
-export interface Operation {
+export interface OpenApiOperation {
   readonly id: string;
   readonly tag: string;
   /** The value of `x-kubernetes-action`. */
   readonly action?: string;
   readonly kind?: GroupVersionKind;
-  readonly parameters: readonly Parameter[];
+  readonly parameters: readonly OpenApiParameter[];
   /** OpenAPI v2 lists these media types even for an operation without a body. */
   readonly consumes: readonly string[];
-  readonly body?: { readonly schema: Schema; readonly optional?: boolean };
+  readonly body?: { readonly schema: OpenApiSchema; readonly optional?: boolean };
   readonly results: readonly string[];
-  readonly result: Schema;
+  readonly result: OpenApiSchema;
   /** Whether the operation can return 201 as well as 200. */
   readonly creates?: boolean;
   /** Whether the operation can also return 202. */
   readonly accepts?: boolean;
 }
 
-export interface Parameter {
+export interface OpenApiParameter {
   readonly name: string;
   readonly in: "query" | "path";
   readonly type: "string" | "integer" | "boolean";
@@ -62,7 +62,7 @@ export interface Parameter {
 }
 
 /** Returns the responses of an operation. `ok` describes a success. */
-export function responsesOf({ creates, accepts }: Operation, ok: Schema): Schema {
+export function operationResponsesOf({ creates, accepts }: OpenApiOperation, ok: OpenApiSchema): OpenApiSchema {
   return {
     "200": { description: "OK", ...ok },
     ...(creates ? { "201": { description: "Created", ...ok } } : {}),
@@ -71,13 +71,13 @@ export function responsesOf({ creates, accepts }: Operation, ok: Schema): Schema
   };
 }
 
-export function extensionsOf({ action, kind }: Operation): Schema {
+export function vendorExtensionsOf({ action, kind }: OpenApiOperation): OpenApiSchema {
   return {
     ...(action === undefined ? {} : { "x-kubernetes-action": action }),
     ...(kind === undefined ? {} : { "x-kubernetes-group-version-kind": kind }),
   };
 }
 
-export function operationsOf(item: PathItem, write: (operation: Operation) => Schema): Schema {
+export function pathOperationsOf(item: PathItem, write: (operation: OpenApiOperation) => OpenApiSchema): OpenApiSchema {
   return Object.fromEntries(Object.entries(item.operations).map(([method, operation]) => [method, write(operation)]));
 }

@@ -1,7 +1,7 @@
 /** Non-resource paths: discovery, the version, and the ServiceAccount token keys. */
 import type { ResourceDefinition } from "../kinds/resource-definition.ts";
-import type { Operation, PathItem, Schema } from "./dialect.ts";
-import { builtInTypes, groupVersionPath, tagOf, upperFirst } from "./paths.ts";
+import type { OpenApiOperation, PathItem, OpenApiSchema } from "./dialect.ts";
+import { builtInMediaTypes, groupVersionPath, openApiTagOf, upperFirst } from "./paths.ts";
 import type { SchemaCollector } from "./schemas.ts";
 
 export interface DiscoveryPath {
@@ -16,18 +16,18 @@ export function discoveryPaths(served: readonly ResourceDefinition[]): readonly 
   const groups = [...new Set(resources.map(({ group }) => group))];
   const byPath = new Map(resources.map((resource) => [groupVersionPath(resource), resource]));
   const api = (type: string) => (schemas: SchemaCollector) => schemas.ref(`meta/v1.${type}`);
-  const text = (): Schema => ({ type: "string" });
+  const text = (): OpenApiSchema => ({ type: "string" });
   return [
     discovery("api", { id: "getCoreAPIVersions", tag: "core" }, api("APIVersions")),
     discovery("apis", { id: "getAPIVersions", tag: "apis" }, api("APIGroupList")),
     ...groups
       .filter((group) => group !== "")
       .map((group) => {
-        const tag = tagOf(group);
+        const tag = openApiTagOf(group);
         return discovery(`apis/${group}`, { id: `get${upperFirst(tag)}APIGroup`, tag }, api("APIGroup"));
       }),
     ...[...byPath].map(([path, { group, version }]) => {
-      const tag = tagOf(group);
+      const tag = openApiTagOf(group);
       const id = `get${upperFirst(tag)}${upperFirst(version)}APIResources`;
       return discovery(path, { id, tag: `${tag}_${version}` }, api("APIResourceList"));
     }),
@@ -56,10 +56,10 @@ interface Labels {
 
 function discovery(
   path: string,
-  { id, tag, types = builtInTypes, consumes = types }: Labels,
-  result: (schemas: SchemaCollector) => Schema,
+  { id, tag, types = builtInMediaTypes, consumes = types }: Labels,
+  result: (schemas: SchemaCollector) => OpenApiSchema,
 ): DiscoveryPath {
-  const get = (schemas: SchemaCollector): Operation => ({
+  const get = (schemas: SchemaCollector): OpenApiOperation => ({
     id,
     tag,
     parameters: [],

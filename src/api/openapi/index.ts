@@ -7,15 +7,15 @@ import { canonicalJson, fnv1a32 } from "../meta/hash.ts";
 import type { ResourceDefinition } from "../kinds/resource-definition.ts";
 import { typeDataText } from "../schema/type-data.ts";
 import { descriptionsText } from "./descriptions.ts";
-import type { Dialect, Schema } from "./dialect.ts";
+import type { OpenApiDialect, OpenApiSchema } from "./dialect.ts";
 import { type DiscoveryPath, discoveryPaths } from "./discovery-paths.ts";
-import { groupVersionPath, pathsOf } from "./paths.ts";
-import { joinOpenApiV2, type OpenApiV2, OpenApiV2Part, type Sections, withoutKnown } from "./parts.ts";
+import { groupVersionPath, openApiPathsOf } from "./paths.ts";
+import { joinOpenApiV2, type OpenApiV2, OpenApiV2Part, type OpenApiSections, withoutDuplicateNames } from "./parts.ts";
 import { SchemaCollector } from "./schemas.ts";
 import { createOpenApiV2 } from "./v2.ts";
 import { openApiV3 } from "./v3.ts";
 
-export { type ForeignOpenApi, mergeOpenApiV2 } from "./merge.ts";
+export { type AggregatedOpenApi, mergeOpenApiV2 } from "./merge.ts";
 export type { OpenApiV2 } from "./parts.ts";
 
 export interface OpenApiV3 {
@@ -90,8 +90,8 @@ export function buildOpenApiV2(
     const hash = hashOf(contents, version);
     const before = known.get(name);
     if (before?.hash === hash) return before;
-    const build = () => buildDocument(createOpenApiV2(), contents, { groupVersions, version }) as Sections;
-    const part = new OpenApiV2Part(hash, () => withoutKnown(build(), others));
+    const build = () => buildDocument(createOpenApiV2(), contents, { groupVersions, version }) as OpenApiSections;
+    const part = new OpenApiV2Part(hash, () => withoutDuplicateNames(build(), others));
     known.set(name, part);
     return part;
   };
@@ -140,11 +140,15 @@ function groupVersionsOf(resources: readonly ResourceDefinition[]): readonly Gro
   return [...byPath.values()].map(({ group, version }) => ({ group, version }));
 }
 
-function buildDocument(dialect: Dialect, contents: Contents, { groupVersions, version }: ServedApi): Schema {
+function buildDocument(
+  dialect: OpenApiDialect,
+  contents: Contents,
+  { groupVersions, version }: ServedApi,
+): OpenApiSchema {
   const schemas = new SchemaCollector(dialect, groupVersions);
   const items = [
     ...contents.discovery.map(({ path, item }) => [`/${path}/`, item(schemas)] as const),
-    ...contents.resources.flatMap((resource) => Object.entries(pathsOf(resource, schemas))),
+    ...contents.resources.flatMap((resource) => Object.entries(openApiPathsOf(resource, schemas))),
   ];
   if (contents.resources.some(({ custom, verbs }) => custom === undefined && verbs.includes("watch"))) {
     schemas.ref("meta/v1.WatchEvent");

@@ -1,10 +1,10 @@
 /** Merges the v2 document of this API server with those of extension API servers. */
 import { getKey } from "#lib/base/index.ts";
 import { fnv1a32 } from "../meta/hash.ts";
-import { joinOpenApiV2, type OpenApiV2, OpenApiV2Part, type Sections, withoutKnown } from "./parts.ts";
+import { joinOpenApiV2, type OpenApiV2, OpenApiV2Part, type OpenApiSections, withoutDuplicateNames } from "./parts.ts";
 import { encodeOpenApiV2 } from "./protobuf.ts";
 
-export interface ForeignOpenApi {
+export interface AggregatedOpenApi {
   /** Path of the group version that the server serves, such as `/apis/metrics.k8s.io/v1beta1`. */
   readonly path: string;
   /** The JSON of its `/openapi/v2`, which may include other group versions. */
@@ -12,12 +12,12 @@ export interface ForeignOpenApi {
 }
 
 /** If several servers define the same path or definition, this API server wins. */
-export function mergeOpenApiV2(own: OpenApiV2, foreign: readonly ForeignOpenApi[]): OpenApiV2 {
+export function mergeOpenApiV2(own: OpenApiV2, foreign: readonly AggregatedOpenApi[]): OpenApiV2 {
   const others = own.parts.slice(0, 1);
   for (const each of foreign) {
     const before = [...others];
     const hash = fnv1a32(`${each.path} ${each.text}`).toString(16).padStart(8, "0");
-    others.push(new OpenApiV2Part(hash, () => withoutKnown(sectionsOf(each), before)));
+    others.push(new OpenApiV2Part(hash, () => withoutDuplicateNames(sectionsOf(each), before)));
   }
   const added = others.slice(1);
   const hash = [own.hash, ...added.map((part) => part.hash)].join("-");
@@ -30,9 +30,9 @@ const methods = ["get", "put", "post", "delete", "patch", "parameters"];
  * Returns the paths of the group version, and the definitions they refer to. The result is empty if they cannot be
  * encoded.
  */
-function sectionsOf({ path, text }: ForeignOpenApi): Sections {
+function sectionsOf({ path, text }: AggregatedOpenApi): OpenApiSections {
   try {
-    const found = JSON.parse(text) as Sections;
+    const found = JSON.parse(text) as OpenApiSections;
     const paths = Object.entries(found.paths ?? {})
       .filter(([each]) => each === path || each.startsWith(`${path}/`))
       .map(([each, item]) => [each, pick(item, methods)] as const);
@@ -52,7 +52,7 @@ function pick<T>(from: Readonly<Record<string, T>> = {}, names: Iterable<string>
 }
 
 /** Returns the names of all definitions and parameters that `start` refers to, directly or indirectly. */
-function referredTo(start: unknown, { definitions = {}, parameters = {} }: Sections): ReadonlySet<string> {
+function referredTo(start: unknown, { definitions = {}, parameters = {} }: OpenApiSections): ReadonlySet<string> {
   const names = new Set<string>();
   const waiting = [start];
   while (waiting.length > 0) {

@@ -3,14 +3,14 @@
  * group and per extension API server. Unchanged parts are not rebuilt.
  */
 import { concatBytes } from "#lib/base/index.ts";
-import type { Schema } from "./dialect.ts";
+import type { OpenApiSchema } from "./dialect.ts";
 import { encodeOpenApiV2 } from "./protobuf.ts";
 import { createOpenApiV2 } from "./v2.ts";
 
 const sections = ["paths", "definitions", "parameters"] as const;
 type Section = (typeof sections)[number];
 
-export type Sections = { readonly [section in Section]?: Readonly<Record<string, Schema>> };
+export type OpenApiSections = { readonly [section in Section]?: Readonly<Record<string, OpenApiSchema>> };
 
 export interface OpenApiV2 {
   readonly version: string;
@@ -25,13 +25,13 @@ export interface OpenApiV2 {
 
 export class OpenApiV2Part {
   readonly hash: string;
-  readonly #build: () => Sections;
+  readonly #build: () => OpenApiSections;
   #names: Readonly<Record<Section, ReadonlySet<string>>> | undefined;
   #json: Readonly<Record<Section, string>> | undefined;
   #protobuf: Uint8Array | undefined;
 
   /** The result of `build` must not repeat names from earlier parts. */
-  constructor(hash: string, build: () => Sections) {
+  constructor(hash: string, build: () => OpenApiSections) {
     this.hash = hash;
     this.#build = build;
   }
@@ -50,7 +50,7 @@ export class OpenApiV2Part {
     return this.#names![section].has(name);
   }
 
-  #make(): Sections {
+  #make(): OpenApiSections {
     const made = this.#build();
     this.#names ??= eachSection(made, (members) => new Set(Object.keys(members)));
     return made;
@@ -85,15 +85,15 @@ export function joinOpenApiV2(of: {
 }
 
 /** Removes names that `others` already define. */
-export function withoutKnown(made: Sections, others: readonly OpenApiV2Part[]): Sections {
+export function withoutDuplicateNames(made: OpenApiSections, others: readonly OpenApiV2Part[]): OpenApiSections {
   return eachSection(made, (members, section) =>
     Object.fromEntries(Object.entries(members).filter(([name]) => !others.some((each) => each.has(section, name)))),
   );
 }
 
 function eachSection<T>(
-  of: Sections,
-  make: (members: Readonly<Record<string, Schema>>, section: Section) => T,
+  of: OpenApiSections,
+  make: (members: Readonly<Record<string, OpenApiSchema>>, section: Section) => T,
 ): Record<Section, T> {
   return Object.fromEntries(sections.map((section) => [section, make(of[section] ?? {}, section)])) as Record<
     Section,

@@ -1,8 +1,8 @@
 /** The paths and operations of a resource, derived from its definition. */
 import type { ResourceDefinition, Subresource, Verb } from "../kinds/resource-definition.ts";
 import type { GroupVersionKind } from "../types/meta.v1.ts";
-import { type Scalar, typeOf, typeOfKind } from "../schema/index.ts";
-import type { Method, Operation, Parameter, PathItem, Schema } from "./dialect.ts";
+import { type Scalar, resolveStructType, typeOfKind } from "../schema/index.ts";
+import type { OpenApiMethod, OpenApiOperation, OpenApiParameter, PathItem, OpenApiSchema } from "./dialect.ts";
 import type { SchemaCollector } from "./schemas.ts";
 
 /** Returns a path such as `api/v1` or `apis/apps/v1`. */
@@ -11,8 +11,8 @@ export const groupVersionPath = ({ group, version }: { readonly group: string; r
 
 const protobuf = "application/vnd.kubernetes.protobuf";
 const customTypes = ["application/json", "application/yaml"];
-export const builtInTypes: readonly string[] = [...customTypes, protobuf];
-const watchTypes = [...builtInTypes, "application/json;stream=watch", `${protobuf};stream=watch`];
+export const builtInMediaTypes: readonly string[] = [...customTypes, protobuf];
+const watchTypes = [...builtInMediaTypes, "application/json;stream=watch", `${protobuf};stream=watch`];
 const anyType = ["*/*"];
 const patchTypes = [
   "application/json-patch+json",
@@ -21,13 +21,18 @@ const patchTypes = [
   "application/apply-patch+yaml",
 ];
 
-const query = (name: string, type: Parameter["type"], description: string): Parameter => ({
+const query = (name: string, type: OpenApiParameter["type"], description: string): OpenApiParameter => ({
   name,
   in: "query",
   type,
   description,
 });
-const inPath = (name: string, description: string): Parameter => ({ name, in: "path", type: "string", description });
+const inPath = (name: string, description: string): OpenApiParameter => ({
+  name,
+  in: "path",
+  type: "string",
+  description,
+});
 
 const pretty = query("pretty", "string", "If 'true', the output is indented.");
 const dryRun = query("dryRun", "string", "'All': the request is processed completely, but nothing is stored.");
@@ -66,9 +71,9 @@ const patchParameters = [
 ];
 
 const namespaceParameter = inPath("namespace", "Namespace of the object.");
-const nameParameter = (kind: string): Parameter => inPath("name", `Name of the ${kind}.`);
+const nameParameter = (kind: string): OpenApiParameter => inPath("name", `Name of the ${kind}.`);
 
-export function pathsOf(resource: ResourceDefinition, schemas: SchemaCollector): Record<string, PathItem> {
+export function openApiPathsOf(resource: ResourceDefinition, schemas: SchemaCollector): Record<string, PathItem> {
   const root = `/${groupVersionPath(resource)}`;
   const scope = resource.namespaced ? `${root}/namespaces/{namespace}` : root;
   const parameters = resource.namespaced ? [namespaceParameter] : [];
@@ -76,7 +81,7 @@ export function pathsOf(resource: ResourceDefinition, schemas: SchemaCollector):
   const builder = new OperationBuilder(resource, schemas);
   const item = `${scope}/${resource.plural}/{name}`;
   const paths: Record<string, PathItem> = {};
-  const add = (path: string, own: readonly Parameter[], operations: Operations): void => {
+  const add = (path: string, own: readonly OpenApiParameter[], operations: Operations): void => {
     if (Object.keys(operations).length > 0) paths[path] = { parameters: own, operations };
   };
   add(`${scope}/${resource.plural}`, [...parameters, pretty], builder.collection());
@@ -99,13 +104,13 @@ export function pathsOf(resource: ResourceDefinition, schemas: SchemaCollector):
   return paths;
 }
 
-type Operations = Partial<Record<Method, Operation>>;
+type Operations = Partial<Record<OpenApiMethod, OpenApiOperation>>;
 
-interface OperationParts extends Omit<Operation, "id" | "tag" | "kind" | "consumes" | "results" | "parameters"> {
+interface OperationParts extends Omit<OpenApiOperation, "id" | "tag" | "kind" | "consumes" | "results" | "parameters"> {
   readonly verb: string;
   readonly suffix?: string;
   readonly kind?: GroupVersionKind;
-  readonly parameters?: readonly Parameter[];
+  readonly parameters?: readonly OpenApiParameter[];
   readonly consumes?: readonly string[];
   readonly results?: readonly string[];
 }
@@ -114,7 +119,7 @@ class OperationBuilder {
   readonly #resource: ResourceDefinition;
   readonly #schemas: SchemaCollector;
   readonly #kind: GroupVersionKind;
-  readonly #object: Schema;
+  readonly #object: OpenApiSchema;
 
   constructor(resource: ResourceDefinition, schemas: SchemaCollector) {
     this.#resource = resource;
@@ -131,7 +136,7 @@ class OperationBuilder {
     return operations;
   }
 
-  list(suffix: string): Operation {
+  list(suffix: string): OpenApiOperation {
     return this.#operation({
       verb: "list",
       action: "list",
@@ -163,7 +168,7 @@ class OperationBuilder {
 
   /** Streams (exec, attach, port-forward, proxy) are strings in OpenAPI. */
   connect({ name, kind }: Subresource, ending = ""): Operations {
-    const methods: readonly Method[] =
+    const methods: readonly OpenApiMethod[] =
       name === "proxy" ? ["get", "put", "post", "delete", "options", "head", "patch"] : ["get", "post"];
     const parts = {
       action: "connect",
@@ -178,18 +183,18 @@ class OperationBuilder {
     );
   }
 
-  #log(): Operation {
+  #log(): OpenApiOperation {
     return this.#operation({
       verb: "read",
       action: "get",
       suffix: "Log",
       parameters: parametersOf("PodLogOptions"),
-      results: ["text/plain", ...builtInTypes],
+      results: ["text/plain", ...builtInMediaTypes],
       result: { type: "string" },
     });
   }
 
-  #readAndWrite(verbs: readonly Verb[], suffix: string, kind: GroupVersionKind, object: Schema): Operations {
+  #readAndWrite(verbs: readonly Verb[], suffix: string, kind: GroupVersionKind, object: OpenApiSchema): Operations {
     const operations: Operations = {};
     const common = { suffix, kind, result: object };
     if (verbs.includes("get")) {
@@ -214,12 +219,12 @@ class OperationBuilder {
     return operations;
   }
 
-  #create(suffix: string, kind: GroupVersionKind, object: Schema): Operation {
+  #create(suffix: string, kind: GroupVersionKind, object: OpenApiSchema): OpenApiOperation {
     const parts = { verb: "create", action: "post", suffix, kind, parameters: writeParameters };
     return this.#operation({ ...parts, body: { schema: object }, result: object, creates: true, accepts: true });
   }
 
-  #delete(): Operation {
+  #delete(): OpenApiOperation {
     return this.#operation({
       verb: "delete",
       action: "delete",
@@ -230,7 +235,7 @@ class OperationBuilder {
     });
   }
 
-  #deleteCollection(): Operation {
+  #deleteCollection(): OpenApiOperation {
     const parts = { verb: "deleteCollection", action: "deletecollection", result: this.#schemas.ref("meta/v1.Status") };
     if (this.#isCustom) return this.#operation({ ...parts, parameters: [...listParameters, ...watchParameters] });
     return this.#operation({
@@ -240,19 +245,19 @@ class OperationBuilder {
     });
   }
 
-  #deleteOptions(): Operation["body"] {
+  #deleteOptions(): OpenApiOperation["body"] {
     return { schema: this.#schemas.ref("meta/v1.DeleteOptions"), optional: true };
   }
 
-  #operation({ verb, suffix = "", ...parts }: OperationParts): Operation {
+  #operation({ verb, suffix = "", ...parts }: OperationParts): OpenApiOperation {
     return {
       kind: this.#kind,
       parameters: [],
       consumes: this.#isCustom ? customTypes : anyType,
-      results: this.#isCustom ? customTypes : builtInTypes,
+      results: this.#isCustom ? customTypes : builtInMediaTypes,
       ...parts,
       id: operationId(this.#resource, verb, suffix),
-      tag: `${tagOf(this.#resource.group)}_${camelCase(this.#resource.version)}`,
+      tag: `${openApiTagOf(this.#resource.group)}_${camelCase(this.#resource.version)}`,
     };
   }
 
@@ -270,8 +275,8 @@ class OperationBuilder {
 }
 
 /** Returns the fields of an options kind as query parameters. Time fields are omitted, as upstream. */
-function parametersOf(kind: string): readonly Parameter[] {
-  const fields = [...typeOf(`core/v1.${kind}`).fields.values()];
+function parametersOf(kind: string): readonly OpenApiParameter[] {
+  const fields = [...resolveStructType(`core/v1.${kind}`).fields.values()];
   return fields.flatMap(({ name, type }) => {
     const value = type.kind === "list" ? type.element : type;
     const parameterType = value.kind === "scalar" ? parameterTypes[value.scalar] : undefined;
@@ -280,7 +285,7 @@ function parametersOf(kind: string): readonly Parameter[] {
   });
 }
 
-const parameterTypes: Readonly<Partial<Record<Scalar, Parameter["type"]>>> = {
+const parameterTypes: Readonly<Partial<Record<Scalar, OpenApiParameter["type"]>>> = {
   string: "string",
   bool: "boolean",
   int32: "integer",
@@ -293,13 +298,13 @@ const parameterTypes: Readonly<Partial<Record<Scalar, Parameter["type"]>>> = {
  */
 function operationId(resource: ResourceDefinition, verb: string, suffix: string): string {
   const [, main, rest] = /^([a-z]+)(.*)$/.exec(verb)!;
-  const home = `${upperFirst(tagOf(resource.group))}${upperFirst(camelCase(resource.version))}`;
+  const home = `${upperFirst(openApiTagOf(resource.group))}${upperFirst(camelCase(resource.version))}`;
   const scope = resource.namespaced && suffix !== "ForAllNamespaces" ? "Namespaced" : "";
   return `${main}${home}${upperFirst(camelCase(`${rest}${scope}${resource.kind}${suffix}`))}`;
 }
 
 /** Turns `rbac.authorization.k8s.io` into `rbacAuthorization`, and `cert-manager.io` into `certManagerIo`. */
-export const tagOf = (group: string): string => camelCase(group.replace(/\.k8s\.io$/, "") || "core");
+export const openApiTagOf = (group: string): string => camelCase(group.replace(/\.k8s\.io$/, "") || "core");
 
 const camelCase = (name: string): string =>
   name.replaceAll(/(?:^\d|[.-])+(.)/g, (_, next: string) => next.toUpperCase());

@@ -5,9 +5,9 @@
  */
 import { assert, getKey, type Int64 } from "#lib/base/index.ts";
 import { WireWriter } from "#lib/protobuf/index.ts";
-import type { Schema } from "./dialect.ts";
+import type { OpenApiSchema } from "./dialect.ts";
 
-export function encodeOpenApiV2(document: Schema): Uint8Array {
+export function encodeOpenApiV2(document: OpenApiSchema): Uint8Array {
   const out = new WireWriter();
   writeFields(out, DOCUMENT, document);
   return out.take();
@@ -23,7 +23,7 @@ interface Message {
   readonly extensions?: number;
 }
 
-function writeFields(out: WireWriter, { fields, extensions }: Message, object: Schema): void {
+function writeFields(out: WireWriter, { fields, extensions }: Message, object: OpenApiSchema): void {
   const names = Object.keys(object);
   const own = names.filter((name) => extensions !== undefined && name.startsWith("x-"));
   if (extensions !== undefined) {
@@ -45,7 +45,7 @@ const any: Write = (out, number, value) => out.block(number, () => out.text(2, J
 const message =
   (of: Message): Write =>
   (out, number, value) =>
-    out.block(number, () => writeFields(out, of, value as Schema));
+    out.block(number, () => writeFields(out, of, value as OpenApiSchema));
 
 const list =
   (element: Write): Write =>
@@ -73,7 +73,7 @@ const named =
 /** Returns a writer for a map: a message whose field `inner` is a list of entries. */
 const map = (inner: number, write: Write): Write => {
   const entries = wrapped(inner, list(named(write)));
-  return (out, number, value) => entries(out, number, Object.entries(value as Schema));
+  return (out, number, value) => entries(out, number, Object.entries(value as OpenApiSchema));
 };
 
 const texts = list(text);
@@ -144,10 +144,10 @@ const parameter: Write = (out, number, value) => {
     query: wrapped(2, wrapped(3, message(QUERY))),
     path: wrapped(2, wrapped(4, message(PATH))),
   };
-  forms[String((value as Schema)["in"])]!(out, number, value);
+  forms[String((value as OpenApiSchema)["in"])]!(out, number, value);
 };
 const parameterItem: Write = (out, number, value) => {
-  const write = "$ref" in (value as Schema) ? wrapped(2, message(REFERENCE)) : wrapped(1, parameter);
+  const write = "$ref" in (value as OpenApiSchema) ? wrapped(2, message(REFERENCE)) : wrapped(1, parameter);
   write(out, number, value);
 };
 

@@ -5,38 +5,38 @@ import type { GroupVersionKind } from "../types/meta.v1.ts";
 import {
   type Field,
   findType,
-  kindOf,
+  kindOfType,
   type ScalarType,
   type StructType,
   type Type,
-  typeOf,
+  resolveStructType,
   type TypeReference,
 } from "../schema/index.ts";
 import { listKindOf, type ResourceDefinition } from "../kinds/resource-definition.ts";
-import { type CommonParts, customSchema } from "./custom.ts";
+import { type CommonSchemas, customSchema } from "./custom.ts";
 import { describeType } from "./descriptions.ts";
-import type { Dialect, Schema } from "./dialect.ts";
+import type { OpenApiDialect, OpenApiSchema } from "./dialect.ts";
 
 /** Collects the schema of every referenced type. */
 export class SchemaCollector {
-  readonly #dialect: Dialect;
-  readonly #schemas = new Map<string, Schema>();
+  readonly #dialect: OpenApiDialect;
+  readonly #schemas = new Map<string, OpenApiSchema>();
   /** The group versions in which kinds such as DeleteOptions are served. */
   readonly #sharedKinds: readonly GroupVersionKind[];
 
-  constructor(dialect: Dialect, groupVersions: readonly { readonly group: string; readonly version: string }[]) {
+  constructor(dialect: OpenApiDialect, groupVersions: readonly { readonly group: string; readonly version: string }[]) {
     this.#dialect = dialect;
     this.#sharedKinds = groupVersions.map(({ group, version }) => ({ group, version, kind: "" }));
   }
 
   /** Returns a reference to the schema of a type. */
-  ref(of: TypeReference): Schema {
-    const type = typeOf(of);
+  ref(of: TypeReference): OpenApiSchema {
+    const type = resolveStructType(of);
     return this.#ref(type.name, () => this.#struct(type));
   }
 
   /** Returns a reference to the schema of a resource. */
-  object(resource: ResourceDefinition): Schema {
+  object(resource: ResourceDefinition): OpenApiSchema {
     const { custom } = resource;
     if (custom === undefined) return this.ref(resource.type);
     return this.#component(customName(resource), () => {
@@ -50,9 +50,9 @@ export class SchemaCollector {
   }
 
   /** Returns a reference to the schema of the lists of a resource. */
-  list(resource: ResourceDefinition): Schema {
+  list(resource: ResourceDefinition): OpenApiSchema {
     if (resource.custom === undefined) {
-      const listType = `${typeOf(resource.type).name}List`;
+      const listType = `${resolveStructType(resource.type).name}List`;
       return this.ref(findType(listType) ?? "meta/v1.PartialObjectMetadataList");
     }
     const kind = listKindOf(resource);
@@ -70,15 +70,15 @@ export class SchemaCollector {
     }));
   }
 
-  #common(): CommonParts {
-    const { apiVersion, kind } = this.#struct(typeOf("meta/v1.Status"))["properties"] as Schema;
+  #common(): CommonSchemas {
+    const { apiVersion, kind } = this.#struct(resolveStructType("meta/v1.Status"))["properties"] as OpenApiSchema;
     return {
       typeMeta: { apiVersion, kind },
       metadata: () => ({ ...this.#dialect.property(this.ref("meta/v1.ObjectMeta")), description: metadataText }),
     };
   }
 
-  patch(): Schema {
+  patch(): OpenApiSchema {
     return this.#ref("meta/v1.Patch", () => ({
       type: "object",
       description: "The Content-Type says which kind of patch the body is.",
@@ -86,7 +86,7 @@ export class SchemaCollector {
   }
 
   /** Returns the schema of the response of `/version`, which is not a kind. */
-  versionInfo(): Schema {
+  versionInfo(): OpenApiSchema {
     const names = ["buildDate", "compiler", "gitCommit", "gitTreeState", "gitVersion", "goVersion", "major", "minor"];
     const required = [...names, "platform"];
     const optional = ["emulationMajor", "emulationMinor", "minCompatibilityMajor", "minCompatibilityMinor"];
@@ -96,15 +96,15 @@ export class SchemaCollector {
   }
 
   /** Returns all schemas by component name, sorted. */
-  schemas(): Record<string, Schema> {
+  schemas(): Record<string, OpenApiSchema> {
     return Object.fromEntries([...this.#schemas].toSorted(([a], [b]) => (a < b ? -1 : 1)));
   }
 
-  #ref(typeName: string, build: () => Schema): Schema {
+  #ref(typeName: string, build: () => OpenApiSchema): OpenApiSchema {
     return this.#component(componentName(typeName), build);
   }
 
-  #component(name: string, build: () => Schema): Schema {
+  #component(name: string, build: () => OpenApiSchema): OpenApiSchema {
     if (!this.#schemas.has(name)) {
       this.#schemas.set(name, {}); // placeholder, because types can be recursive
       this.#schemas.set(name, build());
@@ -112,9 +112,9 @@ export class SchemaCollector {
     return this.#dialect.reference(name);
   }
 
-  #struct(type: StructType): Schema {
+  #struct(type: StructType): OpenApiSchema {
     const described = describeType(type.name);
-    const schema: Schema = {};
+    const schema: OpenApiSchema = {};
     if (described?.text !== undefined) schema["description"] = described.text;
     schema["type"] = "object";
     const required = [...type.fields.values()].filter((field) => !field.optional).map(({ name }) => name);
@@ -133,7 +133,7 @@ export class SchemaCollector {
   }
 
   #kindsOf(type: StructType): readonly GroupVersionKind[] {
-    const own = kindOf(type);
+    const own = kindOfType(type);
     if (own) return [own];
     const kind = type.name.slice(type.name.indexOf(".") + 1);
     const isShared = kind === "DeleteOptions" || kind === "WatchEvent";
@@ -141,7 +141,7 @@ export class SchemaCollector {
     return this.#sharedKinds.map(({ group, version }) => ({ group, kind, version }));
   }
 
-  #property(field: Field, description: string | undefined): Schema {
+  #property(field: Field, description: string | undefined): OpenApiSchema {
     const isMarked = field.mapType !== undefined || field.patchStrategies.length > 0;
     const schema = this.#value(field.type, description === undefined && !isMarked);
     if (description !== undefined) schema["description"] = description;
@@ -158,7 +158,7 @@ export class SchemaCollector {
    * Returns a new object, to which the caller adds keywords. With `isBare`, the caller adds no description and no
    * markers.
    */
-  #value(type: Type, isBare = false): Schema {
+  #value(type: Type, isBare = false): OpenApiSchema {
     switch (type.kind) {
       case "scalar":
         return this.#scalar(type);
@@ -174,19 +174,19 @@ export class SchemaCollector {
   }
 
   /** An element has no keywords of its own, so a reference needs no wrapper. */
-  #element(type: Type): Schema {
+  #element(type: Type): OpenApiSchema {
     const schema = this.#value(type);
-    return (schema["allOf"] as readonly Schema[] | undefined)?.[0] ?? schema;
+    return (schema["allOf"] as readonly OpenApiSchema[] | undefined)?.[0] ?? schema;
   }
 
-  #setDefault(schema: Schema, value: unknown): void {
+  #setDefault(schema: OpenApiSchema, value: unknown): void {
     if (value !== undefined && this.#dialect.hasDefaults) schema["default"] = value;
   }
 
-  #scalar(type: ScalarType): Schema {
+  #scalar(type: ScalarType): OpenApiSchema {
     const component = COMPONENTS[type.scalar];
     if (component) return this.#dialect.property(this.#ref(component.name, () => component.schema(this.#dialect)));
-    const schema: Schema = { ...PLAIN[type.scalar] };
+    const schema: OpenApiSchema = { ...PLAIN[type.scalar] };
     if (type.values) schema["enum"] = type.values;
     return schema;
   }
@@ -195,7 +195,7 @@ export class SchemaCollector {
 const metadataText =
   "Standard object's metadata. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#metadata";
 
-const PLAIN: Readonly<Partial<Record<ScalarType["scalar"], Schema>>> = {
+const PLAIN: Readonly<Partial<Record<ScalarType["scalar"], OpenApiSchema>>> = {
   string: { type: "string" },
   bool: { type: "boolean" },
   int32: { type: "integer", format: "int32" },
@@ -206,10 +206,10 @@ const PLAIN: Readonly<Partial<Record<ScalarType["scalar"], Schema>>> = {
 
 interface Component {
   readonly name: string;
-  schema(dialect: Dialect): Schema;
+  schema(dialect: OpenApiDialect): OpenApiSchema;
 }
 
-const component = (name: string, schema: Schema): Component => ({ name, schema: () => ({ ...schema }) });
+const component = (name: string, schema: OpenApiSchema): Component => ({ name, schema: () => ({ ...schema }) });
 
 /** Scalars that have their own component schema. */
 const COMPONENTS: Readonly<Partial<Record<ScalarType["scalar"], Component>>> = {
@@ -236,7 +236,7 @@ function zeroOf(type: Type): unknown {
   return isPlain ? zeroScalar(type.scalar) : undefined;
 }
 
-function selectableFieldsOf({ custom }: ResourceDefinition): Schema {
+function selectableFieldsOf({ custom }: ResourceDefinition): OpenApiSchema {
   const fields = custom?.selectableFields.map((fieldPath) => ({ fieldPath })) ?? [];
   return fields.length > 0 ? { "x-kubernetes-selectable-fields": fields } : {};
 }

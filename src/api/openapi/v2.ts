@@ -1,18 +1,18 @@
 /** OpenAPI 2.0 (Swagger). */
 import {
-  type Dialect,
-  extensionsOf,
-  type Operation,
-  operationsOf,
-  type Parameter,
-  responsesOf,
-  type Schema,
+  type OpenApiDialect,
+  vendorExtensionsOf,
+  type OpenApiOperation,
+  pathOperationsOf,
+  type OpenApiParameter,
+  operationResponsesOf,
+  type OpenApiSchema,
 } from "./dialect.ts";
 
 /** Creates a dialect for one document. It is stateful, because it collects the parameters that operations share. */
-export function createOpenApiV2(): Dialect {
-  const shared: Record<string, Schema> = {};
-  const refer = (parameter: Parameter): Schema => {
+export function createOpenApiV2(): OpenApiDialect {
+  const shared: Record<string, OpenApiSchema> = {};
+  const refer = (parameter: OpenApiParameter): OpenApiSchema => {
     // These two cannot be shared: the description of `name` includes the kind, and `path` can be a path or a query
     // parameter.
     if (parameter.name === "name" || parameter.name === "path") return writeParameter(parameter);
@@ -27,7 +27,7 @@ export function createOpenApiV2(): Dialect {
     hasDefaults: false,
     hasAllKeywords: false,
     pathItem: (item) => ({
-      ...operationsOf(item, (operation) => writeOperation(operation, refer)),
+      ...pathOperationsOf(item, (operation) => writeOperation(operation, refer)),
       ...(item.parameters.length > 0 ? { parameters: item.parameters.map(refer) } : {}),
     }),
     document: ({ version, paths, schemas }) => ({
@@ -42,7 +42,10 @@ export function createOpenApiV2(): Dialect {
   };
 }
 
-function writeOperation(operation: Operation, refer: (parameter: Parameter) => Schema): Schema {
+function writeOperation(
+  operation: OpenApiOperation,
+  refer: (parameter: OpenApiParameter) => OpenApiSchema,
+): OpenApiSchema {
   const { tag, id, consumes, body, results, result } = operation;
   const parameters = operation.parameters.map(refer);
   const required = body?.optional ? {} : { required: true };
@@ -54,11 +57,11 @@ function writeOperation(operation: Operation, refer: (parameter: Parameter) => S
     produces: results,
     schemes: ["https"],
     ...(parameters.length > 0 ? { parameters } : {}),
-    responses: responsesOf(operation, { schema: result }),
-    ...extensionsOf(operation),
+    responses: operationResponsesOf(operation, { schema: result }),
+    ...vendorExtensionsOf(operation),
   };
 }
 
-function writeParameter(parameter: Parameter): Schema {
+function writeParameter(parameter: OpenApiParameter): OpenApiSchema {
   return { ...parameter, ...(parameter.in === "path" ? { required: true } : {}), uniqueItems: true };
 }

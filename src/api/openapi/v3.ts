@@ -1,15 +1,15 @@
 /** Builds the documents of OpenAPI 3.0. */
 import {
-  type Dialect,
-  extensionsOf,
-  type Operation,
-  operationsOf,
-  type Parameter,
-  responsesOf,
-  type Schema,
+  type OpenApiDialect,
+  vendorExtensionsOf,
+  type OpenApiOperation,
+  pathOperationsOf,
+  type OpenApiParameter,
+  operationResponsesOf,
+  type OpenApiSchema,
 } from "./dialect.ts";
 
-export const openApiV3: Dialect = {
+export const openApiV3: OpenApiDialect = {
   reference: (name) => ({ $ref: `#/components/schemas/${name}` }),
   // kubectl ignores a description next to a $ref when it follows the reference. So `explain` lists the field with the
   // description of its type, but does not print it twice for the field itself.
@@ -20,7 +20,7 @@ export const openApiV3: Dialect = {
   hasDefaults: true,
   hasAllKeywords: true,
   pathItem: (item) => ({
-    ...operationsOf(item, writeOperation),
+    ...pathOperationsOf(item, writeOperation),
     ...writeParameters(item.parameters),
   }),
   document: ({ version, paths, schemas }) => ({
@@ -34,7 +34,7 @@ export const openApiV3: Dialect = {
   }),
 };
 
-function writeOperation(operation: Operation): Schema {
+function writeOperation(operation: OpenApiOperation): OpenApiSchema {
   const { tag, id, parameters, consumes, body, results, result } = operation;
   const required = body?.optional ? {} : { required: true };
   return {
@@ -42,19 +42,19 @@ function writeOperation(operation: Operation): Schema {
     operationId: id,
     ...writeParameters(parameters),
     ...(body ? { requestBody: { content: content(consumes, body.schema), ...required } } : {}),
-    responses: responsesOf(operation, { content: content(results, result) }),
-    ...extensionsOf(operation),
+    responses: operationResponsesOf(operation, { content: content(results, result) }),
+    ...vendorExtensionsOf(operation),
   };
 }
 
 /** Omits an empty list, as Go does. Otherwise a round trip through a Go client would change the document. */
-const writeParameters = (parameters: readonly Parameter[]): Schema =>
+const writeParameters = (parameters: readonly OpenApiParameter[]): OpenApiSchema =>
   parameters.length > 0 ? { parameters: parameters.map(writeParameter) } : {};
 
-function writeParameter({ type, ...parameter }: Parameter): Schema {
+function writeParameter({ type, ...parameter }: OpenApiParameter): OpenApiSchema {
   const required = parameter.in === "path" ? { required: true } : {};
   return { ...parameter, ...required, schema: { type, uniqueItems: true } };
 }
 
-const content = (types: readonly string[], schema: Schema): Schema =>
+const content = (types: readonly string[], schema: OpenApiSchema): OpenApiSchema =>
   Object.fromEntries(types.map((type) => [type, { schema }]));

@@ -9,4 +9,4 @@ export class PatchError extends Error {
 }
 
 /** A `test` operation of a JSON patch failed: the patch is not meant for this object. */
-export class FailedTest extends PatchError {}
+export class PatchTestError extends PatchError {}

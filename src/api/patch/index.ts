@@ -3,15 +3,15 @@
  * and `twoWayMerge` create patches for clients.
  */
 import { cloneJson, isJsonObject, type JsonObject, parseJson, setKey } from "#lib/base/index.ts";
-import { type Decoded, decodePatched } from "../codec/decode.ts";
+import { type DecodeResult, decodePatched } from "../codec/decode.ts";
 import { countKeys, scanJson } from "../codec/json-scan.ts";
 import { DecodeError } from "../codec/errors.ts";
 import { countKeysOf } from "../codec/read-object.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { ApiError, badRequest, requestEntityTooLarge, unsupportedMediaType } from "../meta/status.ts";
-import { findType, type StructType, typeOf, type TypeReference } from "../schema/index.ts";
-import { FailedTest, PatchError } from "./errors.ts";
-import { operationsMax, parseJsonPatch } from "./json-patch.ts";
+import { findType, type StructType, resolveStructType, type TypeReference } from "../schema/index.ts";
+import { PatchTestError, PatchError } from "./errors.ts";
+import { jsonPatchOperationsMax, parseJsonPatch } from "./json-patch.ts";
 import { applyMergePatch } from "./merge-patch.ts";
 import { applyStrategicMergePatch } from "./strategic.ts";
 import { type ThreeWayInput, threeWayPatch } from "./three-way.ts";
@@ -42,9 +42,9 @@ export interface PatchRequest {
  * Throws 400 for a malformed patch, 413 for too many operations, 415 for an unknown patch type, and 422 if the patch
  * cannot be applied.
  */
-export function applyPatch<T extends object = KubeObject>(request: PatchRequest): Decoded<T> {
+export function applyPatch<T extends object = KubeObject>(request: PatchRequest): DecodeResult<T> {
   const mediaType = (request.contentType ?? "").split(";", 1)[0]!.trim().toLowerCase();
-  const type = request.type === undefined ? undefined : typeOf(request.type);
+  const type = request.type === undefined ? undefined : resolveStructType(request.type);
   const apply = applierOf(mediaType, type);
   const { patch, text, duplicates } = readPatch(request.patch);
   // A merge patch mirrors the object, so its top-level keys are the changed fields. A JSON patch does not.
@@ -89,7 +89,7 @@ function copyOfMembers(object: JsonObject, names: readonly string[]): JsonObject
  * Applies a JSON patch from an admission webhook or policy. Returns undefined if a `test` operation fails, which means
  * that the patch does not apply to this object. Throws PatchError, or a 422 if the result does not match the type.
  */
-export function applyOperations(
+export function applyAdmissionPatch(
   original: object,
   operations: readonly unknown[],
   type: TypeReference | undefined,
@@ -98,12 +98,12 @@ export function applyOperations(
     const object = applyTypedJsonPatch(
       cloneJson(original),
       parseJsonPatch(operations),
-      type === undefined ? undefined : typeOf(type),
+      type === undefined ? undefined : resolveStructType(type),
     );
     if (!isJsonObject(object)) throw new PatchError(422, "the patched document is not an object");
     return decodePatched<KubeObject>({ object, type, patchText: () => JSON.stringify(operations) }).object;
   } catch (error) {
-    if (error instanceof FailedTest) return undefined;
+    if (error instanceof PatchTestError) return undefined;
     if (error instanceof RangeError) throw new PatchError(422, tooDeep);
     throw error;
   }
@@ -116,7 +116,7 @@ function applierOf(mediaType: string, type: StructType | undefined): Apply {
     case jsonPatchMediaType:
       return (original, patch) => {
         const operations = parseJsonPatch(patch);
-        if (operations.length > operationsMax) throw tooManyOperations(operations.length);
+        if (operations.length > jsonPatchOperationsMax) throw tooManyOperations(operations.length);
         return applyTypedJsonPatch(original, operations, type);
       };
     case mergePatchMediaType:
@@ -174,8 +174,8 @@ function unprocessable(why: string): ApiError {
 }
 
 function tooManyOperations(count: number): ApiError {
-  const { status } = requestEntityTooLarge(operationsMax);
-  const message = `The allowed maximum operations in a JSON patch is ${operationsMax}, got ${count}`;
+  const { status } = requestEntityTooLarge(jsonPatchOperationsMax);
+  const message = `The allowed maximum operations in a JSON patch is ${jsonPatchOperationsMax}, got ${count}`;
   return new ApiError({ ...status, message: `Request entity too large: ${message}` });
 }
 

@@ -3,9 +3,9 @@
  * the end, `replace` adds a missing member, and `test` for null succeeds if the member is missing.
  */
 import { cloneJson, equalJson, getKey, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
-import { FailedTest, PatchError } from "./errors.ts";
+import { PatchTestError, PatchError } from "./errors.ts";
 
-export const operationsMax = 10_000;
+export const jsonPatchOperationsMax = 10_000;
 /** Limit on the total JSON size of all `copy` operations. */
 const copiedBytesMax = 3 * 1024 * 1024;
 /** Limit on the values that all `copy` operations create. Within `copiedBytesMax`, tiny objects could take 200 ms. */
@@ -81,7 +81,7 @@ class PatchedDocument {
       case "test": {
         const actual = path === "" ? this.document : read(this.#locate(path, op), path);
         if (!equalJson(actual ?? null, operation.value ?? null)) {
-          throw new FailedTest(422, `testing value ${path} failed`);
+          throw new PatchTestError(422, `testing value ${path} failed`);
         }
         return;
       }

@@ -1,14 +1,14 @@
 import { cloneJson, type JsonObject } from "#lib/base/index.ts";
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { typeOf } from "../schema/index.ts";
+import { resolveStructType } from "../schema/index.ts";
 import { PatchError } from "./errors.ts";
 import { applyStrategicMergePatch } from "./strategic.ts";
 import { threeWayPatch } from "./three-way.ts";
 
-const podSpec = typeOf("core/v1.PodSpec");
-const deploymentSpec = typeOf("apps/v1.DeploymentSpec");
-const objectMeta = typeOf("meta/v1.ObjectMeta");
+const podSpec = resolveStructType("core/v1.PodSpec");
+const deploymentSpec = resolveStructType("apps/v1.DeploymentSpec");
+const objectMeta = resolveStructType("meta/v1.ObjectMeta");
 
 const patched = (target: JsonObject, patch: JsonObject, type = podSpec): JsonObject =>
   applyStrategicMergePatch(cloneJson(target), patch, type);

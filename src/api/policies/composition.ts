@@ -7,27 +7,27 @@ import {
   EvaluationError,
   type ObjectType,
   StructValue,
-  type Value,
-  type Variables,
+  type CelValue,
+  type CelVariables,
 } from "#api/cel/index.ts";
 import type { Variable } from "#api/types/admissionregistration.v1.ts";
-import { environmentOf, type Scope } from "./environment.ts";
-import { compileExpression, type Expression, ExpressionError, run } from "./expression.ts";
+import { policyEnvironmentOf, type PolicyScope } from "./environment.ts";
+import { compileExpression, type CompiledExpression, ExpressionError, evaluateExpression } from "./expression.ts";
 
 const typeName = "kubernetes.variables";
 
-export interface Composition {
-  readonly variables: ReadonlyMap<string, Expression>;
-  readonly scope: Scope;
+export interface CompositedVariables {
+  readonly variables: ReadonlyMap<string, CompiledExpression>;
+  readonly scope: PolicyScope;
 }
 
-export function compose(variables: readonly Variable[] | undefined, scope: Scope): Composition {
-  const compiled = new Map<string, Expression>();
+export function compileVariables(variables: readonly Variable[] | undefined, scope: PolicyScope): CompositedVariables {
+  const compiled = new Map<string, CompiledExpression>();
   const types = new Map<string, CelType>();
   const type: ObjectType = { kind: "object", name: typeName, field: (name) => types.get(name) };
-  const composed: Scope = { ...scope, variables: type };
+  const composed: PolicyScope = { ...scope, variables: type };
   for (const { name, expression } of variables ?? []) {
-    const variable = compileExpression(expression, environmentOf(composed), []);
+    const variable = compileExpression(expression, policyEnvironmentOf(composed), []);
     compiled.set(name, variable);
     types.set(name, variable.program?.type ?? { kind: "dyn" });
   }
@@ -35,8 +35,12 @@ export function compose(variables: readonly Variable[] | undefined, scope: Scope
 }
 
 /** Adds the policy's variables to `outside`. Evaluating them consumes `budget`. */
-export function withComposition({ variables }: Composition, outside: Variables, budget: SharedBudget): Variables {
-  const all: Variables = Object.create(outside, {
+export function withCompositedVariables(
+  { variables }: CompositedVariables,
+  outside: CelVariables,
+  budget: SharedBudget,
+): CelVariables {
+  const all: CelVariables = Object.create(outside, {
     variables: { value: new ComposedVariables(variables, () => all, budget) },
   });
   return all;
@@ -45,24 +49,24 @@ export function withComposition({ variables }: Composition, outside: Variables, 
 /** The value of the CEL variable `variables`. `outside` returns all CEL variables, including this one. */
 class ComposedVariables extends StructValue {
   readonly typeName = typeName;
-  readonly #variables: Composition["variables"];
-  readonly #outside: () => Variables;
+  readonly #variables: CompositedVariables["variables"];
+  readonly #outside: () => CelVariables;
   readonly #budget: SharedBudget;
-  readonly #known = new Map<string, Value>();
+  readonly #known = new Map<string, CelValue>();
 
-  constructor(variables: Composition["variables"], outside: () => Variables, budget: SharedBudget) {
+  constructor(variables: CompositedVariables["variables"], outside: () => CelVariables, budget: SharedBudget) {
     super();
     this.#variables = variables;
     this.#outside = outside;
     this.#budget = budget;
   }
 
-  get(name: string): Value | undefined {
+  get(name: string): CelValue | undefined {
     const known = this.#known.get(name);
     const variable = this.#variables.get(name);
     if (known !== undefined || !variable) return known;
     try {
-      const value = run(variable, this.#outside(), this.#budget);
+      const value = evaluateExpression(variable, this.#outside(), this.#budget);
       this.#known.set(name, value);
       return value;
     } catch (error) {

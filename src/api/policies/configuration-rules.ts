@@ -6,10 +6,10 @@ import type {
   ValidatingWebhookConfiguration,
 } from "#api/types/admissionregistration.v1.ts";
 import { lookupTable } from "#lib/base/index.ts";
-import { environmentOf } from "./environment.ts";
+import { policyEnvironmentOf } from "./environment.ts";
 import { compileMatchConditions } from "./match-conditions.ts";
 import { compileMutatingPolicy, mutatingPolicyProblems } from "./mutating.ts";
-import { eachProblem, problemsOf } from "./problems.ts";
+import { collectItemErrors, compileErrorsOf } from "./problems.ts";
 import { compileValidatingPolicy, validatingPolicyProblems } from "./validating.ts";
 
 type Rules = Pick<ResourceDefinition, "validateCreate" | "validateUpdate">;
@@ -37,9 +37,11 @@ function rulesFrom<T extends KubeObject>(problems: (object: T) => readonly Field
 }
 
 const webhooks = rulesFrom<ValidatingWebhookConfiguration & KubeObject>(({ webhooks: all = [] }) =>
-  eachProblem(all, "webhooks", ({ matchConditions }, path) =>
-    eachProblem(compileMatchConditions(matchConditions, environmentOf({})), `${path}.matchConditions`, (each, at) =>
-      problemsOf(`${at}.expression`, each),
+  collectItemErrors(all, "webhooks", ({ matchConditions }, path) =>
+    collectItemErrors(
+      compileMatchConditions(matchConditions, policyEnvironmentOf({})),
+      `${path}.matchConditions`,
+      (each, at) => compileErrorsOf(`${at}.expression`, each),
     ),
   ),
 );

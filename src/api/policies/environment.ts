@@ -2,7 +2,7 @@
 import {
   type CelType,
   dynType,
-  type Environment,
+  type CelEnvironment,
   intType,
   kubernetesFunctions,
   listType,
@@ -31,7 +31,7 @@ const resourceType = objectType("kubernetes.GroupVersionResource", {
 });
 
 /** The request in an AdmissionReview, without its objects, which are separate variables. */
-export const requestType = objectType("kubernetes.AdmissionRequest", {
+export const admissionRequestType = objectType("kubernetes.AdmissionRequest", {
   kind: kindType,
   resource: resourceType,
   subResource: stringType,
@@ -82,7 +82,7 @@ export const namespaceType = objectType("kubernetes.Namespace", {
   }),
 });
 
-export interface Scope {
+export interface PolicyScope {
   /** Type of the `params` variable. Absent if the policy has no parameters. */
   readonly params?: CelType;
   /** Type of the `variables` variable. */
@@ -95,13 +95,13 @@ export interface Scope {
   readonly isMutation?: boolean;
 }
 
-export function environmentOf(scope: Scope): Environment {
+export function policyEnvironmentOf(scope: PolicyScope): CelEnvironment {
   const { params, variables, object = dynType, hasAuthorizer = true, isMutation = false } = scope;
   return {
     variables: {
       object,
       oldObject: object,
-      request: requestType,
+      request: admissionRequestType,
       namespaceObject: namespaceType,
       ...(params ? { params } : {}),
       ...(variables ? { variables } : {}),

@@ -2,19 +2,19 @@
 import {
   type SharedBudget,
   type CelType,
-  compile,
-  type Environment,
+  compileCel,
+  type CelEnvironment,
   EvaluationError,
   formatType,
   OutOfBudgetError,
-  type Program,
-  type Value,
-  type Variables,
+  type CelProgram,
+  type CelValue,
+  type CelVariables,
 } from "#api/cel/index.ts";
 
-export interface Expression {
+export interface CompiledExpression {
   readonly text: string;
-  readonly program: Program | undefined;
+  readonly program: CelProgram | undefined;
   /** Why the expression did not compile, with upstream's message. */
   readonly problem: string | undefined;
 }
@@ -22,12 +22,12 @@ export interface Expression {
 /** `returns` are the allowed types of the result. An empty list allows any type. */
 export function compileExpression(
   source: string | undefined,
-  environment: Environment,
+  environment: CelEnvironment,
   returns: readonly CelType[],
-): Expression {
+): CompiledExpression {
   // Validation compiles an object's expressions even if a required one is missing.
   const text = source ?? "";
-  const { program, text: issues } = compile(text, environment);
+  const { program, text: issues } = compileCel(text, environment);
   if (!program) return { text, program, problem: `compilation failed: ${issues}` };
   const found = formatType(program.type);
   const wanted = returns.map(formatType);
@@ -40,7 +40,11 @@ export function compileExpression(
 }
 
 /** Throws ExpressionError if the evaluation fails, OutOfBudgetError if the budget is used up. */
-export function run({ text, program, problem }: Expression, variables: Variables, budget: SharedBudget): Value {
+export function evaluateExpression(
+  { text, program, problem }: CompiledExpression,
+  variables: CelVariables,
+  budget: SharedBudget,
+): CelValue {
   if (!program) throw new ExpressionError(`compilation error: ${problem}`);
   try {
     return budget.evaluate(program, variables);
@@ -52,10 +56,10 @@ export function run({ text, program, problem }: Expression, variables: Variables
 }
 
 /** A computation that yields periodically to let other work run. */
-export type Paused<T> = Generator<void, T>;
+export type Coroutine<T> = Generator<void, T>;
 
 /** Runs a computation to completion without yielding. Use it only for short computations. */
-export function runToCompletion<T>(calculation: Paused<T>): T {
+export function runToCompletion<T>(calculation: Coroutine<T>): T {
   for (;;) {
     const { done, value } = calculation.next();
     if (done) return value;

@@ -1,15 +1,15 @@
 export { configurationRules, staticNameSuffix } from "./configuration-rules.ts";
-export { environmentOf, namespaceType, requestType } from "./environment.ts";
+export { policyEnvironmentOf, namespaceType, admissionRequestType } from "./environment.ts";
 export {
   runToCompletion,
   compileExpression,
-  type Expression,
+  type CompiledExpression,
   ExpressionError,
-  type Paused,
-  run,
+  type Coroutine,
+  evaluateExpression,
 } from "./expression.ts";
 export { compileMatchConditions, conditionsMatch, type MatchConditions } from "./match-conditions.ts";
 export { type CompiledValidatingPolicy, compileValidatingPolicy, evaluateValidatingPolicy } from "./validating.ts";
-export { type CompiledMutatingPolicy, compileMutatingPolicy, mutate } from "./mutating.ts";
+export { type CompiledMutatingPolicy, compileMutatingPolicy, applyMutations } from "./mutating.ts";
 export { type KindType, typeWarnings } from "./type-warnings.ts";
 export { objectValue } from "./object-value.ts";

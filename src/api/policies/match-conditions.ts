@@ -1,23 +1,23 @@
 /** `matchConditions` of webhooks and policies, which exclude requests that the rules match. */
-import { SharedBudget, boolType, type Environment, OutOfBudgetError, type Variables } from "#api/cel/index.ts";
+import { SharedBudget, boolType, type CelEnvironment, OutOfBudgetError, type CelVariables } from "#api/cel/index.ts";
 import type { MatchCondition } from "#api/types/admissionregistration.v1.ts";
 import {
   compileExpression,
-  type Expression,
+  type CompiledExpression,
   ExpressionError,
   outOfBudgetMessage,
-  type Paused,
-  run,
+  type Coroutine,
+  evaluateExpression,
 } from "./expression.ts";
 
-export type MatchConditions = readonly Expression[];
+export type MatchConditions = readonly CompiledExpression[];
 
 /** A quarter of a policy's budget. */
 const limits = { cost: 2_500_000, steps: 2_500_000 };
 
 export const compileMatchConditions = (
   conditions: readonly MatchCondition[] | undefined,
-  environment: Environment,
+  environment: CelEnvironment,
 ): MatchConditions =>
   (conditions ?? []).map(({ expression }) => compileExpression(expression, environment, [boolType]));
 
@@ -27,15 +27,15 @@ export const compileMatchConditions = (
  */
 export function* conditionsMatch(
   conditions: MatchConditions,
-  variables: Variables,
+  variables: CelVariables,
   failurePolicy: string | undefined,
-): Paused<boolean> {
+): Coroutine<boolean> {
   const budget = new SharedBudget(limits);
   const failures: string[] = [];
   for (const condition of conditions) {
     if (budget.takePause()) yield;
     try {
-      if (run(condition, variables, budget) !== true) return false;
+      if (evaluateExpression(condition, variables, budget) !== true) return false;
     } catch (error) {
       if (error instanceof OutOfBudgetError) {
         failures.splice(0, Infinity, outOfBudgetMessage);

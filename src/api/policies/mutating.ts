@@ -1,12 +1,12 @@
 /** Compiles MutatingAdmissionPolicies and applies them to objects. */
 import {
   ApiError,
-  applyOperations,
+  applyAdmissionPatch,
   applyWithoutOwner,
   type FieldError,
   type KubeObject,
   PatchError,
-  typeOf,
+  resolveStructType,
   type TypeReference,
 } from "#api/index.ts";
 import type { MutatingAdmissionPolicySpec, Mutation } from "#api/types/admissionregistration.v1.ts";
@@ -21,40 +21,40 @@ import {
   SharedBudget,
   StructValue,
   toJson,
-  type Value,
-  type Variables,
+  type CelValue,
+  type CelVariables,
 } from "#api/cel/index.ts";
-import { type Composition, compose, withComposition } from "./composition.ts";
-import { environmentOf, type Scope } from "./environment.ts";
+import { type CompositedVariables, compileVariables, withCompositedVariables } from "./composition.ts";
+import { policyEnvironmentOf, type PolicyScope } from "./environment.ts";
 import {
   compileExpression,
-  type Expression,
+  type CompiledExpression,
   ExpressionError,
   outOfBudgetMessage,
-  type Paused,
-  run,
+  type Coroutine,
+  evaluateExpression,
 } from "./expression.ts";
 import { compileMatchConditions, type MatchConditions } from "./match-conditions.ts";
-import { eachProblem, problemsOf } from "./problems.ts";
+import { collectItemErrors, compileErrorsOf } from "./problems.ts";
 import { objectValue } from "./object-value.ts";
 
 interface CompiledMutation {
   readonly patchType: string;
-  readonly expression: Expression;
+  readonly expression: CompiledExpression;
 }
 
 export interface CompiledMutatingPolicy {
   readonly conditions: MatchConditions;
-  readonly composition: Composition;
+  readonly composition: CompositedVariables;
   readonly mutations: readonly CompiledMutation[];
 }
 
 export function compileMutatingPolicy(spec: Partial<MutatingAdmissionPolicySpec>): CompiledMutatingPolicy {
-  const scope: Scope = spec.paramKind ? { params: dynType } : {};
-  const composition = compose(spec.variables, scope);
-  const environment = environmentOf({ ...composition.scope, isMutation: true });
+  const scope: PolicyScope = spec.paramKind ? { params: dynType } : {};
+  const composition = compileVariables(spec.variables, scope);
+  const environment = policyEnvironmentOf({ ...composition.scope, isMutation: true });
   return {
-    conditions: compileMatchConditions(spec.matchConditions, environmentOf(scope)),
+    conditions: compileMatchConditions(spec.matchConditions, policyEnvironmentOf(scope)),
     composition,
     mutations: (spec.mutations ?? []).map(({ patchType, jsonPatch, applyConfiguration }: Partial<Mutation>) => {
       const isPatch = patchType === "JSONPatch";
@@ -71,38 +71,47 @@ export function mutatingPolicyProblems({
   mutations,
 }: CompiledMutatingPolicy): readonly FieldError[] {
   return [
-    ...eachProblem(conditions, "spec.matchConditions", (each, path) => problemsOf(`${path}.expression`, each)),
-    ...eachProblem([...composition.variables.values()], "spec.variables", (each, path) =>
-      problemsOf(`${path}.expression`, each),
+    ...collectItemErrors(conditions, "spec.matchConditions", (each, path) =>
+      compileErrorsOf(`${path}.expression`, each),
     ),
-    ...eachProblem(mutations, "spec.mutations", ({ patchType, expression }, path) =>
-      problemsOf(`${path}.${patchType === "JSONPatch" ? "jsonPatch" : "applyConfiguration"}.expression`, expression),
+    ...collectItemErrors([...composition.variables.values()], "spec.variables", (each, path) =>
+      compileErrorsOf(`${path}.expression`, each),
+    ),
+    ...collectItemErrors(mutations, "spec.mutations", ({ patchType, expression }, path) =>
+      compileErrorsOf(
+        `${path}.${patchType === "JSONPatch" ? "jsonPatch" : "applyConfiguration"}.expression`,
+        expression,
+      ),
     ),
   ];
 }
 
-export interface Mutated {
+export interface MutationResult {
   readonly object: KubeObject;
   readonly failures: readonly string[];
 }
 
 /** Applies the mutations in order, yielding between them. `finish` applies defaults after each one. */
-export function* mutate(
+export function* applyMutations(
   { mutations, composition }: CompiledMutatingPolicy,
   original: KubeObject,
   of: {
-    readonly variables: Variables;
+    readonly variables: CelVariables;
     readonly type: TypeReference;
     readonly finish: (object: KubeObject) => void;
   },
-): Paused<Mutated> {
+): Coroutine<MutationResult> {
   const failures: string[] = [];
   let object = original;
   for (const mutation of mutations) {
-    const outside: Variables = Object.create(of.variables, { object: { value: objectValue(object, of.type) } });
+    const outside: CelVariables = Object.create(of.variables, { object: { value: objectValue(object, of.type) } });
     const budget = new SharedBudget();
     try {
-      const value = run(mutation.expression, withComposition(composition, outside, budget), budget);
+      const value = evaluateExpression(
+        mutation.expression,
+        withCompositedVariables(composition, outside, budget),
+        budget,
+      );
       const next = changed(object, value, mutation, of.type);
       if (next === undefined) continue;
       of.finish(next);
@@ -120,7 +129,7 @@ export function* mutate(
 /** Returns undefined, leaving the object unchanged, if a JSON patch `test` operation fails. */
 function changed(
   object: KubeObject,
-  value: Value,
+  value: CelValue,
   { patchType }: CompiledMutation,
   type: TypeReference,
 ): KubeObject | undefined {
@@ -138,11 +147,11 @@ function patched(object: KubeObject, operations: readonly StructValue[], type: T
     const value = operation.get("value");
     if (value instanceof StructValue) checkStructNames(value, value.typeName);
   }
-  return applyOperations(object, toJson(operations) as readonly unknown[], type);
+  return applyAdmissionPatch(object, toJson(operations) as readonly unknown[], type);
 }
 
-function merged(object: KubeObject, value: Value, type: TypeReference): KubeObject {
+function merged(object: KubeObject, value: CelValue, type: TypeReference): KubeObject {
   checkStructNames(value);
   const { apiVersion, kind } = object;
-  return applyWithoutOwner(object, { ...(toJson(value) as object), apiVersion, kind }, typeOf(type));
+  return applyWithoutOwner(object, { ...(toJson(value) as object), apiVersion, kind }, resolveStructType(type));
 }

@@ -2,12 +2,12 @@
  * The CEL values of `object` and `oldObject`. Upstream's objects always have their non-pointer structs, so expressions
  * such as `has(object.spec.template.metadata.labels)` do not check for them. kubun's may lack them (decision 0055).
  */
-import { type KubeObject, type Type, typeOf, type TypeReference } from "#api/index.ts";
-import { dynType, fromJson, type Value } from "#api/cel/index.ts";
+import { type KubeObject, type Type, resolveStructType, type TypeReference } from "#api/index.ts";
+import { dynType, fromJson, type CelValue } from "#api/cel/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 
-export const objectValue = (object: KubeObject | undefined, type: TypeReference | undefined): Value =>
-  fromJson(type ? withEmptyStructs(object, typeOf(type)) : object, dynType);
+export const objectValue = (object: KubeObject | undefined, type: TypeReference | undefined): CelValue =>
+  fromJson(type ? withEmptyStructs(object, resolveStructType(type)) : object, dynType);
 
 /** Does not modify `value`. */
 function withEmptyStructs(value: unknown, type: Type): unknown {

@@ -4,9 +4,9 @@
  */
 import { groupVersion, type KindName, type StructType } from "#api/index.ts";
 import type { ExpressionWarning, ValidatingAdmissionPolicySpec } from "#api/types/admissionregistration.v1.ts";
-import { celTypeOf, compile, dynType, type Environment } from "#api/cel/index.ts";
-import { compose } from "./composition.ts";
-import { environmentOf } from "./environment.ts";
+import { celTypeOf, compileCel, dynType, type CelEnvironment } from "#api/cel/index.ts";
+import { compileVariables } from "./composition.ts";
+import { policyEnvironmentOf } from "./environment.ts";
 
 export interface KindType {
   readonly kind: KindName;
@@ -22,7 +22,7 @@ export function typeWarnings(
   const known = paramKind && { params: params ? celTypeOf(params) : dynType };
   const environments = kinds.map(({ kind, type }) => ({
     kind,
-    environment: environmentOf(compose(variables, { object: celTypeOf(type), ...known }).scope),
+    environment: policyEnvironmentOf(compileVariables(variables, { object: celTypeOf(type), ...known }).scope),
   }));
   return validations.flatMap(({ expression, messageExpression = "" }, index) => [
     ...warningOn(`spec.validations[${index}].expression`, expression, environments),
@@ -35,10 +35,10 @@ export function typeWarnings(
 function warningOn(
   fieldRef: string,
   expression: string,
-  environments: readonly { readonly kind: KindName; readonly environment: Environment }[],
+  environments: readonly { readonly kind: KindName; readonly environment: CelEnvironment }[],
 ): ExpressionWarning[] {
   const issues = environments.flatMap(({ kind, environment }) => {
-    const { program, text } = compile(expression, environment);
+    const { program, text } = compileCel(expression, environment);
     return program ? [] : [`${kind.group === "" ? "/" : ""}${groupVersion(kind)}, Kind=${kind.kind}: ${text}\n`];
   });
   return issues.length > 0 ? [{ fieldRef, warning: issues.join("\n") }] : [];

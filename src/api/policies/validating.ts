@@ -6,47 +6,47 @@ import {
   nullType,
   OutOfBudgetError,
   stringType,
-  type Variables,
+  type CelVariables,
 } from "#api/cel/index.ts";
 import type { FieldError } from "#api/index.ts";
 import type { ValidatingAdmissionPolicySpec, Validation } from "#api/types/admissionregistration.v1.ts";
-import { type Composition, compose, withComposition } from "./composition.ts";
-import { environmentOf, type Scope } from "./environment.ts";
+import { type CompositedVariables, compileVariables, withCompositedVariables } from "./composition.ts";
+import { policyEnvironmentOf, type PolicyScope } from "./environment.ts";
 import {
   compileExpression,
-  type Expression,
+  type CompiledExpression,
   ExpressionError,
   outOfBudgetMessage,
-  type Paused,
-  run,
+  type Coroutine,
+  evaluateExpression,
 } from "./expression.ts";
 import { compileMatchConditions, conditionsMatch, type MatchConditions } from "./match-conditions.ts";
-import { eachProblem, problemsOf } from "./problems.ts";
+import { collectItemErrors, compileErrorsOf } from "./problems.ts";
 
 const messageLengthMax = 5 * 1024;
 
 interface CompiledValidation {
   readonly source: Validation;
-  readonly rule: Expression;
-  readonly message: Expression | undefined;
+  readonly rule: CompiledExpression;
+  readonly message: CompiledExpression | undefined;
 }
 
 export interface CompiledValidatingPolicy {
   readonly failurePolicy: string | undefined;
   readonly conditions: MatchConditions;
-  readonly composition: Composition;
+  readonly composition: CompositedVariables;
   readonly validations: readonly CompiledValidation[];
-  readonly annotations: readonly { readonly key: string; readonly value: Expression }[];
+  readonly annotations: readonly { readonly key: string; readonly value: CompiledExpression }[];
 }
 
 export function compileValidatingPolicy(spec: ValidatingAdmissionPolicySpec): CompiledValidatingPolicy {
-  const scope: Scope = spec.paramKind ? { params: dynType } : {};
-  const composition = compose(spec.variables, scope);
-  const rules = environmentOf(composition.scope);
-  const messages = environmentOf({ ...composition.scope, hasAuthorizer: false });
+  const scope: PolicyScope = spec.paramKind ? { params: dynType } : {};
+  const composition = compileVariables(spec.variables, scope);
+  const rules = policyEnvironmentOf(composition.scope);
+  const messages = policyEnvironmentOf({ ...composition.scope, hasAuthorizer: false });
   return {
     failurePolicy: spec.failurePolicy,
-    conditions: compileMatchConditions(spec.matchConditions, environmentOf(scope)),
+    conditions: compileMatchConditions(spec.matchConditions, policyEnvironmentOf(scope)),
     composition,
     validations: (spec.validations ?? []).map((source) => ({
       source,
@@ -65,16 +65,18 @@ export function compileValidatingPolicy(spec: ValidatingAdmissionPolicySpec): Co
 export function validatingPolicyProblems(policy: CompiledValidatingPolicy): readonly FieldError[] {
   const { conditions, composition, validations, annotations } = policy;
   return [
-    ...eachProblem(conditions, "spec.matchConditions", (each, path) => problemsOf(`${path}.expression`, each)),
-    ...eachProblem([...composition.variables.values()], "spec.variables", (each, path) =>
-      problemsOf(`${path}.expression`, each),
+    ...collectItemErrors(conditions, "spec.matchConditions", (each, path) =>
+      compileErrorsOf(`${path}.expression`, each),
     ),
-    ...eachProblem(validations, "spec.validations", ({ rule, message }, path) => [
-      ...problemsOf(`${path}.expression`, rule),
-      ...problemsOf(`${path}.messageExpression`, message),
+    ...collectItemErrors([...composition.variables.values()], "spec.variables", (each, path) =>
+      compileErrorsOf(`${path}.expression`, each),
+    ),
+    ...collectItemErrors(validations, "spec.validations", ({ rule, message }, path) => [
+      ...compileErrorsOf(`${path}.expression`, rule),
+      ...compileErrorsOf(`${path}.messageExpression`, message),
     ]),
-    ...eachProblem(annotations, "spec.auditAnnotations", ({ value }, path) =>
-      problemsOf(`${path}.valueExpression`, value),
+    ...collectItemErrors(annotations, "spec.auditAnnotations", ({ value }, path) =>
+      compileErrorsOf(`${path}.valueExpression`, value),
     ),
   ];
 }
@@ -100,8 +102,8 @@ const nothing: PolicyResult = { denials: [], annotations: [], annotationFailures
 /** `variables` holds the request's variables, including `params`. Yields periodically to let other work run. */
 export function* evaluateValidatingPolicy(
   policy: CompiledValidatingPolicy,
-  variables: Variables,
-): Paused<PolicyResult> {
+  variables: CelVariables,
+): Coroutine<PolicyResult> {
   const { failurePolicy, conditions } = policy;
   const fails = failurePolicy !== "Ignore";
   const failure = (message: string): PolicyResult =>
@@ -119,16 +121,16 @@ export function* evaluateValidatingPolicy(
 
 function* deny(
   { validations, composition }: CompiledValidatingPolicy,
-  outside: Variables,
+  outside: CelVariables,
   fails: boolean,
-): Paused<readonly Denial[]> {
+): Coroutine<readonly Denial[]> {
   const budget = new SharedBudget();
-  const variables = withComposition(composition, outside, budget);
+  const variables = withCompositedVariables(composition, outside, budget);
   const denials: Denial[] = [];
   for (const [index, { source, rule, message }] of validations.entries()) {
     if (budget.takePause()) yield;
     try {
-      if (run(rule, variables, budget) === true) continue;
+      if (evaluateExpression(rule, variables, budget) === true) continue;
     } catch (error) {
       if (!(error instanceof ExpressionError)) throw error;
       if (fails) denials.push({ index, message: error.message, reason: undefined });
@@ -142,9 +144,9 @@ function* deny(
 }
 
 /** Returns undefined if the expression fails, or if the message is too long or has several lines. */
-function messageFrom(message: Expression, variables: Variables, budget: SharedBudget): string | undefined {
+function messageFrom(message: CompiledExpression, variables: CelVariables, budget: SharedBudget): string | undefined {
   try {
-    const value = run(message, variables, budget);
+    const value = evaluateExpression(message, variables, budget);
     const text = typeof value === "string" ? value.trim() : "";
     return text.length > messageLengthMax || text.includes("\n") ? undefined : text;
   } catch (error) {
@@ -155,18 +157,18 @@ function messageFrom(message: Expression, variables: Variables, budget: SharedBu
 
 function* annotate(
   { annotations, composition }: CompiledValidatingPolicy,
-  outside: Variables,
+  outside: CelVariables,
   fails: boolean,
-): Paused<Omit<PolicyResult, "denials">> {
+): Coroutine<Omit<PolicyResult, "denials">> {
   if (annotations.length === 0) return nothing;
   const budget = new SharedBudget();
-  const variables = withComposition(composition, outside, budget);
+  const variables = withCompositedVariables(composition, outside, budget);
   const made: { key: string; value: string }[] = [];
   const annotationFailures: string[] = [];
   for (const { key, value } of annotations) {
     if (budget.takePause()) yield;
     try {
-      const found = run(value, variables, budget);
+      const found = evaluateExpression(value, variables, budget);
       const text = typeof found === "string" ? found.trim() : "";
       if (text !== "") made.push({ key, value: text });
     } catch (error) {

@@ -2,7 +2,7 @@
 import { getKey } from "#lib/base/index.ts";
 import { nestByCause, type RootProblem } from "./causes.ts";
 import type { ProblemDefinition, ProblemText } from "./definition.ts";
-import { applyRules, type Observation, type RuleSet } from "./find.ts";
+import { applyRules, type ProblemScanOptions, type RuleSet } from "./find.ts";
 import type { Problem } from "./problem.ts";
 import type { CoreState, LocalState, ProblemSource } from "./state.ts";
 
@@ -15,7 +15,7 @@ export interface ProblemCatalog<State extends CoreState = CoreState, Code extend
   /** Where to read each field of the state. */
   readonly sources: Readonly<Record<string, ProblemSource>>;
   /** Returns causes and consequences in one list, critical problems first. */
-  find(state: State & LocalState, observation: Observation): readonly Problem<Code>[];
+  find(state: State & LocalState, observation: ProblemScanOptions): readonly Problem<Code>[];
   /** Returns the problems that no other problem explains, each with its consequences. */
   groupByCause(problems: readonly Problem[]): readonly RootProblem[];
   /** Returns what is wrong and how to fix it, in English unless `texts` holds a translation. */

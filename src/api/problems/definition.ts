@@ -21,7 +21,7 @@ export interface ProblemDefinition extends ProblemText {
 }
 
 /** Codes of the problems that prevent a node from running pods. */
-export const nodeDown = [
+export const nodeDownCodes = [
   "NodeNotReporting",
   "NodeOffline",
   "NodeShutDown",

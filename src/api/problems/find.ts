@@ -4,16 +4,16 @@ import type { ProblemDefinition } from "./definition.ts";
 import {
   bySeverity,
   type ProblemReport,
-  identityOf,
-  lastSeen,
+  namespacedUidOf,
+  eventLastSeen,
   type Problem,
-  type Rule,
+  type ProblemRule,
   type RuleContext,
-  subjectOf,
+  involvedObjectIdOf,
 } from "./problem.ts";
 import type { CoreState, LocalState } from "./state.ts";
 
-export interface Observation {
+export interface ProblemScanOptions {
   readonly nowMs: number;
   /** How long an object may be pending, starting or unready before it is reported. Defaults to 30 s. */
   readonly graceMs?: number;
@@ -24,14 +24,14 @@ export interface Observation {
 export interface RuleSet<State, Code extends string> {
   readonly definitions: Readonly<Record<Code, ProblemDefinition>>;
   /** Rules for causes come before rules for their effects. The result keeps this order within each severity. */
-  readonly rules: readonly Rule<State, Code>[];
+  readonly rules: readonly ProblemRule<State, Code>[];
 }
 
 /** Runs all rules and returns a flat list, critical problems first. Use `nestByCause` to group it. */
 export function applyRules<State extends CoreState, Code extends string>(
   { definitions, rules }: RuleSet<State, Code>,
   state: State & LocalState,
-  observation: Observation,
+  observation: ProblemScanOptions,
 ): readonly Problem<Code>[] {
   const context = contextOf(state, observation);
   const problemOf = ({ part, parameters = {}, ...finding }: ProblemReport<Code>): Problem<Code> => {
@@ -50,15 +50,19 @@ function byAge(a: Problem, b: Problem): number {
   return (parseTime(a.since) ?? 0) - (parseTime(b.since) ?? 0) || (a.id < b.id ? -1 : 1);
 }
 
-function contextOf({ events = [] }: CoreState, { nowMs, graceMs = 30_000, namespace }: Observation): RuleContext {
+function contextOf(
+  { events = [] }: CoreState,
+  { nowMs, graceMs = 30_000, namespace }: ProblemScanOptions,
+): RuleContext {
   const ageMs = (time: string | undefined) => Math.max(0, nowMs - (parseTime(time) ?? nowMs));
   const warnings = Map.groupBy(
     events.filter(({ type }) => type === "Warning"),
-    subjectOf,
+    involvedObjectIdOf,
   );
   // If two Events have the same timestamp, the later one in the list counts as newer.
-  for (const each of warnings.values()) each.sort((a, b) => ageMs(lastSeen(b)) - ageMs(lastSeen(a))).reverse();
-  const warningsOf: RuleContext["warningsOf"] = (metadata) => warnings.get(identityOf(metadata)) ?? [];
+  for (const each of warnings.values())
+    each.sort((a, b) => ageMs(eventLastSeen(b)) - ageMs(eventLastSeen(a))).reverse();
+  const warningsOf: RuleContext["warningsOf"] = (metadata) => warnings.get(namespacedUidOf(metadata)) ?? [];
   return {
     nowMs,
     hasNamespace: (name) => !namespace || name === namespace,

@@ -6,19 +6,19 @@ export {
   type ComponentProblemCode,
   componentProblemDefinitions,
 } from "./component-definitions.ts";
-export { nodeDown, type ProblemDefinition, type ProblemText } from "./definition.ts";
+export { nodeDownCodes, type ProblemDefinition, type ProblemText } from "./definition.ts";
 export {
-  commandFor,
-  described,
-  identityOf,
-  lastSeen,
-  objectOf,
+  agentCommandFor,
+  withDescribeCommand,
+  namespacedUidOf,
+  eventLastSeen,
+  problemObjectOf,
   type Problem,
   type ProblemObject,
   type ProblemReport,
-  type Rule,
+  type ProblemRule,
   type RuleContext,
-  subjectOf,
+  involvedObjectIdOf,
 } from "./problem.ts";
 export {
   coreSources,
@@ -30,4 +30,4 @@ export {
   type SourcesOf,
   type StoreMember,
 } from "./state.ts";
-export { LastingFailure } from "./lasting-failure.ts";
+export { FailureTracker } from "./lasting-failure.ts";

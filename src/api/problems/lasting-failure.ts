@@ -5,7 +5,7 @@ import type { ComponentProblem } from "./component-definitions.ts";
 const toleratedMs = 60_000;
 
 /** Reports an operation that is retried in the background, once its attempts have been failing for a minute. */
-export class LastingFailure {
+export class FailureTracker {
   readonly #clock: Clock;
   readonly #operation: string;
   #failingSinceMs: number | undefined;

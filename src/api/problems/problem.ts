@@ -39,7 +39,7 @@ export interface ProblemReport<Code extends string = string> extends Omit<
   readonly part?: string | undefined;
 }
 
-export type Rule<State, Code extends string> = (
+export type ProblemRule<State, Code extends string> = (
   state: State & LocalState,
   context: RuleContext,
 ) => Iterable<ProblemReport<Code>>;
@@ -62,12 +62,12 @@ export interface RuleContext {
 export const bySeverity = (a: Problem, b: Problem): number =>
   Number(b.severity === "critical") - Number(a.severity === "critical");
 
-export function objectOf(kind: string, { name = "", namespace }: ObjectMeta): ProblemObject {
+export function problemObjectOf(kind: string, { name = "", namespace }: ObjectMeta): ProblemObject {
   return { kind, name, ...(namespace ? { namespace } : {}) };
 }
 
 /** Returns the command `agent WORDS`, with `-n` for the object's namespace if needed. */
-export function commandFor({ namespace }: ProblemObject, words: string): string {
+export function agentCommandFor({ namespace }: ProblemObject, words: string): string {
   return `agent ${words}${namespace && namespace !== "default" ? ` -n ${namespace}` : ""}`;
 }
 
@@ -75,24 +75,24 @@ export function commandFor({ namespace }: ProblemObject, words: string): string 
  * Returns the `object` and `command` fields for a problem that `agent describe` explains further. Pass `group` for
  * kubun's own kinds, because a CRD may define a kind with the same name.
  */
-export function described(
+export function withDescribeCommand(
   kind: string,
   metadata: ObjectMeta,
   group?: string,
 ): Pick<ProblemReport, "object" | "command"> {
-  const object = objectOf(kind, metadata);
+  const object = problemObjectOf(kind, metadata);
   const type = group === undefined ? kind : `${kind}.${group}`;
-  return { object, command: commandFor(object, `describe ${type.toLowerCase()}/${object.name}`) };
+  return { object, command: agentCommandFor(object, `describe ${type.toLowerCase()}/${object.name}`) };
 }
 
-export const lastSeen = (event: Event): string | undefined =>
+export const eventLastSeen = (event: Event): string | undefined =>
   event.series?.lastObservedTime ?? event.lastTimestamp ?? event.eventTime ?? event.metadata.creationTimestamp;
 
-export const identityOf = ({ namespace, uid }: ObjectMeta): string => `${namespace}/${uid}`;
+export const namespacedUidOf = ({ namespace, uid }: ObjectMeta): string => `${namespace}/${uid}`;
 
 /**
  * Returns the identity of an Event's involved object. It uses the Event's own namespace, because users can put any UID
  * in an Event.
  */
-export const subjectOf = ({ metadata, involvedObject }: Event): string =>
-  identityOf({ namespace: metadata.namespace, uid: involvedObject?.uid });
+export const involvedObjectIdOf = ({ metadata, involvedObject }: Event): string =>
+  namespacedUidOf({ namespace: metadata.namespace, uid: involvedObject?.uid });

@@ -9,34 +9,34 @@ import {
   type Quantity,
 } from "../meta/quantity.ts";
 
-export type Amounts = ReadonlyMap<string, Quantity>;
+export type ResourceAmounts = ReadonlyMap<string, Quantity>;
 
 /** Invalid quantities count as zero; validation reports them. */
-export function parseAmounts(list: Readonly<Record<string, string>> | undefined): Amounts {
+export function parseAmounts(list: Readonly<Record<string, string>> | undefined): ResourceAmounts {
   return new Map(
     Object.entries(list ?? {}).map(([name, text]) => [name, tryParseQuantity(text) ?? zeroQuantity] as const),
   );
 }
 
 /** The result is sorted by name. */
-export function formatAmounts(amounts: Amounts): Record<string, string> {
+export function formatAmounts(amounts: ResourceAmounts): Record<string, string> {
   return Object.fromEntries(sortedNames(amounts).map((name) => [name, formatQuantity(amounts.get(name)!)]));
 }
 
 /** Returns a text such as `cpu=1,memory=2Gi`. */
-export function amountsText(amounts: Amounts): string {
+export function amountsText(amounts: ResourceAmounts): string {
   return sortedNames(amounts)
     .map((name) => `${name}=${formatQuantity(amounts.get(name)!)}`)
     .join(",");
 }
 
-export function addAmounts(left: Amounts, right: Amounts): Amounts {
+export function addAmounts(left: ResourceAmounts, right: ResourceAmounts): ResourceAmounts {
   const sum = new Map(left);
   for (const [name, quantity] of right) sum.set(name, addQuantities(sum.get(name) ?? zeroQuantity, quantity));
   return sum;
 }
 
-export function subtractAmounts(left: Amounts, right: Amounts): Amounts {
+export function subtractAmounts(left: ResourceAmounts, right: ResourceAmounts): ResourceAmounts {
   const difference = new Map(left);
   for (const [name, quantity] of right) {
     difference.set(name, subtractQuantities(difference.get(name) ?? zeroQuantity, quantity));
@@ -44,7 +44,7 @@ export function subtractAmounts(left: Amounts, right: Amounts): Amounts {
   return difference;
 }
 
-export function maxAmounts(all: readonly Amounts[]): Amounts {
+export function maxAmounts(all: readonly ResourceAmounts[]): ResourceAmounts {
   const most = new Map<string, Quantity>();
   for (const [name, quantity] of all.flatMap((each) => [...each])) {
     if (!most.has(name) || compareQuantities(quantity, most.get(name)!) > 0) most.set(name, quantity);
@@ -52,20 +52,20 @@ export function maxAmounts(all: readonly Amounts[]): Amounts {
   return most;
 }
 
-export function onlyNames(amounts: Amounts, names: { has(name: string): boolean }): Amounts {
+export function maskAmounts(amounts: ResourceAmounts, names: { has(name: string): boolean }): ResourceAmounts {
   return new Map([...amounts].filter(([name]) => names.has(name)));
 }
 
-export function onlyPositive(amounts: Amounts): Amounts {
+export function positiveAmounts(amounts: ResourceAmounts): ResourceAmounts {
   return new Map([...amounts].filter(([, { nanos }]) => nanos > 0n));
 }
 
-export function withoutZeros(amounts: Amounts): Amounts {
+export function withoutZeros(amounts: ResourceAmounts): ResourceAmounts {
   return new Map([...amounts].filter(([, { nanos }]) => nanos !== 0n));
 }
 
 /** Returns the names whose amount is greater than in `limit`. */
-export function exceedingNames(amounts: Amounts, limit: Amounts): ReadonlySet<string> {
+export function exceededResourceNames(amounts: ResourceAmounts, limit: ResourceAmounts): ReadonlySet<string> {
   return new Set(
     [...amounts].flatMap(([name, quantity]) => {
       const most = limit.get(name);
@@ -74,6 +74,6 @@ export function exceedingNames(amounts: Amounts, limit: Amounts): ReadonlySet<st
   );
 }
 
-function sortedNames(amounts: Amounts): string[] {
+function sortedNames(amounts: ResourceAmounts): string[] {
   return [...amounts.keys()].sort();
 }

@@ -1,10 +1,10 @@
 /** What a ResourceClaim uses of a ResourceQuota. */
-import { classPrefix, extendedClaimAnnotation } from "../kinds/core/v1/pod/device-resources.ts";
+import { deviceClassResourcePrefix, extendedClaimAnnotation } from "../kinds/core/v1/pod/device-resources.ts";
 import { controllerOf } from "../meta/owners.ts";
 import { parseQuantity, type Quantity } from "../meta/quantity.ts";
 import type { Pod } from "../types/core.v1.ts";
 import type { DeviceClass, ExactDeviceRequest, ResourceClaim } from "../types/resource.v1.ts";
-import { addAmounts, type Amounts, onlyPositive, subtractAmounts } from "./amounts.ts";
+import { addAmounts, type ResourceAmounts, positiveAmounts, subtractAmounts } from "./amounts.ts";
 import { podUsage } from "./pod-usage.ts";
 
 /** The objects that a claim's usage depends on. Claims and pods are those of its namespace. */
@@ -20,13 +20,13 @@ export const deviceClassSuffix = `.deviceclass.${deviceGroup}/devices`;
 const devicesMax = 32;
 
 /** Devices also count as the extended resources of their class, so that a claim cannot bypass a quota on those. */
-export function deviceUsage(claim: ResourceClaim, lookup: DeviceLookup | undefined, nowMs: number): Amounts {
+export function deviceUsage(claim: ResourceClaim, lookup: DeviceLookup | undefined, nowMs: number): ResourceAmounts {
   const counts = [...countDevices(claim)].map(([className, count]) => [className, parseQuantity(count)] as const);
-  let usage: Amounts = new Map(counts.map(([className, count]) => [className + deviceClassSuffix, count]));
+  let usage: ResourceAmounts = new Map(counts.map(([className, count]) => [className + deviceClassSuffix, count]));
   if (lookup === undefined) return usage;
   for (const [className, count] of counts) usage = addAmounts(usage, extendedUsage(className, count, lookup));
   const pod = payingPod(claim, lookup);
-  return pod ? onlyPositive(subtractAmounts(usage, podUsage(pod, nowMs))) : usage;
+  return pod ? positiveAmounts(subtractAmounts(usage, podUsage(pod, nowMs))) : usage;
 }
 
 /** Counts devices by class. If a request has alternatives, the one with the most devices counts. */
@@ -42,9 +42,11 @@ function countDevices({ spec }: ResourceClaim): ReadonlyMap<string, number> {
   return totals;
 }
 
-function extendedUsage(className: string, count: Quantity, lookup: DeviceLookup): Amounts {
+function extendedUsage(className: string, count: Quantity, lookup: DeviceLookup): ResourceAmounts {
   const explicit = lookup.classes().find(({ metadata }) => metadata.name === className)?.spec?.extendedResourceName;
-  return new Map([classPrefix + className, ...(explicit ? [explicit] : [])].map((name) => [`requests.${name}`, count]));
+  return new Map(
+    [deviceClassResourcePrefix + className, ...(explicit ? [explicit] : [])].map((name) => [`requests.${name}`, count]),
+  );
 }
 
 /**

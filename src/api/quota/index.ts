@@ -12,12 +12,12 @@ import type { PersistentVolumeClaim, Pod, ResourceQuota, ResourceQuotaSpec, Serv
 import type { ResourceClaim } from "../types/resource.v1.ts";
 import {
   addAmounts,
-  type Amounts,
+  type ResourceAmounts,
   amountsText,
-  exceedingNames,
+  exceededResourceNames,
   maxAmounts,
-  onlyNames,
-  onlyPositive,
+  maskAmounts,
+  positiveAmounts,
   parseAmounts,
   subtractAmounts,
   withoutZeros,
@@ -26,10 +26,17 @@ import { missingPodAmounts, podAmounts, podUsage } from "./pod-usage.ts";
 import { isInScope } from "./scopes.ts";
 import { deviceClassSuffix, deviceGroup, type DeviceLookup, deviceUsage } from "./device-usage.ts";
 
-export { addAmounts, formatAmounts, onlyPositive, parseAmounts, subtractAmounts, type Amounts } from "./amounts.ts";
+export {
+  addAmounts,
+  formatAmounts,
+  positiveAmounts,
+  parseAmounts,
+  subtractAmounts,
+  type ResourceAmounts,
+} from "./amounts.ts";
 export type { DeviceLookup } from "./device-usage.ts";
 export { podAmounts } from "./pod-usage.ts";
-export { isInScope, scopesOf } from "./scopes.ts";
+export { isInScope, quotaScopesOf } from "./scopes.ts";
 
 export interface CountedObject {
   readonly group: string;
@@ -50,7 +57,7 @@ const plainlyCounted: ReadonlySet<string> = new Set([
   "services",
 ]);
 
-export function usageOf(counted: CountedObject, nowMs: number): Amounts {
+export function objectUsageOf(counted: CountedObject, nowMs: number): ResourceAmounts {
   const { group, plural, object } = counted;
   if (group === "" && plural === "pods") return podUsage(object as Pod, nowMs);
   const usage = new Map<string, Quantity>([[`count/${qualifiedResource({ group, resource: plural })}`, one]]);
@@ -122,9 +129,13 @@ export function countedResource(name: string): { readonly group: string; readonl
 }
 
 /** Returns what the object uses of the quota. The result is empty if the quota does not apply to the object. */
-export function usageIn(spec: ResourceQuotaSpec | undefined, counted: CountedObject, nowMs: number): Amounts {
+export function usageInQuota(
+  spec: ResourceQuotaSpec | undefined,
+  counted: CountedObject,
+  nowMs: number,
+): ResourceAmounts {
   if (!isInScope(spec ?? {}, counted)) return new Map();
-  return onlyNames(usageOf(counted, nowMs), parseAmounts(spec?.hard));
+  return maskAmounts(objectUsageOf(counted, nowMs), parseAmounts(spec?.hard));
 }
 
 export interface QuotaRequest {
@@ -136,7 +147,7 @@ export interface QuotaRequest {
 
 export type QuotaResult =
   | { readonly type: "notApplicable" }
-  | { readonly type: "room"; readonly used: Amounts }
+  | { readonly type: "room"; readonly used: ResourceAmounts }
   | { readonly type: "refused"; readonly why: string };
 
 /** Checks whether a write exceeds the quota, and returns the new usage. */
@@ -155,25 +166,25 @@ export function checkQuota({ metadata, spec, status }: ResourceQuota, request: Q
   // An Infeasible condition is about the previous resize, and must not make this one free.
   const usage = setsPodAmounts
     ? podUsage({ ...pod, status: { ...pod.status, conditions: [] } }, nowMs)
-    : usageOf(counted, nowMs);
-  const delta = onlyNames(
-    charged ? subtractAmounts(usage, usageOf({ ...counted, object: charged }, nowMs)) : usage,
+    : objectUsageOf(counted, nowMs);
+  const delta = maskAmounts(
+    charged ? subtractAmounts(usage, objectUsageOf({ ...counted, object: charged }, nowMs)) : usage,
     concerned,
   );
   // Resources that a status reports are already in use, so they are counted but never rejected.
   const isEnforced = pod ? setsPodAmounts : !isClaimStatusUpdate(request);
-  const growing: Amounts = isEnforced ? onlyPositive(delta) : new Map();
+  const growing: ResourceAmounts = isEnforced ? positiveAmounts(delta) : new Map();
   const used = parseAmounts(status?.used);
   const unknown = [...growing.keys()].filter((name) => !used.has(name)).sort();
   if (unknown.length > 0) {
     return { type: "refused", why: `status unknown for quota: ${metadata.name}, resources: ${unknown.join(",")}` };
   }
-  const requested = withoutZeros(onlyNames(delta, used));
+  const requested = withoutZeros(maskAmounts(delta, used));
   if (requested.size === 0) return { type: "notApplicable" };
   const next = addAmounts(used, requested);
-  const exceeded = exceedingNames(onlyNames(next, growing), hard);
+  const exceeded = exceededResourceNames(maskAmounts(next, growing), hard);
   if (exceeded.size === 0) return { type: "room", used: next };
-  const text = (amounts: Amounts) => amountsText(onlyNames(amounts, exceeded));
+  const text = (amounts: ResourceAmounts) => amountsText(maskAmounts(amounts, exceeded));
   const why = `exceeded quota: ${metadata.name}, requested: ${text(requested)}, used: ${text(used)}, limited: ${text(hard)}`;
   return { type: "refused", why };
 }

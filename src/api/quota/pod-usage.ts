@@ -4,13 +4,13 @@ import { aggregateResources, hasPodLevelResources, type ResourceList } from "../
 import { parseQuantity, type Quantity } from "../meta/quantity.ts";
 import { parseTime } from "../meta/time.ts";
 import type { Container, ContainerStatus, Pod, PodSpec } from "../types/core.v1.ts";
-import { addAmounts, type Amounts, maxAmounts, onlyNames, parseAmounts, withoutZeros } from "./amounts.ts";
+import { addAmounts, type ResourceAmounts, maxAmounts, maskAmounts, parseAmounts, withoutZeros } from "./amounts.ts";
 
 const one = parseQuantity(1);
 const compute = ["cpu", "memory", "ephemeral-storage"];
 
 /** Finished pods, and pods that should have terminated by now, count only as `count/pods`. */
-export function podUsage(pod: Pod, nowMs: number): Amounts {
+export function podUsage(pod: Pod, nowMs: number): ResourceAmounts {
   const usage = new Map([["count/pods", one]]);
   if (hasEnded(pod, nowMs)) return usage;
   usage.set("pods", one);
@@ -23,7 +23,7 @@ type AmountKind = "requests" | "limits";
  * During a resize, a pod holds the largest of its desired, allocated and actual totals. Comparing totals makes it free
  * to move resources between containers.
  */
-function heldAmounts({ spec, status }: Pod, kind: AmountKind): Amounts {
+function heldAmounts({ spec, status }: Pod, kind: AmountKind): ResourceAmounts {
   if (spec === undefined) return new Map();
   const isInfeasible = status?.conditions?.some(
     ({ type, reason }) => type === "PodResizePending" && reason === "Infeasible",
@@ -50,7 +50,7 @@ function hasEnded({ metadata, status }: Pod, nowMs: number): boolean {
 }
 
 /** Returns the pod-level resources or the sum over containers, plus the RuntimeClass overhead. */
-export function podAmounts({ spec }: Pod, kind: AmountKind): Amounts {
+export function podAmounts({ spec }: Pod, kind: AmountKind): ResourceAmounts {
   if (spec === undefined) return new Map();
   return withPodLevel(
     spec,
@@ -59,15 +59,15 @@ export function podAmounts({ spec }: Pod, kind: AmountKind): Amounts {
   );
 }
 
-function withPodLevel(spec: PodSpec, kind: AmountKind, ofContainers: Amounts): Amounts {
+function withPodLevel(spec: PodSpec, kind: AmountKind, ofContainers: ResourceAmounts): ResourceAmounts {
   const own = new Map([...ofContainers, ...parseAmounts(spec.resources?.[kind])]);
   const overhead = parseAmounts(spec.overhead);
   // The overhead raises only the limits that the pod has.
-  return addAmounts(own, kind === "requests" ? overhead : onlyNames(overhead, withoutZeros(own)));
+  return addAmounts(own, kind === "requests" ? overhead : maskAmounts(overhead, withoutZeros(own)));
 }
 
 /** Converts to quota resource names: `cpu` and `requests.cpu` for requests, `limits.cpu` for limits. */
-function named(requests: Amounts, limits: Amounts): Amounts {
+function named(requests: ResourceAmounts, limits: ResourceAmounts): ResourceAmounts {
   const usage = new Map<string, Quantity>();
   for (const [name, quantity] of requests) {
     if (compute.includes(name) || name.startsWith("hugepages-")) usage.set(name, quantity);
@@ -101,6 +101,6 @@ export function missingPodAmounts({ spec }: Pod, limited: Iterable<string>): str
   return texts.length === 0 ? undefined : `must specify ${texts.join("; ")}`;
 }
 
-function namedIn({ resources }: Pick<Container, "resources">): Amounts {
+function namedIn({ resources }: Pick<Container, "resources">): ResourceAmounts {
   return named(parseAmounts(resources?.requests), parseAmounts(resources?.limits));
 }

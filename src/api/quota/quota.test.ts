@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { PersistentVolumeClaim, Pod, ResourceQuota, ResourceQuotaSpec, Service } from "../types/core.v1.ts";
 import type { ResourceClaim } from "../types/resource.v1.ts";
-import { checkQuota, appliesToKind, formatAmounts, usageIn, usageOf, type CountedObject } from "./index.ts";
+import { checkQuota, appliesToKind, formatAmounts, usageInQuota, objectUsageOf, type CountedObject } from "./index.ts";
 
 const nowMs = Date.UTC(2026, 0, 1);
 const pod = (spec: object = {}, rest: object = {}): CountedObject => ({
@@ -129,7 +129,7 @@ describe("quota usage", () => {
       { "count/deployments.apps": "1" },
     ],
   ])("is computed for %s", (_, counted, expected) => {
-    expect(formatAmounts(usageOf(counted, nowMs))).toEqual(expected);
+    expect(formatAmounts(objectUsageOf(counted, nowMs))).toEqual(expected);
   });
 
   test("appliesToKind is consistent with the usage", () => {
@@ -141,7 +141,7 @@ describe("quota usage", () => {
       devices([{ deviceClassName: "gpu", count: 2 }]),
     ];
     for (const counted of all) {
-      for (const name of usageOf(counted, nowMs).keys())
+      for (const name of objectUsageOf(counted, nowMs).keys())
         expect([name, appliesToKind(counted, name)]).toEqual([name, true]);
       expect(appliesToKind(counted, "count/widgets.example.com")).toBe(false);
     }
@@ -173,7 +173,7 @@ describe("quota scopes", () => {
     [{ scopes: ["BestEffort"] }, service({ type: "ClusterIP" }), false],
   ])("%p counts only matching objects", (spec, counted, expected) => {
     const hard = { pods: "9", services: "9" };
-    expect(usageIn({ ...spec, hard }, counted, nowMs).size > 0).toBe(expected);
+    expect(usageInQuota({ ...spec, hard }, counted, nowMs).size > 0).toBe(expected);
   });
 });
 
@@ -297,7 +297,7 @@ test.each([
 ] as const)("the operator %s considers exactly the attribute classes that a PVC names", (operator, counted, count) => {
   const matchExpressions = [{ scopeName: "VolumeAttributesClass" as const, operator, values: ["fast"] }];
   expect(
-    usageIn({ hard: { persistentvolumeclaims: "1" }, scopeSelector: { matchExpressions } }, counted, nowMs).size,
+    usageInQuota({ hard: { persistentvolumeclaims: "1" }, scopeSelector: { matchExpressions } }, counted, nowMs).size,
   ).toBe(count);
 });
 
@@ -317,7 +317,7 @@ test("devices count as their class's extended resource, unless their pod is alre
     pod: () => owner,
   };
   const used = claims.map(
-    (object) => formatAmounts(usageOf({ ...counted, object, lookup }, nowMs))["requests.a.b/gpu"],
+    (object) => formatAmounts(objectUsageOf({ ...counted, object, lookup }, nowMs))["requests.a.b/gpu"],
   );
   expect(used).toEqual(["3", "1", "3"]);
 });

@@ -13,7 +13,7 @@ export function isInScope(
   spec: ResourceQuotaSpec,
   of: { readonly group: string; readonly plural: string; readonly object: KubeObject },
 ): boolean {
-  const requirements = scopesOf(spec);
+  const requirements = quotaScopesOf(spec);
   if (requirements.length === 0) return true;
   if (of.group !== "") return false;
   if (of.plural === "pods") return requirements.every((each) => podMatches(of.object as Pod, each));
@@ -21,7 +21,7 @@ export function isInScope(
   return requirements.every((each) => claimMatches(of.object as PersistentVolumeClaim, each));
 }
 
-export const scopesOf = (spec: ResourceQuotaSpec): ScopedResourceSelectorRequirement[] => [
+export const quotaScopesOf = (spec: ResourceQuotaSpec): ScopedResourceSelectorRequirement[] => [
   ...(spec.scopes ?? []).map((scopeName) => ({ scopeName, operator: "Exists" as const })),
   ...(spec.scopeSelector?.matchExpressions ?? []),
 ];

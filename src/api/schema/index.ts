@@ -3,7 +3,7 @@
  * Types are built when first used and refer to each other lazily, so that they may be recursive (JSONSchemaProps).
  */
 import { assert, lookupTable } from "#lib/base/index.ts";
-import { type FieldData, packages, typeData, typeNames } from "./type-data.ts";
+import { type FieldData, apiPackages, typeData, typeNames } from "./type-data.ts";
 
 export type Type = ScalarType | ListType | MapType | EitherType | StructType;
 
@@ -107,7 +107,7 @@ export interface StructSource {
 }
 
 /**
- * A built-in type (`typeOf`), or a custom type from a CRD. Custom values are validated against the schema, not the
+ * A built-in type (`resolveStructType`), or a custom type from a CRD. Custom values are validated against the schema, not the
  * type. Custom types do not support strategic merge.
  */
 export class StructType {
@@ -151,7 +151,7 @@ export class StructType {
 export type TypeReference = string | StructType;
 
 /** Returns the type that `of` refers to. Fails if the name does not exist. */
-export function typeOf(of: TypeReference): StructType {
+export function resolveStructType(of: TypeReference): StructType {
   if (typeof of !== "string") return of;
   const type = findType(of);
   assert(type, `unknown type ${of}`);
@@ -174,7 +174,9 @@ export interface KindName {
  * `meta.k8s.io/v1` are the same.
  */
 export function typeOfKind({ group, version, kind }: KindName): StructType | undefined {
-  const home = packages.find((each) => each.group === group && each.version === version && each.package !== "meta/v1");
+  const home = apiPackages.find(
+    (each) => each.group === group && each.version === version && each.package !== "meta/v1",
+  );
   const own = home && findType(`${home.package}.${kind}`);
   if (own?.isKind) return own;
   const common = findType(`meta/v1.${kind}`);
@@ -182,10 +184,10 @@ export function typeOfKind({ group, version, kind }: KindName): StructType | und
 }
 
 /** Returns the kind of a type, or undefined for types that are not kinds, and for kinds that exist in every group. */
-export function kindOf(type: StructType): KindName | undefined {
+export function kindOfType(type: StructType): KindName | undefined {
   if (type.kindName !== undefined || !type.isKind) return type.kindName;
   const dot = type.name.indexOf(".");
-  const home = packages.find((each) => each.package === type.name.slice(0, dot));
+  const home = apiPackages.find((each) => each.package === type.name.slice(0, dot));
   if (!home || home.package === "meta/v1") return undefined;
   return { group: home.group, version: home.version, kind: type.name.slice(dot + 1) };
 }
@@ -195,7 +197,8 @@ export const typeNamesOf = (packageName: string): string[] =>
   [...typeNames()].filter((name) => name.startsWith(`${packageName}.`));
 
 /** Returns the name in Go's error messages: `v1.PodSpec`, `[]v1.Container`, `map[string]string`. */
-export const goName = (type: Type): string => type.name.replaceAll(/\w+\/(?=v\d)/g, "").replaceAll("bytes", "[]uint8");
+export const goTypeName = (type: Type): string =>
+  type.name.replaceAll(/\w+\/(?=v\d)/g, "").replaceAll("bytes", "[]uint8");
 
 const SCALARS = lookupTable<Scalar>({
   string: "string",
@@ -253,7 +256,7 @@ function buildType(name: string): Type | undefined {
   const either = EITHERS[name];
   if (either) {
     const [other, objectNumber, otherNumber] = either;
-    const object = typeOf(JSON_SCHEMA);
+    const object = resolveStructType(JSON_SCHEMA);
     return { kind: "either", name, object, other: mustType(other), objectNumber, otherNumber };
   }
   const data = typeData(name);

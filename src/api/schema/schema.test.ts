@@ -1,6 +1,14 @@
 import { describe, expect, test } from "bun:test";
-import { findType, goName, kindOf, type StructType, type Type, typeOf, typeOfKind } from "./index.ts";
-import { packages, typeData, typeNames } from "./type-data.ts";
+import {
+  findType,
+  goTypeName,
+  kindOfType,
+  type StructType,
+  type Type,
+  resolveStructType,
+  typeOfKind,
+} from "./index.ts";
+import { apiPackages, typeData, typeNames } from "./type-data.ts";
 
 const structs = (): StructType[] => [...typeNames()].flatMap((name) => findType(name) ?? []);
 
@@ -48,14 +56,14 @@ test("merge keys and map keys are fields of the elements, which are required or 
 
 describe("properties that other code relies on", () => {
   test("fields of inlined structs are in the parent", () => {
-    const volume = typeOf("core/v1.Volume");
+    const volume = resolveStructType("core/v1.Volume");
     expect(volume.members.map(({ name }) => name)).toEqual(["name", ""]);
     expect(volume.field("configMap")?.type.name).toBe("core/v1.ConfigMapVolumeSource");
-    expect(typeOf("core/v1.Probe").field("httpGet")?.type.name).toBe("core/v1.HTTPGetAction");
+    expect(resolveStructType("core/v1.Probe").field("httpGet")?.type.name).toBe("core/v1.HTTPGetAction");
   });
 
   test("fields carry upstream's markers", () => {
-    expect(typeOf("core/v1.PodSpec").field("containers")).toMatchObject({
+    expect(resolveStructType("core/v1.PodSpec").field("containers")).toMatchObject({
       patchMergeKey: "name",
       patchStrategies: ["merge"],
       listType: "map",
@@ -63,19 +71,22 @@ describe("properties that other code relies on", () => {
       optional: false,
       number: 2,
     });
-    expect(typeOf("core/v1.PodSpec").field("volumes")?.patchStrategies).toEqual(["merge", "retainKeys"]);
-    expect(typeOf("core/v1.ContainerPort").field("protocol")).toMatchObject({ default: "TCP", omitempty: true });
-    expect(typeOf("core/v1.AzureDiskVolumeSource").field("fsType")?.default).toBe("ext4");
-    expect(typeOf("apps/v1.DeploymentSpec").field("replicas")).toMatchObject({
+    expect(resolveStructType("core/v1.PodSpec").field("volumes")?.patchStrategies).toEqual(["merge", "retainKeys"]);
+    expect(resolveStructType("core/v1.ContainerPort").field("protocol")).toMatchObject({
+      default: "TCP",
+      omitempty: true,
+    });
+    expect(resolveStructType("core/v1.AzureDiskVolumeSource").field("fsType")?.default).toBe("ext4");
+    expect(resolveStructType("apps/v1.DeploymentSpec").field("replicas")).toMatchObject({
       pointer: true,
       optional: true,
       number: 1,
     });
-    expect(typeOf("meta/v1.LabelSelector").mapType).toBe("atomic");
+    expect(resolveStructType("meta/v1.LabelSelector").mapType).toBe("atomic");
   });
 
   test("closed enums are complete", () => {
-    expect(typeOf("core/v1.PodSpec").field("restartPolicy")?.type).toMatchObject({
+    expect(resolveStructType("core/v1.PodSpec").field("restartPolicy")?.type).toMatchObject({
       values: ["Always", "Never", "OnFailure"],
     });
     expect(typeData("core/v1.ServiceType")?.values).toEqual(["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"]);
@@ -83,9 +94,9 @@ describe("properties that other code relies on", () => {
   });
 
   test("type names use Go's format", () => {
-    expect(goName(typeOf("core/v1.PodSpec").field("containers")!.type)).toBe("[]v1.Container");
-    expect(goName(typeOf("core/v1.Secret").field("data")!.type)).toBe("map[string][]uint8");
-    expect(goName(typeOf("core/v1.ResourceRequirements").field("limits")!.type)).toBe("v1.ResourceList");
+    expect(goTypeName(resolveStructType("core/v1.PodSpec").field("containers")!.type)).toBe("[]v1.Container");
+    expect(goTypeName(resolveStructType("core/v1.Secret").field("data")!.type)).toBe("map[string][]uint8");
+    expect(goTypeName(resolveStructType("core/v1.ResourceRequirements").field("limits")!.type)).toBe("v1.ResourceList");
   });
 });
 
@@ -93,8 +104,8 @@ describe("kinds", () => {
   test("are found by group, version and kind", () => {
     const role = { group: "rbac.authorization.k8s.io", version: "v1", kind: "Role" };
     expect(typeOfKind(role)?.name).toBe("rbac/v1.Role");
-    expect(kindOf(typeOf("rbac/v1.Role"))).toEqual(role);
-    expect(kindOf(typeOf("core/v1.PodSpec"))).toBeUndefined();
+    expect(kindOfType(resolveStructType("rbac/v1.Role"))).toEqual(role);
+    expect(kindOfType(resolveStructType("core/v1.PodSpec"))).toBeUndefined();
   });
 
   test("options are in all groups", () => {
@@ -105,7 +116,7 @@ describe("kinds", () => {
     ] as const) {
       expect(typeOfKind({ group, version, kind: "DeleteOptions" })?.name).toBe("meta/v1.DeleteOptions");
     }
-    expect(kindOf(typeOf("meta/v1.DeleteOptions"))).toBeUndefined();
+    expect(kindOfType(resolveStructType("meta/v1.DeleteOptions"))).toBeUndefined();
   });
 
   test("types of fields and unknown kinds are not kinds", () => {
@@ -115,7 +126,7 @@ describe("kinds", () => {
   });
 
   test("has all groups of the stable API", () => {
-    expect(packages.map((each) => each.package)).toContainValues([
+    expect(apiPackages.map((each) => each.package)).toContainValues([
       "core/v1",
       "apps/v1",
       "autoscaling/v2",

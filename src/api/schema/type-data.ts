@@ -50,7 +50,7 @@ const lines = linesByName(text);
 
 /** The whole file, for hashes that must change with it. */
 export const typeDataText = text;
-export const packages: readonly PackageData[] = readPackages();
+export const apiPackages: readonly PackageData[] = readPackages();
 export const typeNames = (): IterableIterator<string> => lines.keys();
 
 export function typeData(name: string): TypeData | undefined {

@@ -3,7 +3,7 @@
  * aborted and re-evaluated once the decision is known.
  */
 import type { Attributes } from "../authz/attributes.ts";
-import type { Authorizer, Decision } from "../authz/authorizer.ts";
+import type { Authorizer, AuthorizationDecision } from "../authz/authorizer.ts";
 import type { UserInfo } from "../types.ts";
 
 class Undecided extends Error {
@@ -20,9 +20,11 @@ class Undecided extends Error {
 /** Maximum webhook decisions per evaluation. */
 const decisionsMax = 64;
 
-/** Returns a synchronous authorizer for use inside `whenDecided`. It requests each webhook decision only once. */
-export function decideAtOnce(authorize: Authorizer["authorize"]): (user: UserInfo, attributes: Attributes) => Decision {
-  const known = new Map<string, Decision>();
+/** Returns a synchronous authorizer for use inside `withAuthorizerDecisions`. It requests each webhook decision only once. */
+export function syncAuthorizer(
+  authorize: Authorizer["authorize"],
+): (user: UserInfo, attributes: Attributes) => AuthorizationDecision {
+  const known = new Map<string, AuthorizationDecision>();
   return (user, attributes) => {
     const remembered = known.size === 0 ? undefined : known.get(keyOf(user, attributes));
     if (remembered !== undefined) return remembered;
@@ -42,7 +44,7 @@ const keyOf = ({ username }: UserInfo, attributes: Attributes): string => JSON.s
  * Runs `evaluate` until it has all the decisions that it needs. It may run several times, so it must have no side
  * effects.
  */
-export async function whenDecided<Result>(evaluate: () => Result | Promise<Result>): Promise<Result> {
+export async function withAuthorizerDecisions<Result>(evaluate: () => Result | Promise<Result>): Promise<Result> {
   for (let decisions = 0; ; decisions++) {
     try {
       return await evaluate();

@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { kinds, resources } from "#api/index.ts";
 import { AdmissionChain, enabledPlugins } from "./chain.ts";
-import { reuseDependencies } from "./index.ts";
-import { requestOf, startPlugin, startPlugins } from "#test/integration/admission/harness.ts";
+import { admissionCacheDependencies } from "./index.ts";
+import { admissionRequestOf, startPlugin, startPlugins } from "#test/integration/admission/harness.ts";
 
 const { plugins } = await startPlugins({
   context: { clusterDns: { domain: "cluster.local", address: "", isSubjectToPolicies: true } },
@@ -56,7 +56,7 @@ test.each([
 ])("%s sees %s of %s, and no custom resources with those names", (name, operations, expected) => {
   const plugin = plugins.find((each) => each.name === name)!;
   const lookalikes = resources.map((each) => ({ ...each, group: "example.com", subresources: [] }));
-  const base = requestOf({ object: { spec: { nodeName: "n1" } } });
+  const base = admissionRequestOf({ object: { spec: { nodeName: "n1" } } });
   const seen = plugin.operations.filter((each) => operations.split(" ").includes(each));
   expect(seen.join(" ")).toBe(operations);
   for (const operation of seen) {
@@ -104,8 +104,8 @@ test("a configuration error names the plugin", async () => {
 
 test("an unscheduled pod's admission result is reusable until an object that the plugins read changes", () => {
   const chain = new AdmissionChain(enabledPlugins(plugins, { enable: ["AlwaysPullImages"], disable: [] }));
-  expect(chain.isReusable(requestOf({ object: {} }))).toBe(true);
-  expect(chain.isReusable(requestOf({ object: { spec: { nodeName: "n1" } } }))).toBe(false);
+  expect(chain.isReusable(admissionRequestOf({ object: {} }))).toBe(true);
+  expect(chain.isReusable(admissionRequestOf({ object: { spec: { nodeName: "n1" } } }))).toBe(false);
   const configurations = resources.filter(({ group }) => group === "admissionregistration.k8s.io");
   for (const { group, plural } of [
     kinds.limitRanges,
@@ -115,5 +115,5 @@ test("an unscheduled pod's admission result is reusable until an object that the
     kinds.priorityClasses,
     ...configurations,
   ])
-    expect(reuseDependencies).toContainEqual({ group, resource: plural });
+    expect(admissionCacheDependencies).toContainEqual({ group, resource: plural });
 });

@@ -1,12 +1,12 @@
 /** The admission plugins, in execution order. `chain.ts` runs them, and `plugin.ts` defines their interface. */
 import type { ResourceName } from "#api/index.ts";
-import type { Additions } from "../additions.ts";
+import type { ApiServerExtensions } from "../additions.ts";
 import { admissionConfigurations } from "../registry/lifecycle/server-configuration.ts";
-import { configurationGroup } from "./matching.ts";
+import { admissionRegistrationGroup } from "./matching.ts";
 import type { AdmissionPlugin, PluginContext } from "./plugin.ts";
 import { alwaysPullImages } from "./plugins/always-pull-images.ts";
 import { certificateApproval, certificateSigning, certificateSubjectRestriction } from "./plugins/certificates.ts";
-import { claimStatusAuthors } from "./plugins/claim-status-authors.ts";
+import { claimStatusRestriction } from "./plugins/claim-status-authors.ts";
 import { clusterImageDigests } from "./plugins/cluster-image-digests.ts";
 import { clusterTrustBundleAttest } from "./plugins/cluster-trust-bundle-attest.ts";
 import { defaultIngressClass, defaultStorageClass } from "./plugins/default-classes.ts";
@@ -27,42 +27,42 @@ import { podCertificateChecks } from "./plugins/pod-certificate-checks.ts";
 import { podResizeValidator } from "./plugins/pod-resize.ts";
 import { podSecurity } from "./plugins/pod-security/plugin.ts";
 import { podTopologyLabels } from "./plugins/pod-topology-labels.ts";
-import { priority } from "./plugins/priority.ts";
+import { priorityAdmission } from "./plugins/priority.ts";
 import { rbacEscalation } from "./plugins/rbac-escalation.ts";
 import { replaceBeforeEviction } from "./plugins/replace-before-eviction.ts";
 import { resourceQuota } from "./plugins/resource-quota.ts";
-import { runtimeClass } from "./plugins/runtime-class.ts";
-import { serviceAccount } from "./plugins/service-account.ts";
+import { runtimeClassAdmission } from "./plugins/runtime-class.ts";
+import { serviceAccountAdmission } from "./plugins/service-account.ts";
 import { storageObjectInUseProtection } from "./plugins/storage-object-in-use-protection.ts";
 import { taintNodesByCondition } from "./plugins/taint-nodes-by-condition.ts";
-import { trafficReportAuthors } from "./plugins/traffic-report-authors.ts";
+import { trafficReportRestriction } from "./plugins/traffic-report-authors.ts";
 import { mutatingPolicies } from "./policies/mutating.ts";
-import { paramAccess } from "./policies/param-access.ts";
+import { policyParamAccess } from "./policies/param-access.ts";
 import { validatingPolicies } from "./policies/validating.ts";
 import { mutatingWebhooks } from "./webhooks/mutating.ts";
 import { validatingWebhooks } from "./webhooks/validating.ts";
 
-export function allPlugins(
+export function allAdmissionPlugins(
   context: PluginContext,
-  additional: Additions["admissionPlugins"],
+  additional: ApiServerExtensions["admissionPlugins"],
 ): readonly AdmissionPlugin[] {
   return [
     namespaceLifecycle(context),
     limitRanger(context),
-    serviceAccount(context),
+    serviceAccountAdmission(context),
     nodeRestriction(context),
     taintNodesByCondition,
     alwaysPullImages,
     imagePolicyWebhook(context),
     podSecurity(context),
-    priority(context),
+    priorityAdmission(context),
     defaultTolerationSeconds(context.defaultTolerationSeconds),
     eventRateLimit(context),
     defaultStorageClass(context),
     storageObjectInUseProtection,
     ownerReferencesPermissionEnforcement(context),
     persistentVolumeClaimResize(context),
-    runtimeClass(context),
+    runtimeClassAdmission(context),
     certificateApproval(context),
     certificateSigning(context),
     clusterTrustBundleAttest(context),
@@ -76,10 +76,10 @@ export function allPlugins(
     replaceBeforeEviction(context),
     podResizeValidator(context),
     rbacEscalation(context),
-    paramAccess(context),
+    policyParamAccess(context),
     deviceRequests(context),
-    claimStatusAuthors(context),
-    trafficReportAuthors,
+    claimStatusRestriction(context),
+    trafficReportRestriction,
     clusterImageDigests,
     dnsConfigValidation(context.clusterDns),
     dnsPolicyPeers(context.clusterDns),
@@ -95,9 +95,9 @@ export function allPlugins(
  * Resources that affect the results of reusable plugins (see `isReusable`), or that decide whether the remaining
  * plugins match a request. A change to any object of these resources invalidates the cached admission results.
  */
-export const reuseDependencies: readonly ResourceName[] = [
+export const admissionCacheDependencies: readonly ResourceName[] = [
   ...["limitranges", "namespaces", "serviceaccounts"].map((resource) => ({ group: "", resource })),
   { group: "node.k8s.io", resource: "runtimeclasses" },
   { group: "scheduling.k8s.io", resource: "priorityclasses" },
-  ...admissionConfigurations.map((resource) => ({ group: configurationGroup, resource })),
+  ...admissionConfigurations.map((resource) => ({ group: admissionRegistrationGroup, resource })),
 ];

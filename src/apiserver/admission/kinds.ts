@@ -6,7 +6,7 @@ interface RequestedResource {
   readonly subresource: string;
 }
 
-export function kindOf({ definition, subresource }: RequestedResource): KindName {
+export function requestKindOf({ definition, subresource }: RequestedResource): KindName {
   const { group, version, kind } = definition;
   const own = definition.subresources.find((each) => each.name === subresource);
   return own === undefined
@@ -15,9 +15,9 @@ export function kindOf({ definition, subresource }: RequestedResource): KindName
 }
 
 /** Reports whether the object has the resource's own kind, and so can be converted to its other versions. */
-export const isStoredKind = (of: RequestedResource): boolean => kindOf(of).kind === of.definition.kind;
+export const isStoredKind = (of: RequestedResource): boolean => requestKindOf(of).kind === of.definition.kind;
 
 /** Returns undefined if there is no type information for the kind. */
 export function typeOfObject(of: RequestedResource): TypeReference | undefined {
-  return isStoredKind(of) ? of.definition.type : typeOfKind(kindOf(of));
+  return isStoredKind(of) ? of.definition.type : typeOfKind(requestKindOf(of));
 }

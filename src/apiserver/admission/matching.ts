@@ -13,7 +13,7 @@ import {
 import type { MatchResources, NamedRuleWithOperations } from "#api/types/admissionregistration.v1.ts";
 import type { AdmissionRequest, PluginContext } from "./plugin.ts";
 
-export const configurationGroup = "admissionregistration.k8s.io";
+export const admissionRegistrationGroup = "admissionregistration.k8s.io";
 
 export interface MatchCriteria {
   readonly rules: readonly NamedRuleWithOperations[];
@@ -23,7 +23,7 @@ export interface MatchCriteria {
   readonly objectSelector: Selector;
 }
 
-export function criteriaOf(
+export function matchCriteriaOf(
   {
     matchPolicy,
     namespaceSelector,
@@ -66,7 +66,7 @@ export function matchExceptNamespace(
   request: AdmissionRequest,
 ): ResourceDefinition | undefined {
   const { isForAnyName = false } = request;
-  const name = givenName(request);
+  const name = requestObjectName(request);
   const matchesName = ({ resourceNames = [] }: NamedRuleWithOperations) =>
     resourceNames.length === 0 || resourceNames.includes(name);
   const included = isForAnyName ? rules : rules.filter(matchesName);
@@ -132,11 +132,11 @@ const isNamespace = ({ group, plural }: ResourceDefinition): boolean => group ==
  * Returns the request's namespace. For a Namespace it is the object's own name, and for other cluster-scoped objects it
  * is empty.
  */
-export const namespaceOf = ({ definition, namespace, name }: AdmissionRequest): string =>
+export const requestNamespaceOf = ({ definition, namespace, name }: AdmissionRequest): string =>
   isNamespace(definition) ? name : namespace;
 
 /** Returns an empty string while the object has only a `generateName`. */
-export function givenName({ object, old, name }: AdmissionRequest): string {
+export function requestObjectName({ object, old, name }: AdmissionRequest): string {
   // Connect options, such as PodExecOptions, have no metadata.
   const metadata = (object ?? old)?.metadata;
   return metadata === undefined ? name : (metadata.name ?? "");
@@ -148,7 +148,7 @@ async function namespaceMatches(
   selector: Selector,
   request: AdmissionRequest,
 ): Promise<boolean> {
-  const name = namespaceOf(request);
+  const name = requestNamespaceOf(request);
   if (selector.length === 0 || name === "") return true;
   // A Namespace that is being written is matched by its new labels.
   const isWritten = isNamespace(request.definition) && request.subresource === "" && request.object !== undefined;

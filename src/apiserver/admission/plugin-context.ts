@@ -4,16 +4,16 @@ import type { Cidr, DeepReadonly, World } from "#lib/base/index.ts";
 import type { Authorizer } from "../authz/authorizer.ts";
 import type { RbacIndex } from "../authz/rbac-index.ts";
 import type { CachedObjects } from "../cache/cached-objects.ts";
-import type { Metrics } from "../metrics.ts";
+import type { ApiServerMetrics } from "../metrics.ts";
 import type { SendReview } from "../outbound/review-server.ts";
 import type { WebhookClient } from "../outbound/webhook-client.ts";
 import type { ObjectKey } from "../registry/keys.ts";
-import type { Versions } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/versions.ts";
 import type { PluginContext } from "./plugin.ts";
 
 export interface PluginContextOptions {
   readonly world: World;
-  readonly versions: Versions;
+  readonly versions: ApiScheme;
   readonly objects: CachedObjects;
   readonly findStored: (definition: ResourceDefinition, key: ObjectKey) => Promise<KubeObject | undefined>;
   readonly yieldToEventLoop: () => Promise<void>;
@@ -21,7 +21,7 @@ export interface PluginContextOptions {
   readonly roles: RbacIndex;
   readonly webhooks: WebhookClient;
   readonly sendReview: SendReview;
-  readonly metrics: Metrics;
+  readonly metrics: ApiServerMetrics;
   readonly staticDirectories: PluginContext["staticDirectories"];
   readonly defaultTolerationSeconds: PluginContext["defaultTolerationSeconds"];
   readonly externalIpRanges: readonly Cidr[] | undefined;

@@ -4,8 +4,8 @@ import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import type { Cidr, Clock, DeepReadonly, Logger } from "#lib/base/index.ts";
 import type { ReviewServer } from "../access-settings.ts";
 import type { Attributes } from "../authz/attributes.ts";
-import type { Deciding } from "../authz/authorizer.ts";
-import type { Metrics } from "../metrics.ts";
+import type { MaybeAsyncDecision } from "../authz/authorizer.ts";
+import type { ApiServerMetrics } from "../metrics.ts";
 import type { SendReview } from "../outbound/review-server.ts";
 import type { WebhookClient } from "../outbound/webhook-client.ts";
 import type { ObjectKey } from "../registry/keys.ts";
@@ -22,7 +22,7 @@ export interface AdmissionPlugin {
   readonly operations: readonly AdmissionOperation[];
   /**
    * Declares that the plugin's result for one new object also applies to every object that differs only in its name.
-   * The result stays valid until an object in `reuseDependencies` (`index.ts`) changes. This lets the template cache
+   * The result stays valid until an object in `admissionCacheDependencies` (`index.ts`) changes. This lets the template cache
    * admit one pod and copy the result for identical pods. If unset, pods that this plugin matches bypass that cache.
    */
   readonly isReusable?: true;
@@ -114,7 +114,7 @@ export interface PluginContext {
   equivalents(definition: ResourceDefinition): readonly ResourceDefinition[];
   /** Converts between equivalent definitions without mutating the argument. */
   convert(object: KubeObject, from: ResourceDefinition, to: ResourceDefinition): KubeObject | Promise<KubeObject>;
-  authorize(user: UserInfo, attributes: Attributes): Deciding;
+  authorize(user: UserInfo, attributes: Attributes): MaybeAsyncDecision;
   /** Reports whether at least one of these actions is allowed. */
   allows(user: UserInfo, ...anyOf: readonly Attributes[]): Promise<boolean>;
   /** Returns the rules granted to the user in the namespace and cluster-wide. */
@@ -132,7 +132,7 @@ export interface PluginContext {
   readonly log: Logger;
   readonly webhooks: WebhookClient;
   readonly sendReview: SendReview;
-  readonly metrics: Pick<Metrics, "webhookCalled">;
+  readonly metrics: Pick<ApiServerMetrics, "webhookCalled">;
   readonly clock: Pick<Clock, "monotonicMs" | "now">;
 }
 

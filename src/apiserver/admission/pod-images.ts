@@ -11,17 +11,17 @@ export interface PodImage {
 }
 
 /** Matches requests that introduce images: new pods, and updates that change an image. */
-export function bringsImages({ definition, subresource, object, old }: AdmissionRequest): boolean {
+export function introducesImages({ definition, subresource, object, old }: AdmissionRequest): boolean {
   const isPod = definition.group === "" && definition.plural === "pods";
   if (!isPod || !["", "ephemeralcontainers"].includes(subresource)) return false;
   if (old === undefined) return true;
-  const known = new Set(imagesOf(old as Pod).map(({ reference }) => reference));
-  return imagesOf(object as Pod).some(({ reference }) => !known.has(reference));
+  const known = new Set(podImagesOf(old as Pod).map(({ reference }) => reference));
+  return podImagesOf(object as Pod).some(({ reference }) => !known.has(reference));
 }
 
 const containerFields = ["initContainers", "containers", "ephemeralContainers"] as const;
 
-export function imagesOf({ spec }: Pod): readonly PodImage[] {
+export function podImagesOf({ spec }: Pod): readonly PodImage[] {
   const ofContainers = containerFields.flatMap((field) =>
     (spec?.[field] ?? []).map((container, index) => ({
       reference: container.image ?? "",

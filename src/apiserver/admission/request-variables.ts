@@ -7,30 +7,30 @@ import {
   dynType,
   fromJson,
   ResourceCheck,
-  type Variables,
+  type CelVariables,
 } from "#api/cel/index.ts";
-import { namespaceType, objectValue, requestType } from "#api/policies/index.ts";
+import { namespaceType, objectValue, admissionRequestType } from "#api/policies/index.ts";
 import { serviceAccountUser } from "../authn/service-account-tokens.ts";
 import type { Attributes } from "../authz/attributes.ts";
-import { decideAtOnce } from "./awaited-decisions.ts";
+import { syncAuthorizer } from "./awaited-decisions.ts";
 import type { AdmissionRequest, PluginContext } from "./plugin.ts";
-import { givenName } from "./matching.ts";
+import { requestObjectName } from "./matching.ts";
 import type { VersionedRequest } from "./versioned-request.ts";
-import { reviewOf } from "./webhooks/review.ts";
+import { admissionReviewOf } from "./webhooks/review.ts";
 import { typeOfObject } from "./kinds.ts";
 
 /**
- * Builds each variable lazily, because most expressions read only a few. Evaluate the expressions inside `whenDecided`.
+ * Builds each variable lazily, because most expressions read only a few. Evaluate the expressions inside `withAuthorizerDecisions`.
  */
 export async function requestVariables(
   { namespace: find, authorize }: PluginContext,
   request: AdmissionRequest,
   versioned: VersionedRequest,
-): Promise<Variables> {
+): Promise<CelVariables> {
   const { definition, subresource, namespace, user } = request;
-  const name = givenName(request);
+  const name = requestObjectName(request);
   const found = namespace === "" ? undefined : await find(namespace);
-  const decide = decideAtOnce(authorize);
+  const decide = syncAuthorizer(authorize);
   const check = (query: AuthorizationQuery): AuthorizationResult =>
     decide(query.serviceAccount ? serviceAccountUser({ ...query.serviceAccount, uid: "" }) : user, attributesOf(query));
   const type = typeOfObject({ definition: versioned.definition, subresource });
@@ -38,7 +38,10 @@ export async function requestVariables(
     object: () => objectValue(versioned.object, type),
     oldObject: () => objectValue(versioned.old, type),
     request: () =>
-      fromJson(reviewOf("", request, { ...versioned, object: undefined, old: undefined }).request, requestType),
+      fromJson(
+        admissionReviewOf("", request, { ...versioned, object: undefined, old: undefined }).request,
+        admissionRequestType,
+      ),
     namespaceObject: () => fromJson(found ?? null, namespaceType),
     authorizer: () => new Authorizer(check),
     "authorizer.requestResource": () => {
@@ -56,10 +59,10 @@ export async function requestVariables(
 }
 
 /** Returns the same variables and `params`. */
-export const withParam = (variables: Variables, param: KubeObject | undefined): Variables =>
+export const withParam = (variables: CelVariables, param: KubeObject | undefined): CelVariables =>
   Object.create(variables, { params: { value: fromJson(param ?? null, dynType) } });
 
-function lazily(values: Readonly<Record<string, () => Variables[string]>>): Variables {
+function lazily(values: Readonly<Record<string, () => CelVariables[string]>>): CelVariables {
   const made = {};
   for (const [name, make] of Object.entries(values)) {
     Object.defineProperty(made, name, {

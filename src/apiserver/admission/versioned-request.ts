@@ -1,7 +1,7 @@
 /** Converts a request's objects to the version that a webhook or policy matched. */
 import { groupVersion, type KindName, type KubeObject, type ResourceDefinition } from "#api/index.ts";
 import { replaceMembers } from "#lib/base/index.ts";
-import { isStoredKind, kindOf } from "./kinds.ts";
+import { isStoredKind, requestKindOf } from "./kinds.ts";
 import type { AdmissionRequest, PluginContext } from "./plugin.ts";
 
 export interface VersionedRequest {
@@ -31,7 +31,7 @@ export async function convertObject(
 ): Promise<KubeObject> {
   const { from, to, subresource } = of;
   const isSame = from === to || !isStoredKind({ definition: from, subresource });
-  return withKind(isSame ? object : await convert(object, from, to), kindOf({ definition: to, subresource }));
+  return withKind(isSame ? object : await convert(object, from, to), requestKindOf({ definition: to, subresource }));
 }
 
 function withKind(object: KubeObject, { kind, ...of }: KindName): KubeObject {

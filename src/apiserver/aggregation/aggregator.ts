@@ -9,22 +9,22 @@ import { errorMessage } from "#lib/base/index.ts";
 import { readBody, type RequestContext } from "../context.ts";
 import type { RemoteResources, RemoteVersion } from "../discovery/documents.ts";
 import type { OutboundRequest } from "../outbound/http-transport.ts";
-import { unavailable } from "../outbound/unavailable.ts";
+import { unavailableResponse } from "../outbound/unavailable.ts";
 import type { ExtensionClient } from "./extension-client.ts";
-import { responseHeaders } from "./headers.ts";
-import { checkSegments } from "../request-info.ts";
+import { proxyResponseHeaders } from "./headers.ts";
+import { checkPathSegments } from "../request-info.ts";
 import { isBuiltInGroup } from "./priorities.ts";
 import type { RemoteDocument, RemoteDocuments } from "./remote-documents.ts";
 
-export interface Remote extends RemoteVersion {
+export interface RemoteApiService extends RemoteVersion {
   readonly service: APIService;
   readonly isAvailable: boolean;
 }
 
 /** The key is `group/version`. */
-export type Remotes = ReadonlyMap<string, Remote>;
+export type RemoteApiServices = ReadonlyMap<string, RemoteApiService>;
 
-export function remotesOf(services: readonly APIService[]): Remotes {
+export function remoteApiServicesOf(services: readonly APIService[]): RemoteApiServices {
   const remote = services.filter(({ spec }) => spec?.service !== undefined && !isBuiltInGroup(spec.group ?? ""));
   return new Map(
     remote.map((service) => {
@@ -37,34 +37,34 @@ export function remotesOf(services: readonly APIService[]): Remotes {
 }
 
 export class Aggregator {
-  readonly #remotes: () => Remotes;
+  readonly #remotes: () => RemoteApiServices;
   readonly #extensions: ExtensionClient;
   readonly #documents: RemoteDocuments;
 
-  constructor(remotes: () => Remotes, extensions: ExtensionClient, documents: RemoteDocuments) {
+  constructor(remotes: () => RemoteApiServices, extensions: ExtensionClient, documents: RemoteDocuments) {
     this.#remotes = remotes;
     this.#extensions = extensions;
     this.#documents = documents;
   }
 
-  get remotes(): readonly Remote[] {
+  get remotes(): readonly RemoteApiService[] {
     return [...this.#remotes().values()];
   }
 
   /**
    * Returns the extension server for a path under `/apis/<group>/<version>`, or undefined if this server handles it.
    */
-  find(path: string): Remote | undefined {
+  find(path: string): RemoteApiService | undefined {
     const remotes = this.#remotes();
     if (remotes.size === 0 || !path.startsWith("/apis/")) return undefined;
     const [, , group, version] = path.split("/", 4);
     return remotes.get(`${group}/${version}`);
   }
 
-  async serve(remote: Remote, context: RequestContext): Promise<Response> {
-    if (!remote.isAvailable) return unavailable("service unavailable");
+  async serve(remote: RemoteApiService, context: RequestContext): Promise<Response> {
+    if (!remote.isAvailable) return unavailableResponse("service unavailable");
     // Otherwise the extension server could interpret the path differently from the one that was authorized.
-    if (context.info.type === "resource") checkSegments(context.info);
+    if (context.info.type === "resource") checkPathSegments(context.info);
     const { request, url, user, isUpgradable } = context;
     const { method, headers, signal } = request;
     const body = await bodyOf(context);
@@ -77,16 +77,16 @@ export class Aggregator {
         return new Response(null, { status: 200 });
       }
       const answer = await this.#extensions.send(remote.service, passed);
-      return new Response(answer.body, { status: answer.status, headers: responseHeaders(answer.headers) });
+      return new Response(answer.body, { status: answer.status, headers: proxyResponseHeaders(answer.headers) });
     } catch (error) {
-      return unavailable(`error trying to reach service: ${errorMessage(error)}`);
+      return unavailableResponse(`error trying to reach service: ${errorMessage(error)}`);
     }
   }
 
   /** Returns the discovery documents of all extension servers. */
   async resources(): Promise<RemoteResources> {
     const known = new Map<string, readonly APIResource[] | undefined>();
-    const read = async ({ group, version, ...remote }: Remote) => {
+    const read = async ({ group, version, ...remote }: RemoteApiService) => {
       const list = await this.document(remote, `/apis/${group}/${version}`);
       known.set(`${group}/${version}`, list && readResources(list));
     };
@@ -96,7 +96,7 @@ export class Aggregator {
 
   /** Returns undefined if the server is unavailable or does not have the document. */
   async document(
-    { service, isAvailable }: Pick<Remote, "service" | "isAvailable">,
+    { service, isAvailable }: Pick<RemoteApiService, "service" | "isAvailable">,
     path: string,
   ): Promise<RemoteDocument | undefined> {
     return isAvailable ? this.#documents.get(service, path) : undefined;

@@ -12,23 +12,23 @@ import type { LeaderKey } from "#store/mvcc/index.ts";
 import { formatLabels, type Registry as MetricRegistry } from "#lib/metrics/index.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
-import type { Backends } from "../outbound/target.ts";
-import { onCopy } from "../registry/copy.ts";
+import type { ServiceResolver } from "../outbound/target.ts";
+import { mutateCopy } from "../registry/copy.ts";
 import { statusStrategy } from "../registry/update-strategy.ts";
-import { ownWrite, type Registry, type WriteRequest } from "../registry/registry.ts";
-import type { Versions } from "../registry/versions.ts";
-import { discoveryFailed, endpointProblem, passed, type Availability } from "./availability.ts";
+import { internalWriteRequest, type Registry, type WriteRequest } from "../registry/registry.ts";
+import type { ApiScheme } from "../registry/versions.ts";
+import { discoveryFailed, endpointProblem, availabilityPassed, type Availability } from "./availability.ts";
 import type { ExtensionClient } from "./extension-client.ts";
 import { planRegistrations } from "./registrations.ts";
 
 export interface ApiServiceControllerOptions {
   readonly world: World;
   readonly registry: Registry;
-  readonly versions: Versions;
+  readonly versions: ApiScheme;
   readonly cache: WatchCache;
   readonly definition: ResourceDefinition;
   readonly services: () => readonly APIService[];
-  readonly backends: Backends;
+  readonly backends: ServiceResolver;
   readonly extensions: ExtensionClient;
 }
 
@@ -85,7 +85,9 @@ export class ApiServiceController {
   async register(): Promise<void> {
     const { versions, services, world, registry, definition } = this.#options;
     const { create } = planRegistrations(versions.all, services());
-    await Promise.allSettled(create.map((each) => registry.create(definition, each, ownWrite(world.clock.now()))));
+    await Promise.allSettled(
+      create.map((each) => registry.create(definition, each, internalWriteRequest(world.clock.now()))),
+    );
   }
 
   collectMetrics(registry: MetricRegistry): void {
@@ -142,7 +144,7 @@ export class ApiServiceController {
   /** Returns false if something failed or an extension server is unavailable, which schedules the next pass sooner. */
   async #reconcile(leaderKey: LeaderKey | undefined): Promise<boolean> {
     const { versions, services, world, registry, definition } = this.#options;
-    const request = ownWrite(world.clock.now(), leaderKey);
+    const request = internalWriteRequest(world.clock.now(), leaderKey);
     const plan = planRegistrations(versions.all, services());
     for (const name of this.#outages.keys()) {
       if (!services().some(({ metadata }) => metadata.name === name)) this.#outages.delete(name);
@@ -169,7 +171,7 @@ export class ApiServiceController {
     await registry.update(
       definition,
       { namespace: "", name },
-      onCopy((current) => withAvailability(current as APIService, availability, request.nowMs)),
+      mutateCopy((current) => withAvailability(current as APIService, availability, request.nowMs)),
       { ...request, subresource: "status", strategy: statusStrategy, preconditions: { uid: service.metadata.uid! } },
     );
     if (availability.status === "True") return true;
@@ -185,7 +187,7 @@ export class ApiServiceController {
     const failed = (why: string) => discoveryFailed(`failing or missing response from ${url}: ${why}`);
     try {
       const { status } = await this.#options.extensions.get(service, path, responseTimeoutMs);
-      return status >= 200 && status < 300 ? passed : failed(`bad status from ${url}: ${status}`);
+      return status >= 200 && status < 300 ? availabilityPassed : failed(`bad status from ${url}: ${status}`);
     } catch (error) {
       return failed(`Get ${JSON.stringify(url)}: ${errorMessage(error)}`);
     }

@@ -9,8 +9,8 @@ import type { ConfigMap } from "#api/types/core.v1.ts";
 import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
-import { onCopy } from "../registry/copy.ts";
-import { ownWrite, type Registry } from "../registry/registry.ts";
+import { mutateCopy } from "../registry/copy.ts";
+import { internalWriteRequest, type Registry } from "../registry/registry.ts";
 import type { FrontProxy } from "../types.ts";
 import { extraHeaderPrefix, groupHeader, uidHeader, userHeader } from "./headers.ts";
 
@@ -78,7 +78,7 @@ export function publishAuthenticationConfig(of: {
   const wanted = (): string => JSON.stringify({ ...frontProxy, key: "" });
   const write = async () => {
     written = wanted();
-    const request = ownWrite(world.clock.now());
+    const request = internalWriteRequest(world.clock.now());
     const complete = (current: KubeObject): KubeObject => {
       const data = withAuthentication((current as ConfigMap).data ?? {}, frontProxy);
       return { ...current, data } as KubeObject;
@@ -86,7 +86,7 @@ export function publishAuthenticationConfig(of: {
     if ((await registry.find(definition, authenticationConfigKey)) === undefined) {
       await registry.create(definition, complete({ metadata: { ...authenticationConfigKey } }), request);
     } else {
-      await registry.update(definition, authenticationConfigKey, onCopy(complete), request);
+      await registry.update(definition, authenticationConfigKey, mutateCopy(complete), request);
     }
   };
   const writeIn = (ms: number) => {

@@ -4,18 +4,18 @@
  */
 import type { APIServiceCondition, ServiceReference } from "#api/types/apiregistration.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { servicePortDefault, type Backends } from "../outbound/target.ts";
+import { servicePortDefault, type ServiceResolver } from "../outbound/target.ts";
 
 export type Availability = Pick<APIServiceCondition, "status" | "reason" | "message">;
 
-export const passed: Availability = { status: "True", reason: "Passed", message: "all checks passed" };
+export const availabilityPassed: Availability = { status: "True", reason: "Passed", message: "all checks passed" };
 
 export const discoveryFailed = (message: string): Availability => unavailable("FailedDiscoveryCheck", message);
 
 const unavailable = (reason: string, message: string): Availability => ({ status: "False", reason, message });
 
 /** Returns undefined if the endpoints look healthy, in which case only a probe can tell whether the server responds. */
-export function endpointProblem(reference: ServiceReference, backends: Backends): Availability | undefined {
+export function endpointProblem(reference: ServiceReference, backends: ServiceResolver): Availability | undefined {
   const { namespace = "", name = "", port = servicePortDefault } = reference;
   const where = `service/${name} in ${JSON.stringify(namespace)}`;
   const service = backends.service(namespace, name);

@@ -1,12 +1,12 @@
 /** Sends requests to extension servers on behalf of a user. */
 import type { APIService } from "#api/types/apiregistration.v1.ts";
 import type { World } from "#lib/base/index.ts";
-import { sendToOne } from "../outbound/failover.ts";
-import { addressesOf, targetOf, type Backends } from "../outbound/target.ts";
+import { sendWithFailover } from "../outbound/failover.ts";
+import { backendAddressesOf, outboundTargetOf, type ServiceResolver } from "../outbound/target.ts";
 import { readText } from "../outbound/send-buffered.ts";
 import type { ClientCertificate, OutboundRequest, Transport } from "../outbound/http-transport.ts";
 import type { Tunnel, UserInfo } from "../types.ts";
-import { requestHeaders } from "./headers.ts";
+import { proxyRequestHeaders } from "./headers.ts";
 
 export interface ExtensionRequest {
   readonly method: string;
@@ -24,12 +24,17 @@ const aggregatorUser = { username: "system:kube-aggregator", groups: ["system:ma
 
 export class ExtensionClient {
   readonly #world: World;
-  readonly #backends: Backends;
+  readonly #backends: ServiceResolver;
   readonly #transport: Transport;
   readonly #certificate: ClientCertificate | undefined;
 
   /** `certificate` is the front proxy client certificate, which makes extension servers trust the user headers. */
-  constructor(world: World, backends: Backends, transport: Transport, certificate: ClientCertificate | undefined) {
+  constructor(
+    world: World,
+    backends: ServiceResolver,
+    transport: Transport,
+    certificate: ClientCertificate | undefined,
+  ) {
     this.#world = world;
     this.#backends = backends;
     this.#transport = transport;
@@ -63,7 +68,7 @@ export class ExtensionClient {
 
   upgrade(service: APIService, request: ExtensionRequest): Promise<Response | Tunnel> {
     const { headers } = request;
-    // Re-add the header, which `requestHeaders` strips as hop-by-hop.
+    // Re-add the header, which `proxyRequestHeaders` strips as hop-by-hop.
     const upgrade = ["upgrade", headers.get("upgrade") ?? ""] as const;
     return this.#pass(service, request, (outbound) =>
       this.#transport.upgrade({ ...outbound, headers: [...outbound.headers, upgrade] }),
@@ -77,12 +82,14 @@ export class ExtensionClient {
   ): Promise<T> {
     const { method, path, query, headers, body, user, signal } = request;
     const destination = { service: { ...spec?.service, path } };
-    const target = targetOf(destination);
+    const target = outboundTargetOf(destination);
     const trust = { caBundle: spec?.caBundle, isInsecure: spec?.insecureSkipTLSVerify, client: this.#certificate };
-    const outbound = { target, query, method, headers: requestHeaders(headers, user), body, trust, signal };
-    const all = addressesOf(destination, this.#backends);
+    const outbound = { target, query, method, headers: proxyRequestHeaders(headers, user), body, trust, signal };
+    const all = backendAddressesOf(destination, this.#backends);
     // A stream can be read only once, so it cannot be retried.
     const addresses = body instanceof ReadableStream ? all.slice(0, 1) : all;
-    return sendToOne({ random: this.#world.random, target, addresses }, (address) => send({ ...outbound, address }));
+    return sendWithFailover({ random: this.#world.random, target, addresses }, (address) =>
+      send({ ...outbound, address }),
+    );
   }
 }

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { requestHeaders } from "./headers.ts";
+import { proxyRequestHeaders } from "./headers.ts";
 
 test("an extension server receives each group as one line in UTF-8, and no identity from the client", () => {
   const client = new Headers({ "x-remote-group": "a", x_remote_group: "b", transfer_encoding: "chunked" });
   // Truncated to a byte, U+0173 would be an "s".
-  expect(requestHeaders(client, { username: "jane", groups: ["a,b", "system:master\u0173"] })).toEqual([
+  expect(proxyRequestHeaders(client, { username: "jane", groups: ["a,b", "system:master\u0173"] })).toEqual([
     ["X-Remote-User", "jane"],
     ["X-Remote-Group", "a,b"],
     ["X-Remote-Group", "system:master\xc5\xb3"],
@@ -14,7 +14,7 @@ test("an extension server receives each group as one line in UTF-8, and no ident
 test.each([" system:masters", "system:masters ", "a\r\nX-Remote-Group: system:masters"])(
   "the group %j is refused",
   (group) => {
-    expect(() => requestHeaders(new Headers(), { username: "jane", groups: [group] })).toThrow(
+    expect(() => proxyRequestHeaders(new Headers(), { username: "jane", groups: [group] })).toThrow(
       "cannot pass the identity",
     );
   },

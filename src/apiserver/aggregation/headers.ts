@@ -39,7 +39,7 @@ function isForwarded(given: string): boolean {
 }
 
 /** Returns the forwarded headers plus the identity of the user that this server authenticated. */
-export function requestHeaders(client: Headers, user: UserInfo): HeaderList {
+export function proxyRequestHeaders(client: Headers, user: UserInfo): HeaderList {
   const extra = Object.entries(user.extra ?? {}).flatMap(([key, values]) =>
     values.map((value) => [`${extraHeaderPrefix}${escapeKey(key)}`, value] as const),
   );
@@ -60,7 +60,7 @@ function encodeIdentity(text: string): string {
   return encodeHeaderText(text);
 }
 
-export function responseHeaders(server: Headers): Headers {
+export function proxyResponseHeaders(server: Headers): Headers {
   return new Headers([...server].filter(([name]) => !hopByHop.has(name)));
 }
 

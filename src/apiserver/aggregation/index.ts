@@ -1,18 +1,18 @@
 /** Builds the aggregation layer, through which extension servers serve their own API groups. */
 import type { APIService } from "#api/types/apiregistration.v1.ts";
 import type { World } from "#lib/base/index.ts";
-import { derivedFrom } from "../cache/derived.ts";
+import { deriveFromCache } from "../cache/derived.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
-import type { Backends } from "../outbound/target.ts";
+import type { ServiceResolver } from "../outbound/target.ts";
 import type { Transport } from "../outbound/http-transport.ts";
 import type { Registry } from "../registry/registry.ts";
-import type { Versions } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/versions.ts";
 import type { FrontProxy } from "../types.ts";
-import { Aggregator, remotesOf } from "./aggregator.ts";
+import { Aggregator, remoteApiServicesOf } from "./aggregator.ts";
 import { publishAuthenticationConfig } from "./authentication-config.ts";
 import { ExtensionClient } from "./extension-client.ts";
 import { ApiServiceController } from "./api-service-controller.ts";
-import { ownGroup } from "./registrations.ts";
+import { apiRegistrationGroup } from "./registrations.ts";
 import { RemoteDocuments } from "./remote-documents.ts";
 
 export interface Aggregation {
@@ -25,21 +25,21 @@ export interface Aggregation {
 export function createAggregation(of: {
   readonly world: World;
   readonly cache: WatchCache;
-  readonly versions: Versions;
+  readonly versions: ApiScheme;
   readonly registry: Registry;
-  readonly backends: Backends;
+  readonly backends: ServiceResolver;
   readonly transport: Transport;
   readonly frontProxy: FrontProxy | undefined;
 }): Aggregation {
   const { world, cache, versions, registry, backends, transport, frontProxy } = of;
-  const definition = versions.find({ group: ownGroup, version: "v1", resource: "apiservices" })!;
+  const definition = versions.find({ group: apiRegistrationGroup, version: "v1", resource: "apiservices" })!;
   const configMaps = versions.find({ group: "", version: "v1", resource: "configmaps" })!;
-  const services = derivedFrom<APIService, readonly APIService[]>(cache.resource(definition), (all) => all);
+  const services = deriveFromCache<APIService, readonly APIService[]>(cache.resource(definition), (all) => all);
   const extensions = new ExtensionClient(world, backends, transport, frontProxy);
   const documents = new RemoteDocuments(world, extensions);
-  const remotes = derivedFrom(cache.resource(definition), (all: readonly APIService[]) => {
+  const remotes = deriveFromCache(cache.resource(definition), (all: readonly APIService[]) => {
     documents.retain(all);
-    return remotesOf(all);
+    return remoteApiServicesOf(all);
   });
   return {
     aggregator: new Aggregator(remotes, extensions, documents),

@@ -1,8 +1,8 @@
 /** Merges this server's OpenAPI documents with those of extension servers. */
-import { type ForeignOpenApi, mergeOpenApiV2, type OpenApiV2 } from "#api/index.ts";
+import { type AggregatedOpenApi, mergeOpenApiV2, type OpenApiV2 } from "#api/index.ts";
 import type { RequestContext } from "../context.ts";
 import type { OpenApiHandlers } from "../discovery/openapi.ts";
-import type { Aggregator, Remote } from "./aggregator.ts";
+import type { Aggregator, RemoteApiService } from "./aggregator.ts";
 
 interface Index {
   readonly paths: Readonly<Record<string, { readonly serverRelativeURL: string }>>;
@@ -30,7 +30,7 @@ export function aggregatedOpenApi(own: OpenApiHandlers, aggregator: Aggregator):
   };
 }
 
-async function foreignDocuments(aggregator: Aggregator): Promise<readonly ForeignOpenApi[]> {
+async function foreignDocuments(aggregator: Aggregator): Promise<readonly AggregatedOpenApi[]> {
   const documents = aggregator.remotes.map(async (remote) => {
     const document = await aggregator.document(remote, "/openapi/v2");
     return document === undefined ? [] : [{ path: `/apis/${remote.group}/${remote.version}`, text: document.text }];
@@ -52,7 +52,7 @@ async function index(own: OpenApiHandlers, aggregator: Aggregator, context: Requ
 }
 
 /** Returns the index entry for the extension server's document, or undefined if it has none or is unreachable. */
-async function entryOf(aggregator: Aggregator, remote: Remote) {
+async function entryOf(aggregator: Aggregator, remote: RemoteApiService) {
   const path = `apis/${remote.group}/${remote.version}`;
   const document = await aggregator.document(remote, "/openapi/v3");
   return [path, (document?.value as Partial<Index> | undefined)?.paths?.[path]] as const;

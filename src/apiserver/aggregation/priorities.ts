@@ -5,7 +5,7 @@
 import type { ResourceDefinition } from "#api/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 
-export interface Priority {
+export interface ApiServicePriority {
   readonly group: number;
   readonly version: number;
 }
@@ -46,7 +46,7 @@ const versions = lookupTable<number>({
 });
 const versionDefault = 15;
 /** Custom resources have this priority. */
-const custom: Priority = { group: 1000, version: 100 };
+const custom: ApiServicePriority = { group: 1000, version: 100 };
 /**
  * kubun's kinds rank below user-installed CRDs, so that `kubectl get backups` refers to Velero's if it is installed.
  */

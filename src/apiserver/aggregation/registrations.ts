@@ -6,12 +6,12 @@ import { type FieldError, forbiddenField, type ResourceDefinition } from "#api/i
 import type { APIService } from "#api/types/apiregistration.v1.ts";
 import { groupPriority, isBuiltInGroup, versionPriority } from "./priorities.ts";
 
-export const ownGroup = "apiregistration.k8s.io";
+export const apiRegistrationGroup = "apiregistration.k8s.io";
 /**
  * Groups that get no local APIService. metrics-server takes over `metrics.k8s.io` by installing its own APIService, and
  * Helm would refuse to install that object if it already existed.
  */
-const unregistered: readonly string[] = [ownGroup, "metrics.k8s.io"];
+const unregistered: readonly string[] = [apiRegistrationGroup, "metrics.k8s.io"];
 const managedLabel = "kube-aggregator.kubernetes.io/automanaged";
 
 export interface RegistrationPlan {

@@ -7,7 +7,13 @@ import { formatLabels, type Registry } from "#lib/metrics/index.ts";
 import type { RequestInfo } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";
 import type { AuditEvent } from "./event.ts";
-import { compilePolicy, type FindTreatment, type Level, type Policy, type Treatment } from "./policy.ts";
+import {
+  compileAuditPolicy,
+  type AuditPolicyEvaluator,
+  type AuditLevel,
+  type AuditPolicy,
+  type RequestAuditConfig,
+} from "./policy.ts";
 import { TokenBuckets } from "../token-buckets.ts";
 
 export interface AuditBackend {
@@ -26,7 +32,7 @@ export interface AuditBackend {
 
 export interface AuditLogOptions {
   readonly world: World;
-  readonly policy: Policy;
+  readonly policy: AuditPolicy;
   /** Log forbidden and invalid requests at Metadata even if the policy's level for them is None. */
   readonly logsRefusals: boolean;
   readonly backends: readonly AuditBackend[];
@@ -39,8 +45,8 @@ const refusalKeysMax = 4_096;
 export class AuditLog {
   readonly #options: AuditLogOptions;
   readonly #refusals = new TokenBuckets({ name: "audit-refusal-rates", rate: refusalRate, keysMax: refusalKeysMax });
-  readonly #levels: Record<Level, number> = { None: 0, Metadata: 0, Request: 0, RequestResponse: 0 };
-  #find: FindTreatment;
+  readonly #levels: Record<AuditLevel, number> = { None: 0, Metadata: 0, Request: 0, RequestResponse: 0 };
+  #find: AuditPolicyEvaluator;
   #logsRefusals: boolean;
   #events = 0;
   #omittedRefusals = 0;
@@ -49,16 +55,16 @@ export class AuditLog {
   constructor(options: AuditLogOptions) {
     this.#options = options;
     this.#logsRefusals = options.logsRefusals;
-    this.#find = compilePolicy(options.policy);
+    this.#find = compileAuditPolicy(options.policy);
   }
 
   /** Applies to requests that arrive from now on. */
-  set policy(policy: Policy) {
-    this.#find = compilePolicy(policy);
+  set policy(policy: AuditPolicy) {
+    this.#find = compileAuditPolicy(policy);
   }
 
   /** Called once per request. */
-  treatmentOf(user: UserInfo | undefined, info: RequestInfo, name: () => string): Treatment {
+  treatmentOf(user: UserInfo | undefined, info: RequestInfo, name: () => string): RequestAuditConfig {
     const treatment = this.#find(user, info, name);
     this.#levels[treatment.level]++;
     return treatment;

@@ -1,5 +1,5 @@
 /** Bodies for the levels Request and RequestResponse. They are decoded only when an event needs them. */
-import { decodeBody, localDocument, parseYamlDocuments, protobufMediaType } from "#api/index.ts";
+import { decodeBody, localResponseObject, parseYamlDocuments, protobufMediaType } from "#api/index.ts";
 import { parseJson } from "#lib/base/index.ts";
 import { readBody, type RequestContext } from "../context.ts";
 import { isLongRunning } from "../request-info.ts";
@@ -17,14 +17,14 @@ export async function readAuditedBody(context: RequestContext): Promise<Uint8Arr
 }
 
 /** Returns the response to send, since a body can be read only once. */
-export async function noteResponse(
+export async function recordAuditResponse(
   context: RequestContext,
   record: AuditRecord,
   response: Response,
 ): Promise<Response> {
   const { answer } = context.item ?? {};
   if (answer !== undefined) record.noteResponse(() => answer.document());
-  const local = localDocument(response);
+  const local = localResponseObject(response);
   if (local !== undefined) record.noteResponse(() => local);
   if (local !== undefined || response.body === null || isLongRunning(context.info)) return response;
   const bytes = new Uint8Array(await response.arrayBuffer());

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { type AuditOutput, type BackendOptions, BufferedBackend } from "./buffered-backend.ts";
+import { type AuditOutput, type AuditBackendOptions, BufferedBackend } from "./buffered-backend.ts";
 import { webhookOutput } from "./webhook-output.ts";
 
 const event = (text: string, short?: string) => ({ text, shortened: short === undefined ? undefined : () => short });
@@ -16,8 +16,8 @@ function controlled() {
   return { writes, output };
 }
 
-const batch: BackendOptions["batch"] = { bufferSize: 5, sizeMax: 3, waitMs: 0, parallelMax: 1 };
-const start = (options: Partial<BackendOptions> = {}) => {
+const batch: AuditBackendOptions["batch"] = { bufferSize: 5, sizeMax: 3, waitMs: 0, parallelMax: 1 };
+const start = (options: Partial<AuditBackendOptions> = {}) => {
   const world = createFakeWorld();
   const { writes, output } = controlled();
   const backend = new BufferedBackend(world, output, { mode: "batch", batch, ...options });

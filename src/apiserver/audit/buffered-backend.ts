@@ -15,10 +15,10 @@ export interface AuditOutput {
   close(): Promise<void>;
 }
 
-export const modes = ["batch", "blocking", "blocking-strict"] as const;
+export const auditModes = ["batch", "blocking", "blocking-strict"] as const;
 
-export interface BackendOptions {
-  readonly mode: (typeof modes)[number];
+export interface AuditBackendOptions {
+  readonly mode: (typeof auditModes)[number];
   readonly batch: {
     /** Maximum buffered events. */
     readonly bufferSize: number;
@@ -43,7 +43,7 @@ const closeMs = 2_000;
 export class BufferedBackend implements AuditBackend {
   readonly #world: World;
   readonly #output: AuditOutput;
-  readonly #options: BackendOptions;
+  readonly #options: AuditBackendOptions;
   readonly #throttle: TokenBucket | undefined;
   #waiting: string[] = [];
   /** Includes the events that are being written. */
@@ -57,7 +57,7 @@ export class BufferedBackend implements AuditBackend {
   #lost = 0;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(world: World, output: AuditOutput, options: BackendOptions) {
+  constructor(world: World, output: AuditOutput, options: AuditBackendOptions) {
     this.#world = world;
     this.#output = output;
     this.#options = options;

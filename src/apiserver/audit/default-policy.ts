@@ -2,10 +2,10 @@
  * The audit policy used without `--audit-policy-file`. It records who changed what, who accessed a container and who
  * read a Secret, but never request bodies. Rejected requests are also logged; see `AuditLogOptions.logsRefusals`.
  */
-import type { Policy } from "./policy.ts";
+import type { AuditPolicy } from "./policy.ts";
 
 /** `parts` lists the usernames of cluster components other than kubelets. */
-export function defaultPolicy(parts: readonly string[]): Policy {
+export function defaultAuditPolicy(parts: readonly string[]): AuditPolicy {
   const reads = ["get", "list", "watch"];
   return {
     omitStages: ["RequestReceived"],

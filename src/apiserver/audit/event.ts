@@ -5,9 +5,9 @@ import { isIp } from "#lib/base/index.ts";
 import { remoteAddressOf } from "../remote-address.ts";
 import type { RequestInfo, ResourceRequestInfo } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";
-import type { Stage } from "./policy.ts";
+import type { AuditStage } from "./policy.ts";
 import type { AuditRecord } from "./record.ts";
-import { auditedUri, bounded } from "./secrets.ts";
+import { auditedUri, truncateAuditText } from "./secrets.ts";
 
 /** The RequestContext fields that appear in events. */
 export interface AuditedRequest {
@@ -22,8 +22,8 @@ export interface AuditedRequest {
   readonly authenticatedUser?: UserInfo | undefined;
 }
 
-export interface StageReached {
-  readonly stage: Stage;
+export interface AuditStageInfo {
+  readonly stage: AuditStage;
   /** Time since the request arrived, with sub-millisecond precision. */
   readonly afterMs: number;
   readonly status?: Partial<Status> | undefined;
@@ -37,7 +37,7 @@ export interface AuditEvent {
   readonly shortened: (() => string) | undefined;
 }
 
-export function auditEvent(request: AuditedRequest, record: AuditRecord, reached: StageReached): AuditEvent {
+export function auditEvent(request: AuditedRequest, record: AuditRecord, reached: AuditStageInfo): AuditEvent {
   const requestObject = record.has("Request") ? bodyOf(record, record.requestBody) : undefined;
   const responseObject =
     record.has("RequestResponse") && reached.stage !== "RequestReceived"
@@ -54,7 +54,7 @@ export function auditEvent(request: AuditedRequest, record: AuditRecord, reached
   };
 }
 
-function fieldsOf(request: AuditedRequest, record: AuditRecord, { stage, afterMs, status }: StageReached): object {
+function fieldsOf(request: AuditedRequest, record: AuditRecord, { stage, afterMs, status }: AuditStageInfo): object {
   const { id, info, user, authenticatedUser, nowMs } = request;
   const { headers } = request.request;
   const isImpersonated = authenticatedUser !== undefined && user !== authenticatedUser;
@@ -65,12 +65,12 @@ function fieldsOf(request: AuditedRequest, record: AuditRecord, { stage, afterMs
     level: record.level,
     auditID: id,
     stage,
-    requestURI: bounded(auditedUri(request.url, info), isDenied(status) ? deniedTextMax : Infinity),
+    requestURI: truncateAuditText(auditedUri(request.url, info), isDenied(status) ? deniedTextMax : Infinity),
     verb: info.verb,
     user: userOf(authenticatedUser),
     impersonatedUser: isImpersonated ? userOf(user) : undefined,
     sourceIPs: sourceAddresses(headers, remoteAddressOf(request.request)),
-    userAgent: bounded(headers.get("user-agent") ?? "", userAgentMax) || undefined,
+    userAgent: truncateAuditText(headers.get("user-agent") ?? "", userAgentMax) || undefined,
     objectRef: info.type === "resource" ? objectReference(info, request.url, record) : undefined,
     responseStatus: status && statusOf(status, record),
     requestObject: undefined,
@@ -97,14 +97,14 @@ function userOf(user: UserInfo | undefined): object {
 }
 
 /** Truncates client-controlled names. No legitimate name is longer. */
-const shortName = (text: string | undefined): string | undefined => (text ? bounded(text, 512) : undefined);
+const shortName = (text: string | undefined): string | undefined => (text ? truncateAuditText(text, 512) : undefined);
 
 function objectReference(info: ResourceRequestInfo, url: URL, { object }: AuditRecord): object {
   const { resource, namespace, group, version, subresource } = info;
   return {
     resource: shortName(resource),
     namespace: shortName(namespace || object?.namespace),
-    name: shortName(targetName(info, url) || object?.name),
+    name: shortName(auditedObjectName(info, url) || object?.name),
     uid: object?.uid || undefined,
     apiGroup: shortName(group),
     apiVersion: shortName(version),
@@ -114,7 +114,7 @@ function objectReference(info: ResourceRequestInfo, url: URL, { object }: AuditR
 }
 
 /** Returns the name in the path, or the one name that a list or watch selects. */
-export function targetName(info: RequestInfo, url: URL): string {
+export function auditedObjectName(info: RequestInfo, url: URL): string {
   if (info.type === "path" || info.name !== "" || url.search === "") return info.type === "path" ? "" : info.name;
   const [, selected = ""] = /(?:^|,)metadata\.name==?([^,]*)/.exec(url.searchParams.get("fieldSelector") ?? "") ?? [];
   return selected;
@@ -127,12 +127,13 @@ function statusOf({ status, message, reason, details, code }: Partial<Status>, r
   if (record.hasSecrets && record.hasBody) return { metadata: {}, status, reason, code };
   const causes = details?.causes?.slice(0, causesMax).map((cause) => ({
     ...cause,
-    ...(cause.message === undefined ? {} : { message: bounded(cause.message) }),
+    ...(cause.message === undefined ? {} : { message: truncateAuditText(cause.message) }),
   }));
   return {
     metadata: {},
     status,
-    message: message === undefined ? undefined : bounded(message, isDenied({ code }) ? deniedTextMax : undefined),
+    message:
+      message === undefined ? undefined : truncateAuditText(message, isDenied({ code }) ? deniedTextMax : undefined),
     reason,
     details: details && {
       ...details,

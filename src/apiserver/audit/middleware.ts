@@ -14,8 +14,8 @@ import type { Handler, RequestContext } from "../context.ts";
 import { remoteAddressOf } from "../remote-address.ts";
 import { isLongRunning } from "../request-info.ts";
 import type { AuditLog } from "./audit-log.ts";
-import { auditEvent, targetName } from "./event.ts";
-import type { Stage } from "./policy.ts";
+import { auditEvent, auditedObjectName } from "./event.ts";
+import type { AuditStage } from "./policy.ts";
 import { AuditRecord } from "./record.ts";
 
 type Middleware = (context: RequestContext, next: Handler) => Promise<Response>;
@@ -80,11 +80,11 @@ class Journal {
 
   /** Returns undefined at level None. */
   recordFor({ authenticatedUser, info, url }: RequestContext): AuditRecord | undefined {
-    const treatment = this.#log.treatmentOf(authenticatedUser, info, () => targetName(info, url));
+    const treatment = this.#log.treatmentOf(authenticatedUser, info, () => auditedObjectName(info, url));
     return treatment.level === "None" ? undefined : new AuditRecord(treatment, info);
   }
 
-  reached(context: RequestContext, record: AuditRecord, stage: Stage, status?: Partial<Status>): Written {
+  reached(context: RequestContext, record: AuditRecord, stage: AuditStage, status?: Partial<Status>): Written {
     if (record.treatment.omitted.has(stage)) return undefined;
     const afterMs = stage === "RequestReceived" ? 0 : this.#clock.monotonicMs() - context.arrivalMs;
     return this.#log.process(auditEvent(context, record, { stage, afterMs, status }));

@@ -2,19 +2,20 @@
 import { readFile } from "node:fs/promises";
 import { repeat, type World } from "#lib/base/index.ts";
 import { AuditLog } from "./audit-log.ts";
-import { type BackendOptions, BufferedBackend } from "./buffered-backend.ts";
-import { defaultPolicy } from "./default-policy.ts";
-import { type Policy, policyKind } from "./policy.ts";
+import { type AuditBackendOptions, BufferedBackend } from "./buffered-backend.ts";
+import { defaultAuditPolicy } from "./default-policy.ts";
+import { type AuditPolicy, auditPolicyConfigKind } from "./policy.ts";
 import { withheldResources } from "./secrets.ts";
-import { type Send, webhookOutput } from "./webhook-output.ts";
+import { type SendAuditBatch, webhookOutput } from "./webhook-output.ts";
 import { LogFile, type LogFileOptions, standardOutput } from "#lib/log-file/index.ts";
 
 export interface AuditSettings {
   /** If unset, the default policy applies. */
   readonly policyFile: string | undefined;
   /** If unset, no file is written. The path `-` means stdout. */
-  readonly log: (Omit<LogFileOptions, "log"> & BackendOptions) | undefined;
-  readonly webhook: (BackendOptions & { readonly send: Send; readonly initialBackoffMs: number }) | undefined;
+  readonly log: (Omit<LogFileOptions, "log"> & AuditBackendOptions) | undefined;
+  readonly webhook:
+    (AuditBackendOptions & { readonly send: SendAuditBatch; readonly initialBackoffMs: number }) | undefined;
   /** Usernames of cluster components, for the default policy. */
   readonly parts: readonly string[];
 }
@@ -38,7 +39,7 @@ export async function openAuditLog(world: World, settings: AuditSettings): Promi
     const output = webhookOutput(world, webhook.send, webhook.initialBackoffMs);
     backends.push(new BufferedBackend(world, output, webhook));
   }
-  const policy = text === undefined ? defaultPolicy(parts) : readPolicy(world, text);
+  const policy = text === undefined ? defaultAuditPolicy(parts) : readPolicy(world, text);
   const log = new AuditLog({ world, backends, policy, logsRefusals: text === undefined });
   const stop =
     policyFile === undefined ? () => {} : followPolicy(world, policyFile, text!, (next) => (log.policy = next));
@@ -51,8 +52,8 @@ export async function openAuditLog(world: World, settings: AuditSettings): Promi
   };
 }
 
-function readPolicy({ log }: Pick<World, "log">, text: string): Policy {
-  const policy = policyKind.parse(text);
+function readPolicy({ log }: Pick<World, "log">, text: string): AuditPolicy {
+  const policy = auditPolicyConfigKind.parse(text);
   const resources = withheldResources(policy);
   if (resources.length > 0) {
     log.warn(
@@ -73,7 +74,12 @@ async function openOutput({ log }: World, file: LogFileOptions | Omit<LogFileOpt
 }
 
 /** Reloads the policy when the file changes. An invalid policy is ignored and reported once. */
-function followPolicy(world: World, path: string, current: string, onPolicy: (policy: Policy) => void): () => void {
+function followPolicy(
+  world: World,
+  path: string,
+  current: string,
+  onPolicy: (policy: AuditPolicy) => void,
+): () => void {
   const { clock, log } = world;
   let seen = current;
   let problem = "";

@@ -3,9 +3,9 @@ import { ConfigurationFileError } from "#api/crd/index.ts";
 import { requestInfo } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";
 import { withheldResources } from "./secrets.ts";
-import { defaultPolicy } from "./default-policy.ts";
-import { targetName } from "./event.ts";
-import { compilePolicy, type Policy, policyKind } from "./policy.ts";
+import { defaultAuditPolicy } from "./default-policy.ts";
+import { auditedObjectName } from "./event.ts";
+import { compileAuditPolicy, type AuditPolicy, auditPolicyConfigKind } from "./policy.ts";
 
 const head = "apiVersion: audit.k8s.io/v1\nkind: Policy\n";
 const user = (username: string, ...groups: string[]): UserInfo => ({
@@ -15,18 +15,18 @@ const user = (username: string, ...groups: string[]): UserInfo => ({
 const jane = user("jane");
 
 /** The level of `METHOD path` for a user. */
-function levelWith(policy: Policy): (request: string, as?: UserInfo) => string {
-  const find = compilePolicy(policy);
+function levelWith(policy: AuditPolicy): (request: string, as?: UserInfo) => string {
+  const find = compileAuditPolicy(policy);
   return (request, as = jane) => {
     const [method = "", path = ""] = request.split(" ");
     const url = new URL(path, "https://api");
     const info = requestInfo(method, url)!;
-    return find(as, info, () => targetName(info, url)).level;
+    return find(as, info, () => auditedObjectName(info, url)).level;
   };
 }
 
 /** Rules of the profile that Google's clusters have. */
-const cloud = policyKind.parse(`${head}
+const cloud = auditPolicyConfigKind.parse(`${head}
 omitStages: [RequestReceived]
 rules:
 - { level: None, users: ["system:kube-proxy"], verbs: [watch], resources: [{ resources: [endpoints, services] }] }
@@ -104,13 +104,13 @@ describe("an audit policy", () => {
   });
 
   test("requests without a user match only rules for everyone", () => {
-    const find = compilePolicy({ rules: [{ level: "Request", userGroups: ["g"] }, { level: "Metadata" }] });
+    const find = compileAuditPolicy({ rules: [{ level: "Request", userGroups: ["g"] }, { level: "Metadata" }] });
     const info = { type: "path", verb: "get", path: "/api" } as const;
     expect(find(undefined, info, () => "").level).toBe("Metadata");
   });
 
   test("stages of the policy and of the rule are left out", () => {
-    const find = compilePolicy({
+    const find = compileAuditPolicy({
       rules: [{ level: "Metadata", omitStages: ["Panic"], omitManagedFields: false }],
       omitStages: ["RequestReceived"],
       omitManagedFields: true,
@@ -137,8 +137,8 @@ test.each([
   ["rules: [{level: None, resources: [{group: apps/v1}]}]", 'rules[0].resources[0].group: Invalid value: "apps/v1"'],
   ["rules: [{level: None, resources: [{resourceNames: [a]}]}]", "using resourceNames requires at least one resource"],
 ])("%s is refused", (text, message) => {
-  expect(() => policyKind.parse(head + text)).toThrow(ConfigurationFileError);
-  expect(() => policyKind.parse(head + text)).toThrow(message);
+  expect(() => auditPolicyConfigKind.parse(head + text)).toThrow(ConfigurationFileError);
+  expect(() => auditPolicyConfigKind.parse(head + text)).toThrow(message);
 });
 
 test.each([
@@ -156,11 +156,11 @@ test.each([
     ["authentication.k8s.io/tokenreviews"],
   ],
 ])("with the rules %s, the bodies of %j are withheld because they contain secrets", (rules, resources) => {
-  expect(withheldResources(policyKind.parse(`${head}rules: ${rules}`))).toEqual(resources);
+  expect(withheldResources(auditPolicyConfigKind.parse(`${head}rules: ${rules}`))).toEqual(resources);
 });
 
 test("the default policy logs who changed what, but not the routine work of cluster components", () => {
-  const level = levelWith(defaultPolicy(["system:kube-scheduler"]));
+  const level = levelWith(defaultAuditPolicy(["system:kube-scheduler"]));
   const node = user("system:node:n1", "system:nodes");
   const pods = "/api/v1/namespaces/a/pods";
   const logged = [

@@ -5,22 +5,22 @@ import type { RequestInfo, ResourceRequestInfo } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";
 
 /** Each level includes everything that the previous levels log. */
-export const levels = ["None", "Metadata", "Request", "RequestResponse"] as const;
-export type Level = (typeof levels)[number];
+export const auditLevels = ["None", "Metadata", "Request", "RequestResponse"] as const;
+export type AuditLevel = (typeof auditLevels)[number];
 
-export const stages = ["RequestReceived", "ResponseStarted", "ResponseComplete", "Panic"] as const;
-export type Stage = (typeof stages)[number];
+export const auditStages = ["RequestReceived", "ResponseStarted", "ResponseComplete", "Panic"] as const;
+export type AuditStage = (typeof auditStages)[number];
 
-export interface Policy {
+export interface AuditPolicy {
   /** The first matching rule wins. If none matches, the level is None. */
-  readonly rules: readonly PolicyRule[];
-  readonly omitStages?: readonly Stage[];
+  readonly rules: readonly AuditPolicyRule[];
+  readonly omitStages?: readonly AuditStage[];
   readonly omitManagedFields?: boolean;
 }
 
 /** An absent or empty list matches everything. */
-export interface PolicyRule {
-  readonly level: Level;
+export interface AuditPolicyRule {
+  readonly level: AuditLevel;
   readonly users?: readonly string[];
   readonly userGroups?: readonly string[];
   readonly verbs?: readonly string[];
@@ -29,7 +29,7 @@ export interface PolicyRule {
   readonly namespaces?: readonly string[];
   readonly nonResourceURLs?: readonly string[];
   /** Added to the policy's `omitStages`. */
-  readonly omitStages?: readonly Stage[];
+  readonly omitStages?: readonly AuditStage[];
   readonly omitManagedFields?: boolean;
 }
 
@@ -42,10 +42,10 @@ export interface GroupResources {
 }
 
 const texts = { type: "array", items: { type: "string" } };
-const omitStages = { type: "array", items: { type: "string", enum: [...stages] } };
+const omitStages = { type: "array", items: { type: "string", enum: [...auditStages] } };
 const omitManagedFields = { type: "boolean" };
 
-export const policyKind: ConfigurationKind<Policy> = configurationKind<Policy>({
+export const auditPolicyConfigKind: ConfigurationKind<AuditPolicy> = configurationKind<AuditPolicy>({
   group: "audit.k8s.io",
   versions: ["v1"],
   kind: "Policy",
@@ -62,7 +62,7 @@ export const policyKind: ConfigurationKind<Policy> = configurationKind<Policy>({
           type: "object",
           required: ["level"],
           properties: {
-            level: { type: "string", enum: [...levels] },
+            level: { type: "string", enum: [...auditLevels] },
             users: texts,
             userGroups: texts,
             verbs: texts,
@@ -85,7 +85,10 @@ export const policyKind: ConfigurationKind<Policy> = configurationKind<Policy>({
   validate: ({ rules }) => rules.flatMap((rule, index) => ruleErrors(rule, `rules[${index}]`)),
 });
 
-function ruleErrors({ nonResourceURLs = [], resources = [], namespaces = [] }: PolicyRule, path: string): FieldError[] {
+function ruleErrors(
+  { nonResourceURLs = [], resources = [], namespaces = [] }: AuditPolicyRule,
+  path: string,
+): FieldError[] {
   const errors = nonResourceURLs.flatMap((url, index) => urlErrors(url, `${path}.nonResourceURLs[${index}]`));
   for (const [index, each] of resources.entries()) errors.push(...resourceErrors(each, `${path}.resources[${index}]`));
   if (nonResourceURLs.length > 0 && resources.length + namespaces.length > 0) {
@@ -118,16 +121,20 @@ function resourceErrors({ group = "", resources = [], resourceNames = [] }: Grou
 }
 
 /** How a request is logged. */
-export interface Treatment {
-  readonly level: Level;
-  readonly omitted: ReadonlySet<Stage>;
+export interface RequestAuditConfig {
+  readonly level: AuditLevel;
+  readonly omitted: ReadonlySet<AuditStage>;
   readonly omitManagedFields: boolean;
 }
 
 /** `user` is undefined if authentication has failed. `name` also comes from the field selector of a list or watch. */
-export type FindTreatment = (user: UserInfo | undefined, info: RequestInfo, name: () => string) => Treatment;
+export type AuditPolicyEvaluator = (
+  user: UserInfo | undefined,
+  info: RequestInfo,
+  name: () => string,
+) => RequestAuditConfig;
 
-export function compilePolicy(policy: Policy): FindTreatment {
+export function compileAuditPolicy(policy: AuditPolicy): AuditPolicyEvaluator {
   const rules = policy.rules.map((rule) => ({ matches: compileRule(rule), treatment: treatmentOf(policy, rule) }));
   const otherwise = treatmentOf(policy, { level: "None" });
   return (user, info, name) => {
@@ -136,7 +143,7 @@ export function compilePolicy(policy: Policy): FindTreatment {
   };
 }
 
-function treatmentOf(policy: Policy, rule: PolicyRule): Treatment {
+function treatmentOf(policy: AuditPolicy, rule: AuditPolicyRule): RequestAuditConfig {
   return {
     level: rule.level,
     omitted: new Set([...(policy.omitStages ?? []), ...(rule.omitStages ?? [])]),
@@ -147,7 +154,7 @@ function treatmentOf(policy: Policy, rule: PolicyRule): Treatment {
 type Matches = (user: UserInfo | undefined, info: RequestInfo, name: () => string) => boolean;
 
 /** Checks the verb and user first, because they rule out most requests. */
-function compileRule(rule: PolicyRule): Matches {
+function compileRule(rule: AuditPolicyRule): Matches {
   const verbs = setOf(rule.verbs);
   const users = setOf(rule.users);
   const groups = setOf(rule.userGroups);
@@ -163,7 +170,7 @@ function compileRule(rule: PolicyRule): Matches {
 const setOf = (list: readonly string[] = []): ReadonlySet<string> | undefined =>
   list.length === 0 ? undefined : new Set(list);
 
-function compileTarget({ namespaces: inNamespaces, resources = [], nonResourceURLs = [] }: PolicyRule) {
+function compileTarget({ namespaces: inNamespaces, resources = [], nonResourceURLs = [] }: AuditPolicyRule) {
   const namespaces = setOf(inNamespaces);
   if (namespaces !== undefined || resources.length > 0) {
     return (info: RequestInfo, name: () => string): boolean => {
@@ -183,11 +190,11 @@ function matchesPath(pattern: string, path: string): boolean {
 type Resource = Pick<ResourceRequestInfo, "group" | "resource" | "subresource">;
 
 /** Returns whether the policy wants to log bodies of at least some requests for the resource. */
-export function wantsBodiesOf({ rules }: Policy, resource: Resource): boolean {
+export function auditsBodiesOf({ rules }: AuditPolicy, resource: Resource): boolean {
   for (const { level, resources = [], nonResourceURLs = [], ...conditions } of rules) {
     const matching = resources.find((each) => matchesResource({ ...each, resourceNames: [] }, resource, () => ""));
     if (nonResourceURLs.length > 0 || (resources.length > 0 && matching === undefined)) continue;
-    if (levels.indexOf(level) >= levels.indexOf("Request")) return true;
+    if (auditLevels.indexOf(level) >= auditLevels.indexOf("Request")) return true;
     const { users, userGroups, verbs, namespaces } = conditions;
     // This rule matches every request for the resource, so later rules never apply.
     if (![users, userGroups, verbs, namespaces, matching?.resourceNames].some((list) => list?.length)) return false;

@@ -3,10 +3,10 @@
  */
 import type { Status } from "#api/types/meta.v1.ts";
 import type { RequestInfo } from "../request-info.ts";
-import { bounded, hasSecrets } from "./secrets.ts";
-import { type Level, levels, type Treatment } from "./policy.ts";
+import { truncateAuditText, hasSecrets } from "./secrets.ts";
+import { type AuditLevel, auditLevels, type RequestAuditConfig } from "./policy.ts";
 
-export interface NotedObject {
+export interface AuditObjectReference {
   readonly name?: string | undefined;
   readonly namespace?: string | undefined;
   readonly uid?: string | undefined;
@@ -22,12 +22,12 @@ interface Stream {
 export type ReadBody = () => unknown;
 
 export class AuditRecord {
-  readonly treatment: Treatment;
+  readonly treatment: RequestAuditConfig;
   /** The policy's level, capped at Metadata for requests whose bodies contain secrets. */
-  readonly level: Level;
+  readonly level: AuditLevel;
   readonly hasSecrets: boolean;
   readonly annotations: Record<string, string> = {};
-  object: NotedObject | undefined;
+  object: AuditObjectReference | undefined;
   requestBody: ReadBody | undefined;
   responseBody: ReadBody | undefined;
   /** The response, if it is a successful Status. */
@@ -38,25 +38,25 @@ export class AuditRecord {
   hasBody = false;
   #stream: Stream | undefined;
 
-  constructor(treatment: Treatment, info: RequestInfo) {
+  constructor(treatment: RequestAuditConfig, info: RequestInfo) {
     this.treatment = treatment;
     this.hasSecrets = hasSecrets(info);
     this.level = this.hasSecrets && treatment.level !== "None" ? "Metadata" : treatment.level;
   }
 
   /** Reports whether events are logged at `level` or higher. */
-  has(level: Level): boolean {
-    return levels.indexOf(this.level) >= levels.indexOf(level);
+  has(level: AuditLevel): boolean {
+    return auditLevels.indexOf(this.level) >= auditLevels.indexOf(level);
   }
 
   /** The first value for a key wins. */
   annotate(key: string, value: string): void {
-    this.annotations[key] ??= bounded(value);
+    this.annotations[key] ??= truncateAuditText(value);
     this.isAnnotated = true;
   }
 
   /** Notes the object in the request, or the created one. */
-  noteObject({ name, namespace, uid, resourceVersion }: NotedObject): void {
+  noteObject({ name, namespace, uid, resourceVersion }: AuditObjectReference): void {
     this.object = { name, namespace, uid, resourceVersion };
   }
 

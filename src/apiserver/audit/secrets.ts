@@ -1,6 +1,6 @@
 /** Keeps secrets out of the audit log, regardless of the policy (decision 0041). Pure. */
 import type { RequestInfo } from "../request-info.ts";
-import { type Policy, wantsBodiesOf } from "./policy.ts";
+import { type AuditPolicy, auditsBodiesOf } from "./policy.ts";
 
 /** Requests for these are logged without bodies, and without messages that could quote them. */
 const secretResources: ReadonlySet<string> = new Set([
@@ -24,10 +24,10 @@ export function hasSecrets(info: RequestInfo): boolean {
 }
 
 /** Returns the resources whose bodies the policy requests but that are withheld. */
-export function withheldResources(policy: Policy): readonly string[] {
+export function withheldResources(policy: AuditPolicy): readonly string[] {
   return [...secretResources].filter((key) => {
     const [group = "", resource = "", subresource = ""] = key.split("/");
-    return wantsBodiesOf(policy, { group, resource, subresource });
+    return auditsBodiesOf(policy, { group, resource, subresource });
   });
 }
 
@@ -39,7 +39,7 @@ const redacted = "REDACTED";
  * because only the backend knows what they mean. For a command in a container, only the executable is shown.
  */
 export function auditedUri({ pathname, search }: URL, info: RequestInfo): string {
-  if (search === "") return bounded(pathname);
+  if (search === "") return truncateAuditText(pathname);
   const isProxied = info.type === "resource" && info.subresource === "proxy";
   const parts = search.slice(1).split("&");
   const program = parts.findIndex((part) => nameOf(part) === "command");
@@ -51,7 +51,7 @@ export function auditedUri({ pathname, search }: URL, info: RequestInfo): string
     if (equals >= 0) return `${part.slice(0, equals)}=${redacted}`;
     return isProxied ? redacted : part;
   });
-  return bounded(`${pathname}?${shown.join("&")}`);
+  return truncateAuditText(`${pathname}?${shown.join("&")}`);
 }
 
 const nameOf = (part: string): string => decoded(part.split("=", 1)[0]!);
@@ -67,5 +67,5 @@ function decoded(text: string): string {
 const textMax = 8 * 1024;
 
 /** Truncates client-controlled messages, paths and names to keep events small. */
-export const bounded = (text: string, max = textMax): string =>
+export const truncateAuditText = (text: string, max = textMax): string =>
   text.length > max ? `${text.slice(0, max)}...TRUNCATED` : text;

@@ -3,14 +3,14 @@ import { exactBackoffMs, sleep, type World } from "#lib/base/index.ts";
 import type { AuditOutput } from "./buffered-backend.ts";
 
 /** POSTs JSON. Rejects if there is no response or it is not successful. */
-export type Send = (body: string) => Promise<unknown>;
+export type SendAuditBatch = (body: string) => Promise<unknown>;
 
 /** The retry count, factor and jitter match upstream's webhooks. */
 const triesMax = 5;
 const backoffFactor = 1.5;
 const jitter = 0.2;
 
-export function webhookOutput(world: World, send: Send, initialBackoffMs: number): AuditOutput {
+export function webhookOutput(world: World, send: SendAuditBatch, initialBackoffMs: number): AuditOutput {
   const backoff = { initialMs: initialBackoffMs, maxMs: Infinity, factor: backoffFactor };
   return {
     name: "webhook",

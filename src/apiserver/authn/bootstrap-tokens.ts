@@ -8,7 +8,7 @@ import { type KubeObject, parseTime } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import type { DeepReadonly } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
-import { type TokenAuthenticator, TokenError, withAuthenticated } from "./token-authenticator.ts";
+import { type TokenAuthenticator, TokenError, withAuthenticatedGroup } from "./token-authenticator.ts";
 
 export interface BootstrapTokensOptions {
   readonly findSecret: (name: string) => DeepReadonly<KubeObject> | undefined;
@@ -18,7 +18,7 @@ export interface BootstrapTokensOptions {
 
 const secretType = "bootstrap.kubernetes.io/token";
 
-export function bootstrapTokens(options: BootstrapTokensOptions): TokenAuthenticator {
+export function bootstrapTokenAuthenticator(options: BootstrapTokensOptions): TokenAuthenticator {
   const { findSecret, nowMs } = options;
   return {
     authenticate(token, audiences) {
@@ -52,7 +52,7 @@ function userOf(
     secret: field("token-secret"),
     info: {
       username: `system:bootstrap:${id}`,
-      groups: withAuthenticated(["system:bootstrappers", ...groups]),
+      groups: withAuthenticatedGroup(["system:bootstrappers", ...groups]),
     },
   };
 }

@@ -30,7 +30,7 @@ export function certificateState(
 /**
  * Returns undefined if the certificate is accepted without a lookup, which is the case for all non-node certificates.
  */
-export type IsAccepted = (user: CertificateUser) => Promise<boolean> | undefined;
+export type ClientCertificateCheck = (user: CertificateUser) => Promise<boolean> | undefined;
 
 /** See `ApiServerOptions.isAccepted`. */
 export type MemberCheck = (user: CertificateUser) => Promise<boolean | undefined> | undefined;
@@ -39,7 +39,7 @@ export type MemberCheck = (user: CertificateUser) => Promise<boolean | undefined
  * `ofMembers` checks the certificates of nodes that joined with a join token. All other nodes registered their keys
  * through a CertificateSigningRequest, and are checked against those keys.
  */
-export function certificateCheck(storage: Storage, ofMembers: MemberCheck | undefined): IsAccepted {
+export function certificateCheck(storage: Storage, ofMembers: MemberCheck | undefined): ClientCertificateCheck {
   return (user) => {
     const node = user.publicKey === undefined ? undefined : nodeNameOf(user);
     const known = ofMembers?.(user);

@@ -1,7 +1,7 @@
 /** AuthenticationConfiguration (apiserver.config.k8s.io/v1), the file of `--authentication-config`. Pure. */
 import { type FieldError, invalidValue, tooMany } from "#api/index.ts";
 import { configurationKind } from "#api/crd/index.ts";
-import { duplicates, issuerProblems, issuerSchema, type JwtIssuer } from "./jwt/issuer.ts";
+import { duplicateValueErrors, issuerProblems, issuerSchema, type JwtIssuer } from "./jwt/issuer.ts";
 
 export interface AuthenticationConfiguration {
   readonly jwt?: readonly JwtIssuer[];
@@ -49,7 +49,7 @@ export function authenticationProblems(
 ): readonly FieldError[] {
   if (jwt.length > issuersMax) return [tooMany("jwt", jwt.length, issuersMax)];
   const urls = (field: "url" | "discoveryURL") =>
-    duplicates(
+    duplicateValueErrors(
       jwt.map(({ issuer }) => issuer[field] ?? ""),
       (index) => `jwt[${index}].issuer.${field}`,
     );

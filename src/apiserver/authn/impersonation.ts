@@ -6,9 +6,9 @@
  */
 import { badRequest } from "#api/index.ts";
 import { decodeHeaderText, headerValues } from "#lib/http/index.ts";
-import { denial, type Attributes } from "../authz/attributes.ts";
+import { accessDeniedError, type Attributes } from "../authz/attributes.ts";
 import { type Authorizer } from "../authz/authorizer.ts";
-import { anonymous } from "../context.ts";
+import { anonymousUser } from "../context.ts";
 import type { UserInfo } from "../types.ts";
 
 /** Returns `user` if there are no impersonation headers. Throws Forbidden if the user may not impersonate. */
@@ -26,7 +26,7 @@ export function impersonationAttributes(headers: Headers): readonly Attributes[]
 async function become(wanted: Wanted, user: UserInfo, authorizer: Authorizer): Promise<UserInfo> {
   for (const attributes of permissionsFor(wanted)) {
     const { allowed, reason } = await authorizer.authorize(user, attributes);
-    if (!allowed) throw denial(user, attributes, reason);
+    if (!allowed) throw accessDeniedError(user, attributes, reason);
   }
   const { username, uid, extra } = wanted;
   return {
@@ -88,7 +88,7 @@ function permissionsFor({ username, uid, groups, extra }: Wanted): readonly Attr
 
 /** Adds `system:authenticated`, and the groups of service accounts when no groups are given. */
 function allGroups({ username, groups }: Wanted): readonly string[] {
-  if (username === anonymous.username) return [...new Set([...groups, ...anonymous.groups])];
+  if (username === anonymousUser.username) return [...new Set([...groups, ...anonymousUser.groups])];
   const account = groups.length === 0 ? serviceAccount(username) : undefined;
   const own = account ? ["system:serviceaccounts", `system:serviceaccounts:${account.namespace}`] : groups;
   const isComplete = own.includes("system:authenticated") || own.includes("system:unauthenticated");

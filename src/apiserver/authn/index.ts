@@ -6,14 +6,14 @@
 import { unauthorized } from "#api/index.ts";
 import { credentialIdExtra } from "#api/kubun/index.ts";
 import type { Logger } from "#lib/base/index.ts";
-import { anonymous, type RequestContext } from "../context.ts";
+import { anonymousUser, type RequestContext } from "../context.ts";
 import type { UserInfo } from "../types.ts";
 import type { AnonymousAccess } from "./configuration.ts";
-import { type Authenticated, TokenError, withAuthenticated } from "./token-authenticator.ts";
-import type { Tokens } from "./tokens.ts";
+import { type AuthenticationResult, TokenError, withAuthenticatedGroup } from "./token-authenticator.ts";
+import type { UnionTokenAuthenticator } from "./tokens.ts";
 
-export interface Credentials {
-  readonly tokens: Tokens;
+export interface Authenticators {
+  readonly tokens: UnionTokenAuthenticator;
   /** This API server's token audience. */
   readonly audience: string;
   readonly anonymous: AnonymousAccess;
@@ -21,15 +21,15 @@ export interface Credentials {
 }
 
 /** Throws or rejects with Unauthorized. Returns a promise only if another server must be called. */
-export function authenticate(credentials: Credentials, context: RequestContext): UserInfo | Promise<UserInfo> {
+export function authenticate(credentials: Authenticators, context: RequestContext): UserInfo | Promise<UserInfo> {
   const { connectionUser, request } = context;
   if (connectionUser !== undefined) return connected(connectionUser);
-  const token = tokenOf(context);
+  const token = bearerTokenOf(context);
   if (token !== undefined) return ownerOf(credentials, token, context);
   // An `authorization` header that is not a bearer token is invalid.
   const isAnonymous = !request.headers.has("authorization") && mayBeAnonymous(credentials.anonymous, context.url);
   if (!isAnonymous) throw unauthorized();
-  return anonymous;
+  return anonymousUser;
 }
 
 /**
@@ -41,7 +41,7 @@ function connected(connectionUser: NonNullable<RequestContext["connectionUser"]>
   if (user === undefined) {
     const { publicKey: _, certificate, ...rest } = connectionUser;
     const extra = certificate && { extra: { [credentialIdExtra]: [certificate.id] } };
-    user = { ...rest, groups: withAuthenticated(rest.groups), ...extra };
+    user = { ...rest, groups: withAuthenticatedGroup(rest.groups), ...extra };
     authenticated.set(connectionUser, user);
   }
   return user;
@@ -50,11 +50,11 @@ function connected(connectionUser: NonNullable<RequestContext["connectionUser"]>
 const authenticated = new WeakMap<UserInfo, UserInfo>();
 
 function ownerOf(
-  { tokens, audience, log }: Credentials,
+  { tokens, audience, log }: Authenticators,
   token: string,
   context: RequestContext,
 ): UserInfo | Promise<UserInfo> {
-  const accept = ({ user, auditAnnotation }: Authenticated): UserInfo => {
+  const accept = ({ user, auditAnnotation }: AuthenticationResult): UserInfo => {
     if (auditAnnotation) context.tokenAnnotation = auditAnnotation;
     return user;
   };
@@ -71,7 +71,7 @@ function ownerOf(
   }
 }
 
-export const tokenOf = ({ request: { headers }, mountedApi }: RequestContext): string | undefined =>
+export const bearerTokenOf = ({ request: { headers }, mountedApi }: RequestContext): string | undefined =>
   /^Bearer +(\S+)\s*$/i.exec(headers.get("authorization") ?? "")?.[1] ?? mountedApi?.tokenOf(headers);
 
 /**
@@ -85,9 +85,9 @@ const alwaysAnonymous: ReadonlySet<string> = new Set([
   "/kubun/v1/certificates",
 ]);
 
-export const isOpenPath = (path: string): boolean => alwaysAnonymous.has(path);
+export const isAnonymousPath = (path: string): boolean => alwaysAnonymous.has(path);
 
 function mayBeAnonymous({ enabled, conditions = [] }: AnonymousAccess, { pathname }: URL): boolean {
-  if (isOpenPath(pathname)) return true;
+  if (isAnonymousPath(pathname)) return true;
   return enabled && (conditions.length === 0 || conditions.some(({ path }) => path === pathname));
 }

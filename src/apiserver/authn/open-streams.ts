@@ -8,17 +8,17 @@ import type { RequestContext } from "../context.ts";
 import { exchangeOf } from "../remote-address.ts";
 import { isLongRunning } from "../request-info.ts";
 import type { CertificateUser, UserInfo } from "../types.ts";
-import { certificateState, type IsAccepted, type UserCertificates } from "./client-certificates.ts";
+import { certificateState, type ClientCertificateCheck, type UserCertificates } from "./client-certificates.ts";
 import { impersonationAttributes } from "./impersonation.ts";
-import { type Credentials, tokenOf } from "./index.ts";
-import { type Attempt, attemptOf, type Quarantine } from "./quarantine.ts";
+import { type Authenticators, bearerTokenOf } from "./index.ts";
+import { type AuthenticatedRequest, authenticatedRequestOf, type Quarantine } from "./quarantine.ts";
 import { TokenError } from "./token-authenticator.ts";
 
 export interface StreamChecks {
   readonly world: { readonly clock: Clock };
   readonly streams: OpenStreams;
-  readonly credentials: Credentials;
-  readonly isAccepted: IsAccepted;
+  readonly credentials: Authenticators;
+  readonly isAccepted: ClientCertificateCheck;
   readonly userCertificates: UserCertificates | undefined;
   readonly authorizer: Authorizer;
   readonly quarantine: Quarantine;
@@ -42,13 +42,13 @@ export function trackStream(checks: StreamChecks, context: RequestContext, isAgg
   ];
   const credential = connectionUser
     ? certificateCredential(checks, connectionUser)
-    : tokenCredential(checks, tokenOf(context), authenticatedUser);
+    : tokenCredential(checks, bearerTokenOf(context), authenticatedUser);
   // A client can resume a watch or a log with a new credential, but not a session or an upload.
   const isResumable = info.type === "resource" && (info.verb === "watch" || info.subresource === "log");
   register(checks, exchange, {
     credential,
     permissions,
-    attempt: attemptOf(context),
+    attempt: authenticatedRequestOf(context),
     endsAtExpiry: isResumable || !(isUpgradable || mountedApi),
   });
 }
@@ -62,7 +62,7 @@ function register(
   of: {
     readonly credential: StreamCredential;
     readonly permissions: readonly Permission[];
-    readonly attempt: Attempt;
+    readonly attempt: AuthenticatedRequest;
     readonly endsAtExpiry: boolean;
   },
 ): void {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { requestInfo } from "../request-info.ts";
 import type { CertificateUser } from "../types.ts";
-import { type Attempt, Quarantine } from "./quarantine.ts";
+import { type AuthenticatedRequest, Quarantine } from "./quarantine.ts";
 import { workerGroup } from "./worker-group.ts";
 
 function certificate(pem: string | undefined, username: string, ...groups: string[]) {
@@ -29,7 +29,10 @@ const unaffected = [
   token("old", "oidc:jane"),
 ];
 
-function attempt(request: string, caller: Omit<Attempt, "info" | "isImpersonating">): Attempt {
+function attempt(
+  request: string,
+  caller: Omit<AuthenticatedRequest, "info" | "isImpersonating">,
+): AuthenticatedRequest {
   const [method, path] = request.split(" ");
   return { ...caller, info: requestInfo(method!, new URL(path!, "https://api"))!, isImpersonating: false };
 }

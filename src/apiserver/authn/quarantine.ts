@@ -7,11 +7,11 @@ import { ApiError, tokenKeyIdOf } from "#api/index.ts";
 import type { RequestContext } from "../context.ts";
 import type { RequestInfo, ResourceRequestInfo } from "../request-info.ts";
 import type { CertificateUser, QuarantineControl, ReplacementKeys, UserInfo } from "../types.ts";
-import { tokenOf } from "./index.ts";
-import { workerGroup, workerOf } from "./worker-group.ts";
+import { bearerTokenOf } from "./index.ts";
+import { workerGroup, workerNameOf } from "./worker-group.ts";
 
 /** An authenticated request. */
-export interface Attempt {
+export interface AuthenticatedRequest {
   readonly info: RequestInfo;
   /** The user before impersonation. */
   readonly user: UserInfo;
@@ -21,14 +21,14 @@ export interface Attempt {
 }
 
 /** Call this after impersonation. */
-export function attemptOf(context: RequestContext): Attempt {
+export function authenticatedRequestOf(context: RequestContext): AuthenticatedRequest {
   const { info, connectionUser, user, authenticatedUser = user } = context;
   return {
     info,
     connectionUser,
     user: authenticatedUser,
     isImpersonating: user !== authenticatedUser,
-    token: tokenOf(context),
+    token: bearerTokenOf(context),
   };
 }
 
@@ -63,12 +63,12 @@ export class Quarantine implements QuarantineControl {
     return { old: having(true), new: having(false) };
   }
 
-  allows(attempt: Attempt): boolean {
+  allows(attempt: AuthenticatedRequest): boolean {
     return !this.#isOld(attempt) || isHarmless(attempt);
   }
 
   /** Like `allows`, but throws Forbidden, and records the request for `tokenUsers`. */
-  admit(attempt: Attempt): void {
+  admit(attempt: AuthenticatedRequest): void {
     const pod = podOf(attempt.user);
     const isTracked = pod !== undefined && (this.#pods.has(pod) || this.#pods.size < trackedPodsMax);
     if (isTracked) this.#pods.set(pod, this.#isOld(attempt));
@@ -85,7 +85,7 @@ export class Quarantine implements QuarantineControl {
     });
   }
 
-  #isOld({ connectionUser, token, user: { username } }: Attempt): boolean {
+  #isOld({ connectionUser, token, user: { username } }: AuthenticatedRequest): boolean {
     const keys = this.#keys;
     if (keys === undefined) return false;
     const certificate = connectionUser?.certificate;
@@ -115,7 +115,7 @@ const lockResources: ReadonlySet<string> = new Set(["leases", "events"]);
 const readablePath =
   /^\/((api|apis|openapi|openid|\.well-known|version|healthz|livez|readyz|metrics|v2)(\/|$)|kubun\/v1\/(ca|members|users|upgrade|certificates\/nodes|snapshots\/schedule)$)/;
 
-function isHarmless({ info, user, isImpersonating, connectionUser }: Attempt): boolean {
+function isHarmless({ info, user, isImpersonating, connectionUser }: AuthenticatedRequest): boolean {
   if (isImpersonating) return false;
   if (connectionUser && isWorker(connectionUser))
     return info.type === "path" || info.group !== "certificates.k8s.io" || readVerbs.has(info.verb);
@@ -135,7 +135,7 @@ const isOwnLock = ({ resource, namespace }: ResourceRequestInfo, user: UserInfo)
  * thief with both keys could add to its subject.
  */
 function isWorker({ username, groups }: CertificateUser): boolean {
-  const name = workerOf(groups);
+  const name = workerNameOf(groups);
   if (name === undefined) return false;
   const others = groups.filter((group) => group !== workerGroup(name)).join();
   return username === `system:node:${name}` ? others === "system:nodes" : others === "" && workerServices.has(username);

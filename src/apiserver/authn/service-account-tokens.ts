@@ -9,7 +9,7 @@ import { type DeepReadonly, unverifiedClaims, type World } from "#lib/base/index
 import { Cache } from "#lib/cache/index.ts";
 import type { UserInfo } from "../types.ts";
 import type { TokenSignature } from "./token-signature.ts";
-import { type Authenticated, type TokenAuthenticator, TokenError } from "./token-authenticator.ts";
+import { type AuthenticationResult, type TokenAuthenticator, TokenError } from "./token-authenticator.ts";
 
 export interface ServiceAccountTokensOptions {
   readonly world: World;
@@ -18,11 +18,11 @@ export interface ServiceAccountTokensOptions {
   /** Finds an object in the watch cache. A token is invalid once its account, pod, secret or node is deleted. */
   readonly find: (
     plural: "serviceaccounts" | "pods" | "secrets" | "nodes",
-    key: BoundKey,
+    key: BoundObjectKey,
   ) => DeepReadonly<KubeObject> | undefined;
 }
 
-export interface BoundKey {
+export interface BoundObjectKey {
   readonly namespace: string;
   readonly name: string;
 }
@@ -62,7 +62,7 @@ interface Payload {
 }
 
 /** Admission requests this odd lifetime, one hour and seven seconds, to mark automounted tokens. */
-export const automountedSeconds = 3607;
+export const automountedTokenSeconds = 3607;
 /** The real lifetime of automounted tokens, because many applications read theirs only once (KEP-1205). */
 const extendedSeconds = 365 * 24 * 3600;
 /** The longest lifetime. The tokens in `kubernetes.io/service-account-token` Secrets have it. */
@@ -112,7 +112,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     const requestedExpiry = now + expirationSeconds;
     // Other audiences may verify a token offline, and would not notice that its pod is gone.
     const isExtended =
-      pod !== undefined && expirationSeconds === automountedSeconds && audiences.every((each) => each === issuer);
+      pod !== undefined && expirationSeconds === automountedTokenSeconds && audiences.every((each) => each === issuer);
     const payload: Payload = {
       aud: audiences,
       exp: isExtended ? now + extendedSeconds : requestedExpiry,
@@ -137,7 +137,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   }
 
   /** Throws TokenError when the token is expired, for other audiences, or bound to a deleted object. */
-  authenticate(token: string, audiences: readonly string[]): Authenticated | undefined {
+  authenticate(token: string, audiences: readonly string[]): AuthenticationResult | undefined {
     const payload = this.#verifiedPayload(token);
     if (payload === undefined) {
       if (unverifiedClaims(token)?.["iss"] !== this.issuer) return undefined;
@@ -211,7 +211,7 @@ function holdsToken({ metadata, data }: Secret, token: string): boolean {
   return stored === token || (keyIdOf(stored) !== undefined && keyIdOf(stored) !== keyIdOf(token));
 }
 
-function staleAnnotation(payload: Payload, nowSeconds: number): Authenticated["auditAnnotation"] {
+function staleAnnotation(payload: Payload, nowSeconds: number): AuthenticationResult["auditAnnotation"] {
   const lateSeconds = Math.floor(nowSeconds - (payload["kubernetes.io"].warnafter ?? Infinity));
   if (lateSeconds < 0) return undefined;
   const value = `subject: ${payload.sub}, seconds after warning threshold: ${lateSeconds}`;

@@ -9,10 +9,10 @@ export interface TokenAuthenticator {
   authenticate(
     token: string,
     audiences: readonly string[],
-  ): Authenticated | undefined | Promise<Authenticated | undefined>;
+  ): AuthenticationResult | undefined | Promise<AuthenticationResult | undefined>;
 }
 
-export interface Authenticated {
+export interface AuthenticationResult {
   readonly user: UserInfo;
   /** The requested audiences that the token is valid for. */
   readonly audiences: readonly string[];
@@ -22,14 +22,14 @@ export interface Authenticated {
 const authenticatedGroup = "system:authenticated";
 
 /** Only certificates of this cluster can have groups with this prefix. They prove that a node has joined. */
-export const ownGroupPrefix = "kubun:";
+export const reservedGroupPrefix = "kubun:";
 
-export const withAuthenticated = (groups: readonly string[]): readonly string[] =>
+export const withAuthenticatedGroup = (groups: readonly string[]): readonly string[] =>
   groups.includes("system:unauthenticated") ? groups : [...new Set([...groups, authenticatedGroup])];
 
 /** Returns the groups that an externally authenticated user may keep. */
-export const foreignGroups = (groups: readonly string[]): readonly string[] =>
-  withAuthenticated(groups.filter((group) => !group.startsWith(ownGroupPrefix)));
+export const sanitizeExternalGroups = (groups: readonly string[]): readonly string[] =>
+  withAuthenticatedGroup(groups.filter((group) => !group.startsWith(reservedGroupPrefix)));
 
 /** The reason that a token is invalid. Clients see it only in a TokenReview response. */
 export class TokenError extends Error {

@@ -3,21 +3,21 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { formatCacheMetrics } from "#lib/cache/index.ts";
 import { mapValues } from "#lib/base/index.ts";
 import type { RequestContext } from "../context.ts";
-import { bootstrapTokens } from "./bootstrap-tokens.ts";
+import { bootstrapTokenAuthenticator } from "./bootstrap-tokens.ts";
 import type { AnonymousAccess } from "./configuration.ts";
 import { authenticate } from "./index.ts";
 import { type TokenAuthenticator, TokenError } from "./token-authenticator.ts";
-import { Tokens } from "./tokens.ts";
-import { webhookTokens } from "./webhook-tokens.ts";
+import { UnionTokenAuthenticator } from "./tokens.ts";
+import { webhookTokenAuthenticator } from "./webhook-tokens.ts";
 import { moveTokenToHeader } from "./websocket-token.ts";
-import { workerGroup, workerOf } from "./worker-group.ts";
+import { workerGroup, workerNameOf } from "./worker-group.ts";
 
 const ada = { user: { username: "ada", groups: ["system:authenticated"] }, audiences: ["api"] };
 const throwing = (error: Error) => () => {
   throw error;
 };
-function chain(...steps: TokenAuthenticator["authenticate"][]): Tokens {
-  const tokens = new Tokens();
+function chain(...steps: TokenAuthenticator["authenticate"][]): UnionTokenAuthenticator {
+  const tokens = new UnionTokenAuthenticator();
   tokens.use(steps.map((authenticate) => ({ authenticate })));
   return tokens;
 }
@@ -37,7 +37,7 @@ describe("the authenticator chain", () => {
     ).toBe(ada);
   });
   test("reports every rejection", async () => {
-    expect(() => new Tokens().authenticate("t", [])).toThrow("invalid bearer token");
+    expect(() => new UnionTokenAuthenticator().authenticate("t", [])).toThrow("invalid bearer token");
     expect(() => chain(first).authenticate("t", [])).toThrow(/^first$/);
     await expect(chain(first, second).authenticate("t", [])).rejects.toThrow("[first, second]");
   });
@@ -111,7 +111,7 @@ describe("a bootstrap token", () => {
       (value) => btoa(value),
     );
     const secret = { metadata: {}, type: "bootstrap.kubernetes.io/token", data, ...changes };
-    return bootstrapTokens({
+    return bootstrapTokenAuthenticator({
       findSecret: (name) => (name === "bootstrap-token-abcdef" ? secret : undefined),
       nowMs: () => Date.UTC(2026, 0, 1),
       audiences: ["api"],
@@ -183,7 +183,7 @@ describe("a token webhook", () => {
     return {
       world,
       sent,
-      webhook: webhookTokens(
+      webhook: webhookTokenAuthenticator(
         { server, version: "v1", cacheMs: 1_000 },
         { send, clock: world.clock, audiences: ["api"] },
       ),
@@ -199,7 +199,7 @@ describe("a token webhook", () => {
     "can respond to v1beta1 with the type %j",
     async (given) => {
       const send = async () => ({ ...given, status: { authenticated: true, user: { username: "ada" } } });
-      const webhook = webhookTokens(
+      const webhook = webhookTokenAuthenticator(
         { server, version: "v1beta1", cacheMs: 0 },
         { send, clock: createFakeWorld().clock, audiences: ["api"] },
       );
@@ -259,6 +259,6 @@ test.each<[Record<string, string>, Record<string, string>]>([
 
 test("a worker's group names its node", () => {
   expect(workerGroup("n1")).toBe("kubun:node:n1");
-  expect(workerOf(["a", "kubun:node:n1"])).toBe("n1");
-  expect(workerOf(["kubun:servers", "x:kubun:node:n1"])).toBeUndefined();
+  expect(workerNameOf(["a", "kubun:node:n1"])).toBe("n1");
+  expect(workerNameOf(["kubun:servers", "x:kubun:node:n1"])).toBeUndefined();
 });

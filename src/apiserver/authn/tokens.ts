@@ -3,9 +3,9 @@
  * reloaded.
  */
 import { uncheckedTokenSuffix } from "#api/kubun/index.ts";
-import { type Authenticated, type TokenAuthenticator, TokenError } from "./token-authenticator.ts";
+import { type AuthenticationResult, type TokenAuthenticator, TokenError } from "./token-authenticator.ts";
 
-export class Tokens {
+export class UnionTokenAuthenticator {
   #authenticators: readonly TokenAuthenticator[] = [];
 
   use(authenticators: readonly TokenAuthenticator[]): void {
@@ -13,7 +13,7 @@ export class Tokens {
   }
 
   /** Throws or rejects with TokenError. Returns a promise only if another server must be called. */
-  authenticate(token: string, audiences: readonly string[]): Authenticated | Promise<Authenticated> {
+  authenticate(token: string, audiences: readonly string[]): AuthenticationResult | Promise<AuthenticationResult> {
     return ask({ authenticators: this.#authenticators, token, audiences, problems: [] }, 0);
   }
 }
@@ -26,7 +26,7 @@ interface TokenLookup {
 }
 
 /** Tries the authenticators from `index` on. A token that one authenticator rejects may be valid for another. */
-function ask(lookup: TokenLookup, index: number): Authenticated | Promise<Authenticated> {
+function ask(lookup: TokenLookup, index: number): AuthenticationResult | Promise<AuthenticationResult> {
   const { authenticators, token, audiences, problems } = lookup;
   for (let at = index; at < authenticators.length; at++) {
     try {

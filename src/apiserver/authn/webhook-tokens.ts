@@ -9,19 +9,24 @@ import { type Clock, errorMessage } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
 import type { TokenWebhook } from "../access-settings.ts";
 import { reviewStatusOf, type SendReview } from "../outbound/review-server.ts";
-import { type Authenticated, type TokenAuthenticator, TokenError, foreignGroups } from "./token-authenticator.ts";
+import {
+  type AuthenticationResult,
+  type TokenAuthenticator,
+  TokenError,
+  sanitizeExternalGroups,
+} from "./token-authenticator.ts";
 
 const timeoutMs = 10_000;
 const cacheOptions = { name: "webhook-tokens", bytesMax: 16 * 1024 * 1024 };
 
 /** `audiences` lists this API server's audiences, which are assumed if the webhook returns none. */
-export function webhookTokens(
+export function webhookTokenAuthenticator(
   { server, version, cacheMs }: TokenWebhook,
   of: { readonly send: SendReview; readonly clock: Clock; readonly audiences: readonly string[] },
 ): TokenAuthenticator {
-  const answers = new LoadingCache<Authenticated | TokenError>(of.clock, cacheOptions);
+  const answers = new LoadingCache<AuthenticationResult | TokenError>(of.clock, cacheOptions);
   const type = { apiVersion: `authentication.k8s.io/${version}`, kind: "TokenReview" };
-  const review = async (token: string, audiences: readonly string[]): Promise<Authenticated | TokenError> => {
+  const review = async (token: string, audiences: readonly string[]): Promise<AuthenticationResult | TokenError> => {
     const answer = await of
       .send(server, { ...type, metadata: {}, spec: { token, audiences } }, { timeoutMs })
       .catch((error: unknown) => {
@@ -56,7 +61,7 @@ function resultOf(
   { status = {} }: TokenReview,
   wanted: readonly string[],
   implicit: readonly string[],
-): Authenticated | TokenError {
+): AuthenticationResult | TokenError {
   const { authenticated, user = {}, error, audiences = [] } = status;
   if (!authenticated) return new TokenError(error || "the webhook does not know the token");
   const accepted = wanted.filter((each) => (audiences.length > 0 ? audiences : implicit).includes(each));
@@ -64,7 +69,7 @@ function resultOf(
   const { username = "", uid, groups = [], extra } = user;
   if (username === "") return new TokenError("the webhook has named no user");
   return {
-    user: { username, groups: foreignGroups(groups), ...(uid ? { uid } : {}), ...(extra ? { extra } : {}) },
+    user: { username, groups: sanitizeExternalGroups(groups), ...(uid ? { uid } : {}), ...(extra ? { extra } : {}) },
     audiences: accepted,
   };
 }

@@ -1,6 +1,6 @@
-import { ownGroupPrefix } from "./token-authenticator.ts";
+import { reservedGroupPrefix } from "./token-authenticator.ts";
 
-const prefix = `${ownGroupPrefix}node:`;
+const prefix = `${reservedGroupPrefix}node:`;
 
 /**
  * Returns the group that a worker node's client certificates carry. Those certificates are valid for as long as the
@@ -9,5 +9,5 @@ const prefix = `${ownGroupPrefix}node:`;
 export const workerGroup = (name: string): string => prefix + name;
 
 /** Returns the worker name encoded in these groups, or undefined for other users. */
-export const workerOf = (groups: readonly string[]): string | undefined =>
+export const workerNameOf = (groups: readonly string[]): string | undefined =>
   groups.find((each) => each.startsWith(prefix))?.slice(prefix.length);

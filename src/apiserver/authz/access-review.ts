@@ -1,14 +1,14 @@
 /** Builds SubjectAccessReviews for webhooks, and the `request` variable for their match conditions. Pure. */
 import { type FieldSelector, parseFieldSelector, parseLabelSelector, type Selector } from "#api/index.ts";
-import { type Environment, kubernetesFunctions, listType, mapType, objectType, stringType } from "#api/cel/index.ts";
+import { type CelEnvironment, kubernetesFunctions, listType, mapType, objectType, stringType } from "#api/cel/index.ts";
 import type { SubjectAccessReview } from "#api/types/authorization.v1.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
 import type { Attributes, ResourceAttributes } from "./attributes.ts";
 
-export type ReviewSpec = SubjectAccessReview["spec"];
+export type AccessReviewSpec = SubjectAccessReview["spec"];
 
-export function reviewSpec({ username, uid, groups, extra }: UserInfo, attributes: Attributes): ReviewSpec {
+export function accessReviewSpec({ username, uid, groups, extra }: UserInfo, attributes: Attributes): AccessReviewSpec {
   return {
     ...(attributes.type === "path"
       ? { nonResourceAttributes: { path: attributes.path, verb: attributes.verb } }
@@ -20,7 +20,7 @@ export function reviewSpec({ username, uid, groups, extra }: UserInfo, attribute
   };
 }
 
-function resourceAttributes(attributes: ResourceAttributes): ReviewSpec["resourceAttributes"] {
+function resourceAttributes(attributes: ResourceAttributes): AccessReviewSpec["resourceAttributes"] {
   const { namespace, verb, group, version = "", name, fieldSelector = "", labelSelector = "" } = attributes;
   const [resource = "", ...subresource] = attributes.resource.split("/");
   const texts = { namespace, verb, group, version, resource, subresource: subresource.join("/"), name };
@@ -76,7 +76,7 @@ const selector = objectType("kubernetes.SelectorAttributes", {
 });
 
 /** The CEL type of `request`, a SubjectAccessReview spec. */
-export const reviewType = objectType("kubernetes.SubjectAccessReviewSpec", {
+export const accessReviewCelType = objectType("kubernetes.SubjectAccessReviewSpec", {
   resourceAttributes: objectType("kubernetes.ResourceAttributes", {
     namespace: stringType,
     verb: stringType,
@@ -95,7 +95,7 @@ export const reviewType = objectType("kubernetes.SubjectAccessReviewSpec", {
   uid: stringType,
 });
 
-export const conditionEnvironment: Environment = {
-  variables: { request: reviewType },
+export const conditionEnvironment: CelEnvironment = {
+  variables: { request: accessReviewCelType },
   functions: kubernetesFunctions,
 };

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { requestInfo } from "../request-info.ts";
-import { denial, requiredAttributes, selectedFields } from "./attributes.ts";
+import { accessDeniedError, requiredAttributes, selectedFields } from "./attributes.ts";
 
 function required(method: string, path: string) {
   const url = new URL(path, "https://api");
@@ -47,7 +47,7 @@ test("only plain equalities count as selected fields", () => {
 
 test("a denial names the user, the request and the reason", () => {
   const jane = { username: "jane", groups: [] };
-  expect(denial(jane, required("GET", "/metrics")[0]!).status).toEqual({
+  expect(accessDeniedError(jane, required("GET", "/metrics")[0]!).status).toEqual({
     kind: "Status",
     apiVersion: "v1",
     metadata: {},
@@ -57,7 +57,7 @@ test("a denial names the user, the request and the reason", () => {
     details: {},
     message: 'forbidden: User "jane" cannot get path "/metrics"',
   });
-  expect(denial(jane, required("GET", "/api/v1/namespaces/a/pods/x/log")[0]!, "why").message).toBe(
+  expect(accessDeniedError(jane, required("GET", "/api/v1/namespaces/a/pods/x/log")[0]!, "why").message).toBe(
     'pods "x" is forbidden: User "jane" cannot get resource "pods/log" in API group "" in the namespace "a": why',
   );
 });

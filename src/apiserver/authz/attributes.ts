@@ -78,7 +78,7 @@ export function selectedFields(selector: string): Record<string, string> | undef
   return equalities.length === 0 ? undefined : Object.fromEntries(equalities);
 }
 
-export function denial(user: UserInfo, attributes: Attributes, reason = ""): ApiError {
+export function accessDeniedError(user: UserInfo, attributes: Attributes, reason = ""): ApiError {
   const text = `${denialText(user, attributes)}${reason === "" ? "" : `: ${reason}`}`;
   if (attributes.type === "path") return forbiddenPath(text);
   const { group, resource, name } = attributes;

@@ -1,26 +1,31 @@
 import { expect, test } from "bun:test";
 import type { Attributes } from "./attributes.ts";
-import { type AuthorizerMode, createAuthorizer, type Deciding, type Decision } from "./authorizer.ts";
+import {
+  type AuthorizerMode,
+  createAuthorizer,
+  type MaybeAsyncDecision,
+  type AuthorizationDecision,
+} from "./authorizer.ts";
 
 const user = { username: "jane", groups: [] };
 const attributes: Attributes = { type: "path", verb: "get", path: "/x" };
 const nothing = { allowed: false, reason: "" };
 
-const mode = (answer: Deciding<Decision | undefined>): AuthorizerMode => ({
+const mode = (answer: MaybeAsyncDecision<AuthorizationDecision | undefined>): AuthorizerMode => ({
   authorize: () => answer,
   rulesFor: () => undefined,
 });
-const decide = (...answers: readonly Deciding<Decision | undefined>[]) =>
+const decide = (...answers: readonly MaybeAsyncDecision<AuthorizationDecision | undefined>[]) =>
   createAuthorizer(() => answers.map(mode)).authorize(user, attributes);
 
 test("the first mode to allow or deny wins, and later modes are not consulted", async () => {
   const unasked = {
     ...mode(undefined),
-    authorize: (): Decision => {
+    authorize: (): AuthorizationDecision => {
       throw new Error("asked");
     },
   };
-  const firstThen = (answer: Deciding<Decision>) =>
+  const firstThen = (answer: MaybeAsyncDecision<AuthorizationDecision>) =>
     createAuthorizer(() => [mode(undefined), mode(nothing), mode(answer), unasked]).authorize(user, attributes);
   for (const answer of [
     { allowed: true, reason: "yes" },

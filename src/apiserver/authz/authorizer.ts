@@ -2,7 +2,7 @@
 import type { UserInfo } from "../types.ts";
 import type { Attributes } from "./attributes.ts";
 
-export interface Decision {
+export interface AuthorizationDecision {
   readonly allowed: boolean;
   /** Appended to the Forbidden message. May be empty. */
   readonly reason: string;
@@ -13,17 +13,17 @@ export interface Decision {
 }
 
 /** A promise only if a webhook must be called. All other decisions are synchronous. */
-export type Deciding<Result = Decision> = Result | Promise<Result>;
+export type MaybeAsyncDecision<Result = AuthorizationDecision> = Result | Promise<Result>;
 
 export interface Authorizer {
-  authorize(user: UserInfo, attributes: Attributes): Deciding;
+  authorize(user: UserInfo, attributes: Attributes): MaybeAsyncDecision;
   /** Returns everything that is granted to the user in a namespace, for `auth can-i --list`. */
   rulesFor(user: UserInfo, namespace: string): GrantedRules;
 }
 
 /** Methods return undefined for users that the mode does not handle. */
 export interface AuthorizerMode {
-  authorize(user: UserInfo, attributes: Attributes): Deciding<Decision | undefined>;
+  authorize(user: UserInfo, attributes: Attributes): MaybeAsyncDecision<AuthorizationDecision | undefined>;
   rulesFor(user: UserInfo, namespace: string): GrantedRules | undefined;
 }
 
@@ -76,7 +76,7 @@ interface AccessCheck {
 }
 
 /** Consults the modes from `index` on. */
-function ask(accessCheck: AccessCheck, index: number): Deciding {
+function ask(accessCheck: AccessCheck, index: number): MaybeAsyncDecision {
   const { modes, user, attributes } = accessCheck;
   for (let at = index; at < modes.length; at++) {
     const answer = modes[at]!.authorize(user, attributes);
@@ -89,7 +89,10 @@ function ask(accessCheck: AccessCheck, index: number): Deciding {
 }
 
 /** Returns undefined if the next mode must be consulted. */
-function conclude(accessCheck: AccessCheck, answer: Decision | undefined): Decision | undefined {
+function conclude(
+  accessCheck: AccessCheck,
+  answer: AuthorizationDecision | undefined,
+): AuthorizationDecision | undefined {
   if (answer === undefined) return undefined;
   if (answer.allowed) return answer;
   if (answer.error !== undefined) accessCheck.errors.push(answer.error);
@@ -98,7 +101,7 @@ function conclude(accessCheck: AccessCheck, answer: Decision | undefined): Decis
   return undefined;
 }
 
-function withErrors({ errors }: AccessCheck, decision: Decision): Decision {
+function withErrors({ errors }: AccessCheck, decision: AuthorizationDecision): AuthorizationDecision {
   if (errors.length === 0) return decision;
   return { ...decision, error: errors.length === 1 ? errors[0]! : `[${errors.join(", ")}]` };
 }

@@ -5,7 +5,7 @@
  * @see k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac/bootstrappolicy
  */
 import { type ResourceDefinition, resources, snapshotGroup } from "#api/index.ts";
-import { foreignRequests, gatewayGroup } from "#api/kubun/index.ts";
+import { thirdPartyKeys, gatewayGroup } from "#api/kubun/index.ts";
 import type {
   ClusterRole,
   ClusterRoleBinding,
@@ -319,7 +319,7 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     rule("list watch", core, "namespaces"),
     rule("list watch", "kubun.dev", "hostclaims"),
     rule("list watch", "apiextensions.k8s.io", "customresourcedefinitions"),
-    ...foreignRequests.routePolicies.map(({ group, plural }) => rule("list watch", group, plural)),
+    ...thirdPartyKeys.routePolicies.map(({ group, plural }) => rule("list watch", group, plural)),
   ],
 };
 

@@ -3,10 +3,10 @@ import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding } from "#api/ty
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { decodeStored } from "../registry/stored.ts";
-import type { Versions } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/versions.ts";
 import { rbacGroup, RbacIndex } from "./rbac-index.ts";
 
-export function followRbac(cache: WatchCache, versions: Versions): RbacIndex {
+export function watchRbacIndex(cache: WatchCache, versions: ApiScheme): RbacIndex {
   const index = new RbacIndex();
   const follow = (resource: string, set: (entry: CacheEntry) => void, remove: (entry: CacheEntry) => void) => {
     const definition = versions.find({ group: rbacGroup, version: "v1", resource });

@@ -3,7 +3,7 @@ import type { UserInfo } from "../types.ts";
 import type { Attributes } from "./attributes.ts";
 import type { AuthorizerMode } from "./authorizer.ts";
 
-export interface Modes {
+export interface AuthorizerModes {
   /** Node and RBAC, which need no other server. */
   readonly builtIn: readonly AuthorizerMode[];
   /** In configuration order. May omit the built-in modes. */
@@ -14,8 +14,8 @@ export interface Modes {
  * For cluster components and node membership requests, the built-in modes run first, so a webhook that fails or denies
  * everything cannot block them.
  */
-export function modesFor(
-  { builtIn, configured }: Modes,
+export function authorizerModesFor(
+  { builtIn, configured }: AuthorizerModes,
   isOwnUser: (user: UserInfo) => boolean,
   user: UserInfo,
   attributes: Attributes | undefined,
@@ -39,7 +39,7 @@ const components: ReadonlySet<string> = new Set([
 ]);
 
 /** `controllers` lists the controllers' ServiceAccount names in kube-system. */
-export function ownUsers(controllers: Iterable<string>): (user: UserInfo) => boolean {
+export function systemUserMatcher(controllers: Iterable<string>): (user: UserInfo) => boolean {
   const accounts = new Set([...controllers].map((name) => `system:serviceaccount:kube-system:${name}`));
   return ({ username, groups }) =>
     components.has(username) || accounts.has(username) || groups.includes("system:nodes");

@@ -9,7 +9,7 @@ import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
 import type { Attributes, ResourceAttributes } from "./attributes.ts";
-import type { AuthorizerMode, Decision } from "./authorizer.ts";
+import type { AuthorizerMode, AuthorizationDecision } from "./authorizer.ts";
 import { nodeRules } from "./bootstrap-policy.ts";
 import { allowsName, matchesPath, matchesResource } from "./rule-match.ts";
 
@@ -18,12 +18,12 @@ export interface NodeRelations {
   /** Returns whether a pod on the node refers to the object. */
   refers(
     node: string,
-    to: { readonly plural: ReferredPlural; readonly namespace: string; readonly name: string },
+    to: { readonly plural: PodReferencedResource; readonly namespace: string; readonly name: string },
   ): boolean;
   isOnNode(node: string, pod: { readonly namespace: string; readonly name: string }): boolean;
 }
 
-export type ReferredPlural =
+export type PodReferencedResource =
   | "configmaps"
   | "persistentvolumeclaims"
   | "persistentvolumes"
@@ -58,7 +58,7 @@ export function createNodeAuthorizer(relations: NodeRelations): AuthorizerMode {
   };
 }
 
-function byRules(attributes: Attributes): Decision {
+function byRules(attributes: Attributes): AuthorizationDecision {
   const allows = (rule: PolicyRule): boolean =>
     attributes.type === "path"
       ? matchesPath(rule, attributes.verb, attributes.path)
@@ -66,10 +66,14 @@ function byRules(attributes: Attributes): Decision {
   return { allowed: nodeRules.some(allows), reason: "" };
 }
 
-const allowed: Decision = { allowed: true, reason: "" };
+const allowed: AuthorizationDecision = { allowed: true, reason: "" };
 
 /** Returns a decision, a denial reason, or undefined to defer to `nodeRules`. */
-type Check = (relations: NodeRelations, node: string, attributes: ResourceAttributes) => Decision | string | undefined;
+type Check = (
+  relations: NodeRelations,
+  node: string,
+  attributes: ResourceAttributes,
+) => AuthorizationDecision | string | undefined;
 
 const check: Check = (relations, node, attributes) => {
   const [plural = ""] = attributes.resource.split("/", 1);
@@ -82,7 +86,7 @@ const subresourceOf = ({ resource }: ResourceAttributes): string =>
 const readVerbs: ReadonlySet<string> = new Set(["get", "list", "watch"]);
 
 const readReferred =
-  (plural: ReferredPlural): Check =>
+  (plural: PodReferencedResource): Check =>
   (relations, node, attributes) => {
     if (!readVerbs.has(attributes.verb)) return "can only read resources of this type";
     if (subresourceOf(attributes) !== "") return "cannot read subresource";
@@ -91,7 +95,7 @@ const readReferred =
   };
 
 const getReferred =
-  (plural: ReferredPlural): Check =>
+  (plural: PodReferencedResource): Check =>
   (relations, node, attributes) => {
     if (attributes.verb !== "get") return "can only get individual resources of this type";
     if (subresourceOf(attributes) !== "") return "cannot get subresource";
@@ -101,9 +105,9 @@ const getReferred =
 function related(
   relations: NodeRelations,
   node: string,
-  plural: ReferredPlural,
+  plural: PodReferencedResource,
   { namespace, name }: ResourceAttributes,
-): Decision | string {
+): AuthorizationDecision | string {
   if (name === "") return "No Object name found";
   return relations.refers(node, { plural, namespace, name }) ? allowed : noRelation(node);
 }

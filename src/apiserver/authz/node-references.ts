@@ -6,18 +6,18 @@ import type { ResourceName } from "#api/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import type { AuthorizerMode } from "./authorizer.ts";
 
-export interface NamedData {
+export interface SecretOrConfigMapRef {
   readonly kind: "Secret" | "ConfigMap";
   readonly namespace: string;
   readonly name: string;
 }
 
-export type IsReferenced = (data: NamedData) => boolean;
+export type IsReferenced = (data: SecretOrConfigMapRef) => boolean;
 
 /** `list` reads the objects of one namespace from the watch cache, or those of all namespaces if it is empty. */
 export type NodeReferences = (list: (of: ResourceName, namespace: string) => readonly unknown[]) => IsReferenced;
 
-const kinds = lookupTable<NamedData["kind"]>({ secrets: "Secret", configmaps: "ConfigMap" });
+const kinds = lookupTable<SecretOrConfigMapRef["kind"]>({ secrets: "Secret", configmaps: "ConfigMap" });
 
 export const createProxyAuthorizer = (isReferenced: IsReferenced): AuthorizerMode => ({
   authorize({ username }, attributes) {

@@ -5,7 +5,7 @@ import type { ResourceSlice } from "#api/types/resource.v1.ts";
 import type { VolumeAttachment } from "#api/types/storage.v1.ts";
 import type { PodCertificateRequest } from "#api/types/certificates.v1.ts";
 import type { CacheEntry } from "../cache/entry.ts";
-import { nodeNameField, nodeNameOf } from "../cache/field-index.ts";
+import { nodeNameField, nodeNameGetter } from "../cache/field-index.ts";
 import type { ResourceCache } from "../cache/resource-cache.ts";
 import { objectKey } from "../registry/keys.ts";
 import { decodeStored } from "../registry/stored.ts";
@@ -23,9 +23,9 @@ export interface NodeRelationsSource {
   readonly certificateRequests: ResourceCache | undefined;
 }
 
-export function followNodeRelations(source: NodeRelationsSource): NodeRelations {
+export function watchNodeRelations(source: NodeRelationsSource): NodeRelations {
   const { podDefinition, pods, claims, volumes, attachments, slices, certificateRequests } = source;
-  const byNode = pods.indexBy(nodeNameField, nodeNameOf(podDefinition));
+  const byNode = pods.indexBy(nodeNameField, nodeNameGetter(podDefinition));
   const references = new WeakMap<CacheEntry, PodReferences>();
 
   const referencesOf = (entry: CacheEntry): PodReferences => {

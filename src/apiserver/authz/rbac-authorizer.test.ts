@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
 import type { PolicyRule, Subject } from "#api/types/rbac.v1.ts";
 import type { UserInfo } from "../types.ts";
-import { denial, type Attributes } from "./attributes.ts";
+import { accessDeniedError, type Attributes } from "./attributes.ts";
 import { createAuthorizer } from "./authorizer.ts";
 import { createRbacAuthorizer } from "./rbac-authorizer.ts";
 import { RbacIndex } from "./rbac-index.ts";
-import { compactRules, missingRules, ruleText } from "./rule-cover.ts";
+import { compactRules, missingRules, formatPolicyRule } from "./rule-cover.ts";
 
 /** `verb group/resource namespace name` or `verb /path`; a dash stands for nothing. */
 function attributes(text: string): Attributes {
@@ -174,18 +174,18 @@ describe("missing rules", () => {
     [["get *|pods"], ["get |*"], '{APIGroups:[""], Resources:["*"], Verbs:["get"]}'],
   ])("a holder of %p who grants %p lacks %p", (owned, wanted, missing) => {
     const rules = compactRules(missingRules(owned.map(rule), wanted.map(rule)));
-    expect(rules.map(ruleText).join("\n")).toBe(missing);
+    expect(rules.map(formatPolicyRule).join("\n")).toBe(missing);
   });
 });
 
 test("a denial names the user, the resource and the namespace", () => {
-  expect(denial(users.jane, attributes("list |pods default")).message).toBe(
+  expect(accessDeniedError(users.jane, attributes("list |pods default")).message).toBe(
     'pods is forbidden: User "jane" cannot list resource "pods" in API group "" in the namespace "default"',
   );
-  expect(denial(users.jane, attributes("get |pods default p"), "because").message).toBe(
+  expect(accessDeniedError(users.jane, attributes("get |pods default p"), "because").message).toBe(
     'pods "p" is forbidden: User "jane" cannot get resource "pods" in API group "" in the namespace "default": because',
   );
-  expect(denial(users.jane, attributes("get /metrics")).message).toBe(
+  expect(accessDeniedError(users.jane, attributes("get /metrics")).message).toBe(
     'forbidden: User "jane" cannot get path "/metrics"',
   );
 });

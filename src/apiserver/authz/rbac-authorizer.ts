@@ -5,8 +5,8 @@
  */
 import type { UserInfo } from "../types.ts";
 import type { Attributes } from "./attributes.ts";
-import type { AuthorizerMode, Decision, GrantedRules } from "./authorizer.ts";
-import { grantText, type Grant, type HeldRule, type RbacIndex } from "./rbac-index.ts";
+import type { AuthorizerMode, AuthorizationDecision, GrantedRules } from "./authorizer.ts";
+import { formatRbacGrant, type RbacGrant, type BoundPolicyRule, type RbacIndex } from "./rbac-index.ts";
 import { allowsName, matchesPath, matchesResource } from "./rule-match.ts";
 
 export function createRbacAuthorizer(index: RbacIndex): AuthorizerMode {
@@ -16,7 +16,7 @@ export function createRbacAuthorizer(index: RbacIndex): AuthorizerMode {
   };
 }
 
-function decide(index: RbacIndex, user: UserInfo, attributes: Attributes): Decision {
+function decide(index: RbacIndex, user: UserInfo, attributes: Attributes): AuthorizationDecision {
   const isPath = attributes.type === "path";
   const effectiveRules = index.effectiveRulesOf(user, isPath ? "" : attributes.namespace);
   const held = effectiveRules.rules.find(({ rule }) =>
@@ -32,16 +32,16 @@ function decide(index: RbacIndex, user: UserInfo, attributes: Attributes): Decis
 }
 
 /** Computes its reason lazily, because most callers never read it. */
-class AllowedBy implements Decision {
+class AllowedBy implements AuthorizationDecision {
   readonly allowed = true;
-  readonly #grant: Grant;
+  readonly #grant: RbacGrant;
 
-  constructor(grant: Grant) {
+  constructor(grant: RbacGrant) {
     this.#grant = grant;
   }
 
   get reason(): string {
-    return `RBAC: allowed by ${grantText(this.#grant)}`;
+    return `RBAC: allowed by ${formatRbacGrant(this.#grant)}`;
   }
 }
 
@@ -59,7 +59,7 @@ function rulesFor(index: RbacIndex, user: UserInfo, namespace: string): GrantedR
   };
 }
 
-function resourceRule({ rule }: HeldRule): GrantedRules["resourceRules"] {
+function resourceRule({ rule }: BoundPolicyRule): GrantedRules["resourceRules"] {
   const { verbs, apiGroups = [], resources = [], resourceNames = [] } = rule;
   if (resources.length === 0) return [];
   return [{ verbs, apiGroups, resources, ...(resourceNames.length === 0 ? {} : { resourceNames }) }];

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { ClusterRole, RoleBinding, Subject } from "#api/types/rbac.v1.ts";
 import type { UserInfo } from "../types.ts";
-import { createAuthorizer, type Decision } from "./authorizer.ts";
+import { createAuthorizer, type AuthorizationDecision } from "./authorizer.ts";
 import { createRbacAuthorizer } from "./rbac-authorizer.ts";
 import { RbacIndex } from "./rbac-index.ts";
 import { allowsName, matchesResource } from "./rule-match.ts";
@@ -96,7 +96,7 @@ test("the index and a model without caches agree after every change", () => {
           for (const namespace of ["", "n1", "n2"]) {
             for (const resource of ["pods", "secrets"]) {
               const asked = { verb: "get", group: "", resource, namespace, name: "x" };
-              const { allowed } = authorizer.authorize(user, { type: "resource", ...asked }) as Decision;
+              const { allowed } = authorizer.authorize(user, { type: "resource", ...asked }) as AuthorizationDecision;
               expect([user.username, namespace, resource, allowed]).toEqual([
                 user.username,
                 namespace,

@@ -9,13 +9,13 @@ import type { UserInfo } from "../types.ts";
 export const rbacGroup = "rbac.authorization.k8s.io";
 
 /** A rule and the binding that grants it. */
-export interface HeldRule {
+export interface BoundPolicyRule {
   readonly rule: PolicyRule;
-  readonly grant: Grant;
+  readonly grant: RbacGrant;
 }
 
 /** One subject of one binding. */
-export interface Grant {
+export interface RbacGrant {
   /** The binding's namespace, or empty for a ClusterRoleBinding. */
   readonly namespace: string;
   readonly bindingName: string;
@@ -26,7 +26,7 @@ export interface Grant {
 
 /** A user's rules in a namespace, cluster-wide rules first. `problems` lists missing roles. */
 export interface EffectiveRules {
-  readonly rules: readonly HeldRule[];
+  readonly rules: readonly BoundPolicyRule[];
   readonly problems: readonly string[];
 }
 
@@ -35,9 +35,9 @@ const heldRuleBytes = 40;
 export class RbacIndex {
   /** The key is `<namespace>/<name>`. ClusterRoles have no namespace. */
   readonly #roles = new Map<string, readonly PolicyRule[]>();
-  readonly #bindings = new Map<string, readonly Grant[]>();
+  readonly #bindings = new Map<string, readonly RbacGrant[]>();
   /** Grants by subject, then by binding namespace. */
-  readonly #bySubject = new Map<string, Map<string, Set<Grant>>>();
+  readonly #bySubject = new Map<string, Map<string, Set<RbacGrant>>>();
   /**
    * Keyed by namespace, user and groups, and cleared whenever a role or binding changes. Bounded, because
    * unauthenticated clients control part of the key.
@@ -68,7 +68,7 @@ export class RbacIndex {
     const { name = "", namespace = "" } = binding.metadata;
     this.deleteBinding({ namespace, name });
     const { kind: roleKind, name: roleName } = binding.roleRef;
-    const grants = (binding.subjects ?? []).map((subject): Grant => {
+    const grants = (binding.subjects ?? []).map((subject): RbacGrant => {
       return { namespace, bindingName: name, roleKind, roleName, subject };
     });
     this.#bindings.set(`${namespace}/${name}`, grants);
@@ -118,7 +118,7 @@ export class RbacIndex {
 
   #collect({ username, groups }: UserInfo, namespace: string): EffectiveRules {
     const subjects = [userKey(username), ...new Set(groups.map(groupKey))];
-    const rules: HeldRule[] = [];
+    const rules: BoundPolicyRule[] = [];
     const problems = new Set<string>();
     for (const scope of namespace === "" ? [""] : ["", namespace]) {
       const grants = subjects.flatMap((subject) => [...(this.#bySubject.get(subject)?.get(scope) ?? [])]);
@@ -131,7 +131,7 @@ export class RbacIndex {
     return { rules, problems: [...problems] };
   }
 
-  #grantsOf(subject: string, namespace: string): Set<Grant> {
+  #grantsOf(subject: string, namespace: string): Set<RbacGrant> {
     let byNamespace = this.#bySubject.get(subject);
     if (byNamespace === undefined) this.#bySubject.set(subject, (byNamespace = new Map()));
     let grants = byNamespace.get(namespace);
@@ -144,17 +144,17 @@ const userKey = (name: string): string => `user ${name}`;
 const groupKey = (name: string): string => `group ${name}`;
 
 /** A ServiceAccount is indexed by its user name. Its default namespace is that of the binding. */
-function subjectKey({ subject, namespace }: Grant): string {
+function subjectKey({ subject, namespace }: RbacGrant): string {
   if (subject.kind === "Group") return groupKey(subject.name);
   if (subject.kind !== "ServiceAccount") return userKey(subject.name);
   return userKey(`system:serviceaccount:${subject.namespace || namespace}:${subject.name}`);
 }
 
-const notFoundText = ({ roleKind, roleName }: Grant): string =>
+const notFoundText = ({ roleKind, roleName }: RbacGrant): string =>
   `${roleKind.toLowerCase()}.${rbacGroup} ${JSON.stringify(roleName)} not found`;
 
 /** Returns a text such as `ClusterRoleBinding "x" of ClusterRole "y" to Group "z"`. */
-export function grantText({ namespace, bindingName, roleKind, roleName, subject }: Grant): string {
+export function formatRbacGrant({ namespace, bindingName, roleKind, roleName, subject }: RbacGrant): string {
   const kind = namespace === "" ? "ClusterRoleBinding" : "RoleBinding";
   const binding = namespace === "" ? bindingName : `${bindingName}/${namespace}`;
   const holder = subject.kind === "ServiceAccount" ? `${subject.name}/${subject.namespace || namespace}` : subject.name;

@@ -4,10 +4,10 @@
  * @see k8s.io/component-helpers/auth/rbac/validation
  */
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
-import { allowsName, hasOrStar, hasResource, matchesPath } from "./rule-match.ts";
+import { allowsName, includesOrWildcard, hasResource, matchesPath } from "./rule-match.ts";
 
 /** Bounds a comparison, because a 1 kB rule can expand to millions of permissions. */
-export interface Budget {
+export interface RuleComparisonBudget {
   /** Remaining steps, roughly one per string comparison. If it ends below 0, the result is incomplete. */
   steps: number;
 }
@@ -19,11 +19,11 @@ export interface Budget {
 export function missingRules(
   owned: readonly PolicyRule[],
   wanted: readonly PolicyRule[],
-  budget: Budget = { steps: Infinity },
+  budget: RuleComparisonBudget = { steps: Infinity },
 ): PolicyRule[] {
   const missing: PolicyRule[] = [];
   const note = (right: PolicyRule): void => {
-    budget.steps -= stepsOfMissingByte * ruleText(right).length;
+    budget.steps -= stepsOfMissingByte * formatPolicyRule(right).length;
     missing.push(right);
   };
   /** Yields each value with the subset of `rules` that allows it. `listOf` returns the list that `allows` reads. */
@@ -42,9 +42,9 @@ export function missingRules(
   }
   for (const { apiGroups, resources, verbs, resourceNames = [], nonResourceURLs } of wanted) {
     if (budget.steps < 0) break;
-    for (const [group, ofGroup] of narrowed(owned, apiGroups, (rule) => rule.apiGroups, hasOrStar)) {
+    for (const [group, ofGroup] of narrowed(owned, apiGroups, (rule) => rule.apiGroups, includesOrWildcard)) {
       for (const [resource, ofResource] of narrowed(ofGroup, resources, (rule) => rule.resources, hasResource)) {
-        for (const [verb, ofVerb] of narrowed(ofResource, verbs, (rule) => rule.verbs, hasOrStar)) {
+        for (const [verb, ofVerb] of narrowed(ofResource, verbs, (rule) => rule.verbs, includesOrWildcard)) {
           const names = resourceNames.length > 0 ? resourceNames : [everyName];
           // The innermost loop dominates, so it neither allocates nor uses a generator.
           const cost = costOf(ofVerb, (rule) => rule.resourceNames);
@@ -59,7 +59,7 @@ export function missingRules(
         }
       }
     }
-    for (const [verb, ofVerb] of narrowed(owned, nonResourceURLs && verbs, (rule) => rule.verbs, hasOrStar)) {
+    for (const [verb, ofVerb] of narrowed(owned, nonResourceURLs && verbs, (rule) => rule.verbs, includesOrWildcard)) {
       const hasPath = (_: unknown, path: string, rule: PolicyRule) => matchesPath(rule, verb, path);
       for (const [path, covering] of narrowed(ofVerb, nonResourceURLs, (rule) => rule.nonResourceURLs, hasPath)) {
         if (covering.length === 0) note({ nonResourceURLs: [path], verbs: [verb] });
@@ -107,7 +107,7 @@ function simpleKey({ apiGroups = [], resources = [], resourceNames = [], nonReso
 }
 
 /** Returns a text such as `{APIGroups:[""], Resources:["pods"], Verbs:["get" "list"]}`, as in upstream's messages. */
-export function ruleText(rule: PolicyRule): string {
+export function formatPolicyRule(rule: PolicyRule): string {
   const parts = [
     ["APIGroups", rule.apiGroups],
     ["Resources", rule.resources],

@@ -8,7 +8,9 @@ export function matchesResource(
   { verb, group, resource }: Pick<ResourceAttributes, "verb" | "group" | "resource">,
 ): boolean {
   return (
-    hasOrStar(rule.verbs, verb) && hasOrStar(rule.apiGroups ?? [], group) && hasResource(rule.resources ?? [], resource)
+    includesOrWildcard(rule.verbs, verb) &&
+    includesOrWildcard(rule.apiGroups ?? [], group) &&
+    hasResource(rule.resources ?? [], resource)
   );
 }
 
@@ -19,7 +21,9 @@ export function allowsName(rule: PolicyRule, name: string): boolean {
 }
 
 export function matchesPath(rule: PolicyRule, verb: string, path: string): boolean {
-  return hasOrStar(rule.verbs, verb) && (rule.nonResourceURLs ?? []).some((pattern) => coversPath(pattern, path));
+  return (
+    includesOrWildcard(rule.verbs, verb) && (rule.nonResourceURLs ?? []).some((pattern) => coversPath(pattern, path))
+  );
 }
 
 /** `pattern` is a path, a prefix (`/healthz/*`) or `*`. */
@@ -29,10 +33,10 @@ function coversPath(pattern: string, path: string): boolean {
 
 /** `*` matches everything, `*\/scale` that subresource of all resources, and `pods` no subresource. */
 export function hasResource(list: readonly string[], resource: string): boolean {
-  if (hasOrStar(list, resource)) return true;
+  if (includesOrWildcard(list, resource)) return true;
   const slash = resource.indexOf("/");
   return slash >= 0 && list.includes(`*${resource.slice(slash)}`);
 }
 
-export const hasOrStar = (list: readonly string[], value: string): boolean =>
+export const includesOrWildcard = (list: readonly string[], value: string): boolean =>
   list.includes(value) || list.includes("*");

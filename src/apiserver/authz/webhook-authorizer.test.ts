@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { formatCacheMetrics } from "#lib/cache/index.ts";
-import type { AccessWebhook } from "../access-settings.ts";
-import { reviewSpec } from "./access-review.ts";
+import type { AuthorizationWebhook } from "../access-settings.ts";
+import { accessReviewSpec } from "./access-review.ts";
 import type { Attributes } from "./attributes.ts";
-import type { AuthorizerMode, Decision } from "./authorizer.ts";
-import { modesFor, ownUsers } from "./modes.ts";
+import type { AuthorizerMode, AuthorizationDecision } from "./authorizer.ts";
+import { authorizerModesFor, systemUserMatcher } from "./modes.ts";
 import { createWebhookAuthorizer } from "./webhook-authorizer.ts";
 
 const jane = { username: "jane", groups: ["dev"] };
@@ -13,7 +13,7 @@ const path = { type: "path", verb: "get", path: "/x" } as const;
 const pods = { type: "resource", verb: "list", group: "", resource: "pods", namespace: "", name: "" } as const;
 const server = { url: "https://hook", trust: {} };
 
-function start(response: object, settings: Partial<AccessWebhook> = {}) {
+function start(response: object, settings: Partial<AuthorizationWebhook> = {}) {
   const world = createFakeWorld();
   const sent: unknown[] = [];
   const mode = createWebhookAuthorizer(
@@ -81,7 +81,7 @@ test.each<[object, object]>([
     },
   ],
 ])("a request with %j is reviewed as %j", (changes, expected) => {
-  expect(reviewSpec(jane, { ...pods, ...changes }).resourceAttributes).toEqual({
+  expect(accessReviewSpec(jane, { ...pods, ...changes }).resourceAttributes).toEqual({
     verb: "list",
     resource: "pods",
     ...expected,
@@ -97,12 +97,12 @@ test.each([
   ["a", "Exists"],
   ["!a", "DoesNotExist"],
 ])("the label selector %s becomes %s", (labelSelector, operator) => {
-  expect<unknown>(reviewSpec(jane, { ...pods, labelSelector }).resourceAttributes?.labelSelector).toEqual({
+  expect<unknown>(accessReviewSpec(jane, { ...pods, labelSelector }).resourceAttributes?.labelSelector).toEqual({
     requirements: [{ key: "a", operator, values: labelSelector.includes("1") ? ["1"] : undefined }],
   });
 });
 
-test.each<[object, Partial<Decision>]>([
+test.each<[object, Partial<AuthorizationDecision>]>([
   [{}, {}],
   [{ status: { allowed: false, denied: true, reason: "no" } }, { denied: true, reason: "no" }],
   [
@@ -187,7 +187,12 @@ test("only cluster components, joins and health checks are authorized before web
   const webhook = start({}).mode;
   const rbac: AuthorizerMode = { authorize: () => undefined, rulesFor: () => undefined };
   const orderFor = (user: object, attributes?: Attributes) =>
-    modesFor({ builtIn: [rbac], configured: [webhook, rbac] }, ownUsers(["gc"]), { ...jane, ...user }, attributes);
+    authorizerModesFor(
+      { builtIn: [rbac], configured: [webhook, rbac] },
+      systemUserMatcher(["gc"]),
+      { ...jane, ...user },
+      attributes,
+    );
   for (const username of [
     "system:kube-controller-manager",
     "system:kube-scheduler",

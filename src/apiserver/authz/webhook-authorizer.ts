@@ -9,20 +9,20 @@ import { runToCompletion, compileMatchConditions, conditionsMatch, ExpressionErr
 import type { SubjectAccessReview, SubjectAccessReviewStatus } from "#api/types/authorization.v1.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
-import type { AccessWebhook } from "../access-settings.ts";
+import type { AuthorizationWebhook } from "../access-settings.ts";
 import { reviewStatusOf, type SendReview } from "../outbound/review-server.ts";
-import { conditionEnvironment, type ReviewSpec, reviewSpec, reviewType } from "./access-review.ts";
+import { conditionEnvironment, type AccessReviewSpec, accessReviewSpec, accessReviewCelType } from "./access-review.ts";
 import type { Attributes } from "./attributes.ts";
-import type { AuthorizerMode, Decision } from "./authorizer.ts";
+import type { AuthorizerMode, AuthorizationDecision } from "./authorizer.ts";
 
 const cacheOptions = { name: "webhook-decisions", bytesMax: 16 * 1024 * 1024 };
 /** Clients control request attributes, so, as upstream, decisions for longer ones are not cached. */
 const attributeLengthMax = 10_000;
 
-const noOpinion: Decision = { allowed: false, reason: "" };
+const noOpinion: AuthorizationDecision = { allowed: false, reason: "" };
 
 export function createWebhookAuthorizer(
-  webhook: AccessWebhook,
+  webhook: AuthorizationWebhook,
   { send, world }: { readonly send: SendReview; readonly world: World },
 ): AuthorizerMode {
   const { name, server, timeoutMs, version, deniesOnFailure } = webhook;
@@ -30,14 +30,14 @@ export function createWebhookAuthorizer(
   const conditions = compileMatchConditions(named, conditionEnvironment);
   const answers = new LoadingCache<SubjectAccessReviewStatus>(world.clock, cacheOptions);
   let isFailing = false;
-  const failed = (error: unknown): Decision => {
+  const failed = (error: unknown): AuthorizationDecision => {
     const why = `authorizer ${name}: ${errorMessage(error)}`;
     if (!isFailing)
       world.log.warn("failed to call an authorization webhook", { webhook: name, error: errorMessage(error) });
     isFailing = true;
     return { ...noOpinion, error: why, ...(deniesOnFailure ? { denied: true } : {}) };
   };
-  const ask = async (spec: ReviewSpec): Promise<SubjectAccessReviewStatus> => {
+  const ask = async (spec: AccessReviewSpec): Promise<SubjectAccessReviewStatus> => {
     const type = { apiVersion: `authorization.k8s.io/${version}`, kind: "SubjectAccessReview" };
     const answer = await send(server, { ...type, metadata: {}, spec: specIn(version, spec) }, { timeoutMs });
     isFailing = false;
@@ -45,9 +45,9 @@ export function createWebhookAuthorizer(
   };
   return {
     authorize(user, attributes) {
-      const spec = reviewSpec(user, attributes);
+      const spec = accessReviewSpec(user, attributes);
       try {
-        if (!runToCompletion(conditionsMatch(conditions, { request: fromJson(spec, reviewType) }, "Fail")))
+        if (!runToCompletion(conditionsMatch(conditions, { request: fromJson(spec, accessReviewCelType) }, "Fail")))
           return undefined;
       } catch (error) {
         if (error instanceof ExpressionError) return failed(error);
@@ -71,7 +71,7 @@ export function createWebhookAuthorizer(
 }
 
 /** The field `groups` has another name in v1beta1. */
-function specIn(version: string, spec: ReviewSpec): object {
+function specIn(version: string, spec: AccessReviewSpec): object {
   if (version !== "v1beta1") return spec;
   const { groups, ...rest } = spec;
   return { ...rest, group: groups };
@@ -90,7 +90,7 @@ function readAnswer(
   );
 }
 
-function decisionOf({ allowed, denied, reason = "" }: SubjectAccessReviewStatus): Decision {
+function decisionOf({ allowed, denied, reason = "" }: SubjectAccessReviewStatus): AuthorizationDecision {
   if (allowed && denied) {
     const error = "webhook subject access review returned both allow and deny response";
     return { allowed: false, denied: true, reason, error };

@@ -1,32 +1,26 @@
 /** Creates the objects that every cluster has. Idempotent: runs at each start of each API server. */
-import { cloneJson, equalJson, familyOf, isLoopbackIp } from "#lib/base/index.ts";
-import {
-  bundledDefinitions,
-  isReason,
-  localVolumeDriver,
-  type KubeObject,
-  type ResourceDefinition,
-} from "#api/index.ts";
+import { cloneJson, equalJson, ipFamilyOf, isLoopbackIp } from "#lib/base/index.ts";
+import { bundledCrds, isReason, localVolumeDriver, type KubeObject, type ResourceDefinition } from "#api/index.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Endpoints, Service } from "#api/types/core.v1.ts";
 import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
 import type { ServiceCIDR } from "#api/types/networking.v1.ts";
 import type { PriorityClass } from "#api/types/scheduling.v1.ts";
 import type { StorageClass } from "#api/types/storage.v1.ts";
-import type { Additions } from "../additions.ts";
-import { systemClasses } from "../admission/plugins/priority.ts";
+import type { ApiServerExtensions } from "../additions.ts";
+import { systemPriorityClasses } from "../admission/plugins/priority.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { BootstrapPolicy } from "../authz/bootstrap-policy.ts";
 import { bootstrapRoles } from "./roles.ts";
 import { autoUpdateAnnotation, flowSchemas, priorityLevels } from "../flow-control/bootstrap-flows.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
-import { onCopy } from "../registry/copy.ts";
-import { ownWrite, type Registry, type WriteRequest } from "../registry/registry.ts";
-import type { Versions } from "../registry/versions.ts";
+import { mutateCopy } from "../registry/copy.ts";
+import { internalWriteRequest, type Registry, type WriteRequest } from "../registry/registry.ts";
+import type { ApiScheme } from "../registry/versions.ts";
 
 export interface BootstrapOptions {
   readonly registry: Registry;
-  readonly versions: Versions;
+  readonly versions: ApiScheme;
   readonly nowMs: number;
   readonly serviceCidr: string;
   readonly clusterIp: string;
@@ -42,7 +36,7 @@ interface RolesOptions {
 const namespaces = ["default", "kube-system", "kube-public", "kube-node-lease"];
 
 export async function bootstrap(
-  options: BootstrapOptions & RolesOptions & Pick<Additions, "kinds"> & { readonly isPlain: boolean },
+  options: BootstrapOptions & RolesOptions & Pick<ApiServerExtensions, "kinds"> & { readonly isPlain: boolean },
 ): Promise<void> {
   await Promise.all(namespaces.map((name) => ensure(options, "", "namespaces", { metadata: { name } })));
   await Promise.all([
@@ -62,10 +56,10 @@ async function createKubernetesService(options: BootstrapOptions): Promise<void>
 }
 
 /** Creates the objects that an upstream cluster does not have. */
-async function createAdditions(options: BootstrapOptions & Pick<Additions, "kinds">): Promise<void> {
+async function createAdditions(options: BootstrapOptions & Pick<ApiServerExtensions, "kinds">): Promise<void> {
   await Promise.all([
     ensure(options, "storage.k8s.io", "storageclasses", cloneJson(localClass)),
-    ...[...bundledDefinitions, ...options.kinds].map((each) =>
+    ...[...bundledCrds, ...options.kinds].map((each) =>
       converge(options, "apiextensions.k8s.io", "customresourcedefinitions", each, ["spec"]),
     ),
   ]);
@@ -83,13 +77,13 @@ export async function publishEndpoints(options: BootstrapOptions): Promise<void>
 const priorityClasses: readonly PriorityClass[] = [
   {
     metadata: { name: "system-cluster-critical" },
-    value: systemClasses.get("system-cluster-critical")!,
+    value: systemPriorityClasses.get("system-cluster-critical")!,
     description:
       "Used for system critical pods that must run in the cluster, but can be moved to another node if necessary.",
   },
   {
     metadata: { name: "system-node-critical" },
-    value: systemClasses.get("system-node-critical")!,
+    value: systemPriorityClasses.get("system-node-critical")!,
     description: "Used for system critical pods that must not be moved from their current node.",
   },
 ];
@@ -126,14 +120,14 @@ function kubernetesService({ clusterIp, advertise }: BootstrapOptions): Service 
 /** Returns the addresses of the Service's IP family, without loopback addresses, which pods cannot reach. */
 function reachable({ advertise, clusterIp }: BootstrapOptions): readonly string[] {
   return advertise.addresses
-    .filter((address) => !isLoopbackIp(address) && familyOf(address) === familyOf(clusterIp))
+    .filter((address) => !isLoopbackIp(address) && ipFamilyOf(address) === ipFamilyOf(clusterIp))
     .sort();
 }
 
 function kubernetesEndpointSlice(options: BootstrapOptions): EndpointSlice {
   return {
     metadata: { name: "kubernetes", namespace: "default", labels: { "kubernetes.io/service-name": "kubernetes" } },
-    addressType: familyOf(options.clusterIp),
+    addressType: ipFamilyOf(options.clusterIp),
     endpoints: reachable(options).map((address) => ({ addresses: [address], conditions: { ready: true } })),
     ports: [{ name: "https", protocol: "TCP", port: options.advertise.port }],
   } as EndpointSlice;
@@ -183,7 +177,7 @@ async function converge(
   await options.registry.update(
     definition,
     keyOf(object),
-    onCopy((current) => {
+    mutateCopy((current) => {
       const next = current as unknown as Record<string, unknown>;
       const isManaged =
         current.metadata.annotations?.[autoUpdateAnnotation] === object.metadata.annotations?.[autoUpdateAnnotation];
@@ -204,5 +198,5 @@ function keyOf({ metadata }: KubeObject): { namespace: string; name: string } {
 }
 
 function writeRequest({ nowMs, leaderKey }: BootstrapOptions): WriteRequest {
-  return ownWrite(nowMs, leaderKey);
+  return internalWriteRequest(nowMs, leaderKey);
 }

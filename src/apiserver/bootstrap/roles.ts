@@ -10,13 +10,13 @@ import { reconciledBinding, reconciledRole } from "../authz/reconcile-roles.ts";
 import { rbacGroup } from "../authz/rbac-index.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { objectKey } from "../registry/keys.ts";
-import { onCopy } from "../registry/copy.ts";
+import { mutateCopy } from "../registry/copy.ts";
 import type { Registry, WriteRequest } from "../registry/registry.ts";
-import type { Versions } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/versions.ts";
 
 export interface BootstrapRolesOptions {
   readonly registry: Registry;
-  readonly versions: Versions;
+  readonly versions: ApiScheme;
   /** Must be synced, because any role missing from it is created. */
   readonly cache: WatchCache;
   readonly policy: BootstrapPolicy;
@@ -41,7 +41,7 @@ async function convergeRole(options: BootstrapRolesOptions, resource: string, wa
     await options.registry.update(
       definition,
       keyOf(wanted),
-      onCopy((current) => reconciledRole(current as ClusterRole, wanted) ?? current),
+      mutateCopy((current) => reconciledRole(current as ClusterRole, wanted) ?? current),
       options.request,
     );
   });

@@ -2,17 +2,17 @@
 import type { KubeObject, ResourceDefinition, ResourceName } from "#api/index.ts";
 import type { DeepReadonly } from "#lib/base/index.ts";
 import { objectKey, type ObjectKey } from "../registry/keys.ts";
-import type { Versions } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/versions.ts";
 import { convertEntries } from "./custom-conversion.ts";
-import { derivedFrom } from "./derived.ts";
+import { deriveFromCache } from "./derived.ts";
 import type { ResourceCache } from "./resource-cache.ts";
 import type { WatchCache } from "./watch-cache.ts";
 
 export class CachedObjects {
   readonly #cache: WatchCache;
-  readonly #versions: Versions;
+  readonly #versions: ApiScheme;
 
-  constructor(cache: WatchCache, versions: Versions) {
+  constructor(cache: WatchCache, versions: ApiScheme) {
     this.#cache = cache;
     this.#versions = versions;
   }
@@ -58,7 +58,7 @@ export class CachedObjects {
    */
   derived<T extends KubeObject, Derived>(of: ResourceName, derive: (objects: readonly T[]) => Derived): () => Derived {
     const resource = this.resource(of);
-    return resource === undefined ? () => derive([]) : derivedFrom(resource, derive);
+    return resource === undefined ? () => derive([]) : deriveFromCache(resource, derive);
   }
 
   /** Returns a counter that increases whenever an object of these resources changes. */

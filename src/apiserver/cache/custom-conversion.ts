@@ -7,7 +7,7 @@ import { convertCustomValues } from "../registry/custom-conversion.ts";
 import { CacheEntry, CacheEvent } from "./entry.ts";
 import type { ResourceCache } from "./resource-cache.ts";
 import type { CacheWatcher } from "./watcher-index.ts";
-import type { Trigger } from "./field-index.ts";
+import type { WatchTrigger } from "./field-index.ts";
 
 type Maybe<T> = T | Promise<T>;
 
@@ -69,7 +69,7 @@ const waitingMax = 10_000;
 
 /** Sits between the cache and one custom resource watcher, and converts events in order. */
 export class ConvertingWatcher implements CacheWatcher {
-  readonly trigger: Trigger | undefined;
+  readonly trigger: WatchTrigger | undefined;
   readonly #definition: ResourceDefinition;
   readonly #cache: ResourceCache;
   #watcher: CacheWatcher | undefined;
@@ -77,7 +77,7 @@ export class ConvertingWatcher implements CacheWatcher {
   #isBusy = false;
 
   /** Starts receiving events immediately, and buffers them until `add` provides the watcher. */
-  constructor(definition: ResourceDefinition, cache: ResourceCache, trigger: Trigger | undefined) {
+  constructor(definition: ResourceDefinition, cache: ResourceCache, trigger: WatchTrigger | undefined) {
     this.#definition = definition;
     this.#cache = cache;
     this.trigger = trigger;

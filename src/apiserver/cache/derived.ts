@@ -6,7 +6,7 @@ import type { ResourceCache } from "./resource-cache.ts";
  * Returns a function that computes a value from all objects of a resource, in key order, and caches it until one of
  * them changes.
  */
-export function derivedFrom<T extends KubeObject, Derived>(
+export function deriveFromCache<T extends KubeObject, Derived>(
   resource: ResourceCache,
   derive: (objects: readonly T[]) => Derived,
 ): () => Derived {

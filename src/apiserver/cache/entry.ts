@@ -1,9 +1,9 @@
 /** A watch cache entry: the stored bytes, plus the labels and fields for selectors, which are parsed lazily. */
-import type { KubeObject, LocalEvent, ResourceDefinition, WatchEventType } from "#api/index.ts";
+import type { KubeObject, LocalWatchEvent, ResourceDefinition, WatchEventType } from "#api/index.ts";
 import type { HistoryKeyValue } from "#store/mvcc/index.ts";
 import { textOfBinary } from "../registry/keys.ts";
 import { decodeShared } from "../registry/shortcuts/shared-objects.ts";
-import type { Stored } from "../registry/stored.ts";
+import type { StoredValue } from "../registry/stored.ts";
 
 export interface Selectable {
   /** The definition used to read the fields. A custom resource's definition can change. */
@@ -13,7 +13,7 @@ export interface Selectable {
   readonly fields: Readonly<Record<string, string>>;
 }
 
-export class CacheEntry implements Stored {
+export class CacheEntry implements StoredValue {
   readonly key: string;
   readonly namespace: string;
   readonly name: string;
@@ -67,13 +67,13 @@ export function selectableOf(definition: ResourceDefinition, object: KubeObject)
 }
 
 /** An encoded event: bytes for a connection, or the event itself for an in-process watcher. */
-export type Encoded = Uint8Array | LocalEvent;
+export type EncodedWatchEvent = Uint8Array | LocalWatchEvent;
 
 /** Encodes events for a watcher. There is one encoder for each combination of served version, form and encoding. */
 export interface EventEncoder {
   /** Encoders with equal keys produce equal results. */
   readonly key: string;
-  encode(type: WatchEventType, entry: CacheEntry): Encoded;
+  encode(type: WatchEventType, entry: CacheEntry): EncodedWatchEvent;
 }
 
 /** One change to one object. `previous` is undefined if the object is new. */
@@ -81,7 +81,7 @@ export class CacheEvent {
   readonly type: "ADDED" | "MODIFIED" | "DELETED";
   readonly entry: CacheEntry;
   readonly previous: CacheEntry | undefined;
-  #encoded: Map<string, Encoded> | undefined;
+  #encoded: Map<string, EncodedWatchEvent> | undefined;
 
   constructor(type: CacheEvent["type"], entry: CacheEntry, previous: CacheEntry | undefined) {
     this.type = type;
@@ -90,7 +90,7 @@ export class CacheEvent {
   }
 
   /** Returns the encoded event, which is cached for all watchers with the same encoder. */
-  encoded(encoder: EventEncoder, type: WatchEventType, entry: CacheEntry): Encoded {
+  encoded(encoder: EventEncoder, type: WatchEventType, entry: CacheEntry): EncodedWatchEvent {
     const key = `${type} ${encoder.key}`;
     const known = this.#encoded?.get(key);
     if (known !== undefined) return known;
@@ -109,7 +109,7 @@ export class CacheEvent {
  * Maintains derived state for a resource. Receives each existing object first, then each change before any watcher
  * does.
  */
-export interface CacheFollower {
+export interface CacheListener {
   set(entry: CacheEntry, previous: CacheEntry | undefined): void;
   delete(entry: CacheEntry): void;
   /** Followed by a `set` call for every existing object, in the same event loop turn. */

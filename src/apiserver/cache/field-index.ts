@@ -1,9 +1,9 @@
 /** Indexes objects and watchers by the value of one field. */
 import type { ResourceDefinition } from "#api/index.ts";
-import type { CacheEntry, CacheFollower } from "./entry.ts";
+import type { CacheEntry, CacheListener } from "./entry.ts";
 
 /** An equality in a selector: a single object, or `spec.nodeName` as in a kubelet's watch. */
-export interface Trigger {
+export interface WatchTrigger {
   readonly field: string;
   readonly value: string;
   /** The same for all triggers on this field. */
@@ -13,24 +13,24 @@ export interface Trigger {
 export const keyField = "key";
 export const nodeNameField = "spec.nodeName";
 
-export const keyTrigger = (key: string): Trigger => ({ field: keyField, value: key, valueOf: keyOf });
+export const keyTrigger = (key: string): WatchTrigger => ({ field: keyField, value: key, valueOf: keyOf });
 
 const keyOf = (entry: CacheEntry): string => entry.key;
-const nodeNameReaders = new WeakMap<ResourceDefinition, Trigger["valueOf"]>();
+const nodeNameReaders = new WeakMap<ResourceDefinition, WatchTrigger["valueOf"]>();
 
 /** Returns the same function for each watch of a resource. */
-export const nodeNameOf = (definition: ResourceDefinition): Trigger["valueOf"] =>
+export const nodeNameGetter = (definition: ResourceDefinition): WatchTrigger["valueOf"] =>
   nodeNameReaders.getOrInsertComputed(
     definition,
     () => (entry) => entry.selectable(definition).fields[nodeNameField] ?? "",
   );
 
 /** Indexes entries by a field's value, skipping entries where it is empty. */
-export class FieldIndex implements CacheFollower {
-  readonly #valueOf: Trigger["valueOf"];
+export class FieldIndex implements CacheListener {
+  readonly #valueOf: WatchTrigger["valueOf"];
   readonly #entries = new Map<string, Map<string, CacheEntry>>();
 
-  constructor(valueOf: Trigger["valueOf"]) {
+  constructor(valueOf: WatchTrigger["valueOf"]) {
     this.#valueOf = valueOf;
   }
 

@@ -3,7 +3,7 @@ import { resources } from "#api/index.ts";
 import { resourcePrefix } from "../registry/keys.ts";
 import { ResourceCache } from "./resource-cache.ts";
 import type { CacheWatcher } from "./watcher-index.ts";
-import { keyTrigger, nodeNameField, nodeNameOf, type Trigger } from "./field-index.ts";
+import { keyTrigger, nodeNameField, nodeNameGetter, type WatchTrigger } from "./field-index.ts";
 
 const pods = resources.find((each) => each.plural === "pods")!;
 const prefix = resourcePrefix(pods);
@@ -22,7 +22,7 @@ class Scene {
   }
 
   /** The names of the objects whose events a watcher with this trigger gets. */
-  watch(trigger: Trigger | undefined): string[] {
+  watch(trigger: WatchTrigger | undefined): string[] {
     const delivered: string[] = [];
     const watcher: CacheWatcher = {
       trigger,
@@ -34,7 +34,7 @@ class Scene {
     return delivered;
   }
 
-  candidates(trigger: Trigger, namespace = ""): string[] {
+  candidates(trigger: WatchTrigger, namespace = ""): string[] {
     return this.cache.candidates({ namespace, trigger }).map(({ name }) => name);
   }
 
@@ -51,7 +51,7 @@ class Scene {
   }
 }
 
-const onNode = (value: string): Trigger => ({ field: nodeNameField, value, valueOf: nodeNameOf(pods) });
+const onNode = (value: string): WatchTrigger => ({ field: nodeNameField, value, valueOf: nodeNameGetter(pods) });
 
 describe("a watcher with a trigger", () => {
   test("on one object gets no events of others, nor of the same name in another namespace", () => {
@@ -87,7 +87,7 @@ describe("a watcher with a trigger", () => {
   ])("selects its candidate objects when the node field is %s", (_, isIndexed, expected) => {
     const scene = new Scene();
     scene.put("d", "n1");
-    if (isIndexed) scene.cache.indexBy(nodeNameField, nodeNameOf(pods));
+    if (isIndexed) scene.cache.indexBy(nodeNameField, nodeNameGetter(pods));
     scene.put("c", "n1");
     scene.put("b", "n2");
     scene.put("b", "n1");

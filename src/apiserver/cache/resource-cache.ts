@@ -3,12 +3,12 @@
  *
  * All methods are synchronous, so every reader sees the same revision between two store callbacks.
  */
-import { Table } from "#lib/base/index.ts";
+import { CompactHashMap } from "#lib/base/index.ts";
 import { type KeyValue, OrderedIndex, type StorageEvent } from "#store/mvcc/index.ts";
 import { isUnreadable, unreadableError } from "#apiserver/encryption/index.ts";
 import { namespacePrefix, prefixEnd } from "../registry/keys.ts";
-import { CacheEntry, CacheEvent, type CacheFollower } from "./entry.ts";
-import { FieldIndex, keyField, type Trigger } from "./field-index.ts";
+import { CacheEntry, CacheEvent, type CacheListener } from "./entry.ts";
+import { FieldIndex, keyField, type WatchTrigger } from "./field-index.ts";
 import { type CacheWatcher, WatcherIndex } from "./watcher-index.ts";
 
 /** Holds a key's entry. It is mutable so that updating an object does not touch the long-lived indexes. */
@@ -28,7 +28,7 @@ const windowEventsMin = 100;
 export class ResourceCache {
   readonly prefix: string;
   readonly #windowMax: number;
-  #slots = new Table<Slot>(isOf);
+  #slots = new CompactHashMap<Slot>(isOf);
   #sorted = new OrderedIndex<Slot>();
   /** Objects whose latest value cannot be decrypted. Their last readable value, if any, stays in the cache. */
   readonly #unreadable = new Map<string, KeyValue>();
@@ -38,7 +38,7 @@ export class ResourceCache {
   #objectBytes = 0;
   /** The window holds every event after this revision. */
   #floor = 0;
-  readonly #followers: CacheFollower[] = [];
+  readonly #followers: CacheListener[] = [];
   readonly #indexes = new Map<string, FieldIndex>();
   readonly #watchers = new WatcherIndex();
 
@@ -77,7 +77,7 @@ export class ResourceCache {
 
   /** Clears the cache before a full relist. Earlier events are no longer available. */
   reset(revision: number): void {
-    this.#slots = new Table(isOf);
+    this.#slots = new CompactHashMap(isOf);
     this.#sorted = new OrderedIndex();
     this.#unreadable.clear();
     this.#window = [];
@@ -89,7 +89,7 @@ export class ResourceCache {
   }
 
   /** Followers cannot be removed. */
-  follow(follower: CacheFollower): void {
+  follow(follower: CacheListener): void {
     this.#followers.push(follower);
     for (const { entry } of this.#slots.values()) follower.set(entry, undefined);
   }
@@ -171,7 +171,7 @@ export class ResourceCache {
   }
 
   /** Indexes a field, which makes `candidates` fast for triggers on it. */
-  indexBy(field: string, valueOf: Trigger["valueOf"]): FieldIndex {
+  indexBy(field: string, valueOf: WatchTrigger["valueOf"]): FieldIndex {
     const index = new FieldIndex(valueOf);
     this.#indexes.set(field, index);
     this.follow(index);
@@ -182,7 +182,7 @@ export class ResourceCache {
    * Returns a superset of the entries that match the trigger, in key order. It includes non-matching entries if the
    * field is not indexed.
    */
-  candidates({ namespace, trigger }: { namespace: string; trigger: Trigger | undefined }): readonly CacheEntry[] {
+  candidates({ namespace, trigger }: { namespace: string; trigger: WatchTrigger | undefined }): readonly CacheEntry[] {
     if (trigger?.field === keyField) {
       const entry = this.get(trigger.value);
       return entry === undefined ? [] : [entry];

@@ -12,22 +12,22 @@ import {
   type ResourceDefinition,
   type Selector,
 } from "#api/index.ts";
-import type { Pause } from "../event-loop.ts";
+import type { YieldIfDue } from "../event-loop.ts";
 import { objectKey, resourcePrefix } from "../registry/keys.ts";
-import type { Versions } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/versions.ts";
 import { selectableOf, type CacheEntry } from "./entry.ts";
-import { keyTrigger, nodeNameField, nodeNameOf, type Trigger } from "./field-index.ts";
+import { keyTrigger, nodeNameField, nodeNameGetter, type WatchTrigger } from "./field-index.ts";
 
-export class Selection {
+export class SelectionPredicate {
   readonly definition: ResourceDefinition;
   readonly namespace: string;
   /** Set if the selection can match only one object, as with a kubelet's Secret watch or `kubectl wait`. */
   readonly key: string | undefined;
-  readonly trigger: Trigger | undefined;
+  readonly trigger: WatchTrigger | undefined;
   readonly #labels: Selector;
   readonly #fields: FieldSelector;
   /** Set if objects are stored in another version. */
-  readonly #versions: Versions | undefined;
+  readonly #versions: ApiScheme | undefined;
 
   /** Throws BadRequest for an invalid selector. */
   constructor({ definition, versions, namespace, name, parameters }: SelectionRequest) {
@@ -65,10 +65,10 @@ export class Selection {
 }
 
 /** Returns the matching entries. Yields periodically, because each entry is parsed on first use. */
-export async function select(
-  selection: Selection,
+export async function selectEntries(
+  selection: SelectionPredicate,
   entries: readonly CacheEntry[],
-  pause: Pause,
+  pause: YieldIfDue,
 ): Promise<readonly CacheEntry[]> {
   if (!selection.isFiltered) return entries;
   const selected: CacheEntry[] = [];
@@ -82,7 +82,7 @@ export async function select(
 
 export interface SelectionRequest {
   readonly definition: ResourceDefinition;
-  readonly versions: Versions;
+  readonly versions: ApiScheme;
   readonly namespace: string;
   /** Set if the path names one object. */
   readonly name: string;
@@ -102,12 +102,12 @@ function keyOfOne(definition: ResourceDefinition, fields: FieldSelector, namespa
  * Returns the most selective equality in the field selector, for use as an index lookup. A name or a node name selects
  * fewer objects than a namespace does. Only `spec.nodeName` requires parsing the object.
  */
-function triggerOf(definition: ResourceDefinition, fields: FieldSelector, namespace: string): Trigger | undefined {
+function triggerOf(definition: ResourceDefinition, fields: FieldSelector, namespace: string): WatchTrigger | undefined {
   const name = exactFieldValue(fields, "metadata.name");
   if (name !== undefined) return { field: "metadata.name", value: name, valueOf: (entry) => entry.name };
   const node = exactFieldValue(fields, nodeNameField);
   if (node !== undefined && definition.custom === undefined) {
-    return { field: nodeNameField, value: node, valueOf: nodeNameOf(definition) };
+    return { field: nodeNameField, value: node, valueOf: nodeNameGetter(definition) };
   }
   if (namespace === "") return undefined;
   return { field: "metadata.namespace", value: namespace, valueOf: (entry) => entry.namespace };

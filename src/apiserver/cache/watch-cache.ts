@@ -13,7 +13,7 @@ import { isUnreadable } from "#apiserver/encryption/index.ts";
 import { claimPrefix, prefixEnd, registryPrefix, resourcePrefix } from "../registry/keys.ts";
 import { tooLargeResourceVersion } from "../registry/errors.ts";
 import { ResourceCache } from "./resource-cache.ts";
-import type { Limits } from "../limits.ts";
+import type { ApiServerLimits } from "../limits.ts";
 
 interface Waiter {
   readonly revision: number;
@@ -32,7 +32,7 @@ const retriedKeysMax = 20;
 export class WatchCache {
   readonly #world: World;
   readonly #storage: Storage;
-  readonly #limits: Limits;
+  readonly #limits: ApiServerLimits;
   readonly #resources = new Map<string, ResourceCache>();
   #revision = 0;
   /** The cache has no events up to this revision. */
@@ -50,7 +50,7 @@ export class WatchCache {
   #failReady: (error: unknown) => void = () => {};
 
   /** `resources` lists the built-in resources. Custom resources are recognized by their keys. */
-  constructor(world: World, storage: Storage, resources: readonly ResourceDefinition[], limits: Limits) {
+  constructor(world: World, storage: Storage, resources: readonly ResourceDefinition[], limits: ApiServerLimits) {
     this.#world = world;
     this.#storage = storage;
     this.#limits = limits;

@@ -8,23 +8,23 @@
  * list of events.
  */
 import { concatBytes } from "#lib/base/index.ts";
-import type { KubeObject, LocalEvent, WatchEventType } from "#api/index.ts";
+import type { KubeObject, LocalWatchEvent, WatchEventType } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
-import { CacheEntry, type CacheEvent, type Encoded, type EventEncoder } from "./entry.ts";
+import { CacheEntry, type CacheEvent, type EncodedWatchEvent, type EventEncoder } from "./entry.ts";
 import type { ResourceCache } from "./resource-cache.ts";
 import type { CacheWatcher } from "./watcher-index.ts";
-import type { Trigger } from "./field-index.ts";
-import type { Pause } from "../event-loop.ts";
+import type { WatchTrigger } from "./field-index.ts";
+import type { YieldIfDue } from "../event-loop.ts";
 import type { WatchBacklog } from "./watch-backlog.ts";
-import type { Selection } from "./selection.ts";
+import type { SelectionPredicate } from "./selection.ts";
 
 export interface WatchEncoders {
   /** Encodes the stream's first object, which for a Table includes the column definitions. */
   readonly first: EventEncoder;
   readonly rest: EventEncoder;
-  bookmark(object: KubeObject): Encoded;
+  bookmark(object: KubeObject): EncodedWatchEvent;
   /** Encodes the last event of a stream that ends with an error. */
-  error(status: Status): Encoded;
+  error(status: Status): EncodedWatchEvent;
 }
 
 /** The start of a watch: existing objects, sent as ADDED, or the events that the client missed. */
@@ -32,7 +32,7 @@ export type WatchStart = readonly CacheEntry[] | readonly CacheEvent[];
 
 export interface WatchStreamOptions {
   readonly cache: Pick<ResourceCache, "add" | "remove">;
-  readonly selection: Selection;
+  readonly selection: SelectionPredicate;
   readonly encoders: WatchEncoders;
   /** Whether a bookmark marks the end of the initial events. */
   readonly marksInitialEnd: boolean;
@@ -46,16 +46,16 @@ export interface WatchStreamOptions {
   readonly bufferBytesMax: number;
   readonly backlog: WatchBacklog;
   /** Called while the initial events are encoded. */
-  readonly pause: Pause;
+  readonly pause: YieldIfDue;
   /** Called before large later events are sent. */
-  readonly pauseDelivery: Pause;
+  readonly pauseDelivery: YieldIfDue;
   /** Runs its argument after the current work, which determines when the reader is notified of new events. */
   readonly schedule: (wake: () => void) => void;
   readonly onClose: (why: "client" | "slow" | "ended") => void;
 }
 
 /** Bytes, or events for an in-process watcher. A stream never mixes the two. */
-export type WatchChunk = Uint8Array | readonly LocalEvent[];
+export type WatchChunk = Uint8Array | readonly LocalWatchEvent[];
 
 /** Approximate bytes per pull. A watch that has more than this buffered is lagging. */
 const chunkBytes = 256 * 1024;
@@ -68,7 +68,7 @@ const nothing: WatchStart = [];
 
 /** Is its own underlying source, which saves each watch three closures. */
 export class WatchStream implements CacheWatcher, Bun.UnderlyingSource<WatchChunk> {
-  readonly trigger: Trigger | undefined;
+  readonly trigger: WatchTrigger | undefined;
   readonly stream: ReadableStream<WatchChunk>;
   readonly #options: WatchStreamOptions;
   /** Cleared once sent, so that a long-lived watch does not retain old object versions. */
@@ -77,7 +77,7 @@ export class WatchStream implements CacheWatcher, Bun.UnderlyingSource<WatchChun
   #isFirst = true;
   #isCancelled = false;
   /** Events after the initial ones, up to `bufferBytesMax`. */
-  #buffer: Encoded[] = [];
+  #buffer: EncodedWatchEvent[] = [];
   #bufferedBytes = 0;
   #state: "open" | "ending" | "closed" = "open";
   #controller: ReadableStreamDefaultController<WatchChunk> | undefined;
@@ -167,7 +167,7 @@ export class WatchStream implements CacheWatcher, Bun.UnderlyingSource<WatchChun
     this.#push(encoders.bookmark(object));
   }
 
-  #push(event: Encoded): void {
+  #push(event: EncodedWatchEvent): void {
     this.#buffer.push(event);
     this.#bufferedBytes += sizeOf(event);
     if (this.#bufferedBytes > this.#options.bufferBytesMax) return this.#close("slow");
@@ -210,7 +210,7 @@ export class WatchStream implements CacheWatcher, Bun.UnderlyingSource<WatchChun
   }
 
   #initialChunk(): WatchChunk | undefined {
-    const events: Encoded[] = [];
+    const events: EncodedWatchEvent[] = [];
     let length = 0;
     while (this.#initialIndex < this.#initial.length && length < chunkBytes) {
       const item = this.#initial[this.#initialIndex++]!;
@@ -226,7 +226,7 @@ export class WatchStream implements CacheWatcher, Bun.UnderlyingSource<WatchChun
     return events.length === 0 ? undefined : joined(events);
   }
 
-  #initialEvent(item: CacheEntry | CacheEvent): Encoded | undefined {
+  #initialEvent(item: CacheEntry | CacheEvent): EncodedWatchEvent | undefined {
     if (item instanceof CacheEntry) return this.#encoder().encode("ADDED", item);
     const seen = this.#classify(item);
     return seen && this.#encoder().encode(seen.type, seen.entry);
@@ -258,10 +258,10 @@ export class WatchStream implements CacheWatcher, Bun.UnderlyingSource<WatchChun
 /** Estimated memory per buffered event for an in-process watcher. The object itself is shared. */
 const localEventBytes = 128;
 
-const sizeOf = (event: Encoded): number => (event instanceof Uint8Array ? event.length : localEventBytes);
+const sizeOf = (event: EncodedWatchEvent): number => (event instanceof Uint8Array ? event.length : localEventBytes);
 
 /** All events of one stream are of the same type. */
-function joined(events: readonly Encoded[]): WatchChunk {
-  if (!(events[0] instanceof Uint8Array)) return events as readonly LocalEvent[];
+function joined(events: readonly EncodedWatchEvent[]): WatchChunk {
+  if (!(events[0] instanceof Uint8Array)) return events as readonly LocalWatchEvent[];
   return events.length === 1 ? events[0] : concatBytes(events as readonly Uint8Array[]);
 }

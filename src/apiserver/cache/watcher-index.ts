@@ -1,9 +1,9 @@
 /** Finds the watchers that an event may concern, without visiting the others. */
 import type { CacheEvent } from "./entry.ts";
-import type { Trigger } from "./field-index.ts";
+import type { WatchTrigger } from "./field-index.ts";
 
 export interface CacheWatcher {
-  readonly trigger: Trigger | undefined;
+  readonly trigger: WatchTrigger | undefined;
   deliver(event: CacheEvent): void;
   /** Everything up to `revision` has been delivered. */
   bookmark(revision: number): void;
@@ -15,7 +15,7 @@ export interface CacheWatcher {
 type Watchers = CacheWatcher | Set<CacheWatcher>;
 
 interface TriggeredWatchers {
-  readonly valueOf: Trigger["valueOf"];
+  readonly valueOf: WatchTrigger["valueOf"];
   readonly byValue: Map<string, Watchers>;
 }
 

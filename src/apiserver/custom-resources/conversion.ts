@@ -2,7 +2,7 @@
 import { internalError } from "#api/index.ts";
 import type { CustomResourceConversion } from "#api/types/apiextensions.v1.ts";
 import type { World } from "#lib/base/index.ts";
-import { conversionReview, type Convert, convertedObjects } from "#api/crd/index.ts";
+import { conversionReview, type ConvertObjects, convertedObjects } from "#api/crd/index.ts";
 import type { WebhookClient } from "../outbound/webhook-client.ts";
 
 const timeoutMs = 30_000;
@@ -10,10 +10,10 @@ const timeoutMs = 30_000;
 const objectsMax = 500;
 
 /** Returns undefined for `strategy: None`, where only the apiVersion changes. */
-export function converterOf(
+export function crdConverterOf(
   conversion: CustomResourceConversion | undefined,
   { world, webhooks }: { readonly world: World; readonly webhooks: WebhookClient },
-): Convert | undefined {
+): ConvertObjects | undefined {
   const webhook = conversion?.strategy === "Webhook" ? conversion.webhook : undefined;
   if (webhook?.clientConfig === undefined) return undefined;
   const { clientConfig, conversionReviewVersions: reviewVersions } = webhook;

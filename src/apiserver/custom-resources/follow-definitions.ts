@@ -2,21 +2,21 @@
 import { isConditionTrue } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import type { World } from "#lib/base/index.ts";
-import { isBeingDeleted, resourcesOf, versionsServed } from "#api/crd/index.ts";
+import { isBeingDeleted, crdResourcesOf, versionsServed } from "#api/crd/index.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import type { WebhookClient } from "../outbound/webhook-client.ts";
 import { decodeStored } from "../registry/stored.ts";
-import type { Versions } from "../registry/versions.ts";
-import { converterOf } from "./conversion.ts";
+import type { ApiScheme } from "../registry/versions.ts";
+import { crdConverterOf } from "./conversion.ts";
 
-export interface DefinitionsSource {
+export interface CrdSource {
   readonly world: World;
   readonly cache: WatchCache;
-  readonly versions: Versions;
+  readonly versions: ApiScheme;
   readonly webhooks: WebhookClient;
 }
 
-export function followDefinitions(source: DefinitionsSource): void {
+export function watchCrds(source: CrdSource): void {
   const { cache, versions } = source;
   const definition = versions.find({
     group: "apiextensions.k8s.io",
@@ -45,9 +45,9 @@ export function followDefinitions(source: DefinitionsSource): void {
       if (served.get(entry.name) === fingerprint) return;
       served.set(entry.name, fingerprint);
       const isTerminating = () => leaving.has(entry.name);
-      const convert = converterOf(found.spec.conversion, source);
+      const convert = crdConverterOf(found.spec.conversion, source);
       const load = () => decodeStored(entry) as CustomResourceDefinition;
-      versions.replace(entry.name, resourcesOf(found, { convert, load, isTerminating }));
+      versions.replace(entry.name, crdResourcesOf(found, { convert, load, isTerminating }));
     },
     delete: (entry) => remove(entry.name),
     clear() {

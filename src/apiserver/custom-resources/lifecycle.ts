@@ -8,7 +8,7 @@ import type { LifecycleRules } from "../registry/lifecycle/rules.ts";
 
 const cleanupFinalizer = "customresourcecleanup.apiextensions.k8s.io";
 
-export const definitionLifecycle: LifecycleRules = {
+export const crdLifecycle: LifecycleRules = {
   group: "apiextensions.k8s.io",
   plural: "customresourcedefinitions",
   beforeDelete(object: KubeObject, nowMs: number) {

@@ -1,7 +1,13 @@
 import type { RequestContext } from "../context.ts";
 import { parseAccept } from "../handlers/response/negotiate.ts";
 import { jsonResponse } from "../handlers/response/responses.ts";
-import { aggregated, apiGroupList, apiVersions, type DiscoverySource, type RemoteResources } from "./documents.ts";
+import {
+  aggregatedDiscovery,
+  apiGroupList,
+  apiVersions,
+  type DiscoverySource,
+  type RemoteResources,
+} from "./documents.ts";
 
 /**
  * Serves `/api` and `/apis`: aggregated discovery for clients that accept APIGroupDiscoveryList, and otherwise the
@@ -17,7 +23,7 @@ export async function discoveryRoot(
     if (type !== "application/json" || parameters["as"] !== "APIGroupDiscoveryList") continue;
     const { g, v } = parameters;
     if (g !== "apidiscovery.k8s.io" || (v !== "v2" && v !== "v2beta1")) continue;
-    const body = `${JSON.stringify(aggregated(discovery, which, v, await of.remoteResources()))}\n`;
+    const body = `${JSON.stringify(aggregatedDiscovery(discovery, which, v, await of.remoteResources()))}\n`;
     const contentType = `application/json;g=apidiscovery.k8s.io;v=${v};as=APIGroupDiscoveryList`;
     return new Response(body, { headers: { "content-type": contentType, vary: "Accept" } });
   }

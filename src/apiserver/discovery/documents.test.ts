@@ -1,12 +1,19 @@
 import { expect, test } from "bun:test";
 import { defineResource, resources, type ResourceDefinition } from "#api/index.ts";
-import { Versions } from "../registry/versions.ts";
-import { aggregated, apiGroup, apiGroupList, apiResourceList, versionsOf, type DiscoverySource } from "./documents.ts";
+import { ApiScheme } from "../registry/versions.ts";
+import {
+  aggregatedDiscovery,
+  apiGroup,
+  apiGroupList,
+  apiResourceList,
+  prioritizedVersionsOf,
+  type DiscoverySource,
+} from "./documents.ts";
 
 const source = sourceOf(resources);
 
 function sourceOf(definitions: readonly ResourceDefinition[]): DiscoverySource {
-  return { catalogue: new Versions(definitions), serverAddress: "192.0.2.1:6443", remotes: [] };
+  return { catalogue: new ApiScheme(definitions), serverAddress: "192.0.2.1:6443", remotes: [] };
 }
 
 test("the older and the aggregated documents have the same resources", () => {
@@ -20,7 +27,7 @@ test("the older and the aggregated documents have the same resources", () => {
     versions: { version: string; resources: { resource: string; subresources?: { subresource: string }[] }[] }[];
   };
   const items = (["core", "groups"] as const).flatMap(
-    (which) => (aggregated(source, which, "v2", () => undefined) as { items: Item[] }).items,
+    (which) => (aggregatedDiscovery(source, which, "v2", () => undefined) as { items: Item[] }).items,
   );
   const modern = items.flatMap(({ metadata, versions }) =>
     versions.flatMap(({ version, resources: list }) =>
@@ -51,5 +58,5 @@ test("versions are ordered by stability, then newest first", () => {
   const list = versions.map((version) =>
     defineResource({ group: "g", version, kind: "K", plural: "ks", namespaced: true, type: "x", columns: [] }),
   );
-  expect(versionsOf(sourceOf(list), "g")).toEqual(["v10", "v2", "v1", "v2beta2", "v1beta1", "v1alpha1"]);
+  expect(prioritizedVersionsOf(sourceOf(list), "g")).toEqual(["v10", "v2", "v1", "v2beta2", "v1beta1", "v1alpha1"]);
 });

@@ -1,7 +1,7 @@
 /** Builds discovery documents: the legacy one for each group version, and the aggregated one. Pure. */
 import { compareVersions, groupVersion, type ResourceDefinition, type Subresource } from "#api/index.ts";
 import type { APIGroup, APIGroupList, APIResource, APIResourceList, APIVersions } from "#api/types/meta.v1.ts";
-import { discoveryPriorities, versionPriority, type Priority } from "../aggregation/priorities.ts";
+import { discoveryPriorities, versionPriority, type ApiServicePriority } from "../aggregation/priorities.ts";
 import { storageVersionHash } from "./storage-version-hash.ts";
 import type { APIGroupDiscovery, APIResourceDiscovery } from "#api/types/apidiscovery.v2.ts";
 
@@ -17,7 +17,7 @@ export interface DiscoverySource {
 }
 
 export interface RemoteVersion extends GroupVersion {
-  readonly priority: Priority;
+  readonly priority: ApiServicePriority;
 }
 
 /** Returns an extension server's resources, or undefined if it is unreachable. */
@@ -34,7 +34,7 @@ export function apiGroupList(source: DiscoverySource): APIGroupList {
 }
 
 export function apiGroup(source: DiscoverySource, group: string): APIGroup | undefined {
-  if (group === "" || versionsOf(source, group).length === 0) return undefined;
+  if (group === "" || prioritizedVersionsOf(source, group).length === 0) return undefined;
   return { kind: "APIGroup", apiVersion: "v1", ...groupEntry(source, group) } as APIGroup;
 }
 
@@ -49,7 +49,7 @@ export function apiResourceList(source: DiscoverySource, of: GroupVersion): APIR
 }
 
 /** Returns `/api` (core) or `/apis` (all others) in one document. */
-export function aggregated(
+export function aggregatedDiscovery(
   source: DiscoverySource,
   which: "core" | "groups",
   version: "v2" | "v2beta1",
@@ -81,7 +81,7 @@ function groupNames({ catalogue, remotes }: DiscoverySource, which: "core" | "gr
 }
 
 /** Sorts the versions by priority, then by stability and age. The first is the preferred version. */
-export function versionsOf({ catalogue, remotes }: DiscoverySource, group: string): readonly string[] {
+export function prioritizedVersionsOf({ catalogue, remotes }: DiscoverySource, group: string): readonly string[] {
   const priorities = new Map<string, number>();
   for (const each of catalogue.groups.get(group) ?? []) {
     priorities.set(each.version, versionPriority(group, each.version));
@@ -93,7 +93,10 @@ export function versionsOf({ catalogue, remotes }: DiscoverySource, group: strin
 }
 
 function groupEntry(source: DiscoverySource, group: string): APIGroup {
-  const versions = versionsOf(source, group).map((version) => ({ groupVersion: `${group}/${version}`, version }));
+  const versions = prioritizedVersionsOf(source, group).map((version) => ({
+    groupVersion: `${group}/${version}`,
+    version,
+  }));
   return { name: group, versions, preferredVersion: versions[0]! };
 }
 
@@ -158,7 +161,7 @@ function groupDiscovery(source: DiscoverySource, group: string, remoteResources:
       freshness: known === undefined ? "Stale" : "Current",
     };
   };
-  return { metadata: { name: group }, versions: versionsOf(source, group).map(versionDiscovery) };
+  return { metadata: { name: group }, versions: prioritizedVersionsOf(source, group).map(versionDiscovery) };
 }
 
 /** Converts the legacy document, which every extension server serves. */

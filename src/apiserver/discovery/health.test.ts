@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { HealthChecks, serverChecks, type StartStep } from "./health.ts";
+import { HealthChecks, serverHealthChecks, type StartStep } from "./health.ts";
 
 test("a post-start hook's health check fails until the step that does its work is complete", async () => {
   const completed = new Set<StartStep>(["cache"]);
-  const health = new HealthChecks(serverChecks({} as never, { isOpen: true, completed }));
+  const health = new HealthChecks(serverHealthChecks({} as never, { isOpen: true, completed }));
   const codeOf = async (hook: string) =>
     (await health.respond("livez", new URL("https://server/"), `poststarthook/${hook}`)).status;
   expect([await codeOf("crd-informer-synced"), await codeOf("rbac/bootstrap-roles")]).toEqual([200, 500]);

@@ -59,7 +59,7 @@ const startSteps = {
 
 export type StartStep = keyof typeof startSteps;
 
-export function serverChecks(
+export function serverHealthChecks(
   { storage, cache }: { readonly storage: Storage; readonly cache: WatchCache },
   state: { readonly isOpen: boolean; readonly completed: ReadonlySet<StartStep> },
 ): readonly HealthCheck[] {
@@ -72,7 +72,7 @@ export function serverChecks(
     { name: "ping", livez: true, check: () => undefined },
     { name: "log", livez: true, check: () => undefined },
     // Clients ask for `/readyz/etcd` and `?exclude=etcd`, whatever the store is.
-    { name: "etcd", livez: true, check: storeCheck(storage) },
+    { name: "etcd", livez: true, check: storeHealthCheck(storage) },
     { name: "informer-sync", livez: false, check: () => (cache.isReady ? undefined : "the watch cache is not filled") },
     ...(Object.keys(startSteps) as StartStep[]).flatMap((step) =>
       startSteps[step].hooks.map((hook) => stepCheck(`poststarthook/${hook}`, step)),
@@ -83,7 +83,7 @@ export function serverChecks(
 }
 
 /** Restarting cannot restore quorum, so `/livez` reads only the server's local replica. */
-export const storeCheck =
+export const storeHealthCheck =
   (storage: Storage) =>
   async (endpoint?: Endpoint): Promise<undefined> => {
     await storage.range({ key: "/registry/health", countOnly: true, serializable: endpoint === "livez" });
@@ -139,7 +139,7 @@ export class HealthChecks {
   }
 
   async #run(type: Endpoint, check: HealthCheck): Promise<string | undefined> {
-    const problem = await problemOf(check, type);
+    const problem = await healthCheckFailure(check, type);
     const { name } = check;
     const status = problem === undefined ? "success" : "error";
     this.#counts.add(1, formatLabels({ name, status, type }));
@@ -148,7 +148,10 @@ export class HealthChecks {
   }
 }
 
-export async function problemOf(check: Pick<HealthCheck, "check">, endpoint?: Endpoint): Promise<string | undefined> {
+export async function healthCheckFailure(
+  check: Pick<HealthCheck, "check">,
+  endpoint?: Endpoint,
+): Promise<string | undefined> {
   try {
     return await check.check(endpoint);
   } catch (error) {

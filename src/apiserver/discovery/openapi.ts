@@ -57,7 +57,7 @@ export function createOpenApi(
   };
 }
 
-export async function respondV2(context: RequestContext, v2: OpenApiV2, clock: Clock): Promise<Response> {
+export async function respondOpenApiV2(context: RequestContext, v2: OpenApiV2, clock: Clock): Promise<Response> {
   const form = formOf(context.request.headers.get("accept"));
   const headers = { etag: `"${v2.hash}-${form}"`, vary: "Accept" };
   if (isKnown(context, headers.etag)) return notModified(headers);

@@ -30,7 +30,7 @@ export function aesGcm(key: Uint8Array): Cipher {
     seal(plain, head, context) {
       const nonce = randomBytes(nonceBytes);
       const cipher = createCipheriv(name, key, nonce).setAAD(Buffer.from(context, "latin1"));
-      return joined(head, nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag());
+      return concatByteArrays(head, nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag());
     },
     open(sealed, context) {
       if (sealed.length < nonceBytes + tagBytes) throw new Error("the stored data is too short");
@@ -52,12 +52,12 @@ export function aesCbc(key: Uint8Array): Cipher {
     seal(plain, head) {
       const start = randomBytes(blockBytes);
       const cipher = createCipheriv(name, key, start);
-      return joined(head, start, cipher.update(plain), cipher.final());
+      return concatByteArrays(head, start, cipher.update(plain), cipher.final());
     },
     open(sealed) {
       if (sealed.length < 2 * blockBytes) throw new Error("the stored data is too short");
       const decipher = createDecipheriv(name, key, sealed.subarray(0, blockBytes));
-      return joined(decipher.update(sealed.subarray(blockBytes)), decipher.final());
+      return concatByteArrays(decipher.update(sealed.subarray(blockBytes)), decipher.final());
     },
   };
 }
@@ -93,7 +93,7 @@ export function seededGcm(seed: Uint8Array): Cipher {
         own = aesGcm(expand(seed, info));
         written = 1;
       }
-      return own.seal(plain, joined(head, info), context);
+      return own.seal(plain, concatByteArrays(head, info), context);
     },
     open(sealed, context) {
       if (sealed.length < infoBytes) throw new Error("the stored data is too short");
@@ -116,13 +116,13 @@ export function deriveKey(secret: string, purpose: string): Uint8Array {
 }
 
 /** Identifies a key without revealing it. */
-export function fingerprint(key: Uint8Array): string {
+export function keyFingerprint(key: Uint8Array): string {
   return createHash("sha256").update("kubun key\0").update(key).digest("hex").slice(0, 16);
 }
 
-export const newKey = (): Uint8Array => new Uint8Array(randomBytes(32));
+export const generateEncryptionKey = (): Uint8Array => new Uint8Array(randomBytes(32));
 
-export function joined(...parts: readonly Uint8Array[]): Uint8Array {
+export function concatByteArrays(...parts: readonly Uint8Array[]): Uint8Array {
   const whole = new Uint8Array(parts.reduce((length, part) => length + part.length, 0));
   let at = 0;
   for (const part of parts) {

@@ -4,13 +4,13 @@ import type { Cancel } from "#lib/base/index.ts";
 import type { LeaderKey, History, Storage } from "#store/mvcc/index.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
 import { encryptedHistory, encryptedStorage } from "./encrypted-storage.ts";
-import { afterRewrite, planLeader, differingServers, waitsFor } from "./key-plan.ts";
+import { keyRingAfterRewrite, planKeyRotation, differingServers, serversMissingKey } from "./key-plan.ts";
 import { ClusterKeys, type ClusterKeysOptions } from "./keys.ts";
-import { oneAtATime } from "./one-at-a-time.ts";
+import { coalesceRuns } from "./one-at-a-time.ts";
 import { ResourceTransformers, type TransformerRule } from "./resource-transformers.ts";
-import { rewriteAll, type RewriteProgress } from "./rewriter.ts";
+import { reencryptAll, type RewriteProgress } from "./rewriter.ts";
 import { type ConfigurationFile, EncryptionSettings, type KmsCheck } from "./settings.ts";
-import { identity } from "./transformer.ts";
+import { identityTransformer } from "./transformer.ts";
 import { isUnreadable } from "./unreadable.ts";
 
 export interface EncryptionOptions extends ClusterKeysOptions {
@@ -112,7 +112,7 @@ export class Encryption {
         name,
         created: createdMs,
         isWriteKey: ring?.writeKey === name,
-        missingOn: waitsFor(records, servers, name),
+        missingOn: serversMissingKey(records, servers, name),
       })),
       differing,
       isSettled:
@@ -152,7 +152,7 @@ export class Encryption {
     const { world } = this.#options;
     let isStopped = false;
     let cancelTimer: Cancel = () => {};
-    const request = oneAtATime(async () => {
+    const request = coalesceRuns(async () => {
       if (isStopped) return;
       let untilMs: number | undefined;
       try {
@@ -183,7 +183,7 @@ export class Encryption {
     const keepMs = Math.max(this.#options.keepKeysMs, keepMsMin);
     const view = await this.#keys.view();
     const { writeConfiguration } = view.own;
-    const step = planLeader({ ...view, nowMs: world.clock.now(), writeConfiguration, keepMs });
+    const step = planKeyRotation({ ...view, nowMs: world.clock.now(), writeConfiguration, keepMs });
     if (step.type === "wait") return step.untilMs;
     if (step.type !== "rewrite") {
       await this.#keys.take(step, view.records, leaderKey);
@@ -191,7 +191,7 @@ export class Encryption {
     }
     const transformers = (): ResourceTransformers => this.#transformers;
     const onProgress = (progress: RewriteProgress) => (this.#progress = { ...progress });
-    const outcome = await rewriteAll({ world, storage, transformers, leaderKey, isStopped, onProgress }).finally(
+    const outcome = await reencryptAll({ world, storage, transformers, leaderKey, isStopped, onProgress }).finally(
       () => (this.#progress = undefined),
     );
     // If the settings changed during the scan, some values may still use the previous write configuration.
@@ -200,7 +200,7 @@ export class Encryption {
     // The scan's outcome is valid only for the key ring as it was when the scan started. If a key was rotated or
     // imported since then, another scan follows.
     const found = { ...outcome, writeConfiguration, nowMs: world.clock.now(), keepMs };
-    await this.#keys.change(afterRewrite(view.records.ring!, found), view.records, leaderKey);
+    await this.#keys.change(keyRingAfterRewrite(view.records.ring!, found), view.records, leaderKey);
     return undefined;
   }
 
@@ -220,7 +220,7 @@ export class Encryption {
     const { ring } = this.#keys;
     const secrets = { group: "", resource: "secrets" };
     const isNamed = rules.some(({ resources }) => resources.some(({ group, resource }) => covers(group, resource)));
-    const own = isNamed ? [] : [{ resources: [secrets], transformers: [ring, identity] }];
+    const own = isNamed ? [] : [{ resources: [secrets], transformers: [ring, identityTransformer] }];
     const { definitions } = this.#options;
     return new ResourceTransformers([...rules, ...own], { definitions, reader: ring });
   }

@@ -4,7 +4,7 @@
  * store, or write access to it, therefore learns no key.
  */
 import { createPublicKey, diffieHellman, generateKeyPairSync, hkdfSync, type KeyObject } from "node:crypto";
-import { aesGcm, deriveKey, fingerprint } from "./ciphers.ts";
+import { aesGcm, deriveKey, keyFingerprint } from "./ciphers.ts";
 
 const none = new Uint8Array(0);
 
@@ -21,7 +21,7 @@ export class KeyExchange {
     this.publicKey = Buffer.from(publicKey.export({ format: "jwk" }).x!, "base64url").toString("base64");
     this.#privateKey = privateKey;
     this.#shared = deriveKey(sharedSecret, "kubun encryption handover");
-    this.secretName = fingerprint(this.#shared);
+    this.secretName = keyFingerprint(this.#shared);
   }
 
   /** Returns the ciphertext in base64. `context` is authenticated but not stored. */

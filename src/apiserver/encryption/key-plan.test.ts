@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
-import { formats } from "#lib/base/index.ts";
-import { afterRewrite, planLeader } from "./key-plan.ts";
-import type { RingRecord } from "./key-records.ts";
+import { formatVersions } from "#lib/base/index.ts";
+import { keyRingAfterRewrite, planKeyRotation } from "./key-plan.ts";
+import type { KeyRingRecord } from "./key-records.ts";
 
 const keepMs = 1_000;
-const ringOf = (names: readonly string[], writeKey?: string): RingRecord => ({
-  format: formats.keyRing.writes,
+const ringOf = (names: readonly string[], writeKey?: string): KeyRingRecord => ({
+  format: formatVersions.keyRing.writes,
   keys: names.map((name) => ({ name, createdMs: 0 })),
   ...(writeKey && { writeKey }),
   settled: { writeConfiguration: "w", timeMs: 0, unreadable: [] },
@@ -22,18 +22,18 @@ describe("a scan after the history retention period", () => {
   };
 
   test("retires only keys that are older than the write key", () => {
-    const { keys, retired } = afterRewrite(ringOf(["first", "second", "new"], "second"), found);
+    const { keys, retired } = keyRingAfterRewrite(ringOf(["first", "second", "new"], "second"), found);
     expect([keys.map(({ name }) => name), retired]).toEqual([["second", "new"], ["first"]]);
-    expect(afterRewrite(ringOf(["first", "second"]), found).retired).toEqual([]);
+    expect(keyRingAfterRewrite(ringOf(["first", "second"]), found).retired).toEqual([]);
   });
 
   test("keeps a key that a value needs", () => {
     const usedKeys = new Set(["first"]);
-    expect(afterRewrite(ringOf(["first", "second"], "second"), { ...found, usedKeys }).retired).toEqual([]);
+    expect(keyRingAfterRewrite(ringOf(["first", "second"], "second"), { ...found, usedKeys }).retired).toEqual([]);
   });
 
   test("restarts the retention period if it rewrote a value", () => {
-    const { retired, settled } = afterRewrite(ringOf(["first", "second"], "second"), { ...found, rewritten: 1 });
+    const { retired, settled } = keyRingAfterRewrite(ringOf(["first", "second"], "second"), { ...found, rewritten: 1 });
     expect([retired, settled?.timeMs]).toEqual([undefined, keepMs]);
   });
 });
@@ -45,7 +45,7 @@ test("the leader scans only after it has received every key that another server 
       ["m1", serverWith(...own)],
       ["m2", serverWith(...other)],
     ]);
-    return planLeader({
+    return planKeyRotation({
       records: { ring: ringOf(["imported", "present"], "present"), ringRevision: 1, servers, handovers: new Map() },
       servers: ["m1", "m2"],
       own: { name: "m1", ...serverWith(...own) },

@@ -8,18 +8,18 @@
  *
  * Each step is derived from the state in the store, so a crash between two steps loses nothing.
  */
-import { formats } from "#lib/base/index.ts";
-import { type EncryptionRecords, handoverId, type RingRecord, type ServerRecord } from "./key-records.ts";
+import { formatVersions } from "#lib/base/index.ts";
+import { type EncryptionRecords, handoverId, type KeyRingRecord, type ServerKeyRecord } from "./key-records.ts";
 
-export interface ServerView {
+export interface ServerKeyState {
   readonly records: EncryptionRecords;
   /** Names of all servers in the cluster. */
   readonly servers: readonly string[];
   /** This server. Its keys may differ from those in its stored record. */
-  readonly own: ServerRecord & { readonly name: string };
+  readonly own: ServerKeyRecord & { readonly name: string };
 }
 
-export interface ServerSteps {
+export interface ServerKeySteps {
   /** Keys to receive from the store. */
   readonly accept: readonly string[];
   /** Keys to write to the store, each addressed to one other server. */
@@ -31,7 +31,7 @@ export interface ServerSteps {
 }
 
 /** Plans the steps that every server takes, whether or not it is the leader. */
-export function planServer({ records, servers, own }: ServerView): ServerSteps {
+export function planServerKeySteps({ records, servers, own }: ServerKeyState): ServerKeySteps {
   const { ring, handovers } = records;
   const names = ring?.keys.map(({ name }) => name) ?? [];
   const isOffered = (key: string, server: string, to: string) => handovers.get(handoverId(server, key))?.to === to;
@@ -66,20 +66,24 @@ export function differingServers(
 }
 
 /** Returns the servers that have not reported having the key. */
-export function waitsFor(records: EncryptionRecords, servers: readonly string[], key: string): readonly string[] {
+export function serversMissingKey(
+  records: EncryptionRecords,
+  servers: readonly string[],
+  key: string,
+): readonly string[] {
   return servers.filter((name) => !records.servers.get(name)?.keys.includes(key));
 }
 
-export type LeaderStep =
+export type KeyRotationStep =
   | { readonly type: "makeKey" }
-  | { readonly type: "change"; readonly ring: RingRecord }
+  | { readonly type: "change"; readonly ring: KeyRingRecord }
   | { readonly type: "forgetHandovers"; readonly ids: readonly string[] }
   /** Re-encrypt every value that does not match the current write configuration. */
   | { readonly type: "rewrite" }
   /** Nothing is due before `untilMs`. */
   | { readonly type: "wait"; readonly untilMs: number };
 
-export interface LeaderView extends ServerView {
+export interface LeaderKeyState extends ServerKeyState {
   readonly nowMs: number;
   readonly writeConfiguration: string;
   /** How long to retain keys that only old versions of objects need. */
@@ -87,7 +91,7 @@ export interface LeaderView extends ServerView {
 }
 
 /** Plans the leader's next step. */
-export function planLeader(view: LeaderView): LeaderStep {
+export function planKeyRotation(view: LeaderKeyState): KeyRotationStep {
   const { records, servers, own, nowMs, writeConfiguration, keepMs } = view;
   const { ring } = records;
   const newest = ring?.keys.at(-1)?.name;
@@ -96,9 +100,9 @@ export function planLeader(view: LeaderView): LeaderStep {
     const unused = own.keys.findLast((name) => !known.includes(name));
     if (unused === undefined) return { type: "makeKey" };
     const keys = [...(ring?.keys ?? []), { name: unused, createdMs: nowMs }];
-    return { type: "change", ring: { ...(ring ?? { format: formats.keyRing.writes }), keys } };
+    return { type: "change", ring: { ...(ring ?? { format: formatVersions.keyRing.writes }), keys } };
   }
-  const isComplete = waitsFor(records, servers, newest).length === 0;
+  const isComplete = serversMissingKey(records, servers, newest).length === 0;
   if (ring.writeKey !== newest && isComplete) return { type: "change", ring: { ...ring, writeKey: newest } };
   const done = doneHandovers(view);
   if (done.length > 0) return { type: "forgetHandovers", ids: done };
@@ -121,12 +125,12 @@ export function planLeader(view: LeaderView): LeaderStep {
 /**
  * Reports whether no server has the key, as after a restore without keys or the loss of the only server that had it.
  */
-function isLost({ records, servers, own }: ServerView, key: string): boolean {
+function isLost({ records, servers, own }: ServerKeyState, key: string): boolean {
   if (own.keys.includes(key)) return false;
   return servers.every((name) => name === own.name || records.servers.get(name)?.keys.includes(key) === false);
 }
 
-function isOnOtherServer({ records, servers, own }: ServerView, key: string): boolean {
+function isOnOtherServer({ records, servers, own }: ServerKeyState, key: string): boolean {
   return servers.some((name) => name !== own.name && records.servers.get(name)?.keys.includes(key));
 }
 
@@ -134,7 +138,7 @@ function isOnOtherServer({ records, servers, own }: ServerView, key: string): bo
  * Returns the handovers (store records that carry a key to one server) that are no longer needed, because the key has
  * arrived or the server has left.
  */
-function doneHandovers({ records, servers }: ServerView): readonly string[] {
+function doneHandovers({ records, servers }: ServerKeyState): readonly string[] {
   const awaited = new Set(
     servers.flatMap((server) => {
       const { keys = [] } = records.servers.get(server) ?? {};
@@ -149,11 +153,11 @@ function doneHandovers({ records, servers }: ServerView): readonly string[] {
  * Returns the ring with the imported keys `names` added for decryption only. Clears `settled`, so that all values are
  * scanned again.
  */
-export function withImported(
-  ring: RingRecord | undefined,
+export function withImportedKeys(
+  ring: KeyRingRecord | undefined,
   names: readonly string[],
   nowMs: number,
-): RingRecord | undefined {
+): KeyRingRecord | undefined {
   if (ring === undefined) return undefined;
   const { settled: _, ...others } = ring;
   const unknown = names.filter((name) => !ring.keys.some((key) => key.name === name));
@@ -172,8 +176,8 @@ const retiredMax = 100;
  * `keepMs`; until then, in-flight writes and the history may still use them. A key newer than the write key belongs to
  * a rotation that has not taken effect yet.
  */
-export function afterRewrite(
-  ring: RingRecord,
+export function keyRingAfterRewrite(
+  ring: KeyRingRecord,
   found: {
     readonly writeConfiguration: string;
     readonly nowMs: number;
@@ -183,7 +187,7 @@ export function afterRewrite(
     readonly unreadable: readonly string[];
     readonly usedKeys: ReadonlySet<string>;
   },
-): RingRecord {
+): KeyRingRecord {
   const { writeConfiguration, nowMs, keepMs, rewritten, unreadable, usedKeys } = found;
   const settled = { writeConfiguration, timeMs: nowMs, unreadable };
   const isFirst = ring.settled?.writeConfiguration !== writeConfiguration;

@@ -6,7 +6,7 @@ import * as v from "valibot";
 import { decodeJson, decodeVersionedJson, type Infer } from "#lib/base/schema/index.ts";
 
 export const encryptionPrefix = "/kubun/encryption/";
-export const ringKey = `${encryptionPrefix}ring`;
+export const keyRingStoreKey = `${encryptionPrefix}ring`;
 const serverPrefix = `${encryptionPrefix}servers/`;
 const handoverPrefix = `${encryptionPrefix}handover/`;
 export const serverRecordKey = (name: string): string => serverPrefix + name;
@@ -28,7 +28,7 @@ const settledSchema = v.object({
   /** Store keys of the first values that could not be decrypted and were left unchanged. */
   unreadable: v.array(v.string()),
 });
-export type Settled = Infer<typeof settledSchema>;
+export type CompletedRewrite = Infer<typeof settledSchema>;
 
 const ringRecordSchema = v.object({
   format: v.number(),
@@ -41,7 +41,7 @@ const ringRecordSchema = v.object({
   /** Keys that no value needs anymore. Servers delete them. */
   retired: v.optional(v.array(v.string())),
 });
-export type RingRecord = Infer<typeof ringRecordSchema>;
+export type KeyRingRecord = Infer<typeof ringRecordSchema>;
 
 /** The keys and settings of one server. */
 const serverRecordSchema = v.object({
@@ -52,7 +52,7 @@ const serverRecordSchema = v.object({
   /** See `ResourceTransformers.writeConfiguration`. */
   writeConfiguration: v.string(),
 });
-export type ServerRecord = Infer<typeof serverRecordSchema>;
+export type ServerKeyRecord = Infer<typeof serverRecordSchema>;
 
 const handoverRecordSchema = v.object({
   /** `from` and `to` are the public keys of the sender and the recipient. */
@@ -65,15 +65,15 @@ export type HandoverRecord = Infer<typeof handoverRecordSchema>;
 
 /** Everything under `encryptionPrefix`, read at one revision. */
 export interface EncryptionRecords {
-  readonly ring: RingRecord | undefined;
+  readonly ring: KeyRingRecord | undefined;
   /** Revision of `ring`, the precondition for the next change. 0 if there is no ring. */
   readonly ringRevision: number;
-  readonly servers: ReadonlyMap<string, ServerRecord>;
+  readonly servers: ReadonlyMap<string, ServerKeyRecord>;
   /** Keyed by `handoverId`. */
   readonly handovers: ReadonlyMap<string, HandoverRecord>;
 }
 
-export function decodeRecords(
+export function decodeEncryptionRecords(
   kvs: readonly { readonly key: string; readonly value: Uint8Array; readonly modRevision: number }[],
 ): EncryptionRecords {
   const below = <S extends v.GenericSchema>(prefix: string, schema: S): ReadonlyMap<string, Infer<S>> =>
@@ -82,15 +82,15 @@ export function decodeRecords(
         .filter(({ key }) => key.startsWith(prefix))
         .map(({ key, value }) => [key.slice(prefix.length), decodeJson(schema, value, key)]),
     );
-  const ring = kvs.find(({ key }) => key === ringKey);
+  const ring = kvs.find(({ key }) => key === keyRingStoreKey);
   return {
-    ring: ring && decodeVersionedJson("keyRing", ringRecordSchema, ring.value, ringKey),
+    ring: ring && decodeVersionedJson("keyRing", ringRecordSchema, ring.value, keyRingStoreKey),
     ringRevision: ring?.modRevision ?? 0,
     servers: below(serverPrefix, serverRecordSchema),
     handovers: below(handoverPrefix, handoverRecordSchema),
   };
 }
 
-export function encodeRecord(record: unknown): Uint8Array {
+export function encodeEncryptionRecord(record: unknown): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(record));
 }

@@ -3,7 +3,7 @@
  * store has only their names (`key-records.ts`).
  */
 import { type Cipher, seededGcm } from "./ciphers.ts";
-import { bytesOf, startsWith, type Transformer } from "./transformer.ts";
+import { utf8BytesOf, hasBytePrefix, type Transformer } from "./transformer.ts";
 
 export interface DataKey {
   readonly name: string;
@@ -13,14 +13,14 @@ export interface DataKey {
 const prefix = "k8s:enc:kubun:v1:";
 
 /** A snapshot of the ring. */
-export interface RingState {
+export interface KeyRingState {
   readonly keys: readonly DataKey[];
   /** Undefined until all servers can decrypt. Until then, values are stored unencrypted. */
   readonly writeKey: string | undefined;
 }
 
 export class KeyRing implements Transformer {
-  readonly prefix = bytesOf(prefix);
+  readonly prefix = utf8BytesOf(prefix);
   readonly #reload: () => Promise<void>;
   #ciphers: ReadonlyMap<string, { readonly head: Uint8Array; readonly cipher: Cipher }> = new Map();
   #writeKey: string | undefined;
@@ -30,12 +30,12 @@ export class KeyRing implements Transformer {
     this.#reload = reload;
   }
 
-  set({ keys, writeKey }: RingState): void {
+  set({ keys, writeKey }: KeyRingState): void {
     const known = this.#ciphers;
     this.#ciphers = new Map(
       keys.map(({ name, seed }) => [
         name,
-        known.get(name) ?? { head: bytesOf(`${prefix}${name}:`), cipher: seededGcm(seed) },
+        known.get(name) ?? { head: utf8BytesOf(`${prefix}${name}:`), cipher: seededGcm(seed) },
       ]),
     );
     this.#writeKey = writeKey;
@@ -66,12 +66,12 @@ export class KeyRing implements Transformer {
 
   isStale(value: Uint8Array): boolean {
     if (this.#writeKey === undefined) return false;
-    return !startsWith(value, this.prefix) || nameIn(value) !== this.#writeKey;
+    return !hasBytePrefix(value, this.prefix) || nameIn(value) !== this.#writeKey;
   }
 
   /** Returns the name of the key that encrypted `value`, or undefined if this ring did not encrypt it. */
   static keyOf(value: Uint8Array): string | undefined {
-    return startsWith(value, bytesOf(prefix)) ? nameIn(value) : undefined;
+    return hasBytePrefix(value, utf8BytesOf(prefix)) ? nameIn(value) : undefined;
   }
 }
 

@@ -10,32 +10,32 @@
  *
  * `close` moves from any state to `closed`. A failed run is retried after `retryMs` and does not change the state.
  */
-import { type Cancel, formats, type World } from "#lib/base/index.ts";
+import { type Cancel, formatVersions, type World } from "#lib/base/index.ts";
 import { type LeaderKey, type Op, type Storage, txnAsLeader, type WatchHandle } from "#store/mvcc/index.ts";
-import { fingerprint, newKey } from "./ciphers.ts";
+import { keyFingerprint, generateEncryptionKey } from "./ciphers.ts";
 import { KeyExchange } from "./key-exchange.ts";
 import {
-  type LeaderStep,
-  planLeader,
-  planServer,
-  withImported,
-  type ServerSteps,
-  type ServerView,
+  type KeyRotationStep,
+  planKeyRotation,
+  planServerKeySteps,
+  withImportedKeys,
+  type ServerKeySteps,
+  type ServerKeyState,
 } from "./key-plan.ts";
 import {
-  decodeRecords,
-  encodeRecord,
+  decodeEncryptionRecords,
+  encodeEncryptionRecord,
   encryptionPrefix,
   type EncryptionRecords,
   handoverId,
   handoverKey,
   type HandoverRecord,
-  ringKey,
-  type RingRecord,
+  keyRingStoreKey,
+  type KeyRingRecord,
   serverRecordKey,
 } from "./key-records.ts";
 import { type DataKey, KeyRing } from "./key-ring.ts";
-import { oneAtATime } from "./one-at-a-time.ts";
+import { coalesceRuns } from "./one-at-a-time.ts";
 
 /** The keys on this server's disk, oldest first. `write` is durable when it returns. */
 export interface KeyFile {
@@ -79,7 +79,7 @@ export class ClusterKeys {
   /** Keys being imported. They stay on disk even if the ring still lists them as retired. */
   readonly #imports = new Set<readonly string[]>();
   #state: State = { type: "starting" };
-  readonly #request = oneAtATime(() => this.#run());
+  readonly #request = coalesceRuns(() => this.#run());
   #cancelRetry: Cancel | undefined;
   readonly #listeners = new Set<() => void>();
 
@@ -105,7 +105,7 @@ export class ClusterKeys {
       for (let tries = 0; tries < writeTriesMax; tries++) {
         await this.#reconcile();
         const view = await this.view();
-        const step = planLeader({ ...view, nowMs: this.#now(), writeConfiguration: "", keepMs: 0 });
+        const step = planKeyRotation({ ...view, nowMs: this.#now(), writeConfiguration: "", keepMs: 0 });
         if (step.type === "rewrite" || step.type === "wait") break;
         await this.take(step, view.records, undefined);
       }
@@ -141,7 +141,7 @@ export class ClusterKeys {
   repairFile(): boolean {
     let saved: readonly string[] = [];
     try {
-      saved = this.#options.file.read().map((seed) => fingerprint(seed));
+      saved = this.#options.file.read().map((seed) => keyFingerprint(seed));
     } catch (error) {
       this.#options.world.log.warn("failed to read the key file", { error });
     }
@@ -156,7 +156,7 @@ export class ClusterKeys {
     return () => void this.#listeners.delete(listener);
   }
 
-  async view(): Promise<ServerView> {
+  async view(): Promise<ServerKeyState> {
     await this.refresh();
     return this.#view(await this.#options.servers());
   }
@@ -168,7 +168,7 @@ export class ClusterKeys {
     // Ignore an out-of-order response, which would restore a previous write key.
     if (revision < this.#revision) return;
     this.#revision = revision;
-    this.#records = decodeRecords(kvs);
+    this.#records = decodeEncryptionRecords(kvs);
     this.#updateRing();
   }
 
@@ -178,7 +178,7 @@ export class ClusterKeys {
     for (let tries = 0; tries < writeTriesMax; tries++) {
       await this.refresh();
       const records = this.#records;
-      const ring = records.ring ?? { format: formats.keyRing.writes, keys: [] };
+      const ring = records.ring ?? { format: formatVersions.keyRing.writes, keys: [] };
       // The leader may have added this key to the ring already, because a leader that needs a new key takes any unused
       // key from its own disk.
       if (ring.keys.some((key) => key.name === name)) return name;
@@ -203,7 +203,7 @@ export class ClusterKeys {
       for (let tries = 0; tries < writeTriesMax; tries++) {
         await this.refresh();
         const records = this.#records;
-        const ring = withImported(records.ring, names, this.#now());
+        const ring = withImportedKeys(records.ring, names, this.#now());
         if (ring === undefined || (await this.change(ring, records, undefined))) return names;
       }
       throw new Error(contention);
@@ -215,7 +215,7 @@ export class ClusterKeys {
   /**
    * Executes a leader step other than `rewrite` and `wait`. `basis` holds the records that the step was planned from.
    */
-  async take(step: LeaderStep, basis: EncryptionRecords, leaderKey: LeaderKey | undefined): Promise<void> {
+  async take(step: KeyRotationStep, basis: EncryptionRecords, leaderKey: LeaderKey | undefined): Promise<void> {
     if (step.type === "makeKey") this.#make();
     if (step.type === "change") await this.change(step.ring, basis, leaderKey);
     if (step.type === "forgetHandovers") {
@@ -232,9 +232,12 @@ export class ClusterKeys {
    * lists the keys that it has, is written in the same transaction. Otherwise a new key could briefly appear to be on
    * no server, and be mistaken for a lost key.
    */
-  async change(ring: RingRecord, basis: EncryptionRecords, leaderKey: LeaderKey | undefined): Promise<boolean> {
-    const compare = [{ key: ringKey, target: "modRevision", result: "=", value: basis.ringRevision } as const];
-    const success: Op[] = [{ type: "put", key: ringKey, value: encodeRecord(ring) }, recordOf(this.#own())];
+  async change(ring: KeyRingRecord, basis: EncryptionRecords, leaderKey: LeaderKey | undefined): Promise<boolean> {
+    const compare = [{ key: keyRingStoreKey, target: "modRevision", result: "=", value: basis.ringRevision } as const];
+    const success: Op[] = [
+      { type: "put", key: keyRingStoreKey, value: encodeEncryptionRecord(ring) },
+      recordOf(this.#own()),
+    ];
     const request = { compare, success, failure: [] };
     const { storage } = this.#options;
     const { succeeded } = await (leaderKey === undefined
@@ -252,11 +255,11 @@ export class ClusterKeys {
     return this.#options.world.clock.now();
   }
 
-  #view(servers: readonly string[]): ServerView {
+  #view(servers: readonly string[]): ServerKeyState {
     return { records: this.#records, servers, own: this.#own() };
   }
 
-  #own(): ServerView["own"] {
+  #own(): ServerKeyState["own"] {
     const { publicKey, secretName } = this.#exchange;
     return {
       name: this.#options.name,
@@ -269,7 +272,7 @@ export class ClusterKeys {
 
   /** Generates a key and persists it before anything can depend on it. */
   #make(): DataKey {
-    const made = named(newKey());
+    const made = named(generateEncryptionKey());
     this.#save([...this.#keys, made]);
     return made;
   }
@@ -327,7 +330,7 @@ export class ClusterKeys {
 
   async #reconcile(): Promise<void> {
     const view = this.#view(await this.#options.servers());
-    const { accept, offer, drop: retired } = planServer(view);
+    const { accept, offer, drop: retired } = planServerKeySteps(view);
     const drop = retired.filter((name) => !this.#imports.values().some((names) => names.includes(name)));
     const accepted = accept.flatMap((name) => this.#open(name, view) ?? []);
     if (accepted.length > 0 || drop.length > 0) {
@@ -335,18 +338,18 @@ export class ClusterKeys {
     }
     const writes = offer.map((each) => this.#offer(each));
     const own = this.#own();
-    if (planServer({ ...view, own }).isRecordStale) writes.push(recordOf(own));
+    if (planServerKeySteps({ ...view, own }).isRecordStale) writes.push(recordOf(own));
     if (writes.length > 0) await this.#write(writes, undefined);
   }
 
-  #offer({ key, server, to }: ServerSteps["offer"][number]): Op {
+  #offer({ key, server, to }: ServerKeySteps["offer"][number]): Op {
     const { seed } = this.#keys.find(({ name }) => name === key)!;
     const from = this.#exchange.publicKey;
     const record: HandoverRecord = { from, to, sealed: this.#exchange.seal(seed, to, key) };
-    return { type: "put", key: handoverKey(handoverId(server, key)), value: encodeRecord(record) };
+    return { type: "put", key: handoverKey(handoverId(server, key)), value: encodeEncryptionRecord(record) };
   }
 
-  #open(name: string, { records, own }: ServerView): DataKey | undefined {
+  #open(name: string, { records, own }: ServerKeyState): DataKey | undefined {
     const { sealed, from } = records.handovers.get(handoverId(own.name, name))!;
     try {
       const key = named(this.#exchange.open(sealed, from, name));
@@ -364,10 +367,10 @@ export class ClusterKeys {
   }
 }
 
-const recordOf = ({ name, ...record }: ServerView["own"]): Op => ({
+const recordOf = ({ name, ...record }: ServerKeyState["own"]): Op => ({
   type: "put",
   key: serverRecordKey(name),
-  value: encodeRecord(record),
+  value: encodeEncryptionRecord(record),
 });
 
-const named = (seed: Uint8Array): DataKey => ({ name: fingerprint(seed), seed: new Uint8Array(seed) });
+const named = (seed: Uint8Array): DataKey => ({ name: keyFingerprint(seed), seed: new Uint8Array(seed) });

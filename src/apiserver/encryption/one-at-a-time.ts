@@ -2,7 +2,7 @@
  * Returns a function that starts `work`. If `work` is already running, it runs once more afterward. `work` must not
  * reject.
  */
-export function oneAtATime(work: () => Promise<void>): () => void {
+export function coalesceRuns(work: () => Promise<void>): () => void {
   let isRunning = false;
   let isRequested = false;
   const run = async (): Promise<void> => {

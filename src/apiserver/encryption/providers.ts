@@ -6,9 +6,9 @@ import { kmsService } from "./kms/kms-service.ts";
 import { KmsTransformer } from "./kms/kms-transformer.ts";
 import type { TransformerRule } from "./resource-transformers.ts";
 import { secretbox } from "./secretbox.ts";
-import { identity, keyedTransformer, type Transformer } from "./transformer.ts";
+import { identityTransformer, keyedTransformer, type Transformer } from "./transformer.ts";
 
-export interface Providers {
+export interface EncryptionProviders {
   readonly rules: readonly TransformerRule[];
   /** The transformers in `rules` that call a KMS plugin. The caller must start and close them. */
   readonly kms: readonly KmsTransformer[];
@@ -17,9 +17,9 @@ export interface Providers {
 const ciphers = { aesgcm: aesGcm, aescbc: aesCbc, secretbox } as const;
 
 /** `onKeyChange` is called when a KMS plugin has a new key. Throws EncryptionConfigurationError. */
-export function createProviders(world: World, text: string, onKeyChange: () => void): Providers {
+export function createEncryptionProviders(world: World, text: string, onKeyChange: () => void): EncryptionProviders {
   const transformerOf = (provider: ProviderConfiguration): Transformer => {
-    if (provider.type === "identity") return identity;
+    if (provider.type === "identity") return identityTransformer;
     if (provider.type === "kms") {
       return new KmsTransformer(provider, { world, service: kmsService(world, provider), onKeyChange });
     }

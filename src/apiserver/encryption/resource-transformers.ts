@@ -1,7 +1,7 @@
 /** Selects the transformers for a value by its store key. */
 import type { ResourceDefinition } from "#api/index.ts";
 import type { GroupResource } from "./configuration.ts";
-import { isEncrypted, startsWith, type Transformer } from "./transformer.ts";
+import { isEncrypted, hasBytePrefix, type Transformer } from "./transformer.ts";
 
 /** The transformers for a set of resources. The first encrypts, and all of them decrypt. */
 export interface TransformerRule {
@@ -71,7 +71,7 @@ export class ResourceTransformers {
   decrypt(value: Uint8Array, key: string): Uint8Array | Promise<Uint8Array> {
     let failure: unknown = new Error("no matching prefix found");
     for (const transformer of [...(this.of(key) ?? []), this.#reader]) {
-      if (transformer.prefix.length === 0 || !startsWith(value, transformer.prefix)) continue;
+      if (transformer.prefix.length === 0 || !hasBytePrefix(value, transformer.prefix)) continue;
       try {
         return transformer.decrypt(value, key);
       } catch (error) {
@@ -85,7 +85,7 @@ export class ResourceTransformers {
   isStale(value: Uint8Array, key: string): boolean {
     const [writer] = this.of(key) ?? [];
     if (writer === undefined || writer.prefix.length === 0) return isEncrypted(value);
-    return !startsWith(value, writer.prefix) || writer.isStale(value);
+    return !hasBytePrefix(value, writer.prefix) || writer.isStale(value);
   }
 
   #byWildcard(key: string): readonly Transformer[] | undefined {

@@ -49,7 +49,7 @@ const triesMax = 5;
 const unreadableMax = 100;
 
 /** Returns undefined if stopped. Rejects if the store fails or the leader has changed. */
-export async function rewriteAll(options: RewriteOptions): Promise<RewriteOutcome | undefined> {
+export async function reencryptAll(options: RewriteOptions): Promise<RewriteOutcome | undefined> {
   const { world, storage, transformers } = options;
   const totals = { seen: 0, rewritten: 0, unreadable: [] as string[], usedKeys: new Set<string>() };
   let key = prefix;

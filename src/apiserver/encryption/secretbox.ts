@@ -1,7 +1,7 @@
 /** NaCl's secretbox, XSalsa20 with Poly1305, which `node:crypto` lacks. */
 import { randomBytes } from "node:crypto";
 import { xsalsa20poly1305 } from "@noble/ciphers/salsa.js";
-import { type Cipher, joined } from "./ciphers.ts";
+import { type Cipher, concatByteArrays } from "./ciphers.ts";
 
 const nonceBytes = 24;
 
@@ -10,7 +10,7 @@ export function secretbox(key: Uint8Array): Cipher {
   return {
     seal(plain, head) {
       const nonce = randomBytes(nonceBytes);
-      return joined(head, nonce, xsalsa20poly1305(key, nonce).encrypt(plain));
+      return concatByteArrays(head, nonce, xsalsa20poly1305(key, nonce).encrypt(plain));
     },
     open(sealed) {
       try {

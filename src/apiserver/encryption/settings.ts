@@ -89,8 +89,8 @@ export class EncryptionSettings {
 
   async #load(text: string): Promise<void> {
     // Imported lazily: most clusters have no such file and need not load the providers.
-    const { createProviders } = await import("./providers.ts");
-    const { rules, kms } = createProviders(this.#world, text, this.#onChange);
+    const { createEncryptionProviders } = await import("./providers.ts");
+    const { rules, kms } = createEncryptionProviders(this.#world, text, this.#onChange);
     await Promise.all(kms.map((each) => each.start()));
     const former = this.#kms;
     this.#world.clock.after(retireMs, () => former.forEach((each) => each.close()));

@@ -21,22 +21,22 @@ export interface Transformer {
 }
 
 /** Prefix of all encrypted values. No JSON starts with it. */
-const encryptedPrefix = bytesOf("k8s:enc:");
+const encryptedPrefix = utf8BytesOf("k8s:enc:");
 
-export function bytesOf(text: string): Uint8Array {
+export function utf8BytesOf(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-export function startsWith(value: Uint8Array, prefix: Uint8Array, from = 0): boolean {
+export function hasBytePrefix(value: Uint8Array, prefix: Uint8Array, from = 0): boolean {
   for (let i = 0; i < prefix.length; i++) if (value[from + i] !== prefix[i]) return false;
   return true;
 }
 
 export const isEncrypted = (value: Uint8Array): boolean =>
-  value[0] === encryptedPrefix[0] && startsWith(value, encryptedPrefix);
+  value[0] === encryptedPrefix[0] && hasBytePrefix(value, encryptedPrefix);
 
 /** Leaves values unchanged. */
-export const identity: Transformer = {
+export const identityTransformer: Transformer = {
   prefix: new Uint8Array(0),
   writeConfiguration: "identity",
   encrypt: (value) => value,
@@ -54,15 +54,15 @@ export interface NamedCipher {
 
 /** The first key encrypts, and all of them decrypt. Values start with `prefix`, the key name and a colon. */
 export function keyedTransformer(prefix: string, keys: readonly NamedCipher[]): Transformer {
-  const start = bytesOf(prefix);
-  const heads = keys.map(({ name, cipher }) => ({ head: bytesOf(`${prefix}${name}:`), cipher }));
+  const start = utf8BytesOf(prefix);
+  const heads = keys.map(({ name, cipher }) => ({ head: utf8BytesOf(`${prefix}${name}:`), cipher }));
   const first = heads[0]!;
   return {
     prefix: start,
     writeConfiguration: `${prefix}${keys[0]!.name}`,
     encrypt: (value, key) => first.cipher.seal(value, first.head, key),
     decrypt(value, key) {
-      const found = heads.filter(({ head }) => startsWith(value, head));
+      const found = heads.filter(({ head }) => hasBytePrefix(value, head));
       let failure: unknown = new Error("no matching key was found for the provided transformer");
       // Two keys can have the same name.
       for (const { head, cipher } of found) {
@@ -74,6 +74,6 @@ export function keyedTransformer(prefix: string, keys: readonly NamedCipher[]): 
       }
       throw failure;
     },
-    isStale: (value) => !startsWith(value, first.head),
+    isStale: (value) => !hasBytePrefix(value, first.head),
   };
 }

@@ -4,15 +4,15 @@
  */
 import { type ApiError, internalError } from "#api/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { bytesOf, startsWith } from "./transformer.ts";
+import { utf8BytesOf, hasBytePrefix } from "./transformer.ts";
 
-const prefix = bytesOf("k8s:enc:unreadable:");
+const prefix = utf8BytesOf("k8s:enc:unreadable:");
 
 export function unreadableValue(error: unknown): Uint8Array {
-  return bytesOf(`k8s:enc:unreadable:${errorMessage(error)}`);
+  return utf8BytesOf(`k8s:enc:unreadable:${errorMessage(error)}`);
 }
 
-export const isUnreadable = (value: Uint8Array): boolean => value[0] === prefix[0] && startsWith(value, prefix);
+export const isUnreadable = (value: Uint8Array): boolean => value[0] === prefix[0] && hasBytePrefix(value, prefix);
 
 /** Returns the error for a client that requests the object. */
 export function unreadableError({ key, value }: { readonly key: string; readonly value: Uint8Array }): ApiError {

@@ -1,6 +1,6 @@
 /** Finds the FlowSchema of a request: the first matching one by precedence. Pure. */
 import type { FlowSchema, NonResourcePolicyRule, ResourcePolicyRule, Subject } from "#api/types/flowcontrol.v1.ts";
-import { workerOf } from "../authn/worker-group.ts";
+import { workerNameOf } from "../authn/worker-group.ts";
 import type { UserInfo } from "../types.ts";
 
 export interface FlowRequest {
@@ -25,7 +25,7 @@ export interface Flow {
  * DNS servers. Each worker's must count separately, or one of them could starve the others.
  */
 export function flowUserOf({ username, groups }: UserInfo): string {
-  const worker = workerOf(groups);
+  const worker = workerNameOf(groups);
   return worker === undefined ? username : `${username}@${worker}`;
 }
 
@@ -35,7 +35,7 @@ interface SubjectRules {
   readonly nonResourceRules: readonly NonResourcePolicyRule[];
 }
 
-export class Classifier {
+export class FlowClassifier {
   readonly #schemas: readonly FlowSchema[];
   /** The schemas whose subjects match each user, which is usually only a few. */
   readonly #ofUser = new WeakMap<UserInfo, readonly SubjectRules[]>();

@@ -4,9 +4,9 @@ import { createFakeWorld, mulberry32 } from "#lib/base/fake-world.ts";
 import { workerGroup } from "../authn/worker-group.ts";
 import type { UserInfo } from "../types.ts";
 import { flowSchemas, priorityLevels } from "./bootstrap-flows.ts";
-import { Classifier, type FlowRequest } from "./classify.ts";
+import { FlowClassifier, type FlowRequest } from "./classify.ts";
 import { FlowControl, type Seat } from "./flow-control.ts";
-import { hasSeat, shareOut } from "./levels.ts";
+import { hasSeat, allocateSeats } from "./levels.ts";
 import { dealHand, hashFlow, QueueSet } from "./queue-set.ts";
 
 const user = (username: string, ...groups: string[]): UserInfo => ({
@@ -20,7 +20,7 @@ const on = (verb: string, of: string, namespace = ""): Omit<FlowRequest, "user">
 const at = (path: string): Omit<FlowRequest, "user"> => ({ verb: "get", path, resource: undefined });
 
 describe("request classification", () => {
-  const classifier = new Classifier(flowSchemas);
+  const classifier = new FlowClassifier(flowSchemas);
 
   test.each<[UserInfo, Omit<FlowRequest, "user">, string]>([
     [user("root", "system:masters"), on("list", "|pods"), "exempt exempt"],
@@ -66,7 +66,7 @@ describe("request classification", () => {
   });
 
   test("returns nothing if no FlowSchema matches", () => {
-    expect(new Classifier([]).classify({ user: user("jane"), ...at("/") })).toBeUndefined();
+    expect(new FlowClassifier([]).classify({ user: user("jane"), ...at("/") })).toBeUndefined();
   });
 });
 
@@ -116,8 +116,8 @@ describe("seats", () => {
   const of = { totalSeats: 100, totalShares: 40 };
 
   test("are distributed by the shares of the levels", () => {
-    expect(shareOut(level(10, 50, 20), of)).toEqual({ nominal: 25, lendable: 13, borrowableMax: 5 });
-    expect(shareOut(level(1, 0), of)).toEqual({ nominal: 3, lendable: 0, borrowableMax: Infinity });
+    expect(allocateSeats(level(10, 50, 20), of)).toEqual({ nominal: 25, lendable: 13, borrowableMax: 5 });
+    expect(allocateSeats(level(1, 0), of)).toEqual({ nominal: 3, lendable: 0, borrowableMax: Infinity });
   });
 
   test.each([

@@ -11,8 +11,8 @@ import { tooManyRequests } from "#api/index.ts";
 import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
 import type { Cancel, Clock } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
-import { Classifier, type Flow, type FlowRequest, flowUserOf } from "./classify.ts";
-import { hasSeat, sharesOf, shareOut, type LevelSeats } from "./levels.ts";
+import { FlowClassifier, type Flow, type FlowRequest, flowUserOf } from "./classify.ts";
+import { hasSeat, concurrencySharesOf, allocateSeats, type LevelSeats } from "./levels.ts";
 import { hashFlow, QueueSet } from "./queue-set.ts";
 
 export interface FlowControlOptions {
@@ -35,7 +35,7 @@ export interface Seat {
   leave(): void;
 }
 
-export interface LevelStats {
+export interface PriorityLevelStats {
   readonly executing: number;
   readonly waiting: number;
   readonly seats: number;
@@ -77,7 +77,7 @@ export class FlowControl {
   readonly #schemas = new Map<string, FlowSchema>();
   readonly #configs = new Map<string, PriorityLevelConfiguration>();
   readonly #levels = new Map<string, Level>();
-  #classifier: Classifier | undefined;
+  #classifier: FlowClassifier | undefined;
 
   constructor(options: FlowControlOptions) {
     this.#options = options;
@@ -131,7 +131,7 @@ export class FlowControl {
     }
   }
 
-  stats(): ReadonlyMap<string, LevelStats> {
+  stats(): ReadonlyMap<string, PriorityLevelStats> {
     return new Map(
       [...this.#levels].map(([name, { executing, queues, seats, dispatched, rejected }]) => {
         return [name, { executing, waiting: queues?.waiting ?? 0, seats: seats.nominal, dispatched, rejected }];
@@ -144,7 +144,7 @@ export class FlowControl {
   }
 
   #classify(request: FlowRequest): Flow {
-    this.#classifier ??= new Classifier(byName(this.#options.defaults.schemas, this.#schemas).values());
+    this.#classifier ??= new FlowClassifier(byName(this.#options.defaults.schemas, this.#schemas).values());
     const flow = this.#classifier.classify(request);
     return (
       flow ?? { schema: { metadata: { name: catchAll } }, level: catchAll, distinguisher: flowUserOf(request.user) }
@@ -158,9 +158,9 @@ export class FlowControl {
 
   #shareOut(): void {
     const configs = byName(this.#options.defaults.levels, this.#configs);
-    const totalShares = [...configs.values()].reduce((sum, config) => sum + sharesOf(config), 0);
+    const totalShares = [...configs.values()].reduce((sum, config) => sum + concurrencySharesOf(config), 0);
     for (const [name, config] of configs) {
-      const seats = shareOut(config, { totalSeats: this.#options.totalSeats, totalShares });
+      const seats = allocateSeats(config, { totalSeats: this.#options.totalSeats, totalShares });
       const level = this.#levels.get(name);
       if (level === undefined) {
         const queues = this.#queuesFor(config, undefined);

@@ -3,17 +3,17 @@ import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcont
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { decodeStored } from "../registry/stored.ts";
-import type { Versions } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/versions.ts";
 import type { World } from "#lib/base/index.ts";
-import type { Limits } from "../limits.ts";
+import type { ApiServerLimits } from "../limits.ts";
 import { flowSchemas, priorityLevels } from "./bootstrap-flows.ts";
 import { FlowControl } from "./flow-control.ts";
 
 export function createFlowControl(of: {
   readonly world: World;
-  readonly limits: Limits;
+  readonly limits: ApiServerLimits;
   readonly cache: WatchCache;
-  readonly versions: Versions;
+  readonly versions: ApiScheme;
 }): FlowControl {
   const { world, limits, cache, versions } = of;
   const control = new FlowControl({

@@ -10,23 +10,23 @@ export interface LevelSeats {
   readonly borrowableMax: number;
 }
 
-export interface Usage extends LevelSeats {
+export interface SeatUsage extends LevelSeats {
   readonly executing: number;
 }
 
 const defaultShares = 30;
 
-export function sharesOf({ spec }: PriorityLevelConfiguration): number {
+export function concurrencySharesOf({ spec }: PriorityLevelConfiguration): number {
   if (spec?.type === "Exempt") return spec.exempt?.nominalConcurrencyShares ?? 0;
   return spec?.limited?.nominalConcurrencyShares ?? defaultShares;
 }
 
 /** Shares are rounded up, so that every level with a share has a seat. */
-export function shareOut(
+export function allocateSeats(
   level: PriorityLevelConfiguration,
   of: { readonly totalSeats: number; readonly totalShares: number },
 ): LevelSeats {
-  const nominal = of.totalShares === 0 ? 0 : Math.ceil((of.totalSeats * sharesOf(level)) / of.totalShares);
+  const nominal = of.totalShares === 0 ? 0 : Math.ceil((of.totalSeats * concurrencySharesOf(level)) / of.totalShares);
   const { limited, exempt } = level.spec ?? {};
   const lendable = Math.round((nominal * (limited?.lendablePercent ?? exempt?.lendablePercent ?? 0)) / 100);
   const percent = limited?.borrowingLimitPercent;
@@ -34,7 +34,7 @@ export function shareOut(
 }
 
 /** Reports whether another request can start, on one of the level's own seats or a borrowed one. */
-export function hasSeat(level: Usage, all: readonly Usage[]): boolean {
+export function hasSeat(level: SeatUsage, all: readonly SeatUsage[]): boolean {
   if (level.executing < level.nominal) return true;
   if (level.executing - level.nominal >= level.borrowableMax) return false;
   let spare = 0;

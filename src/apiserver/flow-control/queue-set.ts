@@ -7,7 +7,7 @@
  * the service that each busy queue would have received so far with equal shares. `nextStart` is the virtual time at
  * which a queue's first request should start. The queue with the smallest `nextStart` is served next.
  */
-export interface QueueSetShape {
+export interface QueuingConfig {
   readonly queues: number;
   readonly handSize: number;
   readonly queueLengthMax: number;
@@ -23,7 +23,7 @@ interface Queue<T> {
 }
 
 export class QueueSet<T> {
-  readonly shape: QueueSetShape;
+  readonly shape: QueuingConfig;
   readonly #queues: readonly Queue<T>[];
   readonly #queueOf = new Map<T, Queue<T>>();
   #virtualMs = 0;
@@ -32,7 +32,7 @@ export class QueueSet<T> {
   #executing = 0;
   #lastServed = 0;
 
-  constructor(shape: QueueSetShape, nowMs: number) {
+  constructor(shape: QueuingConfig, nowMs: number) {
     this.shape = shape;
     this.#realMs = nowMs;
     this.#queues = Array.from({ length: shape.queues }, () => ({ waiting: [], executing: 0, nextStart: 0 }));
@@ -132,7 +132,7 @@ export class QueueSet<T> {
 const load = <T>({ waiting, executing }: Queue<T>): number => waiting.length + executing;
 
 /** Chooses `handSize` different queues by the hash. */
-export function dealHand(hash: number, { queues, handSize }: QueueSetShape): number[] {
+export function dealHand(hash: number, { queues, handSize }: QueuingConfig): number[] {
   const hand: number[] = [];
   let rest = hash;
   for (let dealt = 0; dealt < Math.min(handSize, queues); dealt++) {

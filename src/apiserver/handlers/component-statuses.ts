@@ -1,13 +1,13 @@
 /** ComponentStatuses: the health of the control plane components, under upstream's names. */
 import { notFound, parseLabelSelector, selectorMatches } from "#api/index.ts";
 import type { ComponentStatus } from "#api/types/core.v1.ts";
-import { type HealthCheck, problemOf, storeCheck } from "../discovery/health.ts";
+import { type HealthCheck, healthCheckFailure, storeHealthCheck } from "../discovery/health.ts";
 import { resourceName } from "../registry/keys.ts";
 import type { ResourceRequest } from "./request.ts";
 import { derivedListResponse, derivedResponse } from "./response/responses.ts";
 
 export async function readComponentStatuses({ parts, context, definition, info }: ResourceRequest): Promise<Response> {
-  const checks = [...parts.components, { name: "etcd-0", check: storeCheck(parts.storage) }];
+  const checks = [...parts.components, { name: "etcd-0", check: storeHealthCheck(parts.storage) }];
   if (info.verb === "get") {
     const check = checks.find(({ name }) => name === info.name);
     if (check === undefined) throw notFound(resourceName(definition), info.name);
@@ -19,7 +19,7 @@ export async function readComponentStatuses({ parts, context, definition, info }
 }
 
 async function statusOf(check: Pick<HealthCheck, "name" | "check">): Promise<ComponentStatus> {
-  const error = await problemOf(check);
+  const error = await healthCheckFailure(check);
   const condition = error === undefined ? { status: "True", message: "ok" } : { status: "False", error };
   return {
     apiVersion: "v1",

@@ -2,7 +2,7 @@
 import { ApiError, badRequest, type KubeObject, methodNotAllowed, type ResourceDefinition } from "#api/index.ts";
 import { addWarning, type RequestContext } from "../context.ts";
 import type { DeleteOptions } from "#api/types/meta.v1.ts";
-import { Selection } from "../cache/selection.ts";
+import { SelectionPredicate } from "../cache/selection.ts";
 import type { AdmissionOperation } from "../admission/plugin.ts";
 import { resourceName } from "../registry/keys.ts";
 import type { WriteRequest } from "../registry/registry.ts";
@@ -44,7 +44,7 @@ export function writeRequest(
  * Runs both admission phases for an object that is not stored: connections to a pod, and subresources with their own
  * kind.
  */
-export async function admitOwnKind(
+export async function admitUnstoredObject(
   request: ResourceRequest,
   of: {
     readonly operation: AdmissionOperation;
@@ -94,8 +94,8 @@ export function checkName(object: KubeObject, name: string): void {
 }
 
 /** Returns the objects that a request on a collection selects. */
-export function selectionOf({ parts, context, definition, info }: ResourceRequest): Selection {
+export function selectionPredicateOf({ parts, context, definition, info }: ResourceRequest): SelectionPredicate {
   const { versions } = parts;
   const { namespace, name } = info;
-  return new Selection({ definition, versions, namespace, name, parameters: context.url.searchParams });
+  return new SelectionPredicate({ definition, versions, namespace, name, parameters: context.url.searchParams });
 }

@@ -11,28 +11,28 @@ import {
 import { lookupTable } from "#lib/base/index.ts";
 import type { AuditRecord } from "../audit/record.ts";
 import { addWarning, type RequestContext } from "../context.ts";
-import type { Metrics } from "../metrics.ts";
+import type { ApiServerMetrics } from "../metrics.ts";
 import type { StoredObject } from "../registry/object-store.ts";
 import { resourceName } from "../registry/keys.ts";
 import { exchangeOf } from "../remote-address.ts";
-import { checkSegments, type ResourceRequestInfo } from "../request-info.ts";
+import { checkPathSegments, type ResourceRequestInfo } from "../request-info.ts";
 import { mainStrategy, statusStrategy, subresourceStrategy, type UpdateStrategy } from "../registry/update-strategy.ts";
 import { applyPatchTo } from "./write/apply.ts";
 import { readComponentStatuses } from "./component-statuses.ts";
-import { create } from "./write/create.ts";
+import { handleCreate } from "./write/create.ts";
 import { isDryRun } from "./write/decode.ts";
 import { deleteCollection, deleteObject } from "./write/delete.ts";
 import { localEncoders, protobufType, watchEncoders } from "./response/encoders.ts";
 import { isApply } from "./write/field-manager.ts";
-import { update } from "./write/update.ts";
-import { list } from "./read/list.ts";
+import { updateResource } from "./write/update.ts";
+import { listCacheEntries } from "./read/list.ts";
 import { negotiateEncoding, negotiateStream, streamContentTypes } from "./response/negotiate.ts";
 import { historyHandler } from "./read/history.ts";
 import { readPatch, readStatusPatch } from "./write/patch.ts";
 import {
   checkNotTerminating,
   checkName,
-  selectionOf,
+  selectionPredicateOf,
   setNamespace,
   writeRequest,
   type ResourceRequest,
@@ -45,9 +45,9 @@ import {
   objectResponse,
 } from "./response/responses.ts";
 import type { ServerParts } from "./server-parts.ts";
-import { ownSubresources } from "./subresources.ts";
-import { findUnstored } from "./unstored-kinds.ts";
-import { watch } from "./read/watch.ts";
+import { subresourceHandlers } from "./subresources.ts";
+import { findVirtualResource } from "./unstored-kinds.ts";
+import { openWatchStream } from "./read/watch.ts";
 import { hidePlaceholderFromHelm, isCrdRequest } from "./placeholders.ts";
 
 export async function handleResource(
@@ -64,7 +64,7 @@ export async function handleResource(
   }
   if (info.verb === "create") checkNotTerminating(definition);
   checkScope(definition, info);
-  checkSegments(info);
+  checkPathSegments(info);
   // `requestInfo` sets namespace and name for the path of a Namespace; its key has no namespace.
   const own = definition.namespaced ? info : { ...info, namespace: "" };
   const request: ResourceRequest = { parts, context, info: own, definition };
@@ -99,7 +99,8 @@ function checkScope(definition: ResourceDefinition, info: ResourceRequestInfo): 
 function checkAccept({ context, info, definition }: ResourceRequest): void {
   if (!writes.has(info.verb)) return;
   const accept = context.request.headers.get("accept");
-  if (Object.hasOwn(ownSubresources, info.subresource) || findUnstored(definition)) negotiateEncoding(accept);
+  if (Object.hasOwn(subresourceHandlers, info.subresource) || findVirtualResource(definition))
+    negotiateEncoding(accept);
   else negotiateObject(context, definition, info.verb === "deletecollection");
 }
 
@@ -107,7 +108,7 @@ const writes: ReadonlySet<string> = new Set(["create", "update", "patch", "delet
 
 function handleMain(request: ResourceRequest): Promise<Response> {
   const { context, info, definition } = request;
-  const handler = findUnstored(definition)?.answer ?? handlerOf(definition, info.verb);
+  const handler = findVirtualResource(definition)?.answer ?? handlerOf(definition, info.verb);
   const isOnName = info.name !== "";
   const wantsName = info.verb !== "create" && info.verb !== "list" && info.verb !== "deletecollection";
   const isAllNamespacesWrite = definition.namespaced && info.namespace === "" && info.verb === "create";
@@ -124,7 +125,7 @@ const handlerOf = ({ group, plural }: ResourceDefinition, verb: string) =>
   group === "" && plural === "componentstatuses" ? readComponentStatuses : mainHandlers[verb];
 
 const mainHandlers = lookupTable<(request: ResourceRequest) => Promise<Response>>({
-  create,
+  create: handleCreate,
   get,
   list: listObjects,
   watch: watchObjects,
@@ -138,7 +139,7 @@ function handleSubresource(request: ResourceRequest): Promise<Response> {
   const { context, info, definition } = request;
   const subresource = definition.subresources.find((each) => each.name === info.subresource);
   if (subresource === undefined || (info.rest !== "" && subresource.name !== "proxy")) throw unknownPath();
-  const own = ownSubresources[subresource.name];
+  const own = subresourceHandlers[subresource.name];
   if (own !== undefined) return own(request, subresource);
   if (!subresource.verbs.some((verb) => verb === info.verb) || info.name === "") {
     throw methodNotAllowed(resourceName(definition), context.request.method.toLowerCase());
@@ -167,7 +168,7 @@ async function get(request: ResourceRequest): Promise<Response> {
 }
 
 async function put(request: ResourceRequest, strategy: UpdateStrategy): Promise<Response> {
-  const { stored, isCreated } = await update(request, strategy);
+  const { stored, isCreated } = await updateResource(request, strategy);
   return answer(request, stored, isCreated ? 201 : 200);
 }
 
@@ -198,8 +199,13 @@ async function listObjects(request: ResourceRequest): Promise<Response> {
   const { parts, context, definition } = request;
   negotiateObject(context, definition, true);
   const parameters = context.url.searchParams;
-  const selection = selectionOf(request);
-  const { entries, metadata } = await list({ ...parts, selection, parameters, pageKeys: parts.limits.listPageKeys });
+  const selection = selectionPredicateOf(request);
+  const { entries, metadata } = await listCacheEntries({
+    ...parts,
+    selection,
+    parameters,
+    pageKeys: parts.limits.listPageKeys,
+  });
   const options = { ...parts, context, definition };
   if (!acceptsLocalObjects(context.request)) return listResponse(options, entries, metadata);
   const nextTurn = () => new Promise<void>((resolve) => void parts.world.clock.after(0, resolve));
@@ -214,9 +220,9 @@ async function watchObjects(request: ResourceRequest): Promise<Response> {
   const { versions, metrics } = parts;
   const isLocal = form !== "table" && acceptsLocalObjects(context.request);
   const { clock } = parts.world;
-  const stream = await watch({
+  const stream = await openWatchStream({
     ...parts,
-    selection: selectionOf(request),
+    selection: selectionPredicateOf(request),
     encoders: isLocal
       ? localEncoders({ versions, definition }, form)
       : watchEncoders({ versions, definition, form, encoding, includeObject, clock }),
@@ -233,7 +239,7 @@ async function watchObjects(request: ResourceRequest): Promise<Response> {
 }
 
 /** A separate function, so that an open watch does not retain its request through a closure. */
-function watchObserver(metrics: Metrics, definition: ResourceDefinition, audit: AuditRecord | undefined) {
+function watchObserver(metrics: ApiServerMetrics, definition: ResourceDefinition, audit: AuditRecord | undefined) {
   return () => {
     const counted = metrics.watchStarted(definition);
     if (audit === undefined) return counted;

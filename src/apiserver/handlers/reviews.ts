@@ -33,12 +33,12 @@ import { setNamespace, type ResourceRequest } from "./request.ts";
 import { jsonResponse } from "./response/responses.ts";
 import { decodeKind } from "./write/decode.ts";
 
-export async function reviewSelf(request: ResourceRequest): Promise<Response> {
+export async function handleSelfSubjectReview(request: ResourceRequest): Promise<Response> {
   const review = await decodeKind<SelfSubjectReview>(request.context, request.definition.type);
   return answer(request, review, { userInfo: userInfo(request.context.user) });
 }
 
-export async function reviewToken(request: ResourceRequest): Promise<Response> {
+export async function handleTokenReview(request: ResourceRequest): Promise<Response> {
   const review = await decodeKind<TokenReview>(request.context, request.definition.type);
   const { token = "", audiences } = review.spec ?? {};
   if (token === "") throw badRequest("token is required for TokenReview in authentication");
@@ -52,13 +52,13 @@ export async function reviewToken(request: ResourceRequest): Promise<Response> {
   }
 }
 
-export async function reviewOwnAccess(request: ResourceRequest): Promise<Response> {
+export async function handleSelfAccessReview(request: ResourceRequest): Promise<Response> {
   const review = await decodeKind<SelfSubjectAccessReview>(request.context, request.definition.type);
   check(request.definition, attributeErrors(review.spec ?? {}));
   return answer(request, review, await accessOf(request, request.context.user, review.spec));
 }
 
-export async function reviewAccess(request: ResourceRequest): Promise<Response> {
+export async function handleAccessReview(request: ResourceRequest): Promise<Response> {
   const review = await decodeKind<SubjectAccessReview>(request.context, request.definition.type);
   const spec = review.spec ?? {};
   check(request.definition, [...attributeErrors(spec), ...subjectErrors(spec)]);
@@ -78,7 +78,7 @@ async function isRevoked({ parts }: ResourceRequest, user: UserInfo): Promise<bo
 }
 
 /** Handles LocalSubjectAccessReview, for users who may review only one namespace. */
-export async function reviewLocalAccess(request: ResourceRequest): Promise<Response> {
+export async function handleLocalAccessReview(request: ResourceRequest): Promise<Response> {
   const { definition, info } = request;
   const review = await decodeKind<LocalSubjectAccessReview>(request.context, definition.type);
   setNamespace(review, definition, info.namespace);
@@ -98,7 +98,7 @@ export async function reviewLocalAccess(request: ResourceRequest): Promise<Respo
   return answer(request, review, await accessOf(request, subjectOf(spec), spec));
 }
 
-export async function reviewOwnRules(request: ResourceRequest): Promise<Response> {
+export async function handleSelfRulesReview(request: ResourceRequest): Promise<Response> {
   const { context, parts } = request;
   const review = await decodeKind<SelfSubjectRulesReview>(context, request.definition.type);
   const namespace = review.spec?.namespace ?? "";

@@ -7,7 +7,7 @@ import { cloneJson, type DeepReadonly } from "#lib/base/index.ts";
 import {
   ageColumn,
   badRequest,
-  checkConfiguration,
+  checkApplyConfiguration,
   defineResource,
   groupVersion,
   internalError,
@@ -18,18 +18,18 @@ import {
   nameColumn,
   numberColumn,
   type ResourceDefinition,
-  typeOf,
+  resolveStructType,
 } from "#api/index.ts";
 import type { Scale } from "#api/types/autoscaling.v1.ts";
 import { checkPreconditions, type StoredObject } from "../registry/object-store.ts";
 import { resourceName } from "../registry/keys.ts";
-import { copyOf } from "../registry/copy.ts";
+import { mutableCopyOf } from "../registry/copy.ts";
 import { checkResourceVersion, mainStrategy } from "../registry/update-strategy.ts";
-import { readApply } from "./write/apply.ts";
+import { readApplyBody } from "./write/apply.ts";
 import { decodeKind, isDryRun } from "./write/decode.ts";
 import { isApply } from "./write/field-manager.ts";
 import { readPatchOf } from "./write/patch.ts";
-import { admitOwnKind, checkName, setNamespace, writeRequest, type ResourceRequest } from "./request.ts";
+import { admitUnstoredObject, checkName, setNamespace, writeRequest, type ResourceRequest } from "./request.ts";
 import { scaleFieldsOf } from "./scale-fields.ts";
 import { derivedResponse } from "./response/responses.ts";
 
@@ -76,8 +76,8 @@ export async function handleScale(request: ResourceRequest): Promise<Response> {
 /** The field manager becomes the owner of the replicas field of the scaled object. */
 async function applyScale(request: ResourceRequest): Promise<Response> {
   const { parts, definition } = request;
-  const { configuration, write, checkStrictly } = await readApply(request);
-  checkConfiguration(configuration, scales, typeOf(scaleType));
+  const { configuration, write, checkStrictly } = await readApplyBody(request);
+  checkApplyConfiguration(configuration, scales, resolveStructType(scaleType));
   const { spec, metadata } = configuration as unknown as Scale;
   const wanted = { apiVersion: groupVersion(definition), kind: definition.kind, metadata: {} };
   if (spec?.replicas !== undefined) scaleFieldsOf(definition).setWanted(wanted, spec.replicas);
@@ -113,12 +113,17 @@ async function rescale(
       if (uid) checkPreconditions(definition, current, { uid });
       checkName(scale as KubeObject, info.name);
       setNamespace(scale as KubeObject, definition, info.namespace);
-      await admitOwnKind(request, { operation: "UPDATE", object: scale as KubeObject, old: old as KubeObject, dryRun });
+      await admitUnstoredObject(request, {
+        operation: "UPDATE",
+        object: scale as KubeObject,
+        old: old as KubeObject,
+        dryRun,
+      });
       const replicas = scale.spec?.replicas ?? 0;
       if (replicas === unsetReplicas && definition.custom)
         throw badRequest(`${replicasField(definition)} cannot be empty`);
       checkReplicas(info.name, replicas);
-      const next = copyOf(current);
+      const next = mutableCopyOf(current);
       scaleFieldsOf(definition).setWanted(next, replicas);
       // A Scale needs no resourceVersion, even if the scaled object does.
       if (resourceVersion) next.metadata.resourceVersion = resourceVersion;

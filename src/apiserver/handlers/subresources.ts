@@ -11,7 +11,7 @@ import { handleTokenRequest } from "./token-request.ts";
 
 export type SubresourceHandler = (request: ResourceRequest, subresource: Subresource) => Promise<Response>;
 
-export const ownSubresources = lookupTable<SubresourceHandler>({
+export const subresourceHandlers = lookupTable<SubresourceHandler>({
   attach: handleExec,
   binding: handleBinding,
   eviction: handleEviction,

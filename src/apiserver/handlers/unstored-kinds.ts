@@ -2,16 +2,16 @@
 import { defineResource, type ResourceDefinition } from "#api/index.ts";
 import type { Binding } from "#api/types/core.v1.ts";
 import { nodeMetrics, podMetrics, readMetrics } from "../resource-metrics/handler.ts";
-import { bind } from "./pods/binding.ts";
+import { bindPodToNode } from "./pods/binding.ts";
 import { decodeKind } from "./write/decode.ts";
 import type { ResourceRequest } from "./request.ts";
 import {
-  reviewAccess,
-  reviewLocalAccess,
-  reviewOwnAccess,
-  reviewOwnRules,
-  reviewSelf,
-  reviewToken,
+  handleAccessReview,
+  handleLocalAccessReview,
+  handleSelfAccessReview,
+  handleSelfRulesReview,
+  handleSelfSubjectReview,
+  handleTokenReview,
 } from "./reviews.ts";
 
 interface UnstoredResource {
@@ -23,18 +23,18 @@ interface UnstoredResource {
 const authentication = { group: "authentication.k8s.io", version: "v1" } as const;
 const authorization = { group: "authorization.k8s.io", version: "v1" } as const;
 
-export const unstoredResources: readonly UnstoredResource[] = [
+export const virtualResources: readonly UnstoredResource[] = [
   {
     definition: define({ group: "", version: "v1", kind: "Binding", namespaced: true, type: "core/v1.Binding" }),
-    answer: async (request) => bind(request, await decodeKind<Binding>(request.context, "core/v1.Binding")),
+    answer: async (request) => bindPodToNode(request, await decodeKind<Binding>(request.context, "core/v1.Binding")),
   },
   {
     definition: define({ ...authentication, kind: "SelfSubjectReview", type: "authentication/v1.SelfSubjectReview" }),
-    answer: reviewSelf,
+    answer: handleSelfSubjectReview,
   },
   {
     definition: define({ ...authentication, kind: "TokenReview", type: "authentication/v1.TokenReview" }),
-    answer: reviewToken,
+    answer: handleTokenReview,
   },
   {
     definition: define({
@@ -42,11 +42,11 @@ export const unstoredResources: readonly UnstoredResource[] = [
       kind: "SelfSubjectAccessReview",
       type: "authorization/v1.SelfSubjectAccessReview",
     }),
-    answer: reviewOwnAccess,
+    answer: handleSelfAccessReview,
   },
   {
     definition: define({ ...authorization, kind: "SubjectAccessReview", type: "authorization/v1.SubjectAccessReview" }),
-    answer: reviewAccess,
+    answer: handleAccessReview,
   },
   {
     definition: define({
@@ -55,7 +55,7 @@ export const unstoredResources: readonly UnstoredResource[] = [
       type: "authorization/v1.LocalSubjectAccessReview",
       namespaced: true,
     }),
-    answer: reviewLocalAccess,
+    answer: handleLocalAccessReview,
   },
   {
     definition: define({
@@ -63,14 +63,14 @@ export const unstoredResources: readonly UnstoredResource[] = [
       kind: "SelfSubjectRulesReview",
       type: "authorization/v1.SelfSubjectRulesReview",
     }),
-    answer: reviewOwnRules,
+    answer: handleSelfRulesReview,
   },
   { definition: nodeMetrics, answer: readMetrics },
   { definition: podMetrics, answer: readMetrics },
 ];
 
-export function findUnstored(definition: ResourceDefinition): UnstoredResource | undefined {
-  return unstoredResources.find((each) => each.definition === definition);
+export function findVirtualResource(definition: ResourceDefinition): UnstoredResource | undefined {
+  return virtualResources.find((each) => each.definition === definition);
 }
 
 function define(of: {

@@ -4,11 +4,11 @@
  * thus split into parts, and other requests wait for at most one part.
  */
 import { type FieldError, type KubeObject, type ResourceDefinition, unknownPath } from "#api/index.ts";
-import { briefly } from "#api/crd/index.ts";
+import { tryWithSmallBudget } from "#api/crd/index.ts";
 import { jsonLength } from "#lib/base/index.ts";
 import type { FieldOwners } from "../registry/field-owners.ts";
-import type { Versions } from "../registry/versions.ts";
-import { createOffloadTasks, type OffloadTasks, type ResourceReference, validate } from "./tasks.ts";
+import type { ApiScheme } from "../registry/versions.ts";
+import { createOffloadTasks, type OffloadTasks, type ResourceReference, runValidation } from "./tasks.ts";
 import type { EventLoop } from "../event-loop.ts";
 
 type Task<Name extends keyof OffloadTasks> = Parameters<OffloadTasks[Name]>[0];
@@ -18,19 +18,19 @@ type Errors = readonly FieldError[];
 
 /** A thread that runs OffloadTasks. */
 export interface TaskRunner {
-  /** Rejects with UnknownResource if the thread does not have the custom resource's CRD. */
+  /** Rejects with UnknownResourceError if the thread does not have the custom resource's CRD. */
   run<Name extends keyof OffloadTasks>(name: Name, task: Task<Name>): Promise<Result<Name>>;
   close(): void;
 }
 
-export class UnknownResource extends Error {}
+export class UnknownResourceError extends Error {}
 
 /** An object of this size costs this thread about 15 ms. */
 const largeBytesMin = 64 * 1024;
 
 export interface OffloaderOptions {
   readonly eventLoop: Pick<EventLoop, "yield">;
-  readonly versions: Versions;
+  readonly versions: ApiScheme;
   readonly fieldOwners: FieldOwners;
   /** If undefined, tasks run on this thread. */
   readonly workerThread: TaskRunner | undefined;
@@ -86,9 +86,9 @@ export class Offloader {
         old: of.old && withoutFieldSets(of.old),
       });
     }
-    const here = () => validate(definition, of);
+    const here = () => runValidation(definition, of);
     if (definition.custom === undefined || this.#workerThread === undefined) return here();
-    return briefly(here) ?? this.run("validate", definition, of);
+    return tryWithSmallBudget(here) ?? this.run("validate", definition, of);
   }
 
   async run<Name extends keyof OffloadTasks>(
@@ -118,7 +118,7 @@ export class Offloader {
     try {
       return await this.#workerThread.run(name, taskFor({ ...named, custom: { id } }));
     } catch (error) {
-      if (!(error instanceof UnknownResource)) throw error;
+      if (!(error instanceof UnknownResourceError)) throw error;
       return this.#workerThread.run(name, taskFor({ ...named, custom: { id, definition: custom.source() } }));
     }
   }

@@ -4,13 +4,13 @@
  */
 import {
   applyPatch,
-  type Configuration,
+  type ParsedApplyConfiguration,
   decodeBody,
-  type Decoded,
+  type DecodeResult,
   type FieldError,
   type KubeObject,
   type PatchRequest,
-  readConfiguration,
+  parseApplyConfiguration,
   type ResourceDefinition,
   validateForCreate,
   validateForStatusUpdate,
@@ -19,8 +19,8 @@ import {
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { encodeObject, type ObjectFormat } from "../handlers/response/encoders.ts";
 import type { FieldOwners, FieldWrite } from "../registry/field-owners.ts";
-import type { Stored } from "../registry/stored.ts";
-import type { Versions } from "../registry/versions.ts";
+import type { StoredValue } from "../registry/stored.ts";
+import type { ApiScheme } from "../registry/versions.ts";
 
 /** Names a resource. */
 export interface ResourceReference {
@@ -35,14 +35,14 @@ interface OfResource {
   readonly of: ResourceReference;
 }
 
-export type Validation = "create" | "update" | "status";
+export type ValidationKind = "create" | "update" | "status";
 
 type PlainWrite = Omit<FieldWrite, "warn">;
-type PlainConfiguration = Pick<Configuration, "object" | "problem">;
+type PlainConfiguration = Pick<ParsedApplyConfiguration, "object" | "problem">;
 
 export interface OffloadTasks {
-  decode(task: OfResource & { readonly bytes: Uint8Array; readonly contentType: string | null }): Decoded;
-  patch(task: OfResource & Pick<PatchRequest, "patch" | "contentType" | "original">): Decoded;
+  decode(task: OfResource & { readonly bytes: Uint8Array; readonly contentType: string | null }): DecodeResult;
+  patch(task: OfResource & Pick<PatchRequest, "patch" | "contentType" | "original">): DecodeResult;
   readConfiguration(task: { readonly bytes: Uint8Array }): PlainConfiguration;
   /** Returns the new managedFields. */
   own(
@@ -55,15 +55,15 @@ export interface OffloadTasks {
   apply(
     task: OfResource & {
       readonly live: KubeObject;
-      readonly configuration: Configuration["object"];
+      readonly configuration: ParsedApplyConfiguration["object"];
       readonly write: PlainWrite & { readonly force: boolean };
     },
   ): Promise<KubeObject>;
   /** Encodes a stored object in the requested format. */
-  encode(task: OfResource & { readonly stored: Stored; readonly format: ObjectFormat }): Uint8Array;
+  encode(task: OfResource & { readonly stored: StoredValue; readonly format: ObjectFormat }): Uint8Array;
   validate(
     task: OfResource & {
-      readonly what: Validation;
+      readonly what: ValidationKind;
       readonly next: KubeObject;
       readonly old: KubeObject | undefined;
     },
@@ -74,13 +74,13 @@ const noWarnings = (): void => {};
 
 export function createOffloadTasks(
   find: (of: ResourceReference) => ResourceDefinition,
-  versions: Versions,
+  versions: ApiScheme,
   fieldOwners: FieldOwners,
 ): OffloadTasks {
   return {
     decode: ({ of, ...body }) => decodeBody({ ...body, type: find(of).type }),
     patch: ({ of, ...request }) => applyPatch({ ...request, type: find(of).type }),
-    readConfiguration: ({ bytes }) => readConfiguration(bytes),
+    readConfiguration: ({ bytes }) => parseApplyConfiguration(bytes),
     async own({ of, next, old, write }) {
       const object = { ...next, metadata: { ...next.metadata } };
       await fieldOwners.update(find(of), object, old, { ...write, warn: noWarnings });
@@ -89,11 +89,11 @@ export function createOffloadTasks(
     apply: ({ of, live, configuration, write }) =>
       fieldOwners.apply(find(of), live, configuration, { ...write, warn: noWarnings }),
     encode: ({ of, stored, format }) => encodeObject({ versions, definition: find(of) }, stored, format),
-    validate: ({ of, ...task }) => validate(find(of), task),
+    validate: ({ of, ...task }) => runValidation(find(of), task),
   };
 }
 
-export function validate(
+export function runValidation(
   definition: ResourceDefinition,
   { what, next, old }: Omit<Parameters<OffloadTasks["validate"]>[0], "of">,
 ): readonly FieldError[] {

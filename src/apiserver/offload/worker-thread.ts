@@ -15,20 +15,20 @@ import { ApiError, serviceUnavailable } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { parseProcessUsage } from "#lib/base/index.ts";
 import { openThread, type Thread } from "#lib/rpc/io.ts";
-import { type TaskRunner, UnknownResource } from "./offloader.ts";
+import { type TaskRunner, UnknownResourceError } from "./offloader.ts";
 import type { OffloadTasks } from "./tasks.ts";
 import type { FieldTracking } from "../registry/field-owners.ts";
 
 export interface WorkerFunctions {
   /** The first call. Returns the thread's directory under `/proc`. */
   setUp(fieldTracking: FieldTracking): string;
-  run(name: keyof OffloadTasks, task: unknown): Promise<Outcome>;
+  run(name: keyof OffloadTasks, task: unknown): Promise<OffloadResult>;
 }
 
 /**
  * Errors that the caller must distinguish are returned as results, because the channel does not preserve error classes.
  */
-export type Outcome =
+export type OffloadResult =
   | { readonly type: "done"; readonly result: unknown }
   | { readonly type: "refused"; readonly status: Status }
   | { readonly type: "unknownResource" };
@@ -157,9 +157,9 @@ class WorkerThread implements TaskRunner {
   }
 }
 
-function resultOf(outcome: Outcome): unknown {
+function resultOf(outcome: OffloadResult): unknown {
   if (outcome.type === "done") return outcome.result;
-  throw outcome.type === "refused" ? new ApiError(outcome.status) : new UnknownResource();
+  throw outcome.type === "refused" ? new ApiError(outcome.status) : new UnknownResourceError();
 }
 
 /** Returns the CPU time that the thread has used since it started. */

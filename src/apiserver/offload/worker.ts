@@ -2,17 +2,17 @@
 import { realpathSync } from "node:fs";
 import { setPriority } from "node:os";
 import { ApiError, type ResourceDefinition, resources } from "#api/index.ts";
-import { resourcesOf } from "#api/crd/index.ts";
+import { crdResourcesOf } from "#api/crd/index.ts";
 import { assert } from "#lib/base/index.ts";
 import { serveThread } from "#lib/rpc/io.ts";
-import { UnknownResource } from "./offloader.ts";
+import { UnknownResourceError } from "./offloader.ts";
 import { createOffloadTasks, type OffloadTasks, type ResourceReference } from "./tasks.ts";
 import { FieldOwners } from "../registry/field-owners.ts";
 import { withServerRules } from "../registry/server-rules.ts";
-import { Versions } from "../registry/versions.ts";
-import type { Outcome, WorkerFunctions } from "./worker-thread.ts";
+import { ApiScheme } from "../registry/versions.ts";
+import type { OffloadResult, WorkerFunctions } from "./worker-thread.ts";
 
-const versions = new Versions(resources.map(withServerRules));
+const versions = new ApiScheme(resources.map(withServerRules));
 let tasks: OffloadTasks;
 
 // Lowers the priority of this thread only, so that the agent's other threads run first.
@@ -27,19 +27,19 @@ serveThread<WorkerFunctions>({
 });
 
 function find({ custom, ...of }: ResourceReference): ResourceDefinition {
-  if (custom?.definition) versions.replace(custom.definition.metadata.name!, resourcesOf(custom.definition));
+  if (custom?.definition) versions.replace(custom.definition.metadata.name!, crdResourcesOf(custom.definition));
   const found = versions.find(of);
-  if (custom !== undefined && found?.custom?.id !== custom.id) throw new UnknownResource();
+  if (custom !== undefined && found?.custom?.id !== custom.id) throw new UnknownResourceError();
   assert(found, `unknown resource ${of.group}/${of.version}/${of.resource}`);
   return found;
 }
 
-async function run(name: keyof OffloadTasks, task: unknown): Promise<Outcome> {
+async function run(name: keyof OffloadTasks, task: unknown): Promise<OffloadResult> {
   try {
     return { type: "done", result: await (tasks[name] as (of: unknown) => unknown)(task) };
   } catch (error) {
     if (error instanceof ApiError) return { type: "refused", status: error.status };
-    if (error instanceof UnknownResource) return { type: "unknownResource" };
+    if (error instanceof UnknownResourceError) return { type: "unknownResource" };
     throw error;
   }
 }

@@ -4,10 +4,10 @@ import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { objectKey } from "../registry/keys.ts";
-import type { Versions } from "../registry/versions.ts";
-import type { Backends } from "./target.ts";
+import type { ApiScheme } from "../registry/versions.ts";
+import type { ServiceResolver } from "./target.ts";
 
-export function createBackends(cache: WatchCache, versions: Versions): Backends {
+export function createServiceResolver(cache: WatchCache, versions: ApiScheme): ServiceResolver {
   const cacheOf = (group: string, resource: string) => {
     const definition = versions.find({ group, version: "v1", resource });
     return definition && { definition, entries: cache.resource(definition) };

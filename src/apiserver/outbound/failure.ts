@@ -1,7 +1,10 @@
 /** The messages of Go's HTTP client for failed calls, which users know and search for. Pure. */
 
 /** `serverName` is the name that the certificate must be valid for. */
-export function describeFailure(error: unknown, of: { readonly address: string; readonly serverName: string }): string {
+export function describeDialError(
+  error: unknown,
+  of: { readonly address: string; readonly serverName: string },
+): string {
   const { code, message } = error as { readonly code?: unknown; readonly message?: string };
   // A reverse tunnel gives a more specific reason than "no route to host".
   if (error instanceof Error && error.name === "DialError" && code === "EHOSTUNREACH")
@@ -50,7 +53,7 @@ export function isConnectionReset(error: unknown): boolean {
 }
 
 /** Returns the message of upstream's client for an error status. `text` is the response body. */
-export function describeStatus(code: number, text: string): string {
+export function describeHttpStatus(code: number, text: string): string {
   const known = statusTexts[code];
   if (known !== undefined) return known;
   if (code >= 500) return `an error on the server (${JSON.stringify(text)}) has prevented the request from succeeding`;

@@ -11,7 +11,7 @@ import { Readable } from "node:stream";
 import * as tls from "node:tls";
 import { formatHead } from "#lib/http/http1/index.ts";
 import type { Tunnel } from "../types.ts";
-import type { Target } from "./target.ts";
+import type { OutboundTarget } from "./target.ts";
 import { requestUpgrade } from "./http-upgrade.ts";
 
 export interface OutboundRequest {
@@ -19,7 +19,7 @@ export interface OutboundRequest {
   readonly address: string;
   /** If set, the connection goes through this Unix socket, which leads into a tunnel. */
   readonly socketPath?: string | undefined;
-  readonly target: Target;
+  readonly target: OutboundTarget;
   /** Empty, or starts with `?`. */
   readonly query: string;
   readonly method: string;

@@ -4,8 +4,8 @@ import type { ReviewServer } from "../access-settings.ts";
 import { isConnectionReset } from "./failure.ts";
 import type { Transport } from "./http-transport.ts";
 import { sendBuffered, type BufferedResponse } from "./send-buffered.ts";
-import { atUrl } from "./target.ts";
-import { jsonHeaders, parseAnswer } from "./webhook-client.ts";
+import { urlRequestFields } from "./target.ts";
+import { jsonHeaders, parseWebhookResponse } from "./webhook-client.ts";
 
 export type SendReview = (server: ReviewServer, review: object, timeouts: ReviewTimeouts) => Promise<unknown>;
 
@@ -30,7 +30,7 @@ export function reviewSender(world: World, transport: Transport): SendReview {
     if (inFlight >= inFlightMax) throw new Error(`${server.url} has not answered ${inFlight} requests`);
     inFlight++;
     try {
-      return parseAnswer(await sendAgain(world, transport, requestOf(server, review), timeouts));
+      return parseWebhookResponse(await sendAgain(world, transport, requestOf(server, review), timeouts));
     } finally {
       inFlight--;
     }
@@ -40,7 +40,7 @@ export function reviewSender(world: World, transport: Transport): SendReview {
 type Request = Omit<Parameters<typeof sendBuffered>[2], "timeoutMs">;
 
 function requestOf({ url, trust, serverName, token }: ReviewServer, review: object): Request {
-  const { target, ...place } = atUrl(url);
+  const { target, ...place } = urlRequestFields(url);
   const credentials = token === undefined ? [] : [["authorization", `Bearer ${token}`] as const];
   return {
     ...place,

@@ -1,7 +1,7 @@
 /** Sends one request to an external server and reads the whole response, within a timeout. */
 import { concatBytes, type World } from "#lib/base/index.ts";
 import type { OutboundRequest, Transport } from "./http-transport.ts";
-import { sendToOne } from "./failover.ts";
+import { sendWithFailover } from "./failover.ts";
 
 export interface BufferedRequest extends Omit<OutboundRequest, "address" | "signal"> {
   /** Returns equivalent addresses as `host:port`. Throws an Error when there is none. */
@@ -31,7 +31,7 @@ export async function sendBuffered(
   const sent = { ...request, signal: signal === undefined ? limit.signal : AbortSignal.any([signal, limit.signal]) };
   const { target, method } = request;
   try {
-    return await sendToOne({ random, target, addresses: addresses() }, async (address) => {
+    return await sendWithFailover({ random, target, addresses: addresses() }, async (address) => {
       const response = await sendFollowingRedirects(transport, { ...sent, address });
       return { status: response.status, text: await readText(response) };
     });

@@ -18,7 +18,7 @@ export interface ServiceReference {
   readonly port?: number;
 }
 
-export interface Target {
+export interface OutboundTarget {
   /** Used in the Host header and error messages, such as `hook.default.svc:443`. */
   readonly host: string;
   /** The name that the certificate must be valid for. */
@@ -30,14 +30,14 @@ export interface Target {
   readonly nodeName?: string | undefined;
 }
 
-export interface Backends {
+export interface ServiceResolver {
   service(namespace: string, name: string): Service | undefined;
   endpointSlices(namespace: string, serviceName: string): readonly EndpointSlice[];
 }
 
 export const servicePortDefault = 443;
 
-export function targetOf({ url, service }: ClientConfig): Target {
+export function outboundTargetOf({ url, service }: ClientConfig): OutboundTarget {
   if (service !== undefined) {
     const { namespace = "", name = "", path = "", port = servicePortDefault } = service;
     // This is only the name in the certificate. It is not resolved through DNS.
@@ -51,17 +51,17 @@ export function targetOf({ url, service }: ClientConfig): Target {
 }
 
 /** Returns at least one `host:port`; all are equivalent. Throws an Error when there is none. */
-export function addressesOf({ url, service }: ClientConfig, backends: Backends): readonly string[] {
+export function backendAddressesOf({ url, service }: ClientConfig, backends: ServiceResolver): readonly string[] {
   if (service !== undefined) return serviceAddresses(service, backends);
   const { hostname, port } = new URL(url ?? "");
   return [`${hostname}:${port || servicePortDefault}`];
 }
 
 /** Returns the request fields for a plain URL, without a Service. */
-export function atUrl(url: string) {
+export function urlRequestFields(url: string) {
   const { hostname, port, search } = new URL(url);
   const address = `${hostname}:${port || servicePortDefault}`;
-  return { target: targetOf({ url }), query: search, addresses: () => [address] };
+  return { target: outboundTargetOf({ url }), query: search, addresses: () => [address] };
 }
 
 /** `port` may be a port's number or its name. */
@@ -71,7 +71,7 @@ export function serviceAddresses(
     name = "",
     port = servicePortDefault,
   }: Omit<ServiceReference, "port"> & { readonly port?: number | string },
-  backends: Backends,
+  backends: ServiceResolver,
 ): readonly string[] {
   const service = backends.service(namespace, name);
   if (service === undefined) throw new Error(`service ${JSON.stringify(name)} not found`);

@@ -3,21 +3,24 @@ import type { Node } from "#api/types/core.v1.ts";
 import { errorMessage, splitHostPort } from "#lib/base/index.ts";
 import type { KubeletConnector, KubeletTarget, NodeDialer } from "../types.ts";
 import type { OutboundRequest, Transport } from "./http-transport.ts";
-import type { Backends } from "./target.ts";
+import type { ServiceResolver } from "./target.ts";
 
 interface Clients {
   readonly kubelet: KubeletConnector;
   readonly transport: Transport;
 }
 
-export interface ViaNodesOptions {
+export interface NodeDialingOptions {
   /** Without a dialer, all connections are direct. */
   readonly dialer: NodeDialer | undefined;
-  readonly backends: Backends;
+  readonly backends: ServiceResolver;
   readonly findNode: (name: string) => Node | undefined;
 }
 
-export function viaNodes({ kubelet, transport }: Clients, { dialer, backends, findNode }: ViaNodesOptions): Clients {
+export function withNodeDialer(
+  { kubelet, transport }: Clients,
+  { dialer, backends, findNode }: NodeDialingOptions,
+): Clients {
   if (dialer === undefined) return { kubelet, transport };
   const withKubelet = async <T>(target: KubeletTarget, send: (to: KubeletTarget) => Promise<T>): Promise<T> => {
     const node = findNode(target.nodeName);
@@ -51,7 +54,7 @@ export function viaNodes({ kubelet, transport }: Clients, { dialer, backends, fi
   };
 }
 
-function nodeNameOf({ target: { nodeName, service } }: OutboundRequest, host: string, backends: Backends) {
+function nodeNameOf({ target: { nodeName, service } }: OutboundRequest, host: string, backends: ServiceResolver) {
   if (service === undefined) return nodeName;
   return backends
     .endpointSlices(service.namespace, service.name)

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createCa, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 import { WebhookClient } from "./webhook-client.ts";
-import type { Backends, ClientConfig } from "./target.ts";
+import type { ServiceResolver, ClientConfig } from "./target.ts";
 import { httpTransport } from "./http-transport.ts";
 
 const nowMs = Date.now();
@@ -47,7 +47,7 @@ afterAll(() => {
 
 /** `ports` are the loopback ports of the pods of Service default/hook. */
 function clientOf(ports: readonly number[]): WebhookClient {
-  const backends: Backends = {
+  const backends: ServiceResolver = {
     service: (namespace, name) =>
       namespace === "default" && name === "hook"
         ? { metadata: { name, namespace }, spec: { type: "ClusterIP", ports: [{ name: "https", port: 443 }] } }

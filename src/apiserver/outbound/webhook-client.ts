@@ -1,8 +1,8 @@
 /** Calls webhooks: sends JSON, and expects JSON within a timeout. */
 import { errorMessage, parseJson, type World } from "#lib/base/index.ts";
 import { sendBuffered, type BufferedResponse } from "./send-buffered.ts";
-import { describeStatus } from "./failure.ts";
-import { addressesOf, targetOf, type Backends, type ClientConfig } from "./target.ts";
+import { describeHttpStatus } from "./failure.ts";
+import { backendAddressesOf, outboundTargetOf, type ServiceResolver, type ClientConfig } from "./target.ts";
 import type { Transport } from "./http-transport.ts";
 
 export interface WebhookCall {
@@ -16,10 +16,10 @@ export interface WebhookCall {
 
 export class WebhookClient {
   readonly #world: World;
-  readonly #backends: Backends;
+  readonly #backends: ServiceResolver;
   readonly #transport: Transport;
 
-  constructor(world: World, backends: Backends, transport: Transport) {
+  constructor(world: World, backends: ServiceResolver, transport: Transport) {
     this.#world = world;
     this.#backends = backends;
     this.#transport = transport;
@@ -27,11 +27,11 @@ export class WebhookClient {
 
   /** Returns the parsed response. Rejects with upstream's message. */
   async call({ clientConfig, body, timeoutMs, signal }: WebhookCall): Promise<unknown> {
-    const target = targetOf(clientConfig);
+    const target = outboundTargetOf(clientConfig);
     const answer = await sendBuffered(this.#world, this.#transport, {
       // Upstream drops a trailing slash, so the webhook may serve only the path without it.
       target: { ...target, path: target.path.replace(/\/$/, "") },
-      addresses: () => addressesOf(clientConfig, this.#backends),
+      addresses: () => backendAddressesOf(clientConfig, this.#backends),
       method: "POST",
       query: timeoutQuery(timeoutMs),
       headers: jsonHeaders,
@@ -40,7 +40,7 @@ export class WebhookClient {
       timeoutMs,
       signal,
     });
-    return parseAnswer(answer);
+    return parseWebhookResponse(answer);
   }
 }
 
@@ -53,8 +53,8 @@ export const jsonHeaders = [
 /** Formats the timeout as a Go duration. */
 const timeoutQuery = (ms: number): string => `?timeout=${ms < 1000 ? `${ms}ms` : `${ms / 1000}s`}`;
 
-export function parseAnswer({ status, text }: BufferedResponse): unknown {
-  if (status < 200 || status > 206) throw new Error(describeStatus(status, text));
+export function parseWebhookResponse({ status, text }: BufferedResponse): unknown {
+  if (status < 200 || status > 206) throw new Error(describeHttpStatus(status, text));
   try {
     return parseJson(text);
   } catch (error) {

@@ -7,14 +7,14 @@ type Change = (current: KubeObject) => KubeObject;
 /**
  * Adapts `change` for `Registry.update`. `change` gets a copy of the current object, which it may mutate and return.
  */
-export const onCopy =
+export const mutateCopy =
   (change: Change) =>
   (current: DeepReadonly<KubeObject>): KubeObject =>
-    change(copyOf(current));
+    change(mutableCopyOf(current));
 
-export function copyOf(object: DeepReadonly<KubeObject>): KubeObject {
+export function mutableCopyOf(object: DeepReadonly<KubeObject>): KubeObject {
   const { managedFields } = object.metadata as KubeObject["metadata"];
-  const copy = cloneJson(withoutOwners(object as KubeObject));
+  const copy = cloneJson(stripManagedFields(object as KubeObject));
   if (managedFields) copy.metadata.managedFields = managedFields;
   return copy;
 }
@@ -33,17 +33,21 @@ export function shallowCopyOf(object: DeepReadonly<KubeObject>): KubeObject {
 }
 
 /** Returns the object itself if it has no managedFields. */
-export function withoutOwners<T extends { readonly metadata?: DeepReadonly<KubeObject["metadata"]> }>(object: T): T {
+export function stripManagedFields<T extends { readonly metadata?: DeepReadonly<KubeObject["metadata"]> }>(
+  object: T,
+): T {
   if (!object.metadata?.managedFields) return object;
   const { managedFields: _, ...metadata } = object.metadata;
   return { ...object, metadata };
 }
 
 /** Reports whether the objects are equal except for timestamps in managedFields. Such a change is not written. */
-export function isUnchanged(next: KubeObject, old: KubeObject): boolean {
+export function isNoOpUpdate(next: KubeObject, old: KubeObject): boolean {
   const after = next.metadata.managedFields;
   const before = old.metadata.managedFields;
   if (after === before) return equalJson(next, old);
   const withoutTimes = (entries: typeof after) => entries?.map((entry) => ({ ...entry, time: undefined }));
-  return equalJson(withoutTimes(after), withoutTimes(before)) && equalJson(withoutOwners(next), withoutOwners(old));
+  return (
+    equalJson(withoutTimes(after), withoutTimes(before)) && equalJson(stripManagedFields(next), stripManagedFields(old))
+  );
 }

@@ -3,7 +3,7 @@
  * version under the current schema.
  */
 import type { ResourceDefinition } from "#api/index.ts";
-import { decodeStored, encodeStored, type Stored } from "./stored.ts";
+import { decodeStored, encodeStored, type StoredValue } from "./stored.ts";
 
 /**
  * Returns the stored values in the version of `definition`, in order. A value that needs no conversion is returned as
@@ -11,7 +11,7 @@ import { decodeStored, encodeStored, type Stored } from "./stored.ts";
  */
 export function convertCustomValues(
   definition: ResourceDefinition,
-  stored: readonly Stored[],
+  stored: readonly StoredValue[],
 ): readonly Uint8Array[] | Promise<readonly Uint8Array[]> {
   const objects = definition.custom!.fromStored(stored.map(decodeStored));
   const encode = (converted: Awaited<typeof objects>): readonly Uint8Array[] =>
@@ -24,7 +24,7 @@ export function convertCustomValues(
 }
 
 /** An update without changes is still written if the stored object has an earlier storage version. */
-export function needsMigration({ custom }: ResourceDefinition, stored: Stored | undefined): boolean {
+export function needsMigration({ custom }: ResourceDefinition, stored: StoredValue | undefined): boolean {
   return stored !== undefined && decodeStored(stored).apiVersion !== custom?.storageApiVersion;
 }
 

@@ -6,24 +6,24 @@ import {
   type ApplyVersions,
   applyConfiguration,
   applyVersionOf,
-  type Configuration,
-  type Conversion,
-  decide,
+  type ParsedApplyConfiguration,
+  type VersionConversion,
+  runWithConversions,
   decodeMerged,
   formatTime,
   groupVersion,
   type KubeObject,
   managedFieldsOf,
   ownersAfterUpdate,
-  ownersBefore,
+  ownersBeforeUpdate,
   readOwners,
   type ResourceDefinition,
-  typeOf,
-  type Writer,
+  resolveStructType,
+  type ManagerIdentity,
 } from "#api/index.ts";
 import type { DeepReadonly, JsonObject } from "#lib/base/index.ts";
-import { withoutOwners } from "./copy.ts";
-import type { Versions } from "./versions.ts";
+import { stripManagedFields } from "./copy.ts";
+import type { ApiScheme } from "./versions.ts";
 
 /** With `all`, every object has managedFields. With `applied`, only objects that have been applied have them. */
 export type FieldTracking = "all" | "applied";
@@ -38,10 +38,10 @@ export interface FieldWrite {
 }
 
 export class FieldOwners {
-  readonly #versions: Versions;
+  readonly #versions: ApiScheme;
   readonly #tracking: FieldTracking;
 
-  constructor(versions: Versions, tracking: FieldTracking) {
+  constructor(versions: ApiScheme, tracking: FieldTracking) {
     this.#versions = versions;
     this.#tracking = tracking;
   }
@@ -56,14 +56,14 @@ export class FieldOwners {
     const stored = (old as KubeObject | undefined)?.metadata.managedFields;
     const given = write.subresource === "" ? next.metadata.managedFields : undefined;
     delete next.metadata.managedFields;
-    const owners = ownersBefore(stored, given);
+    const owners = ownersBeforeUpdate(stored, given);
     // An object without owners gets them with the first apply.
     if (owners.size === 0 && (old !== undefined || this.#tracking === "applied")) return;
     const served = new ServedVersions(this.#versions, definition, write.subresource);
     const by = writer(definition, write, "Update");
     const time = formatTime(write.nowMs);
-    const change = { owners, by, time, versions: served, old: old && withoutOwners(old), next };
-    const decision = decide(ownersAfterUpdate(change), served.convert);
+    const change = { owners, by, time, versions: served, old: old && stripManagedFields(old), next };
+    const decision = runWithConversions(ownersAfterUpdate(change), served.convert);
     const after = decision instanceof Promise ? await decision : decision;
     const entries = given === undefined && isSame(owners, after) ? stored : managedFieldsOf(after);
     if (entries) next.metadata.managedFields = entries;
@@ -73,14 +73,14 @@ export class FieldOwners {
   async apply(
     definition: ResourceDefinition,
     live: DeepReadonly<KubeObject>,
-    configuration: Configuration["object"],
+    configuration: ParsedApplyConfiguration["object"],
     write: FieldWrite & { readonly force: boolean },
   ): Promise<KubeObject> {
     const { force, nowMs, subresource } = write;
     const served = new ServedVersions(this.#versions, definition, subresource);
     const by = writer(definition, write, "Apply");
     const request = { live: live as KubeObject, configuration, kind: definition, versions: served, by, force };
-    return decide(applyConfiguration({ ...request, time: formatTime(nowMs) }), served.convert);
+    return runWithConversions(applyConfiguration({ ...request, time: formatTime(nowMs) }), served.convert);
   }
 
   /** Admission plugins may edit managedFields. If they become invalid, restores those from before admission. */
@@ -107,11 +107,11 @@ export class FieldOwners {
 /** The versions in which a resource is served, and the conversions between them. */
 class ServedVersions implements ApplyVersions {
   readonly requested: ApplyVersions["requested"];
-  readonly #versions: Versions;
+  readonly #versions: ApiScheme;
   readonly #definition: ResourceDefinition;
   readonly #subresource: string;
 
-  constructor(versions: Versions, definition: ResourceDefinition, subresource: string) {
+  constructor(versions: ApiScheme, definition: ResourceDefinition, subresource: string) {
     this.#versions = versions;
     this.#definition = definition;
     this.#subresource = subresource;
@@ -124,10 +124,10 @@ class ServedVersions implements ApplyVersions {
   };
 
   /** Returns a promise if a webhook does the conversion. */
-  convert = ({ object, from, to }: Conversion): JsonObject | Promise<JsonObject> => {
+  convert = ({ object, from, to }: VersionConversion): JsonObject | Promise<JsonObject> => {
     const source = this.#definitionOf(from)!;
     const target = this.#definitionOf(to)!;
-    const decoded = decodeMerged(object, typeOf(source.type));
+    const decoded = decodeMerged(object, resolveStructType(source.type));
     if (target.custom === undefined) {
       return asJson(this.#versions.fromStored(target, this.#versions.toStored(source, decoded)));
     }
@@ -146,8 +146,8 @@ const asJson = (object: KubeObject): JsonObject => object as unknown as JsonObje
 const writer = (
   definition: ResourceDefinition,
   { manager, subresource }: FieldWrite,
-  operation: Writer["operation"],
-): Writer => ({ manager: manager || "unknown", operation, apiVersion: groupVersion(definition), subresource });
+  operation: ManagerIdentity["operation"],
+): ManagerIdentity => ({ manager: manager || "unknown", operation, apiVersion: groupVersion(definition), subresource });
 
 function isSame(before: ReadonlyMap<string, unknown>, after: ReadonlyMap<string, unknown>): boolean {
   if (before.size !== after.size) return false;

@@ -32,7 +32,7 @@ export function objectKey(prefix: string, of: ObjectKey): string {
   return `${namespacePrefix(prefix, of.namespace)}${binaryString(of.name)}`;
 }
 
-export function keyOf(definition: ResourceDefinition, { metadata }: DeepReadonly<KubeObject>): string {
+export function storageKeyOf(definition: ResourceDefinition, { metadata }: DeepReadonly<KubeObject>): string {
   const { namespace = "", name = "" } = metadata;
   return objectKey(resourcePrefix(definition), { namespace, name });
 }

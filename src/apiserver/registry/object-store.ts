@@ -34,23 +34,29 @@ import {
 import { isUnreadable, unreadableError } from "#apiserver/encryption/index.ts";
 import type { EventLoop } from "../event-loop.ts";
 import type { Offloader } from "../offload/offloader.ts";
-import { copyOf, isUnchanged, shallowCopyOf, withoutOwners } from "./copy.ts";
+import { mutableCopyOf, isNoOpUpdate, shallowCopyOf, stripManagedFields } from "./copy.ts";
 import { convertCustomValues, needsMigration } from "./custom-conversion.ts";
 import { mapStorageErrors, storeValueBytesMax } from "./errors.ts";
-import { keyOf, objectKey, resourceName, resourcePrefix, type ObjectKey } from "./keys.ts";
+import { storageKeyOf, objectKey, resourceName, resourcePrefix, type ObjectKey } from "./keys.ts";
 import { ExpiryLeases } from "./lifecycle/expiry.ts";
 import type { QuotaLedger } from "./lifecycle/quota.ts";
-import { withReservations, type Claim, type Claims, type LifecycleRules, type Reserve } from "./lifecycle/rules.ts";
+import {
+  withReservations,
+  type AllocationClaim,
+  type AllocationChanges,
+  type LifecycleRules,
+  type Reserve,
+} from "./lifecycle/rules.ts";
 import { encodeShared } from "./shortcuts/shared-objects.ts";
 import type { EncodedObject } from "./shortcuts/template-cache.ts";
-import { encodeStored, type Stored } from "./stored.ts";
+import { encodeStored, type StoredValue } from "./stored.ts";
 import type { StoreQuota } from "./store-quota.ts";
-import { finalizersFor, type Propagation, setGracePeriod } from "./system-metadata.ts";
-import type { Versions } from "./versions.ts";
+import { finalizersFor, type PropagationPolicy, setGracePeriod } from "./system-metadata.ts";
+import type { ApiScheme } from "./versions.ts";
 
 export interface ObjectStoreOptions {
   readonly storage: Storage;
-  readonly versions: Versions;
+  readonly versions: ApiScheme;
   readonly lifecycles: readonly LifecycleRules[];
   readonly quota: QuotaLedger;
   readonly storeQuota: StoreQuota;
@@ -77,15 +83,15 @@ export interface Preconditions {
 }
 
 /** A stored object and the storage definition of its bytes. `revision` is 0 if it was never written (dry run). */
-export interface StoredObject extends Stored {
+export interface StoredObject extends StoredValue {
   readonly definition: ResourceDefinition;
   /** For a custom resource that was read, the value as stored, which can be in any version. */
-  readonly unconverted?: Stored;
+  readonly unconverted?: StoredValue;
 }
 
-export interface Deletion {
+export interface ResolvedDeleteOptions {
   readonly gracePeriodSeconds?: number;
-  readonly propagation: Propagation;
+  readonly propagation: PropagationPolicy;
   readonly preconditions?: Preconditions;
   /** Rejects if the object must not be deleted. */
   readonly check?: (current: KubeObject) => Promise<void>;
@@ -110,7 +116,7 @@ interface Replacement {
 }
 
 /** `bytes` is the size of the current object. */
-export type Change = (current: DeepReadonly<KubeObject>, bytes: number) => KubeObject | Promise<KubeObject>;
+export type ObjectUpdater = (current: DeepReadonly<KubeObject>, bytes: number) => KubeObject | Promise<KubeObject>;
 
 /** Larger objects are stored without managedFields. Leaves room for the rest of the transaction. */
 const ownedBytesMax = storeValueBytesMax - 64 * 1024;
@@ -121,7 +127,7 @@ const claimTriesMax = 64;
 
 export class ObjectStore {
   readonly #storage: Storage;
-  readonly #versions: Versions;
+  readonly #versions: ApiScheme;
   readonly #lifecycles: readonly LifecycleRules[];
   readonly #leases: ExpiryLeases;
   readonly #quota: QuotaLedger;
@@ -162,7 +168,7 @@ export class ObjectStore {
   }
 
   /** Returns a new object in the version of `definition`. The caller may mutate it. */
-  decode(definition: ResourceDefinition, stored: Stored): KubeObject {
+  decode(definition: ResourceDefinition, stored: StoredValue): KubeObject {
     return this.#versions.decode(definition, stored);
   }
 
@@ -172,7 +178,7 @@ export class ObjectStore {
     object: KubeObject,
     write: StoreWrite,
   ): Promise<StoredObject | undefined> {
-    const guard = absent(keyOf(definition, object));
+    const guard = absent(storageKeyOf(definition, object));
     for (let tries = 0; ; tries++) {
       const claims = await this.#claim(definition, object, undefined, tries);
       const { value, returned } = await this.#encode(definition, claims.object, write);
@@ -196,7 +202,7 @@ export class ObjectStore {
     { object, value }: EncodedObject,
     write: StoreWrite,
   ): Promise<StoredObject | undefined> {
-    const guard = absent(keyOf(definition, object));
+    const guard = absent(storageKeyOf(definition, object));
     const claims = { take: [], release: [], object };
     const response = await this.#put(definition, write, { guard, value, claims, old: undefined });
     return response.succeeded ? this.#stored(definition, value, response.revision) : undefined;
@@ -206,7 +212,7 @@ export class ObjectStore {
   async replace(
     definition: ResourceDefinition,
     key: ObjectKey,
-    change: Change,
+    change: ObjectUpdater,
     write: StoreWrite,
   ): Promise<StoredObject> {
     const first = await this.#tryReplace(definition, key, change, write);
@@ -225,7 +231,7 @@ export class ObjectStore {
   async #tryReplace(
     definition: ResourceDefinition,
     key: ObjectKey,
-    change: Change,
+    change: ObjectUpdater,
     write: StoreWrite,
   ): Promise<StoredObject | undefined> {
     const found = await this.get(definition, key);
@@ -240,10 +246,10 @@ export class ObjectStore {
   async #writeReplacement(definition: ResourceDefinition, of: Replacement): Promise<StoredObject | undefined> {
     const { next, old, found, write, reserve } = of;
     if (this.#isFinalized(definition, next)) return this.#delete(definition, of);
-    const guard = unchanged(keyOf(definition, old), found.revision);
+    const guard = unchanged(storageKeyOf(definition, old), found.revision);
     for (let tries = 0; ; tries++) {
       const claims = await this.#claim(definition, next, old, tries);
-      if (isUnchanged(claims.object, old) && !needsMigration(definition, found.unconverted)) return found;
+      if (isNoOpUpdate(claims.object, old) && !needsMigration(definition, found.unconverted)) return found;
       if (this.#isLarge(found)) await this.#yield();
       const { value, returned } = await this.#encode(definition, claims.object, write);
       if (write.dryRun) {
@@ -269,7 +275,7 @@ export class ObjectStore {
   async remove(
     definition: ResourceDefinition,
     key: ObjectKey,
-    deletion: Deletion,
+    deletion: ResolvedDeleteOptions,
     write: StoreWrite,
   ): Promise<DeletedObject> {
     for (let tries = 1; ; tries++) {
@@ -279,7 +285,8 @@ export class ObjectStore {
       checkPreconditions(definition, old, deletion.preconditions);
       await deletion.check?.(old);
       // Without these two hooks, only the metadata changes.
-      const next = deletion.prepare || this.#lifecycle(definition)?.beforeDelete ? copyOf(old) : shallowCopyOf(old);
+      const next =
+        deletion.prepare || this.#lifecycle(definition)?.beforeDelete ? mutableCopyOf(old) : shallowCopyOf(old);
       deletion.prepare?.(next);
       const isMarked = this.#markDeleted(definition, next, deletion, write.nowMs);
       if (isMarked && equalJson(next, old)) return { ...found, isRemoved: false };
@@ -297,7 +304,12 @@ export class ObjectStore {
   }
 
   /** Returns false if nothing blocks immediate removal. */
-  #markDeleted(definition: ResourceDefinition, next: KubeObject, deletion: Deletion, nowMs: number): boolean {
+  #markDeleted(
+    definition: ResourceDefinition,
+    next: KubeObject,
+    deletion: ResolvedDeleteOptions,
+    nowMs: number,
+  ): boolean {
     const { metadata } = next;
     metadata.finalizers = finalizersFor(metadata.finalizers ?? [], deletion.propagation);
     if (metadata.finalizers.length === 0) delete metadata.finalizers;
@@ -328,7 +340,7 @@ export class ObjectStore {
   /** Deletes the object from the store; `next` is its last state. Returns undefined after a conflict. */
   async #delete(definition: ResourceDefinition, of: Replacement): Promise<StoredObject | undefined> {
     const { next, found, write, reserve } = of;
-    const key = keyOf(definition, next);
+    const key = storageKeyOf(definition, next);
     const keys = [key, ...(this.#lifecycle(definition)?.claimsOf?.(next) ?? [])];
     return withReservations([reserve], async ({ guards, ops }) => {
       if (write.dryRun) return found;
@@ -350,7 +362,7 @@ export class ObjectStore {
     of: {
       readonly guard: Compare;
       readonly value: Uint8Array;
-      readonly claims: Claims;
+      readonly claims: AllocationChanges;
       readonly old: KubeObject | undefined;
       readonly reserve?: Reserve | undefined;
       readonly formerBytes?: number;
@@ -375,7 +387,11 @@ export class ObjectStore {
   #reserves(
     definition: ResourceDefinition,
     { nowMs }: StoreWrite,
-    of: { readonly claims: Claims; readonly old: KubeObject | undefined; readonly reserve?: Reserve | undefined },
+    of: {
+      readonly claims: AllocationChanges;
+      readonly old: KubeObject | undefined;
+      readonly reserve?: Reserve | undefined;
+    },
   ): readonly (Reserve | undefined)[] {
     const { claims, old, reserve } = of;
     return [() => this.#quota.reserve({ definition, object: claims.object, old, nowMs }), reserve];
@@ -385,7 +401,11 @@ export class ObjectStore {
   async #checkDryRun(
     definition: ResourceDefinition,
     write: StoreWrite,
-    of: { readonly claims: Claims; readonly old: KubeObject | undefined; readonly reserve?: Reserve | undefined },
+    of: {
+      readonly claims: AllocationChanges;
+      readonly old: KubeObject | undefined;
+      readonly reserve?: Reserve | undefined;
+    },
   ): Promise<void> {
     for (const claim of of.claims.take) {
       if (claim.taken === undefined) continue;
@@ -411,7 +431,7 @@ export class ObjectStore {
     next: KubeObject,
     old: KubeObject | undefined,
     attempt: number,
-  ): Promise<Claims> {
+  ): Promise<AllocationChanges> {
     return (await this.#lifecycle(definition)?.claim?.(next, old, attempt)) ?? { take: [], release: [], object: next };
   }
 
@@ -435,7 +455,7 @@ export class ObjectStore {
     // The object is too large to store with its managedFields. Server-side apply depends on them, but for all other
     // writes, dropping them is better than rejecting the write.
     if (value.length > ownedBytesMax && object.metadata.managedFields && write.manager !== undefined) {
-      return this.#encode(definition, withoutOwners(object), write);
+      return this.#encode(definition, stripManagedFields(object), write);
     }
     if (value.length > liveBytesMax && !object.metadata.deletionTimestamp) throw requestEntityTooLarge(liveBytesMax);
     return { value, returned: definition.custom && stored !== object ? encodeStored(object) : value };
@@ -473,7 +493,7 @@ export function checkPreconditions(
   }
 }
 
-function failIfRequestedClaimIsTaken(claims: Claims, response: TxnResponse): void {
+function failIfRequestedClaimIsTaken(claims: AllocationChanges, response: TxnResponse): void {
   for (const [index, claim] of claims.take.entries()) {
     if (claim.taken !== undefined && rangeCount(response, index + 1) > 0) throw claim.taken();
   }
@@ -487,10 +507,10 @@ const unchanged = (key: string, revision: number): Compare => ({
   value: revision,
 });
 
-const guardOf = ({ key, replaces }: Claim): Compare =>
+const guardOf = ({ key, replaces }: AllocationClaim): Compare =>
   replaces === undefined ? absent(key) : unchanged(key, replaces);
 
-function claimOps(claims: Claims): Op[] {
+function claimOps(claims: AllocationChanges): Op[] {
   return [
     ...claims.take.map(({ key, value }): Op => ({ type: "put", key, value })),
     ...claims.release.map((key): Op => ({ type: "delete", key })),

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { decodeContinue, encodeContinue } from "../handlers/read/continue-token.ts";
 import { binaryString, objectKey, prefixEnd, textOfBinary } from "./keys.ts";
-import { decodeStored, encodeStored, spliced, spliceOffset } from "./stored.ts";
+import { decodeStored, encodeStored, spliceResourceVersion, spliceOffset } from "./stored.ts";
 
 describe("keys", () => {
   test("have one code unit per byte, and can be decoded", () => {
@@ -44,7 +44,7 @@ describe("stored form", () => {
   test("inserting the resourceVersion equals decoding", () => {
     const stored = { value: encodeStored(object), revision: 42 };
     const offset = spliceOffset({ group: "", version: "v1", kind: "ConfigMap" });
-    const text = spliced(stored, offset)
+    const text = spliceResourceVersion(stored, offset)
       .map((piece) => new TextDecoder().decode(piece))
       .join("");
     expect(JSON.parse(text)).toEqual(decodeStored(stored));

@@ -29,22 +29,22 @@ import type { FieldOwners } from "./field-owners.ts";
 import { generateName } from "./generate-name.ts";
 import { resourceName, type ObjectKey } from "./keys.ts";
 import {
-  type Change,
+  type ObjectUpdater,
   ObjectStore,
   type DeletedObject,
-  type Deletion,
+  type ResolvedDeleteOptions,
   type ObjectStoreOptions,
   type StoredObject,
   type StoreWrite,
 } from "./object-store.ts";
-import { clearSystemMetadata, dropRepeatedOwners, setCreationMetadata } from "./system-metadata.ts";
+import { clearSystemMetadata, dedupOwnerReferences, setCreationMetadata } from "./system-metadata.ts";
 import {
   checkResourceVersion,
   checkUpdate,
   completeUpdate,
   mainStrategy,
-  nameOf,
-  type Preparation,
+  groupKindNameOf,
+  type PrepareUpdateOptions,
   prepareUpdate,
   type UpdateStrategy,
 } from "./update-strategy.ts";
@@ -67,7 +67,7 @@ export interface WriteRequest extends StoreWrite {
 }
 
 /** Returns the request for the server's own writes. */
-export function ownWrite(nowMs: number, leaderKey?: LeaderKey): WriteRequest {
+export function internalWriteRequest(nowMs: number, leaderKey?: LeaderKey): WriteRequest {
   const user = { username: "system:apiserver", groups: ["system:masters"] };
   const manager = "kube-apiserver";
   const size = { bytes: 0 };
@@ -105,7 +105,7 @@ export class Registry extends ObjectStore {
   async create(definition: ResourceDefinition, object: KubeObject, request: CreateRequest): Promise<StoredObject> {
     const { namespace = "" } = object.metadata;
     clearSystemMetadata(object);
-    dropRepeatedOwners(object, request.warn);
+    dedupOwnerReferences(object, request.warn);
     await this.setOwners(definition, object, undefined, request, request.size.bytes);
     await this.#admit("CREATE", definition, request, object, undefined);
     definition.defaults?.(object);
@@ -143,7 +143,7 @@ export class Registry extends ObjectStore {
     const creation = { what: "create", next: object, old: undefined } as const;
     const validation = this.#offloader.validate(definition, size.bytes, creation);
     const errors = validation instanceof Promise ? await validation : validation;
-    if (errors.length > 0) throw invalid(nameOf(definition, object), errors);
+    if (errors.length > 0) throw invalid(groupKindNameOf(definition, object), errors);
     for (const text of definition.warnings?.(object, undefined) ?? []) warn(text);
     await this.#admission.validate(admissionRequest("CREATE", definition, request, object, undefined));
     if (this.#offloader.isLarge(size.bytes, definition)) await this.#eventLoop.yield();
@@ -161,7 +161,7 @@ export class Registry extends ObjectStore {
     request: WriteRequest,
   ): Promise<StoredObject> {
     const name = object.metadata.name!;
-    const change: Change = async (current) => {
+    const change: ObjectUpdater = async (current) => {
       const old = current as KubeObject;
       if (!isPlaceholder(old)) throw alreadyExists(resourceName(definition), name);
       const next = cloneJson(object);
@@ -173,13 +173,13 @@ export class Registry extends ObjectStore {
   }
 
   /**
-   * `change` must return a new object without mutating its argument (see `onCopy`). It is called again after a
+   * `change` must return a new object without mutating its argument (see `mutateCopy`). It is called again after a
    * conflict.
    */
   update(
     definition: ResourceDefinition,
     key: ObjectKey,
-    change: Change,
+    change: ObjectUpdater,
     request: UpdateRequest,
   ): Promise<StoredObject> {
     const { strategy = mainStrategy } = request;
@@ -188,7 +188,7 @@ export class Registry extends ObjectStore {
       const next = await change(current, storedBytes);
       checkResourceVersion(definition, next, old);
       const bytes = Math.max(storedBytes, request.size.bytes);
-      dropRepeatedOwners(next, request.warn);
+      dedupOwnerReferences(next, request.warn);
       await this.setOwners(definition, next, old, request, bytes);
       await this.#admit("UPDATE", definition, request, next, old);
       await this.prepare(definition, next, old, { ...request, strategy }, bytes);
@@ -204,7 +204,7 @@ export class Registry extends ObjectStore {
     definition: ResourceDefinition,
     next: KubeObject,
     old: KubeObject,
-    preparation: Preparation,
+    preparation: PrepareUpdateOptions,
     bytes: number,
   ): Promise<void> {
     const { validation: what } = preparation.strategy;
@@ -218,7 +218,7 @@ export class Registry extends ObjectStore {
   delete(
     definition: ResourceDefinition,
     key: ObjectKey,
-    deletion: Deletion,
+    deletion: ResolvedDeleteOptions,
     request: WriteRequest,
   ): Promise<DeletedObject> {
     const check = async (current: KubeObject): Promise<void> => {
@@ -257,7 +257,7 @@ export class Registry extends ObjectStore {
   ): Promise<void> {
     const { managedFields } = object.metadata;
     await this.#admission.admit(admissionRequest(operation, definition, request, object, old));
-    dropRepeatedOwners(object, request.warn);
+    dedupOwnerReferences(object, request.warn);
     this.#fieldOwners.checkAfterAdmission(object, managedFields, request.warn);
   }
 }

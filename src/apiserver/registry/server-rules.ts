@@ -1,14 +1,14 @@
 /** Validation that the kinds cannot do themselves, because it needs the CEL compiler or the list of all groups. */
 import { configurationRules } from "#api/policies/index.ts";
-import { definitionRules } from "#api/crd/index.ts";
+import { crdValidationRules } from "#api/crd/index.ts";
 import type { ResourceDefinition } from "#api/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import { registrationRules } from "../aggregation/registrations.ts";
-import { definitionLifecycle } from "../custom-resources/lifecycle.ts";
+import { crdLifecycle } from "../custom-resources/lifecycle.ts";
 
 const serverRules = lookupTable<Partial<ResourceDefinition>>({
   ...configurationRules,
-  [definitionLifecycle.plural]: definitionRules,
+  [crdLifecycle.plural]: crdValidationRules,
   apiservices: registrationRules,
 });
 

@@ -10,7 +10,7 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 /** Stored bytes and the revision that becomes their resourceVersion. */
-export interface Stored {
+export interface StoredValue {
   readonly value: Uint8Array;
   readonly revision: number;
 }
@@ -36,7 +36,7 @@ export function encodeStored(object: KubeObject): Uint8Array {
 }
 
 /** Returns a new object with its resourceVersion. The caller may mutate it. */
-export function decodeStored(stored: Stored): KubeObject {
+export function decodeStored(stored: StoredValue): KubeObject {
   const object = parseJson(decoder.decode(stored.value)) as KubeObject;
   object.metadata.resourceVersion = String(stored.revision);
   return object;
@@ -53,7 +53,10 @@ export function spliceOffset(of: StoredKind): number {
 }
 
 /** Returns the object's JSON with its resourceVersion, in three pieces. */
-export function spliced(stored: Stored, offset: number): readonly [Uint8Array, Uint8Array, Uint8Array] {
+export function spliceResourceVersion(
+  stored: StoredValue,
+  offset: number,
+): readonly [Uint8Array, Uint8Array, Uint8Array] {
   return [
     stored.value.subarray(0, offset),
     encoder.encode(`"resourceVersion":"${stored.revision}",`),
@@ -61,8 +64,8 @@ export function spliced(stored: Stored, offset: number): readonly [Uint8Array, U
   ];
 }
 
-/** Returns the JSON of `spliced` without apiVersion and kind, in two pieces. */
-export function splicedWithoutKind(stored: Stored, offset: number): readonly [Uint8Array, Uint8Array] {
+/** Returns the JSON of `spliceResourceVersion` without apiVersion and kind, in two pieces. */
+export function spliceListItem(stored: StoredValue, offset: number): readonly [Uint8Array, Uint8Array] {
   return [encoder.encode(`{"metadata":{"resourceVersion":"${stored.revision}",`), stored.value.subarray(offset)];
 }
 

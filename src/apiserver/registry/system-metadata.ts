@@ -34,7 +34,7 @@ export function setUpdateMetadata(next: KubeObject, old: KubeObject): void {
   metadata.creationTimestamp = old.metadata.creationTimestamp;
   metadata.resourceVersion = old.metadata.resourceVersion;
   delete metadata.selfLink;
-  keepOld(metadata, old.metadata, "generation");
+  keepOldField(metadata, old.metadata, "generation");
   metadata.deletionTimestamp ||= old.metadata.deletionTimestamp;
   metadata.deletionGracePeriodSeconds ??= old.metadata.deletionGracePeriodSeconds;
   if (metadata.deletionTimestamp === undefined) delete metadata.deletionTimestamp;
@@ -42,13 +42,13 @@ export function setUpdateMetadata(next: KubeObject, old: KubeObject): void {
   if (metadata.finalizers?.length === 0) delete metadata.finalizers;
 }
 
-export function keepOld<T extends object, K extends keyof T>(next: T, old: T, field: K): void {
+export function keepOldField<T extends object, K extends keyof T>(next: T, old: T, field: K): void {
   if (old[field] === undefined) delete next[field];
   else next[field] = old[field];
 }
 
 /** Removes exact repetitions, which controllers cause by appending their reference on every reconcile. */
-export function dropRepeatedOwners({ metadata }: KubeObject, warn: (text: string) => void): void {
+export function dedupOwnerReferences({ metadata }: KubeObject, warn: (text: string) => void): void {
   const { ownerReferences } = metadata;
   if (ownerReferences === undefined || ownerReferences.length < 2) return;
   const groups = [...Map.groupBy(ownerReferences, (owner) => JSON.stringify(Object.entries(owner).sort())).values()];
@@ -73,13 +73,13 @@ export function setGracePeriod(
   metadata.deletionGracePeriodSeconds = endMs < nowMs ? Math.min(seconds, 1) : seconds;
 }
 
-export type Propagation = "Background" | "Foreground" | "Orphan" | "Keep";
+export type PropagationPolicy = "Background" | "Foreground" | "Orphan" | "Keep";
 
 const orphanFinalizer = "orphan";
 const foregroundFinalizer = "foregroundDeletion";
 
 /** The garbage collector learns the propagation policy of a deletion from finalizers. */
-export function finalizersFor(present: readonly string[], propagation: Propagation): string[] {
+export function finalizersFor(present: readonly string[], propagation: PropagationPolicy): string[] {
   if (propagation === "Keep") return [...present];
   const others = present.filter((each) => each !== orphanFinalizer && each !== foregroundFinalizer);
   if (propagation === "Orphan") others.push(orphanFinalizer);

@@ -16,9 +16,9 @@ import {
 } from "#api/index.ts";
 import { type DeepReadonly, equalJson, replaceMembers } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
-import { copyOf } from "./copy.ts";
+import { mutableCopyOf } from "./copy.ts";
 import { resourceName } from "./keys.ts";
-import { keepOld, setUpdateMetadata } from "./system-metadata.ts";
+import { keepOldField, setUpdateMetadata } from "./system-metadata.ts";
 
 export interface UpdateStrategy {
   /** Which rules `validate` applies, if they can also run on another thread. */
@@ -37,7 +37,7 @@ export const mainStrategy: UpdateStrategy = {
   prepare(definition, next, old, context) {
     definition.defaults?.(next);
     if (definition.prepareForUpdate) definition.prepareForUpdate(next, old, context);
-    else if (hasStatus(definition)) keepOld(next as WithStatus, old as WithStatus, "status");
+    else if (hasStatus(definition)) keepOldField(next as WithStatus, old as WithStatus, "status");
   },
   validation: "update",
   validate: validateForUpdate,
@@ -48,8 +48,8 @@ export const statusStrategy: UpdateStrategy = {
   prepare(definition, next, old, context) {
     if (definition.prepareForStatusUpdate) return definition.prepareForStatusUpdate(next, old, context);
     const { status, metadata } = next as WithStatus;
-    replaceMembers(next, { ...copyOf(old), ...(status !== undefined && { status }) });
-    keepOld(next.metadata, metadata, "managedFields");
+    replaceMembers(next, { ...mutableCopyOf(old), ...(status !== undefined && { status }) });
+    keepOldField(next.metadata, metadata, "managedFields");
   },
   validation: "status",
   validate: validateForStatusUpdate,
@@ -70,7 +70,7 @@ export const subresourceStrategy = (subresource: Subresource): UpdateStrategy =>
   ],
 });
 
-export interface Preparation {
+export interface PrepareUpdateOptions {
   readonly strategy: UpdateStrategy;
   readonly user: UserInfo;
   readonly nowMs: number;
@@ -82,7 +82,7 @@ export function prepareUpdate(
   definition: ResourceDefinition,
   next: KubeObject,
   current: DeepReadonly<KubeObject>,
-  preparation: Preparation,
+  preparation: PrepareUpdateOptions,
 ): void {
   const old = current as KubeObject;
   completeUpdate(definition, next, old, preparation);
@@ -94,7 +94,7 @@ export function completeUpdate(
   definition: ResourceDefinition,
   next: KubeObject,
   old: KubeObject,
-  { strategy, user, nowMs, warn }: Preparation,
+  { strategy, user, nowMs, warn }: PrepareUpdateOptions,
 ): void {
   setUpdateMetadata(next, old);
   strategy.prepare?.(definition, next, old, { nowMs, ...user });
@@ -108,10 +108,10 @@ export function checkUpdate(
   definition: ResourceDefinition,
   next: KubeObject,
   old: KubeObject,
-  { strategy, warn }: Preparation,
+  { strategy, warn }: PrepareUpdateOptions,
   errors: readonly FieldError[],
 ): void {
-  if (errors.length > 0) throw invalid(nameOf(definition, next), errors);
+  if (errors.length > 0) throw invalid(groupKindNameOf(definition, next), errors);
   for (const text of strategy.warnings?.(definition, next, old) ?? []) warn(text);
 }
 
@@ -128,10 +128,10 @@ export function checkResourceVersion(
   }
   if (definition.allowsUnconditionalUpdate !== false && !definition.custom) return;
   const error = invalidValue("metadata.resourceVersion", 0, "must be specified for an update");
-  throw invalid(nameOf(definition, current), [error]);
+  throw invalid(groupKindNameOf(definition, current), [error]);
 }
 
-export function nameOf({ group, kind }: ResourceDefinition, { metadata }: DeepReadonly<KubeObject>) {
+export function groupKindNameOf({ group, kind }: ResourceDefinition, { metadata }: DeepReadonly<KubeObject>) {
   return { group, kind, name: metadata.name ?? "" };
 }
 

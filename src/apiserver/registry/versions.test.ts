@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { defineResource, type ResourceDefinition } from "#api/index.ts";
-import { Versions } from "./versions.ts";
+import { ApiScheme } from "./versions.ts";
 
 const define = (group: string, plural: string, version = "v1"): ResourceDefinition =>
   defineResource({
@@ -15,7 +15,7 @@ const define = (group: string, plural: string, version = "v1"): ResourceDefiniti
 
 const pods = define("", "pods");
 const jobs = define("batch", "jobs");
-const catalogue = (): Versions => new Versions([pods, jobs]);
+const catalogue = (): ApiScheme => new ApiScheme([pods, jobs]);
 const names = (definitions: readonly ResourceDefinition[]) =>
   definitions.map(({ group, version, plural }) => `${plural}.${version}.${group}`);
 

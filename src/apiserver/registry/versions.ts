@@ -9,26 +9,27 @@ import { groupVersion, type KubeObject, type ResourceDefinition } from "#api/ind
 import { assert, type DeepReadonly } from "#lib/base/index.ts";
 import { resourcePrefix } from "./keys.ts";
 import { decodeShared } from "./shortcuts/shared-objects.ts";
-import { decodeStored, spliceOffset, type Stored } from "./stored.ts";
+import { decodeStored, spliceOffset, type StoredValue } from "./stored.ts";
 
-export type Definitions = readonly ResourceDefinition[];
+export type ResourceDefinitions = readonly ResourceDefinition[];
 
 const nothingToCancel = (): void => undefined;
-const none: Definitions = [];
+const none: ResourceDefinitions = [];
 
-export class Versions {
-  readonly #builtIn: Definitions;
+export class ApiScheme {
+  readonly #builtIn: ResourceDefinitions;
   /** Keyed by source, in no particular order. */
-  readonly #added = new Map<string, Definitions>();
+  readonly #added = new Map<string, ResourceDefinitions>();
   readonly #byPath = new Map<string, ResourceDefinition>();
   readonly #storage = new Map<string, ResourceDefinition>();
   readonly #offsets = new WeakMap<ResourceDefinition, number>();
   readonly #users = new Map<ResourceDefinition, Set<() => void>>();
-  #groups: ReadonlyMap<string, Definitions>;
-  #all: Definitions | undefined;
-  #families: { readonly of: Definitions; readonly families: ReadonlyMap<string, Definitions> } | undefined;
+  #groups: ReadonlyMap<string, ResourceDefinitions>;
+  #all: ResourceDefinitions | undefined;
+  #families:
+    { readonly of: ResourceDefinitions; readonly families: ReadonlyMap<string, ResourceDefinitions> } | undefined;
 
-  constructor(resources: Definitions) {
+  constructor(resources: ResourceDefinitions) {
     this.#builtIn = resources;
     this.#groups = Map.groupBy(resources, ({ group }) => group);
     for (const definition of resources) {
@@ -38,12 +39,12 @@ export class Versions {
   }
 
   /** The definitions in discovery order: built-in ones first, then the others by group. */
-  get all(): Definitions {
+  get all(): ResourceDefinitions {
     return (this.#all ??= [...this.#groups.values()].flat());
   }
 
   /** The groups in discovery order. */
-  get groups(): ReadonlyMap<string, Definitions> {
+  get groups(): ReadonlyMap<string, ResourceDefinitions> {
     return this.#groups;
   }
 
@@ -51,7 +52,7 @@ export class Versions {
    * Replaces the definitions of a source, skipping those that conflict with built-in ones. A definition counts as
    * unchanged if it is the same object as before.
    */
-  replace(source: string, definitions: Definitions): void {
+  replace(source: string, definitions: ResourceDefinitions): void {
     const before = this.#added.get(source) ?? none;
     const now = definitions.filter((each) => !this.#isBuiltIn(each));
     if (now.length === before.length && now.every((each, index) => each === before[index])) return;
@@ -108,7 +109,7 @@ export class Versions {
   }
 
   /** Returns the other definitions under which the same objects are served. */
-  equivalents(definition: ResourceDefinition): Definitions {
+  equivalents(definition: ResourceDefinition): ResourceDefinitions {
     if (this.#families?.of !== this.all) {
       const families = Map.groupBy(this.all, resourcePrefix);
       this.#families = { of: this.all, families };
@@ -122,12 +123,12 @@ export class Versions {
   }
 
   /** Returns a new object in the version of `definition`. */
-  decode(definition: ResourceDefinition, stored: Stored): KubeObject {
+  decode(definition: ResourceDefinition, stored: StoredValue): KubeObject {
     return this.fromStored(definition, decodeStored(stored));
   }
 
   /** Like `decode`, but all readers share one object. */
-  read(definition: ResourceDefinition, stored: Stored): DeepReadonly<KubeObject> {
+  read(definition: ResourceDefinition, stored: StoredValue): DeepReadonly<KubeObject> {
     // Conversions do not mutate their argument.
     return this.fromStored(definition, decodeShared(stored) as KubeObject);
   }

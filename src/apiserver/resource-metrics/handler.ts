@@ -14,12 +14,12 @@ import {
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { NodeMetrics, PodMetrics } from "#api/types/metrics.v1beta1.ts";
 import type { DeepReadonly } from "#lib/base/index.ts";
-import { Selection } from "../cache/selection.ts";
-import { list } from "../handlers/read/list.ts";
+import { SelectionPredicate } from "../cache/selection.ts";
+import { listCacheEntries } from "../handlers/read/list.ts";
 import type { ResourceRequest } from "../handlers/request.ts";
 import { derivedListResponse, derivedResponse } from "../handlers/response/responses.ts";
 import { resourceName } from "../registry/keys.ts";
-import { type NodeUsage, podKey, type Usage } from "./samples.ts";
+import { type NodeUsage, podKey, type MetricsUsage } from "./samples.ts";
 
 const group = { group: "metrics.k8s.io", version: "v1beta1", verbs: ["get", "list"] } as const;
 
@@ -61,8 +61,13 @@ export async function readMetrics(request: ResourceRequest): Promise<Response> {
     return derivedResponse(context, definition, metrics);
   }
   const parameters = context.url.searchParams;
-  const selection = new Selection({ ...info, definition: measured, versions, parameters });
-  const { entries, metadata } = await list({ ...parts, selection, parameters, pageKeys: limits.listPageKeys });
+  const selection = new SelectionPredicate({ ...info, definition: measured, versions, parameters });
+  const { entries, metadata } = await listCacheEntries({
+    ...parts,
+    selection,
+    parameters,
+    pageKeys: limits.listPageKeys,
+  });
   const objects: DeepReadonly<KubeObject>[] = [];
   const pause = eventLoop.pauses();
   for (const entry of entries) {
@@ -107,7 +112,7 @@ function metricsOfPod(pod: Pod, usages: Usages): PodMetrics | undefined {
   };
 }
 
-function headOf({ metadata }: KubeObject, { atMs, windowMs }: Usage) {
+function headOf({ metadata }: KubeObject, { atMs, windowMs }: MetricsUsage) {
   const { name, namespace, labels } = metadata;
   const timestamp = formatTime(atMs);
   return {
@@ -117,7 +122,7 @@ function headOf({ metadata }: KubeObject, { atMs, windowMs }: Usage) {
   } as Pick<NodeMetrics, "metadata" | "timestamp" | "window">;
 }
 
-const amountsOf = ({ cpuCores, memoryBytes }: Usage) => ({
+const amountsOf = ({ cpuCores, memoryBytes }: MetricsUsage) => ({
   cpu: `${Math.ceil(cpuCores * 1e9)}n`,
   memory: `${Math.ceil(memoryBytes / 1024)}Ki`,
 });

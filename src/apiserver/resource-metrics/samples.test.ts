@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { parseSample, usageBetween } from "./samples.ts";
+import { parseMetricsSample, usageBetween } from "./samples.ts";
 
 interface Container {
   readonly name: string;
@@ -17,7 +17,9 @@ function sampleOf(atMs: number, nodeCpuSeconds: number, containers: readonly Con
     ];
   });
   const node = [`node_cpu_usage_seconds_total ${nodeCpuSeconds} ${atMs}`, `node_memory_working_set_bytes 1e6 ${atMs}`];
-  return parseSample(["# HELP node_cpu_usage_seconds_total CPU", ...series, ...node, "scrape_error 0", ""].join("\n"));
+  return parseMetricsSample(
+    ["# HELP node_cpu_usage_seconds_total CPU", ...series, ...node, "scrape_error 0", ""].join("\n"),
+  );
 }
 
 const coresOf = (...[before, now]: readonly ReturnType<typeof sampleOf>[]) => {
@@ -50,7 +52,7 @@ test("a container that started after the first sample counts from its start", ()
 
 test("there is no usage without time between the samples, or without values", () => {
   expect(coresOf(before, before)).toEqual({ node: undefined });
-  expect(parseSample("scrape_error 1\nnode_cpu_usage_seconds_total 1 5\n")).toEqual({
+  expect(parseMetricsSample("scrape_error 1\nnode_cpu_usage_seconds_total 1 5\n")).toEqual({
     node: undefined,
     pods: new Map(),
   });

@@ -7,7 +7,7 @@ interface Use {
   readonly memoryBytes: number;
 }
 
-export interface Sample {
+export interface MetricsSample {
   /** Undefined if the kubelet could not measure it. */
   readonly node: Use | undefined;
   /** Keyed by `podKey`, then by container name. */
@@ -15,7 +15,7 @@ export interface Sample {
 }
 
 /** Usage as metrics.k8s.io reports it. */
-export interface Usage {
+export interface MetricsUsage {
   readonly atMs: number;
   /** The window over which CPU is averaged. */
   readonly windowMs: number;
@@ -24,8 +24,8 @@ export interface Usage {
 }
 
 export interface NodeUsage {
-  readonly node: Usage | undefined;
-  readonly pods: ReadonlyMap<string, ReadonlyMap<string, Usage>>;
+  readonly node: MetricsUsage | undefined;
+  readonly pods: ReadonlyMap<string, ReadonlyMap<string, MetricsUsage>>;
 }
 
 export const podKey = (namespace: string, name: string): string => `${namespace}/${name}`;
@@ -36,7 +36,7 @@ const line =
 type ContainerUse = Use & { readonly startedAtMs: number };
 
 /** Omits entries that lack a CPU or memory measurement. */
-export function parseSample(text: string): Sample {
+export function parseMetricsSample(text: string): MetricsSample {
   const uses = new Map<string, Partial<Record<string, number>>>();
   for (const [, , name = "", labels = "", value, time] of text.matchAll(line)) {
     const found = uses.get(labels) ?? {};
@@ -65,7 +65,7 @@ const labelsOf = (text: string): Partial<Record<string, string>> =>
   Object.fromEntries([...text.matchAll(/\b(\w+)="([^"]*)"/g)].map(([, name, value]) => [name, value]));
 
 /** A container that started after `before` is averaged from its start. */
-export function usageBetween(before: Sample, now: Sample): NodeUsage {
+export function usageBetween(before: MetricsSample, now: MetricsSample): NodeUsage {
   const pods = [...now.pods].flatMap(([key, containers]) => {
     const usages = [...containers].flatMap(([name, container]) => {
       const { startedAtMs } = container;
@@ -80,7 +80,7 @@ export function usageBetween(before: Sample, now: Sample): NodeUsage {
   return { node: before.node && now.node && averageOf(before.node, now.node), pods: new Map(pods) };
 }
 
-function averageOf(before: Pick<Use, "atMs" | "cpuSeconds">, now: Use): Usage | undefined {
+function averageOf(before: Pick<Use, "atMs" | "cpuSeconds">, now: Use): MetricsUsage | undefined {
   const windowMs = now.atMs - before.atMs;
   if (windowMs <= 0 || now.cpuSeconds < before.cpuSeconds) return undefined;
   const cpuCores = ((now.cpuSeconds - before.cpuSeconds) * 1000) / windowMs;

@@ -3,7 +3,7 @@
  * seconds regardless of the number of clients.
  */
 import { type Clock, type Logger, Semaphore, sleep } from "#lib/base/index.ts";
-import { type NodeUsage, parseSample, type Sample, usageBetween } from "./samples.ts";
+import { type NodeUsage, parseMetricsSample, type MetricsSample, usageBetween } from "./samples.ts";
 
 export interface UsageReaderOptions {
   readonly clock: Clock;
@@ -23,7 +23,7 @@ const kubeletsAtATime = 50;
 
 interface Known {
   readonly atMs: number;
-  readonly sample: Sample;
+  readonly sample: MetricsSample;
   readonly usage: NodeUsage | undefined;
 }
 
@@ -60,7 +60,7 @@ export class UsageReader {
     return asked;
   }
 
-  async #measure(name: string, last: Sample | undefined): Promise<NodeUsage> {
+  async #measure(name: string, last: MetricsSample | undefined): Promise<NodeUsage> {
     let before = last;
     if (before === undefined) {
       before = await this.#sample(name);
@@ -72,12 +72,12 @@ export class UsageReader {
     return usage;
   }
 
-  #sample(name: string): Promise<Sample> {
+  #sample(name: string): Promise<MetricsSample> {
     return this.#kubelets.run(async () => {
       const limit = new AbortController();
       const cancel = this.#options.clock.after(timeoutMs, () => limit.abort());
       try {
-        return parseSample(await this.#options.read(name, limit.signal));
+        return parseMetricsSample(await this.#options.read(name, limit.signal));
       } finally {
         cancel();
       }

@@ -1,8 +1,8 @@
 /** Client for the admin socket of the agent that runs on a data directory. */
 import { accessSync, constants, existsSync } from "node:fs";
 import { startCommandOf } from "../config/data-directory/data-disk.ts";
-import { dataPaths, installedUnit } from "../config/data-directory/paths.ts";
-import { adminAnswerFormat, adminRequestFormat, socketPath } from "./format.ts";
+import { dataPaths, installedUnitPath } from "../config/data-directory/paths.ts";
+import { adminResponseFormat, adminRequestFormat, adminSocketPath } from "./format.ts";
 import type { AdminMethods } from "./methods.ts";
 
 /** The agent is unreachable or rejected the request. */
@@ -17,7 +17,7 @@ export type AdminParameters<Name extends keyof AdminMethods> = AdminMethods[Name
 ) => unknown
   ? Request
   : never;
-export type AdminAnswer<Name extends keyof AdminMethods> = Awaited<ReturnType<AdminMethods[Name]>>;
+export type AdminResponse<Name extends keyof AdminMethods> = Awaited<ReturnType<AdminMethods[Name]>>;
 
 export interface AdminTarget {
   readonly dataDirectory: string;
@@ -25,16 +25,16 @@ export interface AdminTarget {
   readonly signal?: AbortSignal;
 }
 
-export async function askAgent<Name extends keyof AdminMethods>(
+export async function callAdminSocket<Name extends keyof AdminMethods>(
   { dataDirectory, signal }: AdminTarget,
   method: Name,
   ...[request]: AdminParameters<Name>
-): Promise<AdminAnswer<Name>> {
+): Promise<AdminResponse<Name>> {
   let response: Response;
   let body: Uint8Array;
   try {
     response = await fetch(`http://agent/${method}`, {
-      unix: socketPath(dataDirectory),
+      unix: adminSocketPath(dataDirectory),
       method: "POST",
       body: adminRequestFormat.pack(request),
       timeout: false,
@@ -46,18 +46,19 @@ export async function askAgent<Name extends keyof AdminMethods>(
     throw new AdminSocketError(why, { cause: error });
   }
   if (!response.ok) throw new AdminSocketError(new TextDecoder().decode(body));
-  return adminAnswerFormat.unpack(body) as AdminAnswer<Name>;
+  return adminResponseFormat.unpack(body) as AdminResponse<Name>;
 }
 
 function whyUnreachable(dataDirectory: string): string {
   try {
-    accessSync(socketPath(dataDirectory), constants.R_OK | constants.W_OK);
+    accessSync(adminSocketPath(dataDirectory), constants.R_OK | constants.W_OK);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EACCES") {
       return `${dataDirectory} belongs to another user; run this with sudo`;
     }
   }
-  const needsRoot = process.getuid?.() !== 0 && existsSync(installedUnit) && !existsSync(dataPaths(dataDirectory).node);
+  const needsRoot =
+    process.getuid?.() !== 0 && existsSync(installedUnitPath) && !existsSync(dataPaths(dataDirectory).node);
   const advice = needsRoot ? "use sudo for the installed node" : `start it with "${startCommandOf(dataDirectory)}"`;
   return `no agent is running on ${dataDirectory}; ${advice}, or pass its --data-dir`;
 }

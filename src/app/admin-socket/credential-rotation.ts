@@ -2,10 +2,10 @@
 import type { Client } from "#api/client/index.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
 import type { NodeFingerprint, RotationCoordinator } from "#cluster/credential-rotation/index.ts";
-import { clusterPaths } from "#store/cluster/index.ts";
+import { clusterApiPaths } from "#store/cluster/index.ts";
 import { StorageError } from "#store/mvcc/index.ts";
 
-export interface RotationAdministration {
+export interface RotationAdminContext {
   readonly coordinator: RotationCoordinator;
   /** An in-process administrator, because the admin kubeconfig is read-only for a part of the rotation. */
   readonly client: Client;
@@ -16,10 +16,10 @@ export interface RotationAdministration {
 }
 
 interface Node {
-  readonly rotation?: RotationAdministration;
+  readonly rotation?: RotationAdminContext;
 }
 
-function rotationOf({ rotation }: Node): RotationAdministration {
+function rotationOf({ rotation }: Node): RotationAdminContext {
   if (rotation) return rotation;
   throw new Error("a worker cannot replace the cluster's credentials; run this on a server");
 }
@@ -36,11 +36,11 @@ function explainStoreError(error: unknown): never {
 export const rotationMethods = {
   async surveyForRotation(node: Node) {
     const { client, snapshotLocation, encryptionConfigFile } = rotationOf(node);
-    const { nodes } = (await (await client.raw(clusterPaths.upgrade)).json()) as UpgradeStatus;
+    const { nodes } = (await (await client.raw(clusterApiPaths.upgrade)).json()) as UpgradeStatus;
     return { nodes, snapshotLocation, encryptionConfigFile };
   },
   async removeMember(node: Node, { name }: { readonly name: string }) {
-    await rotationOf(node).client.raw(`${clusterPaths.members}/${encodeURIComponent(name)}`, { method: "DELETE" });
+    await rotationOf(node).client.raw(`${clusterApiPaths.members}/${encodeURIComponent(name)}`, { method: "DELETE" });
   },
   rotationProgress: async (node: Node) => coordinatorOf(node).progress().catch(explainStoreError),
   startRotation: async (node: Node) => coordinatorOf(node).start(),

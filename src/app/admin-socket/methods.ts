@@ -5,20 +5,20 @@
 import * as v from "valibot";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { Encryption, EncryptionStatus } from "#apiserver/encryption/index.ts";
-import { type Departure, type MemberInfo, readMemberInfos } from "#cluster/membership/index.ts";
+import { type LeaveClient, type MemberInfo, readMemberInfos } from "#cluster/membership/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import type { ShutdownProgress } from "#node/kubelet/index.ts";
 import type { OfflineStatus } from "#node/offline-mode/index.ts";
 import type { ImportOptions } from "#node/runtime/images/index.ts";
 import type { ClusterSnapshotInfo, SnapshotLocation, ScheduleStatus } from "#store/cluster-snapshot/index.ts";
-import { type ServerAddress, serverAddressSchema, type ServerOfferAnswer } from "#store/cluster/index.ts";
+import { type ServerAddress, serverAddressSchema, type ServerOfferResponse } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import type { ComponentStatus } from "../components/runner.ts";
-import { readKeys } from "../config/data-directory/key-file.ts";
+import { readEncryptionKeyFile } from "../config/data-directory/key-file.ts";
 import { kubunVersion } from "../config/version.ts";
-import type { RotationAdministration, rotationMethods } from "./credential-rotation.ts";
+import type { RotationAdminContext, rotationMethods } from "./credential-rotation.ts";
 import { startKeyRotation } from "./encryption.ts";
 
 export interface AdministeredNode {
@@ -35,14 +35,14 @@ export interface AdministeredNode {
   /** Makes the node use these server addresses, and persists them across restarts. */
   readonly useServers?: (servers: readonly ServerAddress[]) => Promise<void>;
   readonly stopPods?: (() => Promise<ShutdownProgress>) | undefined;
-  readonly departure?: Departure;
+  readonly departure?: LeaveClient;
   /** Renews all of this node's certificates. */
   readonly rotateCertificates?: () => Promise<void>;
   /** Records the certificates in `DataPaths.pendingCredentials`. */
   readonly recordCredentials?: () => Promise<void>;
   /** This field and the next are set only on workers. */
   readonly checkConnection?: () => Promise<WorkerConnection>;
-  readonly offerServers?: (servers: readonly ServerAddress[]) => Promise<ServerOfferAnswer>;
+  readonly offerServers?: (servers: readonly ServerAddress[]) => Promise<ServerOfferResponse>;
   /** This field and the following ones are set only on servers. */
   readonly saveSnapshot?: (
     path: string | undefined,
@@ -50,7 +50,7 @@ export interface AdministeredNode {
   ) => Promise<SavedSnapshot>;
   readonly snapshotSchedule?: { readonly status: () => Promise<ScheduleStatus>; readonly target: SnapshotLocation };
   readonly encryption?: Encryption;
-  readonly rotation?: RotationAdministration;
+  readonly rotation?: RotationAdminContext;
   readonly storage?: Storage;
   /** Absent with an external etcd. */
   readonly member?: Member;
@@ -65,7 +65,7 @@ export interface SavedSnapshot {
 /** A worker's Node and pods, or the reason that it cannot reach the API. */
 export type WorkerConnection = { readonly node: Node; readonly pods: readonly Pod[] } | { readonly problem: string };
 
-export const stillStarting = 'the agent is still starting; run "agent status" to see what it is waiting for';
+export const agentStartingMessage = 'the agent is still starting; run "agent status" to see what it is waiting for';
 
 export const adminMethods = {
   async status(node: AdministeredNode) {
@@ -108,11 +108,11 @@ export const adminMethods = {
   addEncryptionKey: async (node: AdministeredNode) => encryptionOf(node).rotate(),
   /** Returns the key names. */
   importEncryptionKeys: async (node: AdministeredNode, { path }: { readonly path: string }) =>
-    encryptionOf(node).import(readKeys(path)),
+    encryptionOf(node).import(readEncryptionKeyFile(path)),
 
   /** Begins a graceful shutdown, unless one has begun. The caller polls, and so notices if the node hangs. */
   async stopPods({ stopPods }: AdministeredNode) {
-    if (stopPods === undefined) throw new Error(stillStarting);
+    if (stopPods === undefined) throw new Error(agentStartingMessage);
     return stopPods();
   },
 
@@ -130,7 +130,7 @@ export const adminMethods = {
   },
 
   async useServers({ useServers }: AdministeredNode, { servers }: { readonly servers: unknown }) {
-    if (useServers === undefined) throw new Error(stillStarting);
+    if (useServers === undefined) throw new Error(agentStartingMessage);
     await useServers(asServerList(servers));
   },
 
@@ -176,7 +176,7 @@ function asServerList(servers: unknown): readonly ServerAddress[] {
   throw new Error("each server in the list must have a name, an address and a port");
 }
 
-function departureOf({ departure }: AdministeredNode): Departure {
+function departureOf({ departure }: AdministeredNode): LeaveClient {
   if (departure) return departure;
   throw new Error("this node has no cluster to leave");
 }

@@ -6,8 +6,8 @@ import { chmodSync, rmSync } from "node:fs";
 import { createRouter, type RouteHandler } from "#lib/router/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { rotationMethods } from "./credential-rotation.ts";
-import { adminAnswerFormat, adminRequestFormat, socketPath } from "./format.ts";
-import { type AdministeredNode, adminMethods, stillStarting } from "./methods.ts";
+import { adminResponseFormat, adminRequestFormat, adminSocketPath } from "./format.ts";
+import { type AdministeredNode, adminMethods, agentStartingMessage } from "./methods.ts";
 
 export interface AdminSocketServer {
   /**
@@ -34,9 +34,9 @@ const handlerOf =
   (method: Method): RouteHandler<AdminRequest> =>
   async ({ node, request }) => {
     try {
-      if (node.isStarting && !servedWhileStarting.has(method)) throw new Error(stillStarting);
+      if (node.isStarting && !servedWhileStarting.has(method)) throw new Error(agentStartingMessage);
       const answer = await method(node, adminRequestFormat.unpack(new Uint8Array(await request.arrayBuffer())));
-      return new Response(adminAnswerFormat.pack(answer));
+      return new Response(adminResponseFormat.pack(answer));
     } catch (error) {
       return new Response(errorMessage(error), { status: 500 });
     }
@@ -54,7 +54,7 @@ const route = createRouter(
 
 export function serveAdminSocket(dataDirectory: string, initial: AdministeredNode): AdminSocketServer {
   let node = initial;
-  const unix = socketPath(dataDirectory);
+  const unix = adminSocketPath(dataDirectory);
   rmSync(unix, { force: true });
   const server: Bun.Server<undefined> = Bun.serve({
     unix,

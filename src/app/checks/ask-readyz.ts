@@ -9,11 +9,11 @@ const answerMsMax = 3_000;
  * Returns the HTTP status of `/readyz`, or undefined if the server does not respond. The certificate is not verified,
  * so use the result only to choose among known servers or to explain a failure.
  */
-export async function askReadyz(server: ServerAddress): Promise<number | undefined> {
+export async function probeReadyz(server: ServerAddress): Promise<number | undefined> {
   return (await fetchReadyz(server))?.status;
 }
 
-/** Returns true if the server claims to have a quorum of this cluster. Like `askReadyz`, it is not authenticated. */
+/** Returns true if the server claims to have a quorum of this cluster. Like `probeReadyz`, it is not authenticated. */
 export async function hasQuorumOf(clusterId: string, server: ServerAddress): Promise<boolean> {
   const response = await fetchReadyz(server);
   return response?.ok === true && response.headers.get(clusterIdHeader) === clusterId;

@@ -7,7 +7,7 @@ import { type CheckCode, checkDefinitions } from "./definitions.ts";
 export interface CheckResult {
   /** A stable name, such as `disk`. */
   readonly check: string;
-  /** `failed` means a critical problem. `skipped` means that the check was inconclusive. */
+  /** `failed` means a critical problem. `checkSkipped` means that the check was inconclusive. */
   readonly status: "ok" | "warning" | "failed" | "skipped";
   /** The problem code. Present for `warning` and `failed`. */
   readonly code?: string;
@@ -16,12 +16,12 @@ export interface CheckResult {
   readonly remedy?: string;
 }
 
-/** What a check returns: a problem in the form that components and probes report, or an `ok` or `skipped` message. */
+/** What a check returns: a problem in the form that components and probes report, or an `checkPassed` or `checkSkipped` message. */
 export type CheckOutcome =
   Diagnosis<CheckCode | ComponentProblem["code"]> | { readonly status: "ok" | "skipped"; readonly message: string };
 
-export const ok = (message: string): CheckOutcome => ({ status: "ok", message });
-export const skipped = (message: string): CheckOutcome => ({ status: "skipped", message });
+export const checkPassed = (message: string): CheckOutcome => ({ status: "ok", message });
+export const checkSkipped = (message: string): CheckOutcome => ({ status: "skipped", message });
 
 const definitions = { ...componentProblemDefinitions, ...checkDefinitions };
 
@@ -49,11 +49,11 @@ export async function runChecks<Subject>(
   subject: Subject,
 ): Promise<readonly CheckResult[]> {
   const results = Object.entries(checks).map(async ([check, run]) => {
-    const outcomes = await Promise.try(run, subject).catch((error: unknown) => skipped(errorMessage(error)));
+    const outcomes = await Promise.try(run, subject).catch((error: unknown) => checkSkipped(errorMessage(error)));
     return [outcomes].flat().map((outcome) => checkResultOf(check, outcome));
   });
   return (await Promise.all(results)).flat();
 }
 
-export const orElse = (outcomes: readonly CheckOutcome[], message: string): readonly CheckOutcome[] =>
-  outcomes.length > 0 ? outcomes : [ok(message)];
+export const outcomesOrPassed = (outcomes: readonly CheckOutcome[], message: string): readonly CheckOutcome[] =>
+  outcomes.length > 0 ? outcomes : [checkPassed(message)];

@@ -1,8 +1,8 @@
 /** Builds the firewall command that opens kubun's ports. kubun only suggests the command and never runs it. */
 import { networkInterfaces } from "node:os";
-import { cidrHas, cidrOf, familyOf, formatCidr, isIp, isLoopbackIp, networkOf } from "#lib/base/index.ts";
+import { cidrHas, cidrOf, ipFamilyOf, formatCidr, isIp, isLoopbackIp, maskedCidr } from "#lib/base/index.ts";
 import { overlayPort } from "#node/network/index.ts";
-import { findOpening } from "#node/network/io.ts";
+import { findBlockingFirewalls } from "#node/network/io.ts";
 import { clusterFamilies, nodeAddress } from "../config/network/addresses.ts";
 import { withPreferredAddresses } from "../config/network/preferred-addresses.host.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -12,7 +12,7 @@ import type { NodeConfig } from "../config/node-config.ts";
  * and the `config.join` peer, and the Ingress ports to everyone. Returns undefined if there is no firewall or the node
  * has only a loopback address.
  */
-export async function findFirewallCommand(config: NodeConfig): ReturnType<typeof findOpening> {
+export async function findFirewallCommand(config: NodeConfig): ReturnType<typeof findBlockingFirewalls> {
   const { apiPort, kubeletPort, peerPort, httpPort, httpsPort, disabled, join } = config;
   const address = nodeAddress(
     config.preferredAddresses ? config : withPreferredAddresses(config, []),
@@ -22,10 +22,10 @@ export async function findFirewallCommand(config: NodeConfig): ReturnType<typeof
     .flat()
     .find((each) => each?.address === address)?.cidr;
   if (!cidr || isLoopbackIp(address)) return undefined;
-  const family = familyOf(address);
-  const network = networkOf(cidrOf(cidr));
+  const family = ipFamilyOf(address);
+  const network = maskedCidr(cidrOf(cidr));
   const peer = join?.peer.address ?? "";
-  const isElsewhere = isIp(peer) && familyOf(peer) === family && !cidrHas(network, peer);
+  const isElsewhere = isIp(peer) && ipFamilyOf(peer) === family && !cidrHas(network, peer);
   const tcp = (...numbers: readonly number[]) => numbers.map((number) => ({ protocol: "tcp", number }) as const);
   const wanted = [
     ...[formatCidr(network), ...(isElsewhere ? [peer] : [])].flatMap((from) => [
@@ -34,7 +34,7 @@ export async function findFirewallCommand(config: NodeConfig): ReturnType<typeof
     ]),
     ...(disabled.has("ingress") ? [] : [{ ports: tcp(httpPort, httpsPort) }]),
   ];
-  const openings = (await Promise.all(wanted.map((each) => findOpening({ family, ...each })))).flatMap(
+  const openings = (await Promise.all(wanted.map((each) => findBlockingFirewalls({ family, ...each })))).flatMap(
     (each) => each ?? [],
   );
   return (

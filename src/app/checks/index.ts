@@ -4,10 +4,10 @@ export {
   type CheckOutcome,
   type CheckResult,
   checkResultOf,
-  ok,
-  orElse,
+  checkPassed,
+  outcomesOrPassed,
   runChecks,
-  skipped,
+  checkSkipped,
 } from "./check-result.ts";
 export { findFirewallCommand } from "./firewall.ts";
 export { tryConnect } from "./try-connect.ts";

@@ -1,7 +1,7 @@
 /** Restarts the node when the machine's IP address changes, for example after a new DHCP lease. Pods keep running. */
 import { networkInterfaces } from "node:os";
 import { repeat } from "#lib/base/index.ts";
-import { defineHostComponent, started } from "../components/component.ts";
+import { defineHostComponent, startedComponent } from "../components/component.ts";
 import { addressesOfMachine, withPreferredAddresses } from "../config/network/preferred-addresses.host.ts";
 import { endNode, nodeIdentity } from "./node.ts";
 
@@ -31,7 +31,7 @@ export const addressWatch = defineHostComponent({
       world.log.warn("machine address changed", { before: inUse ?? "none", now: next ?? "none" });
       endNode("readdressed");
     };
-    return started(state, repeat(world.clock, checkMs, check));
+    return startedComponent(state, repeat(world.clock, checkMs, check));
   },
   health: ({ lost }) =>
     lost === undefined ? undefined : { code: "NodeAddressLost", detail: `the machine has lost its address ${lost}` },

@@ -1,16 +1,16 @@
 /** The admin socket methods shared by servers and workers. */
 import type { AdministeredNode } from "../admin-socket/methods.ts";
-import type { Live } from "../components/component.ts";
+import type { ComponentHandle } from "../components/component.ts";
 import type { ComponentRunner } from "../components/runner.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { remoteImageCommands } from "./kubelet.host.ts";
 import type { Subprocesses } from "./subprocesses.host.ts";
 
-export function commonAdministration(of: {
+export function commonAdminHandlers(of: {
   readonly config: NodeConfig;
   readonly runner: ComponentRunner;
   readonly subprocesses: Subprocesses;
-  readonly kubelet: Live<unknown>;
+  readonly kubelet: ComponentHandle<unknown>;
 }): AdministeredNode {
   const { config, runner, subprocesses, kubelet } = of;
   return {

@@ -7,10 +7,10 @@
  * down. A clone that this check misses is detected later through its kubelet heartbeats.
  */
 import { sleep, untilAborted } from "#lib/base/index.ts";
-import { defineHostComponent, finished } from "../components/component.ts";
+import { defineHostComponent, completedOneShot } from "../components/component.ts";
 import { readInstanceId } from "../config/instance.ts";
 import { clusterFamilies, nodeAddress } from "../config/network/addresses.ts";
-import { askAsNode } from "./membership.ts";
+import { fetchNodeMembership } from "./membership.ts";
 import { nodeIdentity } from "./node.ts";
 
 /** The node starts unchecked if no server responds, so a busy server gets several attempts of five seconds each. */
@@ -18,7 +18,7 @@ const attemptsMax = 3;
 const contestedRetryMs = 500;
 const refusedRetryMs = 5_000;
 
-type Claim = Extract<Awaited<ReturnType<typeof askAsNode>>, { type: "member" }>["claim"];
+type Claim = Extract<Awaited<ReturnType<typeof fetchNodeMembership>>, { type: "member" }>["claim"];
 
 export const cloneCheck = defineHostComponent({
   name: "clone-check",
@@ -28,10 +28,10 @@ export const cloneCheck = defineHostComponent({
     const { nodeName } = config;
     const { cluster } = identity;
     const servers = cluster.servers.filter(({ name }) => name !== nodeName);
-    if (!identity.hasMoved || servers.length === 0) return finished;
+    if (!identity.hasMoved || servers.length === 0) return completedOneShot;
     const starting = { instance: readInstanceId(config), address: nodeAddress(config, clusterFamilies(config)) };
     const ask = async (attempt = 1): Promise<Claim | undefined> => {
-      const answers = servers.map((peer) => askAsNode({ nodeName, cluster }, paths, { peer }, starting));
+      const answers = servers.map((peer) => fetchNodeMembership({ nodeName, cluster }, paths, { peer }, starting));
       try {
         const answer = await untilAborted(Promise.any(answers), signal);
         return answer.type === "member" ? answer.claim : undefined;
@@ -49,7 +49,7 @@ export const cloneCheck = defineHostComponent({
       await untilAborted(sleep(clock, contestedRetryMs), signal);
       claim = (await ask()) ?? claim;
     }
-    if (claim !== "refused") return finished;
+    if (claim !== "refused") return completedOneShot;
 
     // The clone blocks forever instead of exiting. If it exited, systemd would keep restarting it, and the clone would
     // take over the node's identity the next time that the original is down for a restart.

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { dataDirectoryComponent } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { errorMessage, repeat } from "#lib/base/index.ts";
-import { defineHostComponent, started } from "../components/component.ts";
+import { defineHostComponent, startedComponent } from "../components/component.ts";
 import type { NodeFileCluster } from "../config/data-directory/node-file.ts";
 import type { DataPaths } from "../config/data-directory/paths.ts";
 import { nodeIdentity } from "./node.ts";
@@ -41,7 +41,7 @@ export const dataDirectory = defineHostComponent({
       checkingSinceMs !== undefined && clock.monotonicMs() - checkingSinceMs > checkMsMax
         ? [{ code: "DiskNotWritable", detail: `the disk that holds ${paths.root} is not responding` }]
         : problems;
-    return started(health, cancel);
+    return startedComponent(health, cancel);
   },
   health: (health) => health(),
 });

@@ -1,5 +1,5 @@
 /** Prints the features that `--disable` turned off. */
-import { defineComponent, finished } from "../components/component.ts";
+import { defineComponent, completedOneShot } from "../components/component.ts";
 import { nodeIdentity } from "./node.ts";
 
 export const disabledFeatures = defineComponent({
@@ -13,6 +13,6 @@ export const disabledFeatures = defineComponent({
       const isForwarded = feature === "web" && identity.cluster.role === "worker";
       print(feature, isForwarded ? "still forwarded; disable it on the servers" : "disabled");
     }
-    return finished;
+    return completedOneShot;
   },
 });

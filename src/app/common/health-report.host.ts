@@ -5,7 +5,7 @@ import { createEventRecorder, resourceReferences } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
 import { planComponentConditions } from "#api/kubun/index.ts";
 import { errorMessage, repeat } from "#lib/base/index.ts";
-import { defineHostComponent, started } from "../components/component.ts";
+import { defineHostComponent, startedComponent } from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
 import { hasKubelet } from "../config/features.ts";
 import { isOnProbation } from "../probation/probation-protocol.ts";
@@ -68,7 +68,7 @@ export const healthReport = defineHostComponent({
         },
       ),
     );
-    return started(state, () => {
+    return startedComponent(state, () => {
       cancel();
       events.stop();
     });

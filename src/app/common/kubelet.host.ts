@@ -4,7 +4,7 @@ import { equalJson, errorMessage } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import { Registry } from "#lib/metrics/index.ts";
 import { describeCertificate } from "#lib/pki/index.ts";
-import { defineHostComponent, type Live, started } from "../components/component.ts";
+import { defineHostComponent, type ComponentHandle, startedComponent } from "../components/component.ts";
 import { hasKubelet } from "../config/features.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { nodeAccess, type NodeAccess, nodeIdentity, podNetwork } from "./node.ts";
@@ -49,7 +49,7 @@ export const kubeletProcess = defineHostComponent({
     };
     stack.defer(access.followKubeletTls(sendCertificates));
     if (!equalJson(tls, access.kubeletTls())) sendCertificates();
-    return started(subprocess, stack.move());
+    return startedComponent(subprocess, stack.move());
   },
   health: subprocessHealth,
 });
@@ -77,7 +77,7 @@ export const createKubeletRenewal = (config: NodeConfig, subprocesses: Subproces
  */
 export function remoteImageCommands(
   config: NodeConfig,
-  kubelet: Live<unknown>,
+  kubelet: ComponentHandle<unknown>,
   subprocesses: Subprocesses,
 ): ImageCommands | undefined {
   if (!hasKubelet(config) || config.runtime !== "embedded") return undefined;

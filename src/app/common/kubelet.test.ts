@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { started } from "../components/component.ts";
+import { startedComponent } from "../components/component.ts";
 import { ComponentRunner } from "../components/runner.ts";
-import { standIn, withStandIns } from "../components/stand-in.ts";
+import { stubComponent, withComponentStubs } from "../components/stand-in.ts";
 import { resolveConfig } from "../config/config.ts";
 import { NodeIdentity } from "../config/data-directory/node-identity.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 import { chooseAddresses } from "../config/network/addresses.ts";
-import { foundCluster } from "../new-node.ts";
+import { bootstrapNodeFile } from "../new-node.ts";
 import type { NodeTls } from "../subprocesses/protocol.ts";
 import { kubeletProcess } from "./kubelet.host.ts";
 import { nodeAccess, nodeIdentity, podNetwork } from "./node.ts";
@@ -37,7 +37,9 @@ test("a kubelet that rejects renewed certificates counts as failed and restarts 
     },
   };
   const open = (() => subprocess) as unknown as Subprocesses["open"];
-  const simulated = withStandIns([standIn(subprocesses, () => started({ open, metricsSources: new Map() }))]);
+  const simulated = withComponentStubs([
+    stubComponent(subprocesses, () => startedComponent({ open, metricsSources: new Map() })),
+  ]);
   const runner = new ComponentRunner({
     scope: "agent",
     environment: { world, config, paths: dataPaths(config.dataDirectory), print() {} },
@@ -47,7 +49,7 @@ test("a kubelet that rejects renewed certificates counts as failed and restarts 
   let tls = tlsWith("old");
   const followers = new Set<() => void>();
   const api = { type: "socket", path: "", token: "" } as const;
-  runner.provide(nodeIdentity, new NodeIdentity(() => undefined, foundCluster(config), { isFirstStart: false }));
+  runner.provide(nodeIdentity, new NodeIdentity(() => undefined, bootstrapNodeFile(config), { isFirstStart: false }));
   runner.provide(podNetwork, { podCidr: "10.42.0.0/24", addresses: chooseAddresses(config) });
   runner.provide(nodeAccess, {
     credentials: { kubelet: api, proxy: api, dns: api },

@@ -1,21 +1,21 @@
 /** Asks a server whether the node in a data directory is still a cluster member. */
 import { proveIdentity } from "#cluster/certificates/index.ts";
-import { askMembership } from "#cluster/membership/index.ts";
+import { queryMembership } from "#cluster/membership/index.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
-import { type MembershipRequest, membershipText } from "#store/cluster/index.ts";
+import { type MembershipRequest, membershipProofPayload } from "#store/cluster/index.ts";
 import type { NodeFile } from "../config/data-directory/node-file.ts";
 import type { DataPaths } from "../config/data-directory/paths.ts";
 import type { JoinConfig } from "../config/node-config.ts";
 
 /** Rejects unless a trusted server with a quorum responds. */
-export async function askAsNode(
+export async function fetchNodeMembership(
   { nodeName: name, cluster: { role, memberId } }: Pick<NodeFile, "nodeName" | "cluster">,
   paths: DataPaths,
   { peer, token }: JoinConfig,
   starting: Pick<MembershipRequest, "instance" | "address"> = {},
-): ReturnType<typeof askMembership> {
+): ReturnType<typeof queryMembership> {
   const folder = openPkiDirectory(paths.pki);
   const trusted = folder.has("ca.crt") ? folder.read("ca.crt") : "";
-  const proofs = proveIdentity(folder, membershipText(name));
-  return askMembership({ peer, token, trusted, request: { name, role, memberId, proofs, ...starting } });
+  const proofs = proveIdentity(folder, membershipProofPayload(name));
+  return queryMembership({ peer, token, trusted, request: { name, role, memberId, proofs, ...starting } });
 }

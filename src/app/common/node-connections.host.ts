@@ -1,18 +1,18 @@
 /** Opens connections from this node to the kubelets and pods of other nodes, which may be at other sites. */
 import {
-  accepts,
+  acceptsTcp,
   connectTcp,
   DirectPaths,
   LocalSockets,
   NodeDialer,
-  provesName,
+  presentsCertificateFor,
   TunnelServer,
 } from "#cluster/reverse-tunnel/index.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
 import { byteStreamOf } from "#lib/socket/index.ts";
-import type { ProbeAnswer, ProbeTarget } from "#store/cluster/index.ts";
+import type { TcpProbeResult, ProbeTarget } from "#store/cluster/index.ts";
 import { tryConnect } from "../checks/try-connect.ts";
-import { defineHostComponent, started, whileRunning } from "../components/component.ts";
+import { defineHostComponent, startedComponent, whileRunning } from "../components/component.ts";
 import { nodeIdentity } from "./node.ts";
 import { reverseTunnels } from "./reverse-tunnels.host.ts";
 import { subprocesses } from "./subprocesses.host.ts";
@@ -27,8 +27,9 @@ export const nodeConnections = defineHostComponent({
     const folder = openPkiDirectory(paths.pki);
     const direct = new DirectPaths({
       clock,
-      accepts,
-      isKubeletOf: (name, endpoint) => provesName(endpoint, { name, ca: folder.read("kubelet-client-ca.crt") }),
+      accepts: acceptsTcp,
+      isKubeletOf: (name, endpoint) =>
+        presentsCertificateFor(endpoint, { name, ca: folder.read("kubelet-client-ca.crt") }),
     });
     const tunnels = new TunnelServer(world);
     const sockets = new LocalSockets(world, paths.tunnels);
@@ -46,11 +47,11 @@ export const nodeConnections = defineHostComponent({
      * A node at another site is probed through its tunnel. Its private address may belong to an unrelated machine in
      * the local network.
      */
-    const probe = ({ name, address, port, reachableAddress }: ProbeTarget): Promise<ProbeAnswer> => {
+    const probe = ({ name, address, port, reachableAddress }: ProbeTarget): Promise<TcpProbeResult> => {
       const known = reachableAddress === undefined ? address : new Map(reachableAddress).get(nodeName);
       return known === undefined ? tunnels.probe(name) : tryConnect({ address: known, port });
     };
-    return started({ direct, tunnels, dialer, probe }, () => {
+    return startedComponent({ direct, tunnels, dialer, probe }, () => {
       sockets.close();
       tunnels.close();
     });

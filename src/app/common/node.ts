@@ -5,7 +5,7 @@ import type { Cancel } from "#lib/base/index.ts";
 import type { AdminSocketServer } from "../admin-socket/socket.ts";
 import { defineSlot } from "../components/component.ts";
 import type { NodeIdentity } from "../config/data-directory/node-identity.ts";
-import type { Addresses } from "../config/network/addresses.ts";
+import type { NodeAddressPlan } from "../config/network/addresses.ts";
 import type { NodeCredentials } from "../subprocesses/api-access.host.ts";
 import type { NodeTls } from "../subprocesses/protocol.ts";
 
@@ -17,10 +17,10 @@ import type { NodeTls } from "../subprocesses/protocol.ts";
  * - `probation`: an upgrade is about to run the new binary as a child process, to test whether it is healthy. That test
  *   ends as `proven` or `rejected`.
  */
-export type EndReason = "left" | "promoted" | "renewed" | "readdressed" | "failed" | "probation" | ProbationResult;
+export type NodeStopReason = "left" | "promoted" | "renewed" | "readdressed" | "failed" | "probation" | ProbationResult;
 
 /** Stops all components. `agent up` then uses the reason to decide whether to restart the node. */
-export const endNode = defineSlot<(why: EndReason) => void>("end-node");
+export const endNode = defineSlot<(why: NodeStopReason) => void>("end-node");
 
 /** Called when a server has started its pods in offline mode while the rest of its startup waits for a quorum. */
 export const onStartedOffline = defineSlot<() => void>("on-started-offline");
@@ -30,7 +30,7 @@ export const nodeIdentity = defineSlot<NodeIdentity>("node.json");
 export interface PodNetwork {
   /** This node's pod CIDRs, one per IP family, separated by a comma. */
   readonly podCidr: string;
-  readonly addresses: Addresses;
+  readonly addresses: NodeAddressPlan;
 }
 
 export const podNetwork = defineSlot<PodNetwork>("pod-network");

@@ -1,9 +1,9 @@
 /** Keeps the node's pods and Services running while no server is reachable. The logic is in `src/node/offline-mode`. */
 import { OfflineMode } from "#node/offline-mode/index.ts";
 import { CacheDirectory } from "#node/offline-mode/io.ts";
-import { defineHostComponent, started } from "../components/component.ts";
+import { defineHostComponent, startedComponent } from "../components/component.ts";
 import { hasRealPods } from "../config/features.ts";
-import { paceOf } from "../config/network/pace.ts";
+import { connectionTimingsOf } from "../config/network/pace.ts";
 import { nodeIdentity } from "./node.ts";
 
 const electionMs = 3_000;
@@ -14,7 +14,7 @@ export const offlineMode = defineHostComponent({
   runsIn: "agent",
   needs: { identity: nodeIdentity },
   start({ world, config, paths, identity }) {
-    const { connectMs, retryMsMax: retryMs } = paceOf(config);
+    const { connectMs, retryMsMax: retryMs } = connectionTimingsOf(config);
     // With several servers, allow for one connect timeout: the first server tried may be the only one that is down.
     const patienceMs = electionMs + (identity.cluster.servers.length > 1 ? connectMs : answerMs);
     const ownerOf = () => {
@@ -24,6 +24,6 @@ export const offlineMode = defineHostComponent({
       return hasRealPods(config) && needsOthers && !hasLeft ? `${clusterId}/${config.nodeName}` : undefined;
     };
     const mode = new OfflineMode({ world, folder: new CacheDirectory(paths), pace: { patienceMs, retryMs }, ownerOf });
-    return started(mode, () => mode.stop());
+    return startedComponent(mode, () => mode.stop());
   },
 });

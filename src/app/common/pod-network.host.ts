@@ -1,5 +1,5 @@
 /** Sets up the pod network on this machine by calling the kubelet subprocess. */
-import { onHost } from "../components/on-host.ts";
+import { defineHostFunction } from "../components/on-host.ts";
 import type { NodeIdentity } from "../config/data-directory/node-identity.ts";
 import { hasKubelet } from "../config/features.ts";
 import { chooseAddresses } from "../config/network/addresses.ts";
@@ -11,7 +11,7 @@ import type { Subprocesses } from "./subprocesses.host.ts";
  * Returns the node's pod CIDR and addresses. If the machine has no usable address, the node uses its addresses in the
  * pod network.
  */
-export const preparePodNetwork = onHost(
+export const preparePodNetwork = defineHostFunction(
   async (podCidr: string, { config, identity, subprocesses }: Node): Promise<PodNetwork> => {
     const gateways = hasKubelet(config) ? await subprocesses.open("kubelet").call("prepare", podCidr) : undefined;
     if (gateways !== undefined) identity.setPodCidr(podCidr);

@@ -1,23 +1,23 @@
 /** Maintains a reverse tunnel to every other server, and records the address at which this node reaches each server. */
 import {
-  accepts,
+  acceptsTcp,
   connectTcp,
   type Endpoint,
-  type Hello,
+  type HelloMessage,
   locateServer,
-  type Measure,
+  type ReachabilityRequest,
   serveNonce,
   TunnelClient,
-  upgradeAt,
+  dialTunnel,
 } from "#cluster/reverse-tunnel/index.ts";
 import { type ByteStream, cidrHas, cidrsOf, errorMessage, type World } from "#lib/base/index.ts";
 import { splitPem } from "#lib/pki/index.ts";
 import { byteStreamOf } from "#lib/socket/index.ts";
 import { reachableAddress } from "#store/cluster/index.ts";
-import { defineHostComponent, type Live, started, whileRunning } from "../components/component.ts";
+import { defineHostComponent, type ComponentHandle, startedComponent, whileRunning } from "../components/component.ts";
 import type { NodeIdentity } from "../config/data-directory/node-identity.ts";
 import { bindAddress } from "../config/network/addresses.ts";
-import { paceOf } from "../config/network/pace.ts";
+import { connectionTimingsOf } from "../config/network/pace.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { kubeletProcess } from "./kubelet.host.ts";
 import { type NodeAccess, nodeAccess, nodeIdentity, type PodNetwork, podNetwork } from "./node.ts";
@@ -29,7 +29,7 @@ export const reverseTunnels = defineHostComponent({
   onError: "log",
   start(context) {
     const tunnels = new ReverseTunnels(context);
-    return started(tunnels, () => tunnels.stop());
+    return startedComponent(tunnels, () => tunnels.stop());
   },
 });
 
@@ -39,7 +39,7 @@ interface Context {
   readonly identity: NodeIdentity;
   readonly access: NodeAccess;
   readonly network: PodNetwork;
-  readonly kubelet: Live<unknown>;
+  readonly kubelet: ComponentHandle<unknown>;
 }
 
 export class ReverseTunnels {
@@ -97,10 +97,10 @@ export class ReverseTunnels {
         world,
         nodeName: config.nodeName,
         serverName,
-        pace: paceOf(config),
-        accepts,
+        pace: connectionTimingsOf(config),
+        accepts: acceptsTcp,
         locate: () => this.#locate(serverName),
-        upgrade: (server, path) => upgradeAt(server, path, access.clientTls()),
+        upgrade: (server, path) => dialTunnel(server, path, access.clientTls()),
         connectLocally: (target) => this.#connectLocally(target),
         describeNode: (hello) => this.#describeNode(hello),
         onLost: (lastAliveMs) => this.onLost?.(serverName, lastAliveMs),
@@ -137,7 +137,7 @@ export class ReverseTunnels {
     return byteStreamOf(await connectTcp({ address, port }));
   }
 
-  async #describeNode({ peerPort }: Hello): Promise<Measure | undefined> {
+  async #describeNode({ peerPort }: HelloMessage): Promise<ReachabilityRequest | undefined> {
     const { config, identity, network, kubelet } = this.#context;
     if (kubelet.current() === undefined) return undefined;
     const isCandidate = identity.cluster.role === "worker" && peerPort !== undefined && !config.isRemote;

@@ -5,8 +5,8 @@
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { joinHostPort, repeat } from "#lib/base/index.ts";
 import { tryConnect } from "../checks/try-connect.ts";
-import { defineHostComponent, started } from "../components/component.ts";
-import { paceOf } from "../config/network/pace.ts";
+import { defineHostComponent, startedComponent } from "../components/component.ts";
+import { connectionTimingsOf } from "../config/network/pace.ts";
 import { nodeIdentity } from "./node.ts";
 import { reverseTunnels } from "./reverse-tunnels.host.ts";
 
@@ -19,7 +19,7 @@ export const serverConnections = defineHostComponent({
   needs: { identity: nodeIdentity, tunnels: reverseTunnels },
   onError: "restart",
   start({ world: { clock }, config, identity, tunnels }) {
-    const { measureMsMax: periodMs, connectMs } = paceOf(config);
+    const { measureMsMax: periodMs, connectMs } = connectionTimingsOf(config);
     // A server without an open tunnel is down or unreachable, which is reported elsewhere.
     const liveServers = () =>
       identity.cluster.servers.filter(({ name }) => tunnels.clients.get(name)?.state === "open");
@@ -41,7 +41,7 @@ export const serverConnections = defineHostComponent({
           detail: `existing connections to ${name} work, but new connections to ${joinHostPort(address, port)} fail`,
           remedy: `Allow TCP port ${port} from ${config.nodeName} to ${name}. Check the firewalls on both machines.`,
         }));
-    return started(problems, cancel);
+    return startedComponent(problems, cancel);
   },
   health: (problems) => problems(),
 });

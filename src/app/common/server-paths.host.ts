@@ -8,7 +8,7 @@ import { isRemote, remoteLabel, type ServerPath, serverPathsAnnotation, serverPa
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { equalJson, errorMessage, joinHostPort, repeat } from "#lib/base/index.ts";
-import { defineHostComponent, started } from "../components/component.ts";
+import { defineHostComponent, startedComponent } from "../components/component.ts";
 import { hasKubelet } from "../config/features.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { nodeClient, nodeIdentity } from "./node.ts";
@@ -53,7 +53,7 @@ export const serverPaths = defineHostComponent({
         : [{ code: "NodeUpdateFailed", detail: `other sites cannot find this node: ${refusal}` } as const]),
       ...(identity.cluster.role === "server" ? problemsOfServer(tunnels) : problemsOfWorker(tunnels, config)),
     ];
-    return started(problems, cancel);
+    return startedComponent(problems, cancel);
   },
   health: (problems) => problems(),
 });

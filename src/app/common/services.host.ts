@@ -1,13 +1,13 @@
 /** Runs the subprocess for the Service proxy and DNS. Its components are listed in `subprocesses/services/index.ts`. */
 import { defineHostComponent } from "../components/component.ts";
-import { hasServices } from "../config/features.ts";
+import { hasServicesSubprocess } from "../config/features.ts";
 import { nodeAccess } from "./node.ts";
 import { startSubprocess, subprocesses, subprocessHealth } from "./subprocesses.host.ts";
 
 export const servicesProcess = defineHostComponent({
   name: "services",
   runsIn: "agent",
-  isEnabled: hasServices,
+  isEnabled: hasServicesSubprocess,
   needs: { subprocesses, access: nodeAccess },
   onError: "restart",
   start({ print, subprocesses, access }, lifecycle) {

@@ -6,14 +6,14 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { errorMessage } from "#lib/base/index.ts";
 import { makeDirectorySync, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
-import { defineHostComponent, type Health, started } from "../components/component.ts";
+import { defineHostComponent, type ComponentHealthResult, startedComponent } from "../components/component.ts";
 import { agentCommand } from "../config/agent-command.ts";
-import { isInNetworkOfSystemd } from "../config/data-directory/data-disk.ts";
+import { isInSystemdNetns } from "../config/data-directory/data-disk.ts";
 import { removeIfEmpty } from "../config/data-directory/ownership.ts";
 import { hasKubelet } from "../config/features.ts";
 import { totalShutdownMs } from "../config/flags/pod-flags.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { hasSystemd, isServiceActive, quote, systemctl, unitName } from "../config/systemd.ts";
+import { hasSystemd, isServiceActive, quoteSystemdArgument, systemctl, unitName } from "../config/systemd.ts";
 import { isOnProbation } from "../probation/probation-protocol.ts";
 
 export const shutdownUnit = defineHostComponent({
@@ -21,9 +21,9 @@ export const shutdownUnit = defineHostComponent({
   runsIn: "agent",
   isEnabled: (config) => hasKubelet(config) && config.runtime !== "simulated",
   start({ world, config }) {
-    const state: { problem?: Health } = {};
+    const state: { problem?: ComponentHealthResult } = {};
     // The path of a binary on probation is temporary.
-    if (isOnProbation || !isSystemdHost()) return started(state);
+    if (isOnProbation || !isSystemdHost()) return startedComponent(state);
     activate(config).catch((error: unknown) => {
       world.log.error("failed to activate the shutdown unit", { error });
       state.problem = {
@@ -32,7 +32,7 @@ export const shutdownUnit = defineHostComponent({
         remedy: 'Fix the cause, and restart the agent. Until then, run "agent stop" before you reboot.',
       };
     });
-    return started(state);
+    return startedComponent(state);
   },
   health: ({ problem }) => problem,
 });
@@ -46,7 +46,7 @@ const unitPath = `/run/systemd/system/${name}`;
 const dropInPaths = ["mount", "scope"].map((type) => `/run/systemd/system/${type}.d/kubun-shutdown.conf`);
 
 /** A node in other namespaces, as in `agent chaos`, must not take over the unit of the machine's own node. */
-const isSystemdHost = (): boolean => process.getuid?.() === 0 && hasSystemd() && isInNetworkOfSystemd();
+const isSystemdHost = (): boolean => process.getuid?.() === 0 && hasSystemd() && isInSystemdNetns();
 
 async function activate(config: NodeConfig): Promise<void> {
   const files = [
@@ -63,7 +63,7 @@ async function activate(config: NodeConfig): Promise<void> {
   await systemctl("start", "--job-mode=ignore-dependencies", name);
 }
 
-const stopArguments = (dataDirectory: string): string => ` stop --data-dir ${quote(dataDirectory)}\n`;
+const stopArguments = (dataDirectory: string): string => ` stop --data-dir ${quoteSystemdArgument(dataDirectory)}\n`;
 
 /** Units stop in reverse order, so everything in `After=` keeps running until the pods have stopped. */
 function formatUnit({ dataDirectory, kubelet }: NodeConfig): string {
@@ -83,7 +83,7 @@ EnvironmentFile=-/etc/kubun/environment
 SyslogIdentifier=kubun-shutdown
 # A backstop. The command has its own, shorter timeouts.
 TimeoutStopSec=${Math.ceil(totalShutdownMs(kubelet.shutdownPeriods) / 1000) + 90}
-ExecStop=${agentCommand().map(quote).join(" ")}${stopArguments(dataDirectory)}`;
+ExecStop=${agentCommand().map(quoteSystemdArgument).join(" ")}${stopArguments(dataDirectory)}`;
 }
 
 /** Does nothing unless the unit belongs to the node in `dataDirectory`. */

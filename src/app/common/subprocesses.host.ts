@@ -1,21 +1,21 @@
 /** Manages a node's subprocesses, and provides `start` and `health` helpers for the components that own them. */
 import type { Node } from "#api/types/core.v1.ts";
 import type { NodeDialer } from "#cluster/reverse-tunnel/index.ts";
-import { within } from "#lib/base/index.ts";
+import { raceTimeout } from "#lib/base/index.ts";
 import type { ShutdownProgress } from "#node/kubelet/index.ts";
 import type { OfflineMode } from "#node/offline-mode/index.ts";
 import type { SubprocessStatus } from "../admin-socket/methods.ts";
 import {
   defineHostComponent,
-  type Environment,
-  type Health,
-  type Lifecycle,
-  started,
-  type Started,
+  type ComponentEnvironment,
+  type ComponentHealthResult,
+  type ComponentLifecycle,
+  startedComponent,
+  type StartedComponent,
 } from "../components/component.ts";
 import { type ComponentRunner, type ComponentStatus, ownRunner } from "../components/runner.ts";
-import type { DetachedName } from "../config/data-directory/sockets-file.ts";
-import { hasDns, hasIngress, hasKubelet, hasServices } from "../config/features.ts";
+import type { DetachedSubprocessName } from "../config/data-directory/sockets-file.ts";
+import { hasDns, hasIngress, hasKubelet, hasServicesSubprocess } from "../config/features.ts";
 import type { MetricsSource, SubprocessMethods, SubprocessName } from "../subprocesses/protocol.ts";
 import { ServerSockets } from "../subprocesses/server-sockets.ts";
 import { Subprocess, type SubprocessOptions } from "../subprocesses/subprocess.ts";
@@ -33,8 +33,8 @@ export const subprocesses = defineHostComponent({
     if (!hasDns(config)) all.sockets.services.completeHandover();
     if (!hasIngress(config)) all.sockets.ingress.completeHandover();
     if (hasKubelet(config)) all.open("kubelet");
-    if (hasServices(config)) all.open("services");
-    return started(all, () => all.stop());
+    if (hasServicesSubprocess(config)) all.open("services");
+    return startedComponent(all, () => all.stop());
   },
 });
 
@@ -42,7 +42,7 @@ export const subprocesses = defineHostComponent({
 const statusMsMax = 4_000;
 
 export class Subprocesses {
-  readonly sockets: Readonly<Record<DetachedName, ServerSockets>>;
+  readonly sockets: Readonly<Record<DetachedSubprocessName, ServerSockets>>;
   /** Components register their metrics readers here. The kubelet process serves the metrics. */
   readonly metricsSources = new Map<MetricsSource, () => string | Promise<string>>();
   /** Used by the kubelet process to reach other nodes. Set before that process starts its components. */
@@ -50,18 +50,19 @@ export class Subprocesses {
   /** Whether the node was told to stop its pods. */
   isShuttingDown = false;
   readonly offlineMode: OfflineMode;
-  readonly #environment: Omit<Environment, "print">;
+  readonly #environment: Omit<ComponentEnvironment, "print">;
   readonly #restarts: ReadonlyMap<string, number>;
   readonly #latest = new Map<SubprocessName, AnySubprocess>();
   #ejectedNodes: readonly string[] = [];
 
   /** @param restarts failure counts by component name, which is also the subprocess name */
   constructor(
-    environment: Omit<Environment, "print">,
+    environment: Omit<ComponentEnvironment, "print">,
     restarts: ReadonlyMap<string, number>,
     offlineMode: OfflineMode,
   ) {
-    const socketsOf = (name: DetachedName) => new ServerSockets(environment.paths, name, environment.world.log);
+    const socketsOf = (name: DetachedSubprocessName) =>
+      new ServerSockets(environment.paths, name, environment.world.log);
     this.sockets = { services: socketsOf("services"), ingress: socketsOf("ingress") };
     this.#environment = environment;
     this.#restarts = restarts;
@@ -132,7 +133,7 @@ export class Subprocesses {
       ];
       // The call fails if the process has exited, which its owning component reports.
       const result = subprocess.call("status").catch(() => []);
-      return within(this.#environment.world.clock, statusMsMax, { result, late });
+      return raceTimeout(this.#environment.world.clock, statusMsMax, { result, late });
     });
     return (await Promise.all([runner.status(), ...answers])).flat();
   }
@@ -171,9 +172,9 @@ type AnySubprocess = Subprocess<object>;
  */
 export async function startSubprocess<Process extends AnySubprocess>(
   subprocess: Process,
-  { signal, fail }: Lifecycle,
+  { signal, fail }: ComponentLifecycle,
   begin: () => Promise<void>,
-): Promise<Started<Process>> {
+): Promise<StartedComponent<Process>> {
   void subprocess.ended.then((how) => fail(new Error(`its process exited (${how}); pods keep running`)));
   signal.addEventListener("abort", () => void subprocess.stop());
   try {
@@ -182,11 +183,11 @@ export async function startSubprocess<Process extends AnySubprocess>(
     await subprocess.stop();
     throw error;
   }
-  return started(subprocess, () => subprocess.stop());
+  return startedComponent(subprocess, () => subprocess.stop());
 }
 
 /** Implements `health` for a component that owns a subprocess. */
-export function subprocessHealth(subprocess: AnySubprocess): Health {
+export function subprocessHealth(subprocess: AnySubprocess): ComponentHealthResult {
   if (!subprocess.isSilent) return undefined;
   return {
     code: "ComponentUnhealthy",

@@ -3,11 +3,11 @@
  * its reports as proof that the node is up. Call `start` on the component's value when an upgrade is in progress.
  */
 import type { Client } from "#api/client/index.ts";
-import { OnDemand } from "#cluster/upgrade/index.ts";
-import { UpgradeAgent, hasState } from "#cluster/upgrade/io.ts";
+import { OnDemandTask } from "#cluster/upgrade/index.ts";
+import { UpgradeAgent, hasUpgradeState } from "#cluster/upgrade/io.ts";
 import { joinHostPort } from "#lib/base/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
-import { defineHostComponent, started } from "../components/component.ts";
+import { defineHostComponent, startedComponent } from "../components/component.ts";
 import { agentCommand } from "../config/agent-command.ts";
 import { architecture, gitCommit, kubunVersion } from "../config/version.ts";
 import { isOnProbation } from "../probation/probation-protocol.ts";
@@ -52,8 +52,8 @@ export const upgradeAgent = defineHostComponent({
       );
       await upgradeAgent.run();
     };
-    const work = new OnDemand(world, follow);
-    if (hasState(paths.upgrade)) work.start();
-    return started(work, () => work.stop());
+    const work = new OnDemandTask(world, follow);
+    if (hasUpgradeState(paths.upgrade)) work.start();
+    return startedComponent(work, () => work.stop());
   },
 });

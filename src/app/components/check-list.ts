@@ -3,7 +3,7 @@ import type { Component, ComponentList, Dependency, ComponentScope } from "./com
 import { isHostFunction } from "./on-host.ts";
 
 /** Returns one message per error in the list. `given` are the dependencies that already have a value. */
-export function checkList(
+export function validateComponentList(
   list: ComponentList,
   scope: ComponentScope,
   given: Iterable<Dependency<unknown>>,
@@ -19,13 +19,13 @@ export function checkList(
         mistakes.push(`${name} needs ${need.name}, which starts later or is not always running`);
       }
     }
-    for (const dependency of components.flatMap(stableValuesOf)) available.add(dependency);
+    for (const dependency of components.flatMap(stableDependenciesOf)) available.add(dependency);
   }
   return mistakes;
 }
 
 /** Returns the dependencies that the component provides with a single, stable value for the lifetime of its list. */
-export function stableValuesOf(component: Component): readonly Dependency<unknown>[] {
+export function stableDependenciesOf(component: Component): readonly Dependency<unknown>[] {
   const { isEnabled, condition, onError, provides } = component.descriptor;
   if (isEnabled !== undefined || condition !== undefined || onError === "restart") return [];
   return provides === undefined ? [component] : [component, provides];

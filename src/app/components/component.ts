@@ -14,7 +14,7 @@ import type { NodeConfig } from "../config/node-config.ts";
 export type ComponentScope = "agent" | "leader" | "kubelet" | "services" | "ingress";
 
 /** What every component receives. Anything else must be declared in `needs`. */
-export interface Environment {
+export interface ComponentEnvironment {
   /** The logger already has the `component` field. */
   readonly world: World;
   /** Cluster-wide settings have already overridden the corresponding flags. */
@@ -50,26 +50,29 @@ export interface ComponentDescriptor<Needs, Value> {
    * Delays the start until this resolves, while the rest of the list continues. The promise must settle when `signal`
    * aborts.
    */
-  readonly condition?: (context: Environment & Needs, signal: AbortSignal) => Promise<void>;
+  readonly condition?: (context: ComponentEnvironment & Needs, signal: AbortSignal) => Promise<void>;
   /**
    * If it fails, it must leave nothing running; `AsyncDisposableStack` helps with that. It also runs in the simulation,
    * unless the component was defined with `defineHostComponent`.
    */
-  readonly start: (context: Environment & Needs, lifecycle: Lifecycle) => Started<Value> | Promise<Started<Value>>;
+  readonly start: (
+    context: ComponentEnvironment & Needs,
+    lifecycle: ComponentLifecycle,
+  ) => StartedComponent<Value> | Promise<StartedComponent<Value>>;
   /** Reports problems of a running component. Called every few seconds, so it must be cheap. */
-  readonly health?: (value: Value) => Health | Promise<Health>;
+  readonly health?: (value: Value) => ComponentHealthResult | Promise<ComponentHealthResult>;
 }
 
 /** Undefined or an empty list means healthy. The codes are declared in `api/problems/component-definitions.ts`. */
-export type Health = ComponentProblem | readonly ComponentProblem[] | undefined;
+export type ComponentHealthResult = ComponentProblem | readonly ComponentProblem[] | undefined;
 
 /** A running component. Disposing of it stops the component, and `value` is passed to the components that need it. */
-export interface Started<Value> extends AsyncDisposable {
+export interface StartedComponent<Value> extends AsyncDisposable {
   readonly value: Value;
 }
 
 /** Controls a single run of a component. Calls made after that run has ended have no effect. */
-export interface Lifecycle {
+export interface ComponentLifecycle {
   /** Aborts when the run must end. A `start` that can block for a long time should give up then. */
   readonly signal: AbortSignal;
   /** Reports that the component has failed. `onError` determines what happens next. */
@@ -95,7 +98,7 @@ export interface Dependency<Value> {
 }
 
 /** Maps the dependencies in `needs` to their values. */
-export type ValuesOf<Needs> = {
+export type DependencyValues<Needs> = {
   readonly [Key in keyof Needs]: Needs[Key] extends Dependency<infer Value> ? Value : never;
 };
 
@@ -125,7 +128,7 @@ export function defineComponent<Needs, Value>(descriptor: ComponentDescriptor<Ne
  *   name: "exporter",
  *   runsIn: "agent",
  *   needs: { client: nodeClient },
- *   start: ({ world, client }) => stoppedBy(repeat(world.clock, 10_000, () => exportNodes(client))),
+ *   start: ({ world, client }) => startedWithCleanup(repeat(world.clock, 10_000, () => exportNodes(client))),
  * });
  * ```
  */
@@ -146,7 +149,7 @@ export interface Slot<Value> {
 }
 
 /** A handle to a component that is not always running. */
-export interface Live<Value> {
+export interface ComponentHandle<Value> {
   /** Returns undefined while the component is disabled, starting or restarting. */
   current(): Value | undefined;
   /** If the component is restarting, waits for the next attempt to finish. Then returns `current()`. */
@@ -155,7 +158,7 @@ export interface Live<Value> {
   stop(): Promise<void>;
 }
 
-export const whileRunning = <Value>(component: Component<Value>): Dependency<Live<Value>> => ({
+export const whileRunning = <Value>(component: Component<Value>): Dependency<ComponentHandle<Value>> => ({
   name: component.name,
   follows: component,
 });
@@ -163,7 +166,7 @@ export const whileRunning = <Value>(component: Component<Value>): Dependency<Liv
 type Stop = (() => unknown) | AsyncDisposable;
 
 /** Builds the result of a `start` that provides a value to other components. */
-export function started<Value>(value: Value, stop?: Stop): Started<Value> {
+export function startedComponent<Value>(value: Value, stop?: Stop): StartedComponent<Value> {
   return {
     value,
     async [Symbol.asyncDispose]() {
@@ -173,7 +176,7 @@ export function started<Value>(value: Value, stop?: Stop): Started<Value> {
 }
 
 /** Builds the result of a `start` that provides no value. */
-export const stoppedBy = (stop: Stop): Started<undefined> => started(undefined, stop);
+export const startedWithCleanup = (stop: Stop): StartedComponent<undefined> => startedComponent(undefined, stop);
 
 /** The result of a one-shot `start` that leaves nothing running. */
-export const finished: Started<undefined> = started(undefined);
+export const completedOneShot: StartedComponent<undefined> = startedComponent(undefined);

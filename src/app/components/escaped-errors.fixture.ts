@@ -4,7 +4,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { resolveConfig } from "../config/config.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
-import { defineComponent, started, stoppedBy } from "./component.ts";
+import { defineComponent, startedComponent, startedWithCleanup } from "./component.ts";
 import { handleUncaughtErrors } from "./escaped-errors.host.ts";
 import { ComponentRunner } from "./runner.ts";
 
@@ -36,7 +36,7 @@ const broken = defineComponent({
   start() {
     print(`broken starts ${++starts}`);
     (faults[starts - 1] ?? recovered.resolve)();
-    return stoppedBy(() => print("broken stops"));
+    return startedWithCleanup(() => print("broken stops"));
   },
 });
 
@@ -46,7 +46,7 @@ const healthy = defineComponent({
   onError: "restart",
   start() {
     print("healthy starts");
-    return stoppedBy(() => print("healthy stops"));
+    return startedWithCleanup(() => print("healthy stops"));
   },
 });
 
@@ -63,7 +63,7 @@ const listener = defineComponent({
       response.end();
     });
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    return started((server.address() as { port: number }).port);
+    return startedComponent((server.address() as { port: number }).port);
   },
 });
 

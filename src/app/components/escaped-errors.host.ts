@@ -4,14 +4,14 @@
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Cancel } from "#lib/base/index.ts";
-import { onHost } from "./on-host.ts";
+import { defineHostFunction } from "./on-host.ts";
 
 type ErrorHandler = (error: unknown) => void;
 
 const handlers = /* @__PURE__ */ new AsyncLocalStorage<ErrorHandler>();
 
 /** Runs `work`, and passes uncaught errors from the timers and promises that it creates to `onError`. */
-export const catchingEscapedErrors = onHost((onError: ErrorHandler, work: () => unknown) =>
+export const withUncaughtErrorHandler = defineHostFunction((onError: ErrorHandler, work: () => unknown) =>
   handlers.run(onError, work),
 );
 

@@ -3,11 +3,11 @@ export {
   defineComponent,
   defineHostComponent,
   defineSlot,
-  type Environment,
-  type Health,
-  type Started,
-  started,
-  stoppedBy,
+  type ComponentEnvironment,
+  type ComponentHealthResult,
+  type StartedComponent,
+  startedComponent,
+  startedWithCleanup,
   whileRunning,
 } from "./component.ts";
 export { ComponentRunner } from "./runner.ts";

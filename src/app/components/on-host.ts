@@ -12,7 +12,7 @@ export type HostFunction<Parameters extends readonly unknown[], Result> = {
  * Lets a component list a function from a `*.host.ts` module in its `needs`, so that the simulation can pass a stand-in.
  * A branch that simulated machines never take, such as opening an external etcd, can call the module directly.
  */
-export const onHost = <Parameters extends readonly unknown[], Result>(
+export const defineHostFunction = <Parameters extends readonly unknown[], Result>(
   run: (...parameters: Parameters) => Result,
 ): HostFunction<Parameters, Result> => run;
 

@@ -6,7 +6,7 @@ const healthyMs = 60_000;
 const restartBackoff = { initialMs: 1_000, maxMs: 30_000 };
 
 /** Returns the new number of consecutive failures. `ranMs` is the time from the last start to this failure. */
-export function countFailure(failures: number, ranMs: number): number {
+export function nextFailureCount(failures: number, ranMs: number): number {
   return ranMs >= healthyMs ? 1 : failures + 1;
 }
 

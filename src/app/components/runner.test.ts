@@ -7,10 +7,10 @@ import {
   type ComponentDescriptor,
   defineComponent,
   defineSlot,
-  finished,
-  type Lifecycle,
-  started,
-  stoppedBy,
+  completedOneShot,
+  type ComponentLifecycle,
+  startedComponent,
+  startedWithCleanup,
   whileRunning,
 } from "./component.ts";
 import { ComponentRunner } from "./runner.ts";
@@ -23,7 +23,7 @@ function setUp() {
   const onFatal = (error: unknown) => void events.push(`fatal: ${errorMessage(error)}`);
   const environment = { world, config, paths: dataPaths("/data"), print };
   const runner = new ComponentRunner({ scope: "agent", environment, onFatal });
-  const lifecycles = new Map<string, Lifecycle>();
+  const lifecycles = new Map<string, ComponentLifecycle>();
   /** Returns a component that records its starts and stops. Its value is the number of its starts. */
   const recording = (name: string, more: Partial<ComponentDescriptor<object, number>> = {}, before?: () => unknown) => {
     let starts = 0;
@@ -35,7 +35,7 @@ function setUp() {
         lifecycles.set(name, lifecycle);
         await before?.();
         events.push(`${name} starts`);
-        return started(++starts, () => events.push(`${name} stops`));
+        return startedComponent(++starts, () => events.push(`${name} stops`));
       },
     });
   };
@@ -54,7 +54,7 @@ test("log records carry the component id, including the runner's own records", a
     runsIn: "agent",
     start(context) {
       context.world.log.info("listening");
-      return stoppedBy(refuse);
+      return startedWithCleanup(refuse);
     },
   });
   await runner.start([server]);
@@ -91,7 +91,7 @@ describe("a component list", () => {
       name: "api",
       runsIn: "agent",
       needs: { port, storage },
-      start: ({ world: _world, config: _config, paths: _paths, print: _print, ...needs }) => started(needs),
+      start: ({ world: _world, config: _config, paths: _paths, print: _print, ...needs }) => startedComponent(needs),
     });
     await runner.start([recording("store", { provides: storage }), recording("other"), api]);
     expect(runner.get(api)).toEqual({ port: 6443, storage: 1 });
@@ -107,7 +107,7 @@ describe("a component list", () => {
         async start({ print }) {
           await work();
           print(name, "ready");
-          return finished;
+          return completedOneShot;
         },
       });
     await runner.start([
@@ -144,7 +144,7 @@ describe("a component list", () => {
     const { world, runner, events, recording } = setUp();
     await runner.start([
       recording("store"),
-      defineComponent({ name: "api", runsIn: "agent", start: () => stoppedBy(refuse) }),
+      defineComponent({ name: "api", runsIn: "agent", start: () => startedWithCleanup(refuse) }),
     ]);
     await runner.stop();
     expect(events).toEqual(["store starts", "store stops"]);

@@ -2,26 +2,26 @@
 import { problemsPerComponentMax } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { assert, type KeepRunning } from "#lib/base/index.ts";
-import { checkList, stableValuesOf } from "./check-list.ts";
+import { validateComponentList, stableDependenciesOf } from "./check-list.ts";
 import {
   type Component,
   type ComponentList,
   defineComponent,
   defineSlot,
   type Dependency,
-  type Environment,
-  type Live,
+  type ComponentEnvironment,
+  type ComponentHandle,
   type ComponentScope,
   type Slot,
-  stoppedBy,
+  startedWithCleanup,
 } from "./component.ts";
-import { catchingEscapedErrors } from "./escaped-errors.host.ts";
+import { withUncaughtErrorHandler } from "./escaped-errors.host.ts";
 import { isHostFunction } from "./on-host.ts";
 import { type ComponentState, Supervisor } from "./supervisor.ts";
 
 export interface RunnerOptions {
   readonly scope: ComponentScope;
-  readonly environment: Environment;
+  readonly environment: ComponentEnvironment;
   /** Called when a component whose `onError` is `exit` fails. */
   readonly onFatal: (error: unknown) => void;
   /**
@@ -82,7 +82,7 @@ export class ComponentRunner {
    */
   async start(list: ComponentList): Promise<void> {
     const { scope, environment } = this.#options;
-    const mistakes = checkList(list, scope, this.#values.keys());
+    const mistakes = validateComponentList(list, scope, this.#values.keys());
     assert(mistakes.length === 0, mistakes.join("; "));
     for (const step of list) {
       if (this.#stopped !== undefined) throw new Error("the components were stopped during startup");
@@ -116,7 +116,7 @@ export class ComponentRunner {
       onError: "restart",
       async start() {
         const running = await start();
-        return stoppedBy(() => running.stop());
+        return startedWithCleanup(() => running.stop());
       },
     });
     const supervisor = this.#supervise(component, () => undefined);
@@ -155,7 +155,7 @@ export class ComponentRunner {
   async #startSideBySide(components: readonly Component[]): Promise<void> {
     const firstAt = this.#listed.length;
     const starts = components.map(async (component) => {
-      const lines: Parameters<Environment["print"]>[] = [];
+      const lines: Parameters<ComponentEnvironment["print"]>[] = [];
       await this.#startListed(component, (...line) => void lines.push(line));
       return lines;
     });
@@ -164,7 +164,7 @@ export class ComponentRunner {
     for (const line of (await Promise.all(starts)).flat()) this.#options.environment.print(...line);
   }
 
-  async #startListed(component: Component, print: Environment["print"]): Promise<void> {
+  async #startListed(component: Component, print: ComponentEnvironment["print"]): Promise<void> {
     let isFirstStart = true;
     const supervisor = this.#supervise(component, (label, text) => {
       if (isFirstStart) print(label, text);
@@ -172,10 +172,10 @@ export class ComponentRunner {
     this.#listed.push(supervisor);
     await supervisor.start();
     isFirstStart = false;
-    for (const dependency of stableValuesOf(component)) this.#values.set(dependency, supervisor.value);
+    for (const dependency of stableDependenciesOf(component)) this.#values.set(dependency, supervisor.value);
   }
 
-  #supervise(component: Component, print: Environment["print"]): Supervisor {
+  #supervise(component: Component, print: ComponentEnvironment["print"]): Supervisor {
     const { name } = component;
     const descriptor = this.#descriptorOf(component);
     const { environment, onFatal } = this.#options;
@@ -186,7 +186,7 @@ export class ComponentRunner {
       context: { ...environment, world, print, ...Object.fromEntries(needs) },
       repeatsFirstStart:
         descriptor.condition !== undefined || (this.#parent !== undefined && descriptor.onError === "restart"),
-      catchingEscapedErrors: this.get(catchingEscapedErrors),
+      catchingEscapedErrors: this.get(withUncaughtErrorHandler),
       onRestart: () => this.#restarts.set(name, (this.#restarts.get(name) ?? 0) + 1),
       onSlowStart: ({ what, remedy = "" }) => {
         // Print the wait only for the agent process, whose components block `agent up`. A subprocess's output reaches
@@ -203,7 +203,7 @@ export class ComponentRunner {
     return this.#options.descriptorOf?.(component) ?? component.descriptor;
   }
 
-  #follow(component: Dependency<unknown>): Live<unknown> {
+  #follow(component: Dependency<unknown>): ComponentHandle<unknown> {
     const current = () => this.#all.get(component)?.value;
     return {
       current,

@@ -9,9 +9,9 @@
  * ```
  */
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { errorMessage, within, type World } from "#lib/base/index.ts";
-import type { Component, Environment, Lifecycle, Started } from "./component.ts";
-import { countFailure, restartDelayMs, startDelayMs } from "./restart-delay.ts";
+import { errorMessage, raceTimeout, type World } from "#lib/base/index.ts";
+import type { Component, ComponentEnvironment, ComponentLifecycle, StartedComponent } from "./component.ts";
+import { nextFailureCount, restartDelayMs, startDelayMs } from "./restart-delay.ts";
 
 type State =
   | { readonly type: "waiting" | "starting" | "stopping" | "backOff" | "stopped" }
@@ -33,7 +33,7 @@ interface Wait {
 export interface SupervisorOptions {
   readonly descriptor: Component["descriptor"];
   /** The environment and the values of the component's dependencies. */
-  readonly context: Environment & Readonly<Record<string, unknown>>;
+  readonly context: ComponentEnvironment & Readonly<Record<string, unknown>>;
   /** If false, a failed first start is not retried and `start` rejects. */
   readonly repeatsFirstStart: boolean;
   /** Returns the result of `work`, and passes uncaught errors from its timers and promises to `onError`. */
@@ -103,7 +103,7 @@ export class Supervisor {
     this.#stopping.abort();
     this.#endRun({ type: "stopped" });
     if (!isStarting) return this.#life;
-    await within(this.#world.clock, stopMsMax, { result: this.#life, late: undefined });
+    await raceTimeout(this.#world.clock, stopMsMax, { result: this.#life, late: undefined });
   }
 
   /** Returns the last failure, or the result of the component's `health`. Never rejects. */
@@ -149,7 +149,7 @@ export class Supervisor {
       }
       if (ending.type === "stopped" || signal.aborted) return;
       if (ending.type === "restarted") continue;
-      failures = countFailure(failures, clock.monotonicMs() - startedMs);
+      failures = nextFailureCount(failures, clock.monotonicMs() - startedMs);
       if (ending.type === "notStarted") this.#reportFailedStart(ending.error);
       const delayMs = ending.type === "notStarted" ? startDelayMs : restartDelayMs;
       await this.#backOff(delayMs(failures, this.#world.random));
@@ -168,7 +168,7 @@ export class Supervisor {
       over.abort();
       return true;
     };
-    const lifecycle: Lifecycle = {
+    const lifecycle: ComponentLifecycle = {
       signal: over.signal,
       fail: (error) => {
         if (!over.signal.aborted) this.#fail(error);
@@ -188,7 +188,7 @@ export class Supervisor {
       if (!this.#hasStarted && !over.signal.aborted && this.#problem === undefined)
         this.#options.onSlowStart(this.#wait);
     });
-    let running: Started<unknown>;
+    let running: StartedComponent<unknown>;
     try {
       running = await this.#guard(() => this.descriptor.start(this.#options.context, lifecycle));
     } catch (error) {
@@ -253,7 +253,7 @@ export class Supervisor {
     const disposed = Promise.try(() => running[Symbol.asyncDispose]()).catch((error: unknown) => {
       log.error(`failed to stop ${this.descriptor.name} cleanly`, { error });
     });
-    await (how.type === "failed" ? within(clock, stopMsMax, { result: disposed, late: undefined }) : disposed);
+    await (how.type === "failed" ? raceTimeout(clock, stopMsMax, { result: disposed, late: undefined }) : disposed);
   }
 
   async #backOff(delayMs: number): Promise<void> {

@@ -5,11 +5,11 @@ import {
   type SchedulerConfiguration,
   SchedulerConfigurationError,
 } from "#control/scheduler/index.ts";
-import { familyOf } from "#lib/base/index.ts";
+import { ipFamilyOf } from "#lib/base/index.ts";
 import { ConfigError } from "./config-error.ts";
 import { readNodeFile } from "./data-directory/node-file.ts";
 import { dataPaths } from "./data-directory/paths.ts";
-import { features, flagName, type FlagValues, nodeFlags, settingKey } from "./flags/flags.ts";
+import { optionalFeatures, flagName, type FlagValues, nodeFlags, settingKey } from "./flags/flags.ts";
 import { containerLogLimits, kubeletPolicies } from "./flags/kubelet-policies.ts";
 import type { NodeFlag } from "./flags/node-flag.ts";
 import { peerAddress } from "./flags/read-flag.ts";
@@ -90,7 +90,7 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
 function apiOnly({ disabledAdmissionPlugins, enabledAdmissionPlugins }: FlagValues): Partial<FlagValues> {
   const more = enabledAdmissionPlugins.includes("ServiceAccount") ? [] : ["ServiceAccount"];
   return {
-    disabled: new Set(features),
+    disabled: new Set(optionalFeatures),
     runtime: "simulated",
     disabledAdmissionPlugins: [...disabledAdmissionPlugins, ...more],
   };
@@ -131,13 +131,13 @@ function listOf(value: NodeSettings[string]): readonly string[] {
 }
 
 function checkFamilies({ podCidr, serviceCidr, dnsAddress }: FlagValues): void {
-  const [ofPods, ofServices] = [podCidr, serviceCidr].map((text) => text.split(",").map(familyOf).join(" and "));
+  const [ofPods, ofServices] = [podCidr, serviceCidr].map((text) => text.split(",").map(ipFamilyOf).join(" and "));
   if (ofPods !== ofServices) {
     throw new ConfigError(
       `--pod-cidr has ${ofPods}, but --service-cidr has ${ofServices}; give both the same families in the same order`,
     );
   }
-  if (!ofPods!.includes(familyOf(dnsAddress))) {
+  if (!ofPods!.includes(ipFamilyOf(dnsAddress))) {
     throw new ConfigError(`--dns-address ${dnsAddress} is unreachable from pods, which have only ${ofPods}`);
   }
 }

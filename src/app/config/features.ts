@@ -15,11 +15,12 @@ export const isDnsSubjectToPolicies = ({ podNetwork, disabled }: NodeConfig): bo
 export const hasKubelet = ({ disabled }: NodeConfig): boolean => !disabled.has("kubelet");
 
 /** The Service proxy, DNS and the announcer of load balancer addresses share a subprocess. */
-export const hasServices = (config: NodeConfig): boolean =>
-  !config.disabled.has("proxy") || hasDns(config) || lacksProxy(config);
+export const hasServicesSubprocess = (config: NodeConfig): boolean =>
+  !config.disabled.has("proxy") || hasDns(config) || usesExternalServiceProxy(config);
 
 /** The node has pods, and leaves their Services to another product, such as kube-proxy or Cilium. */
-export const lacksProxy = (config: NodeConfig): boolean => config.disabled.has("proxy") && hasRealPods(config);
+export const usesExternalServiceProxy = (config: NodeConfig): boolean =>
+  config.disabled.has("proxy") && hasRealPods(config);
 
 export const hasRealPods = (config: NodeConfig): boolean => hasKubelet(config) && config.runtime !== "simulated";
 

@@ -4,7 +4,13 @@ export { ConfigError } from "./config-error.ts";
 export { containerdSocket, type DataPaths, dataPaths } from "./data-directory/paths.ts";
 export { hasBuiltInNetwork, hasDns, hasIngress, hasRealPods } from "./features.ts";
 export { peerAddress } from "./flags/read-flag.ts";
-export { type Addresses, bindAddress, clusterFamilies, localAddress, proxyBindAddress } from "./network/addresses.ts";
-export { portUser } from "./network/cluster-ports.ts";
+export {
+  type NodeAddressPlan,
+  bindAddress,
+  clusterFamilies,
+  localAddress,
+  proxyBindAddress,
+} from "./network/addresses.ts";
+export { reservedPortPurpose } from "./network/cluster-ports.ts";
 export type { NodeConfig } from "./node-config.ts";
 export { architecture } from "./version.ts";

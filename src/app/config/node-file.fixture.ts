@@ -1,9 +1,9 @@
 /** A valid `node.json` for tests. */
-import { formats } from "#lib/base/index.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import type { NodeFile } from "./data-directory/node-file.ts";
 
 export const sampleNodeFile: NodeFile = {
-  format: formats.dataDirectory.writes,
+  format: formatVersions.dataDirectory.writes,
   nodeName: "n1",
   podCidr: "10.42.0.0/16",
   serviceCidr: "10.43.0.0/16",

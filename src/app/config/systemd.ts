@@ -39,5 +39,5 @@ export async function readJournal(sinceMs: number): Promise<string> {
 }
 
 /** Quotes an argument according to systemd.syntax(7), escaping `%` specifiers. */
-export const quote = (word: string): string =>
+export const quoteSystemdArgument = (word: string): string =>
   /^[\w/.:@[\]-]+$/.test(word) ? word : JSON.stringify(word).replaceAll("%", "%%");

@@ -9,7 +9,7 @@ declare const KUBUN_IMAGE: string | undefined;
 export const kubunVersion = typeof KUBUN_VERSION === "string" ? KUBUN_VERSION : "0.0.0-dev";
 export const gitCommit = typeof KUBUN_COMMIT === "string" ? KUBUN_COMMIT : "unknown";
 /** Set only in binaries built by `npm run release`. */
-export const release = {
+export const releaseMetadata = {
   /**
    * The public key that signed this release. The binary also trusts this key to verify the next release (decision
    * 0117).

@@ -13,12 +13,12 @@ import { flagName, nodeFlags, settingKey } from "../config/flags/flags.ts";
 import type { NodeFlag } from "../config/flags/node-flag.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { versionInfo } from "../config/version.ts";
-import { loadAccess } from "../server/api/access.host.ts";
+import { loadAccessSettings } from "../server/api/access.host.ts";
 import { admissionSettings } from "../server/api/admission.ts";
-import { openAudit } from "../server/api/audit.host.ts";
+import { openNodeAuditLog } from "../server/api/audit.host.ts";
 import { controllerUser } from "../server/api/identities.ts";
 import { localClient } from "../server/api/local-client.host.ts";
-import type { Flags } from "./flags.ts";
+import type { EnvtestFlags } from "./flags.ts";
 import * as read from "../config/flags/read-flag.ts";
 import type { ControlPlaneComposition } from "../server/composition.ts";
 
@@ -50,7 +50,10 @@ const otherFlags = new Set(
 const defaultTolerationSeconds = 300;
 
 /** Returns once clients can connect. Throws ConfigError. */
-export async function serveApi({ additions, controllers }: ControlPlaneComposition, flags: Flags): Promise<void> {
+export async function serveApi(
+  { additions, controllers }: ControlPlaneComposition,
+  flags: EnvtestFlags,
+): Promise<void> {
   const config = configOf(flags);
   const textOf = (name: string, fallback?: string): string => {
     const text = flags.get(name)?.at(-1) ?? fallback;
@@ -67,7 +70,7 @@ export async function serveApi({ additions, controllers }: ControlPlaneCompositi
   const privateKeyPem = fileOf("service-account-signing-key-file");
   const hostname = config.bind ?? "127.0.0.1";
   const world = createSystemWorld({ level: config.logLevel });
-  const audit = (await openAudit(world, config, controllers))?.log;
+  const audit = (await openNodeAuditLog(world, config, controllers))?.log;
   const apiServer = await createApiServer({
     world,
     resources,
@@ -80,7 +83,7 @@ export async function serveApi({ additions, controllers }: ControlPlaneCompositi
     isPlain: true,
     ...(audit ? { audit } : {}),
     storage: createMemoryStorage(world),
-    access: await loadAccess(config),
+    access: await loadAccessSettings(config),
     admission: admissionSettings(config),
     serviceAccounts: {
       issuer: textOf("service-account-issuer"),
@@ -103,7 +106,7 @@ export async function serveApi({ additions, controllers }: ControlPlaneCompositi
   await listen(apiServer, { hostname, port: config.apiPort, tls, log: world.log });
 }
 
-function configOf(flags: Flags): NodeConfig {
+function configOf(flags: EnvtestFlags): NodeConfig {
   const settings: Record<string, string | readonly string[]> = { [settingKey(nodeFlags.auditLogPath)]: "off" };
   for (const [name, values] of flags) {
     const flag = sharedFlags.get(name);

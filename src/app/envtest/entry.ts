@@ -1,6 +1,6 @@
 /** Entry point for when controller-runtime's envtest runs the binary as `etcd` or `kube-apiserver` (decision 0057). */
 import { ConfigError } from "../config/config-error.ts";
-import { type Flags, readFlags } from "./flags.ts";
+import { type EnvtestFlags, parseEnvtestFlags } from "./flags.ts";
 import type { ControlPlaneComposition } from "../server/composition.ts";
 
 const help = {
@@ -9,12 +9,12 @@ const help = {
 };
 
 /** Runs until a signal terminates the process. There is no state to save. */
-export async function runAs(
+export async function runEnvtestBinary(
   name: keyof typeof help,
   words: readonly string[],
   loadControlPlane: () => Promise<ControlPlaneComposition>,
 ): Promise<void> {
-  const flags = readFlags(words);
+  const flags = parseEnvtestFlags(words);
   // envtest searches the help output for optional flags.
   if (flags.has("help")) return console.log(help[name]);
   for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => process.exit(0));
@@ -28,7 +28,7 @@ export async function runAs(
   }
 }
 
-function answerHealthChecks(flags: Flags): void {
+function answerHealthChecks(flags: EnvtestFlags): void {
   const url = URL.parse(flags.get("listen-client-urls")?.[0] ?? "");
   if (url === null) throw new ConfigError("--listen-client-urls needs a URL");
   Bun.serve({

@@ -1,10 +1,10 @@
 /** Parses a Go-style command line. */
 
 /** Values in order of appearance, keyed by flag name without dashes. */
-export type Flags = ReadonlyMap<string, readonly string[]>;
+export type EnvtestFlags = ReadonlyMap<string, readonly string[]>;
 
 /** Reads `--name=value`, `--name value`, and `--name`, which means `true`. */
-export function readFlags(words: readonly string[]): Flags {
+export function parseEnvtestFlags(words: readonly string[]): EnvtestFlags {
   const flags = new Map<string, string[]>();
   for (const [at, word] of words.entries()) {
     const [, name, value] = /^--?([^=]+)(?:=(.*))?$/s.exec(word) ?? [];

@@ -5,15 +5,15 @@ import { dumpYaml } from "#api/index.ts";
 import { copyProgram, sha256OfFile } from "#cluster/upgrade/io.ts";
 import { equalJson, errorMessage } from "#lib/base/index.ts";
 import { makeDirectorySync, removeDurablySync, replaceFileSync, syncDirectorySync } from "#lib/base/io.ts";
-import { keepReachedAddresses } from "#store/cluster/index.ts";
-import { askAgent } from "../admin-socket/client.ts";
-import { askAsNode } from "../common/membership.ts";
+import { mergeServerAddresses } from "#store/cluster/index.ts";
+import { callAdminSocket } from "../admin-socket/client.ts";
+import { fetchNodeMembership } from "../common/membership.ts";
 import { agentCommand } from "../config/agent-command.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { resolveConfig } from "../config/config.ts";
-import { refuseMissingDisk, refuseSecondNode } from "../config/data-directory/data-disk.ts";
+import { assertDataDiskMounted, assertNoOtherNode } from "../config/data-directory/data-disk.ts";
 import { checkNodeFile, type NodeFile, readNodeFile } from "../config/data-directory/node-file.ts";
-import { refuseCollisions } from "../config/data-directory/ownership.ts";
+import { assertNoFileCollisions } from "../config/data-directory/ownership.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 import { nodeFlags, settingKey } from "../config/flags/flags.ts";
 import type { NodeFlag } from "../config/flags/node-flag.ts";
@@ -21,7 +21,7 @@ import { fileToWrite, peerAddress } from "../config/flags/read-flag.ts";
 import type { NodeConfig, NodeSettings } from "../config/node-config.ts";
 import { hasSystemd, isServiceActive, readJournal, systemctl, unitName } from "../config/systemd.ts";
 import { readConfigFile } from "../config/user-files/config-file.ts";
-import { ownClusterError, planRejoin } from "../maintenance/rejoin-plan.ts";
+import { existingClusterError, planRejoin } from "../maintenance/rejoin-plan.ts";
 import { aliasPathOf, createAlias } from "./command-alias.ts";
 import { formatJoinOverride, formatUnit, installedFiles, joinFiles, programOfUnit } from "./unit.ts";
 
@@ -40,7 +40,7 @@ export interface InstallRequest {
   readonly binDirectory?: string | undefined;
 }
 
-export interface Installation {
+export interface InstallationPlan {
   readonly config: NodeConfig;
   readonly program: string;
   /** Present only if the node still has to join. A worker that only switches servers needs no token. */
@@ -61,7 +61,7 @@ export function checkCanInstall(): void {
 }
 
 /** Plans the installation without changing anything. Throws ConfigError if it is not possible. */
-export async function planInstallation(request: InstallRequest): Promise<Installation> {
+export async function planInstallation(request: InstallRequest): Promise<InstallationPlan> {
   checkCanInstall();
   const saved = existsSync(installedFiles.config) ? readConfigFile(installedFiles.config) : undefined;
   const settings = mergeSettings(saved ?? {}, request.settings);
@@ -69,9 +69,9 @@ export async function planInstallation(request: InstallRequest): Promise<Install
   const paths = dataPaths(config.dataDirectory);
   const node = readNodeFile(paths.node);
   const joining = node === undefined ? joiningOf(request) : await rejoiningOf(request, node, config);
-  if (node === undefined && !joining) await refuseMissingDisk(paths.root);
-  if (node === undefined) refuseSecondNode(paths.root);
-  refuseCollisions(paths.root);
+  if (node === undefined && !joining) await assertDataDiskMounted(paths.root);
+  if (node === undefined) assertNoOtherNode(paths.root);
+  assertNoFileCollisions(paths.root);
   const copied = (await import("#node/runtime/io.ts")).explainCopiedDirectory(paths.runtime);
   if (copied !== undefined) throw new ConfigError(copied);
   if (!(await isServiceActive()) && (await isAnswering(config))) {
@@ -92,7 +92,7 @@ export async function planInstallation(request: InstallRequest): Promise<Install
 
 const usualProgram = "/usr/local/bin/agent";
 
-function joiningOf({ peer, token }: InstallRequest): Installation["joining"] {
+function joiningOf({ peer, token }: InstallRequest): InstallationPlan["joining"] {
   if (peer !== undefined && token !== undefined) return { peer, token };
   if (peer === undefined && token === undefined) return undefined;
   throw new ConfigError(
@@ -110,7 +110,7 @@ async function rejoiningOf(
   { peer, token, warn }: InstallRequest,
   node: NodeFile,
   config: NodeConfig,
-): Promise<Installation["joining"]> {
+): Promise<InstallationPlan["joining"]> {
   const paths = dataPaths(config.dataDirectory);
   if (peer === undefined) {
     checkNodeFile(paths.node, node, config);
@@ -118,16 +118,16 @@ async function rejoiningOf(
   }
   const join = { peer: peerAddress(peer, "--join"), token };
   checkNodeFile(paths.node, node, { ...config, ...node.cluster.settings, join });
-  const plan = await planRejoin(node.cluster, join, (question) => askAsNode(node, paths, question));
+  const plan = await planRejoin(node.cluster, join, (question) => fetchNodeMembership(node, paths, question));
   if (plan.type === "restart" && plan.why !== undefined) {
-    if (node.cluster.isFounder && node.cluster.servers.length === 0) throw ownClusterError();
+    if (node.cluster.isFounder && node.cluster.servers.length === 0) throw existingClusterError();
     warn(`Ignoring the peer ${peer}: ${plan.why}.\n`);
   }
   const { servers: known, entry = join.peer } = node.cluster;
   const isCurrent =
     plan.type === "restart" ||
     (plan.type === "follow" &&
-      equalJson([keepReachedAddresses({ known, listed: plan.servers }), entry], [known, join.peer]));
+      equalJson([mergeServerAddresses({ known, listed: plan.servers }), entry], [known, join.peer]));
   return isCurrent ? undefined : { peer, token };
 }
 
@@ -159,7 +159,7 @@ const formatSettings = (settings: NodeSettings): string =>
 
 /** Returns whether anything changed. If a new node fails to start, its service is disabled again. */
 export async function install(
-  installation: Installation,
+  installation: InstallationPlan,
   onStep: (what: string) => void,
   warn: (text: string) => void,
 ): Promise<boolean> {
@@ -204,7 +204,7 @@ const unfinishedMarker = "/run/kubun/installing";
 const startMsMax = 120_000;
 const enabledUnits = join(dirname(installedFiles.unit), "multi-user.target.wants");
 
-async function start({ config, program, joining }: Installation, mustRestart: boolean): Promise<void> {
+async function start({ config, program, joining }: InstallationPlan, mustRestart: boolean): Promise<void> {
   // An interrupted join leaves these files behind.
   removeJoinFiles();
   try {
@@ -239,7 +239,7 @@ function removeJoinFiles(): void {
 const unitMode = 0o644;
 
 const isAnswering = ({ dataDirectory }: NodeConfig): Promise<boolean> =>
-  askAgent({ dataDirectory, signal: AbortSignal.timeout(10_000) }, "status").then(
+  callAdminSocket({ dataDirectory, signal: AbortSignal.timeout(10_000) }, "status").then(
     ({ agent }) => !agent.isStarting,
     () => false,
   );

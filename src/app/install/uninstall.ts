@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { removeDurablySync } from "#lib/base/io.ts";
-import { askAgent } from "../admin-socket/client.ts";
+import { callAdminSocket } from "../admin-socket/client.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { defaultDataDirectory } from "../config/data-directory/data-disk.ts";
 import { readNodeFile } from "../config/data-directory/node-file.ts";
@@ -13,14 +13,14 @@ import { resetNode, type ResetOptions, type ResetOutcome } from "../maintenance/
 import { removeAlias } from "./command-alias.ts";
 import { installedFiles, programOfUnit } from "./unit.ts";
 
-export interface Installed {
+export interface InstalledNode {
   readonly program: string;
   readonly dataDirectory: string;
   /** Present if the node is still a cluster member and knows other nodes. */
   readonly membership: { readonly nodeName: string; readonly others: readonly string[] } | undefined;
 }
 
-export async function findInstalled(): Promise<Installed> {
+export async function findInstalledNode(): Promise<InstalledNode> {
   if (process.getuid?.() !== 0) throw new ConfigError("this needs root; run it with sudo");
   const program = existsSync(installedFiles.unit) && programOfUnit(readFileSync(installedFiles.unit, "utf8"));
   if (!program)
@@ -32,7 +32,7 @@ export async function findInstalled(): Promise<Installed> {
   if (node === undefined || node.cluster.hasLeft) return { program, dataDirectory, membership: undefined };
   const { nodeName, cluster } = node;
   // Only a running server knows its workers.
-  const status = await askAgent({ dataDirectory, signal: AbortSignal.timeout(10_000) }, "status").catch(
+  const status = await callAdminSocket({ dataDirectory, signal: AbortSignal.timeout(10_000) }, "status").catch(
     () => undefined,
   );
   const others = (status?.replica?.members ?? cluster.servers)
@@ -43,7 +43,7 @@ export async function findInstalled(): Promise<Installed> {
 
 /** The unit and the binary are removed last, so that a failed run can be repeated. */
 export async function uninstall(
-  { program, dataDirectory }: Installed,
+  { program, dataDirectory }: InstalledNode,
   options: Required<Omit<ResetOptions, "dataDirectory">>,
 ): Promise<ResetOutcome> {
   const { keepData, onStep } = options;

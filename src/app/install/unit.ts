@@ -1,9 +1,9 @@
 /** Generates a node's systemd unit, and defines the paths of an installation. */
 import { exitCodes } from "../components/exit-codes.ts";
-import { installedConfig, installedUnit } from "../config/data-directory/paths.ts";
-import { quote, unitName } from "../config/systemd.ts";
+import { installedConfigPath, installedUnitPath } from "../config/data-directory/paths.ts";
+import { quoteSystemdArgument, unitName } from "../config/systemd.ts";
 
-export const installedFiles = { unit: installedUnit, config: installedConfig } as const;
+export const installedFiles = { unit: installedUnitPath, config: installedConfigPath } as const;
 
 /** These exist only while a node joins. They are on tmpfs, so the token never reaches a disk. */
 export const joinFiles = {
@@ -25,7 +25,7 @@ export function formatUnit({ program, command, dataDirectory }: UnitOptions): st
 Description=kubun, Kubernetes in one binary
 Wants=network-online.target
 After=network-online.target docker.service containerd.service
-RequiresMountsFor=${quote(dataDirectory)}
+RequiresMountsFor=${quoteSystemdArgument(dataDirectory)}
 StartLimitIntervalSec=0
 
 [Service]
@@ -56,7 +56,7 @@ export const formatJoinOverride = (program: string, peer: string): string =>
   `[Service]\nExecStart=\nExecStart=${commandLine(program, "join", peer, "--token-file", joinFiles.token)}\n`;
 
 const commandLine = (...words: readonly string[]): string =>
-  [...words, "--config", installedFiles.config].map(quote).join(" ");
+  [...words, "--config", installedFiles.config].map(quoteSystemdArgument).join(" ");
 
 /** Returns the binary path from a unit written by `formatUnit`, or undefined for any other unit. */
 export function programOfUnit(text: string): string | undefined {

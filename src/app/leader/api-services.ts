@@ -1,4 +1,4 @@
-import { defineComponent, stoppedBy } from "../components/component.ts";
+import { defineComponent, startedWithCleanup } from "../components/component.ts";
 import { apiServer } from "../server/api/api-server.ts";
 import { leaderKey } from "./term.ts";
 
@@ -7,5 +7,5 @@ export const apiServiceAvailability = defineComponent({
   runsIn: "leader",
   needs: { apiServer, leaderKey },
   onError: "restart",
-  start: ({ apiServer, leaderKey }) => stoppedBy(apiServer.keepApiServices(leaderKey)),
+  start: ({ apiServer, leaderKey }) => startedWithCleanup(apiServer.keepApiServices(leaderKey)),
 });

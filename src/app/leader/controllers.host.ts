@@ -1,18 +1,18 @@
 /** The controllers' access to keys and disks. */
-import { refuseNamesOfApi } from "#cluster/certificates/index.ts";
+import { rejectReservedSans } from "#cluster/certificates/index.ts";
 import type { CredentialRegistry } from "#cluster/users/index.ts";
 import { type ControllerOptions, kubeletServingSigner } from "#control/controllers/index.ts";
 import { planVolumeMove, takeSnapshot } from "#control/scheduler/index.ts";
 import { type Cidr, cidrsOf } from "#lib/base/index.ts";
 import { type ClusterPki, fingerprintOf, signCertificateRequest } from "#lib/pki/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
-import type { Environment } from "../components/component.ts";
-import { onHost } from "../components/on-host.ts";
+import type { ComponentEnvironment } from "../components/component.ts";
+import { defineHostFunction } from "../components/on-host.ts";
 import type { LocalApiServer } from "../server/api/api-server.ts";
-import { administrator } from "../server/api/identities.ts";
+import { systemAdminUser } from "../server/api/identities.ts";
 import type { HostExtensions } from "../server/composition.ts";
 
-interface HostContext extends Environment {
+interface HostContext extends ComponentEnvironment {
   readonly extensions: HostExtensions;
   readonly apiServer: LocalApiServer;
   readonly leaderKey: LeaderKey;
@@ -21,7 +21,7 @@ interface HostContext extends Environment {
 }
 
 /** Returns the controller options that need the host: signing keys, and copying volumes between disks. */
-export const controllerHostOptions = onHost(
+export const controllerHostOptions = defineHostFunction(
   (
     context: HostContext,
     snapshot: () => ReturnType<typeof takeSnapshot>,
@@ -34,7 +34,7 @@ export const controllerHostOptions = onHost(
       tokenKeyId: fingerprintOf(pki.tokenKeys[0]!),
       certificateSigner: certificateSigner(pki, context.users, cidrsOf(config.serviceCidr)),
       chooseNodeForVolumes: async (move) => planVolumeMove(move, await snapshot()),
-      ...extensions.controllerOptions(apiServer.clientFor({ user: administrator, userAgent: "agent", leaderKey })),
+      ...extensions.controllerOptions(apiServer.clientFor({ user: systemAdminUser, userAgent: "agent", leaderKey })),
     };
   },
 );
@@ -46,7 +46,7 @@ const certificateSigner = (
 ): ControllerOptions["certificateSigner"] => ({
   async sign(request, options) {
     if (options.signerName !== kubeletServingSigner) return signCertificateRequest(pki.ca, request, options);
-    return refuseNamesOfApi(await signCertificateRequest(pki.kubeletCa, request, options), serviceCidrs);
+    return rejectReservedSans(await signCertificateRequest(pki.kubeletCa, request, options), serviceCidrs);
   },
   record: (certificate, { requester, nowMs }) =>
     users.record(certificate, { source: "csr", issuedBy: requester, createdMs: nowMs }),

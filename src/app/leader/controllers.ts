@@ -6,9 +6,14 @@ import { podNetworkPorts } from "#node/network/index.ts";
 import { LiveNodes, NodeProber } from "#store/cluster/index.ts";
 import { nodeConnections } from "../common/node-connections.host.ts";
 import { nodeIdentity } from "../common/node.ts";
-import { defineComponent, type Environment, stoppedBy, type ValuesOf } from "../components/component.ts";
+import {
+  defineComponent,
+  type ComponentEnvironment,
+  startedWithCleanup,
+  type DependencyValues,
+} from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
-import { lacksProxy } from "../config/features.ts";
+import { usesExternalServiceProxy } from "../config/features.ts";
 import { clusterPorts } from "../config/network/cluster-ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { apiServer } from "../server/api/api-server.ts";
@@ -90,11 +95,11 @@ export const controllers = defineComponent({
     stack.defer(certificates.follow(["ca", "kubeletCa", "tokenKeys"], restart));
     stack.defer(followClockSteps(world.clock, restart));
     stack.defer(identity.followServers(() => identity.cluster.apiAddress?.address === apiAddress || restart()));
-    return stoppedBy(stack);
+    return startedWithCleanup(stack);
   },
 });
 
-function schedulerSnapshot({ world, apiServer, leaderKey }: Environment & ValuesOf<typeof needs>) {
+function schedulerSnapshot({ world, apiServer, leaderKey }: ComponentEnvironment & DependencyValues<typeof needs>) {
   const client = apiServer.clientFor({ user: systemUser("system:kube-scheduler"), userAgent: "agent", leaderKey });
   return takeSnapshot({ client, world });
 }
@@ -105,7 +110,7 @@ function loadBalancerOptions(config: NodeConfig): LoadBalancerOptions {
     tunnels: podNetworkPorts,
     nodePorts: config.nodePorts,
     // A CNI plugin such as Cilium can take over Services even while kubun's proxy runs.
-    hasForeignProxy: config.podNetwork === "cni" || lacksProxy(config),
+    hasForeignProxy: config.podNetwork === "cni" || usesExternalServiceProxy(config),
     networks: new Map([
       ["the addresses of pods", config.podCidr],
       ["the addresses of Services", config.serviceCidr],

@@ -1,6 +1,6 @@
 import { shortCredentialId } from "#api/kubun/index.ts";
-import { expiringRecords } from "#cluster/users/index.ts";
-import { defineHostComponent, type Health, started } from "../components/component.ts";
+import { expiringCredentials } from "#cluster/users/index.ts";
+import { defineHostComponent, type ComponentHealthResult, startedComponent } from "../components/component.ts";
 import { credentialRegistry } from "../server/users/credential-registry.host.ts";
 
 const namedMax = 5;
@@ -10,9 +10,9 @@ export const credentialExpiry = defineHostComponent({
   name: "credential-expiry",
   runsIn: "leader",
   needs: { registry: credentialRegistry },
-  start: ({ registry }) => started(registry),
-  health(registry): Health {
-    const expiring = expiringRecords(registry.records, registry.validity()).toSorted(
+  start: ({ registry }) => startedComponent(registry),
+  health(registry): ComponentHealthResult {
+    const expiring = expiringCredentials(registry.records, registry.validity()).toSorted(
       (a, b) => a.notAfterMs - b.notAfterMs,
     );
     if (expiring.length === 0) return undefined;

@@ -1,9 +1,9 @@
 /** Advances the phases of `agent rotate-credentials`. */
 import { advanceCredentialRotation, findCredentialProblems } from "#cluster/credential-rotation/index.ts";
 import { errorMessage, repeat } from "#lib/base/index.ts";
-import { defineHostComponent, started } from "../components/component.ts";
+import { defineHostComponent, startedComponent } from "../components/component.ts";
 import { apiServer } from "../server/api/api-server.ts";
-import { administrator } from "../server/api/identities.ts";
+import { systemAdminUser } from "../server/api/identities.ts";
 import { store } from "../server/store/store.ts";
 import { leaderKey } from "./term.ts";
 
@@ -15,7 +15,7 @@ export const rotationPhases = defineHostComponent({
   needs: { store, apiServer, leaderKey },
   onError: "restart",
   start({ world, store: { storage }, apiServer, leaderKey }) {
-    const client = apiServer.clientFor({ user: administrator, userAgent: "agent", leaderKey });
+    const client = apiServer.clientFor({ user: systemAdminUser, userAgent: "agent", leaderKey });
     let failure: string | undefined;
     const cancel = repeat(world.clock, phaseCheckMs, async () => {
       failure = await advanceCredentialRotation({ world, storage, leaderKey, client }).then(
@@ -23,7 +23,7 @@ export const rotationPhases = defineHostComponent({
         errorMessage,
       );
     });
-    return started(() => findCredentialProblems(storage, failure), cancel);
+    return startedComponent(() => findCredentialProblems(storage, failure), cancel);
   },
   health: (problems) => problems(),
 });

@@ -4,10 +4,10 @@ import { isReason } from "#api/index.ts";
 import { type AnyNetworkPolicy, policiesThatBlockDns } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { repeat } from "#lib/base/index.ts";
-import { defineHostComponent, started } from "../components/component.ts";
+import { defineHostComponent, startedComponent } from "../components/component.ts";
 import { isDnsSubjectToPolicies } from "../config/features.ts";
 import { apiServer } from "../server/api/api-server.ts";
-import { controllerManager } from "../server/api/identities.ts";
+import { controllerManagerUser } from "../server/api/identities.ts";
 
 const checkIntervalMs = 15_000;
 const namesMax = 3;
@@ -26,12 +26,12 @@ export const dnsPolicyCheck = defineHostComponent({
   needs: { apiServer },
   onError: "restart",
   start({ world, apiServer }) {
-    const client = apiServer.clientFor({ user: controllerManager, userAgent: "agent" });
+    const client = apiServer.clientFor({ user: controllerManagerUser, userAgent: "agent" });
     const last: { problem?: ComponentProblem | undefined } = {};
     const stop = repeat(world.clock, checkIntervalMs, async () => {
       last.problem = problemOf(policiesThatBlockDns(await listPolicies(client)));
     });
-    return started(last, stop);
+    return startedComponent(last, stop);
   },
   health: ({ problem }) => problem,
 });

@@ -1,15 +1,17 @@
 import { proxyOptionFor } from "#lib/base/io.ts";
-import { onHost } from "../components/on-host.ts";
+import { defineHostFunction } from "../components/on-host.ts";
 
 /** Calls a scheduler extender over HTTP. */
-export const callExtender = onHost(async (url: string, body: unknown, timeoutMs: number): Promise<unknown> => {
-  const response = await fetch(url, {
-    ...proxyOptionFor(url),
-    method: "POST",
-    headers: { "Content-Type": "application/json" },
-    body: JSON.stringify(body),
-    signal: AbortSignal.timeout(timeoutMs),
-  });
-  if (!response.ok) throw new Error(`${url} answered ${response.status}`);
-  return response.json();
-});
+export const callExtender = defineHostFunction(
+  async (url: string, body: unknown, timeoutMs: number): Promise<unknown> => {
+    const response = await fetch(url, {
+      ...proxyOptionFor(url),
+      method: "POST",
+      headers: { "Content-Type": "application/json" },
+      body: JSON.stringify(body),
+      signal: AbortSignal.timeout(timeoutMs),
+    });
+    if (!response.ok) throw new Error(`${url} answered ${response.status}`);
+    return response.json();
+  },
+);

@@ -1,8 +1,8 @@
 /** Leader components that rotate encryption keys and CAs, and monitor all nodes' certificates. */
-import { continueRotations, reportCertificateWarnings } from "#cluster/certificates/index.ts";
-import { defineComponent, started, stoppedBy } from "../components/component.ts";
+import { startCaRotationTask, reportCertificateWarnings } from "#cluster/certificates/index.ts";
+import { defineComponent, startedComponent, startedWithCleanup } from "../components/component.ts";
 import { apiServer } from "../server/api/api-server.ts";
-import { controllerManager } from "../server/api/identities.ts";
+import { controllerManagerUser } from "../server/api/identities.ts";
 import { encryption } from "../server/store/encryption.host.ts";
 import { store } from "../server/store/store.ts";
 import { leaderKey } from "./term.ts";
@@ -14,7 +14,7 @@ export const encryptionKeys = defineComponent({
   runsIn: "leader",
   needs: { encryption, leaderKey },
   onError: "restart",
-  start: ({ encryption, leaderKey }) => started(encryption, encryption.lead(leaderKey)),
+  start: ({ encryption, leaderKey }) => startedComponent(encryption, encryption.lead(leaderKey)),
   async health(encryption) {
     const keys = await encryption.unreadable();
     if (keys.length === 0) return undefined;
@@ -28,7 +28,8 @@ export const authorityRotation = defineComponent({
   runsIn: "leader",
   needs: { store, leaderKey },
   onError: "restart",
-  start: ({ world, store, leaderKey }) => stoppedBy(continueRotations({ world, storage: store.storage, leaderKey })),
+  start: ({ world, store, leaderKey }) =>
+    startedWithCleanup(startCaRotationTask({ world, storage: store.storage, leaderKey })),
 });
 
 export const certificateWarnings = defineComponent({
@@ -37,7 +38,7 @@ export const certificateWarnings = defineComponent({
   needs: { store, apiServer, leaderKey },
   onError: "restart",
   start({ world, store, apiServer, leaderKey }) {
-    const client = apiServer.clientFor({ user: controllerManager, userAgent: "agent", leaderKey });
-    return stoppedBy(reportCertificateWarnings({ world, storage: store.storage, client }));
+    const client = apiServer.clientFor({ user: controllerManagerUser, userAgent: "agent", leaderKey });
+    return startedWithCleanup(reportCertificateWarnings({ world, storage: store.storage, client }));
   },
 });

@@ -1,8 +1,8 @@
 /** Leader election, and the components that depend on its result. */
-import { within } from "#lib/base/index.ts";
+import { raceTimeout } from "#lib/base/index.ts";
 import { LeaderTaskRunner } from "#store/cluster/index.ts";
 import { nodeIdentity } from "../common/node.ts";
-import { defineComponent, finished, started } from "../components/component.ts";
+import { defineComponent, completedOneShot, startedComponent } from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
 import { serverComposition } from "../server/composition.ts";
 import { isFirstNode } from "../server/membership/pod-network.ts";
@@ -27,7 +27,7 @@ export const leadership = defineComponent({
       },
     });
     const election = store.elect(terms);
-    return started({ settled: settled.promise }, async () => {
+    return startedComponent({ settled: settled.promise }, async () => {
       // Stop the components before resigning, so that they never overlap with the next leader's.
       await terms.close();
       await election.close();
@@ -47,7 +47,7 @@ export const firstObjects = defineComponent({
   needs: { identity: nodeIdentity, store, leadership },
   async start({ world, identity, store, leadership }) {
     const isNewCluster = identity.isFirstStart && isFirstNode(identity.cluster) && store.member !== undefined;
-    if (isNewCluster) await within(world.clock, settleMsMax, { result: leadership.settled, late: undefined });
-    return finished;
+    if (isNewCluster) await raceTimeout(world.clock, settleMsMax, { result: leadership.settled, late: undefined });
+    return completedOneShot;
   },
 });

@@ -2,9 +2,9 @@
 import { serverPathsOf } from "#api/kubun/index.ts";
 import { findNode, removeWorkersOfDeletedNodes, RestoredNodes } from "#cluster/membership/index.ts";
 import { MembershipReconciler } from "#store/cluster/index.ts";
-import { defineComponent, started, stoppedBy } from "../components/component.ts";
+import { defineComponent, startedComponent, startedWithCleanup } from "../components/component.ts";
 import { apiServer } from "../server/api/api-server.ts";
-import { administrator, controllerManager, stateOfNode } from "../server/api/identities.ts";
+import { systemAdminUser, controllerManagerUser, nodeReadinessOf } from "../server/api/identities.ts";
 import { store } from "../server/store/store.ts";
 import { leaderKey } from "./term.ts";
 
@@ -14,10 +14,10 @@ export const restoredNodes = defineComponent({
   needs: { store, apiServer, leaderKey },
   onError: "restart",
   async start({ world, config, store, apiServer, leaderKey }) {
-    const client = apiServer.clientFor({ user: administrator, userAgent: "agent", leaderKey });
+    const client = apiServer.clientFor({ user: systemAdminUser, userAgent: "agent", leaderKey });
     const nodes = new RestoredNodes({ world, storage: store.storage, leaderKey, client, nodeName: config.nodeName });
     await nodes.start();
-    return started(nodes, () => nodes.stop());
+    return startedComponent(nodes, () => nodes.stop());
   },
   health: ({ problem }) => problem,
 });
@@ -28,7 +28,7 @@ export const raftMembership = defineComponent({
   needs: { store, apiServer, leaderKey },
   onError: "restart",
   async start({ world, config, store, apiServer, leaderKey }) {
-    const client = apiServer.clientFor({ user: administrator, userAgent: "agent" });
+    const client = apiServer.clientFor({ user: systemAdminUser, userAgent: "agent" });
     const reconciler = new MembershipReconciler({
       world,
       storage: store.storage,
@@ -40,7 +40,7 @@ export const raftMembership = defineComponent({
         const node = await findNode(client, name);
         const paths = node ? serverPathsOf(node) : [];
         const peers = paths.filter(({ canPeer }) => canPeer).map(({ server }) => server);
-        return { isReady: stateOfNode(node) === "ready", peers };
+        return { isReady: nodeReadinessOf(node) === "ready", peers };
       },
       publish(servers) {
         const endpoints = servers.map(({ endpoint }) => endpoint).filter((endpoint) => endpoint !== "");
@@ -48,7 +48,7 @@ export const raftMembership = defineComponent({
       },
     });
     await reconciler.start();
-    return stoppedBy(() => reconciler.stop());
+    return startedWithCleanup(() => reconciler.stop());
   },
 });
 
@@ -58,7 +58,7 @@ export const deletedWorkers = defineComponent({
   needs: { store, apiServer, leaderKey },
   onError: "restart",
   start({ world, store, apiServer, leaderKey }) {
-    const client = apiServer.clientFor({ user: controllerManager, userAgent: "agent", leaderKey });
-    return stoppedBy(removeWorkersOfDeletedNodes({ world, storage: store.storage, leaderKey, client }));
+    const client = apiServer.clientFor({ user: controllerManagerUser, userAgent: "agent", leaderKey });
+    return startedWithCleanup(removeWorkersOfDeletedNodes({ world, storage: store.storage, leaderKey, client }));
   },
 });

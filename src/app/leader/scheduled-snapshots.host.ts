@@ -1,7 +1,7 @@
 /** The leader takes the cluster's scheduled snapshots. */
-import { putOutcome, readScheduleRecords, startSchedule } from "#store/cluster-snapshot/index.ts";
+import { putScheduleOutcome, readScheduleRecords, startSnapshotScheduler } from "#store/cluster-snapshot/index.ts";
 import { nodeIdentity } from "../common/node.ts";
-import { defineHostComponent, stoppedBy, whileRunning } from "../components/component.ts";
+import { defineHostComponent, startedWithCleanup, whileRunning } from "../components/component.ts";
 import { nextScheduledMs, noSchedule } from "../config/flags/snapshot-schedule.ts";
 import { ClusterSnapshots } from "../server/snapshots/cluster-snapshots.ts";
 import { snapshotWatch } from "../server/snapshots/snapshot-watch.host.ts";
@@ -24,7 +24,7 @@ export const scheduledSnapshots = defineHostComponent({
   async start({ world, config, paths, store, identity, leaderKey, snapshots, warnings }) {
     const clusterSnapshots = new ClusterSnapshots({ world, config, paths, store });
     const { schedules, outcome } = await readScheduleRecords(store.storage, { serializable: false });
-    const schedule = startSchedule({
+    const schedule = startSnapshotScheduler({
       world,
       outcome,
       clusterId: identity.cluster.clusterId,
@@ -37,10 +37,10 @@ export const scheduledSnapshots = defineHostComponent({
       isLost: (success) => snapshots.isLost(success),
       save: (name) => clusterSnapshots.saveToTarget(name),
       async record(next) {
-        await putOutcome(store.storage, next, leaderKey);
+        await putScheduleOutcome(store.storage, next, leaderKey);
         await warnings.current()?.report();
       },
     });
-    return stoppedBy(() => schedule.stop());
+    return startedWithCleanup(() => schedule.stop());
   },
 });

@@ -1,5 +1,5 @@
 import { startScheduler } from "#control/scheduler/index.ts";
-import { defineComponent, stoppedBy } from "../components/component.ts";
+import { defineComponent, startedWithCleanup } from "../components/component.ts";
 import { apiServer } from "../server/api/api-server.ts";
 import { systemUser } from "../server/api/identities.ts";
 import { componentMetrics } from "../server/metrics/component-metrics.ts";
@@ -17,6 +17,6 @@ export const scheduler = defineComponent({
     const user = systemUser("system:kube-scheduler");
     const client = apiServer.clientFor({ user, userAgent: "kube-scheduler", leaderKey, metrics: requests });
     const running = startScheduler({ world, client, options: config.scheduler, callExtender, metrics: attempts });
-    return stoppedBy(() => running.stop());
+    return startedWithCleanup(() => running.stop());
   },
 });

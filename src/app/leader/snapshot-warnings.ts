@@ -1,9 +1,9 @@
 /** The leader records Events when scheduled snapshots fail or are late. */
 import { createEventRecorder } from "#api/client/index.ts";
 import { repeat } from "#lib/base/index.ts";
-import { defineComponent, started } from "../components/component.ts";
+import { defineComponent, startedComponent } from "../components/component.ts";
 import { apiServer } from "../server/api/api-server.ts";
-import { controllerManager } from "../server/api/identities.ts";
+import { controllerManagerUser } from "../server/api/identities.ts";
 import { snapshotWatch } from "../server/snapshots/snapshot-watch.host.ts";
 import { leaderKey } from "./term.ts";
 
@@ -19,7 +19,7 @@ export const snapshotWarnings = defineComponent({
   needs: { snapshots: snapshotWatch, apiServer, leaderKey },
   onError: "restart",
   start({ world, snapshots, apiServer, leaderKey }) {
-    const client = apiServer.clientFor({ user: controllerManager, userAgent: "agent", leaderKey });
+    const client = apiServer.clientFor({ user: controllerManagerUser, userAgent: "agent", leaderKey });
     const recorder = createEventRecorder({ world, client, component: "snapshots" });
     const report = async (): Promise<void> => {
       try {
@@ -31,7 +31,7 @@ export const snapshotWarnings = defineComponent({
       }
     };
     const cancel = repeat(world.clock, warningPeriodMs, report);
-    return started({ report }, () => {
+    return startedComponent({ report }, () => {
       cancel();
       recorder.stop();
     });

@@ -1,7 +1,7 @@
 import { leadUpgrades } from "#cluster/upgrade/index.ts";
-import { defineComponent, stoppedBy } from "../components/component.ts";
+import { defineComponent, startedWithCleanup } from "../components/component.ts";
 import { apiServer } from "../server/api/api-server.ts";
-import { controllerManager } from "../server/api/identities.ts";
+import { controllerManagerUser } from "../server/api/identities.ts";
 import { store } from "../server/store/store.ts";
 import { leaderKey } from "./term.ts";
 
@@ -11,7 +11,7 @@ export const upgradeRollout = defineComponent({
   needs: { store, apiServer, leaderKey },
   onError: "restart",
   start({ world, store: { storage, member }, apiServer, leaderKey }) {
-    const client = apiServer.clientFor({ user: controllerManager, userAgent: "agent" });
-    return stoppedBy(leadUpgrades({ world, storage, member, client, leaderKey }));
+    const client = apiServer.clientFor({ user: controllerManagerUser, userAgent: "agent" });
+    return startedWithCleanup(leadUpgrades({ world, storage, member, client, leaderKey }));
   },
 });

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import {
   type ClusterSnapshot,
   SnapshotError,
-  openLocation,
+  openSnapshotLocation,
   readClusterSnapshot,
 } from "#store/cluster-snapshot/index.ts";
 import { openArchive } from "#store/history/index.ts";
@@ -25,10 +25,10 @@ export interface IntactState extends Pick<ClusterSnapshot, "kvs" | "leases"> {
   /** Number of members in the old cluster, including this one. 0 if unknown. */
   readonly members: number;
   /** Undefined if the log is intact and complete. */
-  readonly damage: Damage | undefined;
+  readonly damage: StoreCorruption | undefined;
 }
 
-export interface Damage {
+export interface StoreCorruption {
   /** One sentence per piece of damage. */
   readonly findings: readonly string[];
   /** The snapshot that the state comes from. If absent, the state is the log up to the damage. */
@@ -59,7 +59,7 @@ export async function findIntactState(paths: DataPaths, node: NodeFile): Promise
   const acknowledgedRevision = Math.max(revision, recorded, history.revision);
   const isShort = log.findings.length === 0 && acknowledgedRevision > log.revision;
   const findings = isShort ? [`the log in ${paths.member} ends too early, at revision ${log.revision}`] : log.findings;
-  const damage: Damage = {
+  const damage: StoreCorruption = {
     findings,
     ...(snapshot && { snapshot: { path: snapshot.path, time: snapshot.contents.info.time } }),
     acknowledgedRevision,
@@ -108,7 +108,7 @@ async function readLog({ root, member }: DataPaths) {
 
 /** Returns this cluster's intact snapshot with the highest revision above `revisionMin`. Timestamps are not trusted. */
 async function findSnapshot({ backups }: DataPaths, clusterId: string, revisionMin: number) {
-  const location = openLocation(backups, {});
+  const location = openSnapshotLocation(backups, {});
   let best: { readonly path: string; readonly contents: ClusterSnapshot } | undefined;
   for (const { name } of (await location.list()).filter((file) => file.name.endsWith(".db"))) {
     const contents = await location.read(name, readClusterSnapshot).catch((error: unknown) => {

@@ -4,12 +4,12 @@
  */
 import { kubeletKeysClaim } from "#apiserver/index.ts";
 import { contentsForNewCluster } from "#store/cluster-snapshot/index.ts";
-import { type OldNode, oldNodesIn, planRestoredNodes } from "#store/cluster/index.ts";
+import { type PreRestoreNode, preRestoreNodesIn, planRestoredNodes } from "#store/cluster/index.ts";
 import type { KeyValue } from "#store/mvcc/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 
 /** What to do with the old cluster's other nodes. */
-export interface NodeChoice {
+export interface MissingNodePolicy {
   /**
    * With `keep`, the new cluster waits for all nodes that are not excluded. With `remove`, all are excluded. Defaults
    * to `remove` if the old cluster had a single node, and to `keep` if `exclude` is not empty.
@@ -19,19 +19,23 @@ export interface NodeChoice {
   readonly exclude?: readonly string[] | undefined;
 }
 
-export interface OtherNode extends OldNode {
+export interface FormerNode extends PreRestoreNode {
   readonly isExcluded: boolean;
 }
 
-export interface OtherNodes {
-  readonly nodes: readonly OtherNode[];
+export interface FormerNodesPlan {
+  readonly nodes: readonly FormerNode[];
   /** False if the user still has to choose. `nodes` is then the same as with `keep`. */
   readonly isDecided: boolean;
 }
 
 /** `nodeName` is the new cluster's only server. Throws ConfigError if an excluded node is unknown. */
-export function otherNodes(kvs: readonly KeyValue[], nodeName: string, choice: NodeChoice): OtherNodes {
-  const all = oldNodesIn(kvs);
+export function planFormerNodes(
+  kvs: readonly KeyValue[],
+  nodeName: string,
+  choice: MissingNodePolicy,
+): FormerNodesPlan {
+  const all = preRestoreNodesIn(kvs);
   const others = all.filter(({ name }) => name !== nodeName);
   const { exclude = [], missingNodes = all.length <= 1 ? "remove" : exclude.length > 0 ? "keep" : undefined } = choice;
   const unknown = exclude.find((name) => !others.some((each) => each.name === name));
@@ -49,7 +53,7 @@ export function otherNodes(kvs: readonly KeyValue[], nodeName: string, choice: N
 export function newClusterContents(
   old: Parameters<typeof contentsForNewCluster>[0] & { readonly savedTime?: string | undefined },
   nodeName: string,
-  nodes: readonly OtherNode[],
+  nodes: readonly FormerNode[],
 ): ReturnType<typeof contentsForNewCluster> {
   const contents = contentsForNewCluster(old);
   const excluded = nodes.filter(({ isExcluded }) => isExcluded).map(({ name }) => name);

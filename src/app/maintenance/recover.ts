@@ -8,24 +8,24 @@ import { createSystemWorld, makeDirectorySync, readJsonFile, renameDurablySync }
 import { createFileDisk, restoreMember } from "#store/member/index.ts";
 import { hasQuorumOf } from "../checks/ask-readyz.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { freeName } from "../config/data-directory/free-name.ts";
-import { keyFile, readKeys } from "../config/data-directory/key-file.ts";
+import { firstUnusedPath } from "../config/data-directory/free-name.ts";
+import { keyFile, readEncryptionKeyFile } from "../config/data-directory/key-file.ts";
 import { type NodeFile, readNodeFile, writeNodeFile } from "../config/data-directory/node-file.ts";
 import { type DataPaths, dataPaths } from "../config/data-directory/paths.ts";
 import { readStoreRecord, writeStoreRecord } from "../config/data-directory/store-record.ts";
-import { refuseSecondAgent } from "../preflight/preflight.ts";
-import { type Damage, findIntactState } from "./intact-state.ts";
-import { newClusterContents, type NodeChoice, otherNodes, type OtherNodes } from "./new-cluster.ts";
+import { assertAgentNotRunning } from "../preflight/preflight.ts";
+import { type StoreCorruption, findIntactState } from "./intact-state.ts";
+import { newClusterContents, type MissingNodePolicy, planFormerNodes, type FormerNodesPlan } from "./new-cluster.ts";
 import { restoredNodeFile } from "./restore.ts";
 
 /** By default, the new cluster waits for all nodes. */
-export interface RecoveryOptions extends NodeChoice {
+export interface RecoveryOptions extends MissingNodePolicy {
   readonly dataDirectory: string;
   /** Dry run: only report what would happen. */
   readonly isDry: boolean;
 }
 
-export interface RecoveryReport extends OtherNodes {
+export interface RecoveryReport extends FormerNodesPlan {
   readonly dataDirectory: string;
   readonly nodeName: string;
   readonly clusterId: string;
@@ -37,7 +37,7 @@ export interface RecoveryReport extends OtherNodes {
   /** Number of members in the old cluster, including this one. */
   readonly members: number;
   /** Absent if the log is intact and complete. */
-  readonly damage?: Damage | undefined;
+  readonly damage?: StoreCorruption | undefined;
   /** Where the old log is kept. */
   readonly kept: string;
 }
@@ -49,13 +49,13 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
   if (node.cluster.role !== "server") {
     throw new ConfigError("a worker has no replica to recover from; run this on a server, or restore a backup");
   }
-  await refuseSecondAgent(paths);
+  await assertAgentNotRunning(paths);
   await refuseLiveCluster(node);
   const { kvs, leases, revision, uncertainEntries, members, damage } = await findIntactState(paths, node);
-  const others = otherNodes(kvs, node.nodeName, options);
+  const others = planFormerNodes(kvs, node.nodeName, options);
   const savedTime = damage?.snapshot?.time;
   const contents = newClusterContents({ kvs, leases, info: { revision }, savedTime }, node.nodeName, others.nodes);
-  const kept = freeName(`${paths.member}.lost`);
+  const kept = firstUnusedPath(`${paths.member}.lost`);
   const report: RecoveryReport = {
     dataDirectory: paths.root,
     nodeName: node.nodeName,
@@ -70,7 +70,7 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
   };
   if (options.isDry) return report;
   if (damage) reviveRetiredKeys(paths);
-  const fresh = freeName(`${paths.member}.new`);
+  const fresh = firstUnusedPath(`${paths.member}.new`);
   const world = createSystemWorld({ level: "warn" });
   const identity = await restoreMember({ world, disk: createFileDisk(), directory: fresh, ...contents });
   if (existsSync(paths.member)) renameDurablySync(paths.member, kept);
@@ -111,6 +111,6 @@ function findNodeFile(paths: DataPaths): NodeFile {
 function reviveRetiredKeys({ encryptionKeys, retiredEncryptionKeys }: DataPaths): void {
   if (!existsSync(retiredEncryptionKeys)) return;
   const file = keyFile(encryptionKeys, retiredEncryptionKeys);
-  const texts = new Set([...readKeys(retiredEncryptionKeys), ...file.read()].map((key) => key.toBase64()));
+  const texts = new Set([...readEncryptionKeyFile(retiredEncryptionKeys), ...file.read()].map((key) => key.toBase64()));
   file.write([...texts].map((text) => Uint8Array.fromBase64(text)));
 }

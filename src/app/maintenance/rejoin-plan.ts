@@ -1,5 +1,5 @@
 /** Decides what `agent join PEER` does on a data directory that already holds a node. */
-import type { askMembership } from "#cluster/membership/index.ts";
+import type { queryMembership } from "#cluster/membership/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -21,7 +21,7 @@ export type RejoinPlan =
 export async function planRejoin(
   cluster: NodeFileCluster,
   { peer, token }: JoinConfig,
-  ask: (question: JoinConfig) => ReturnType<typeof askMembership>,
+  ask: (question: JoinConfig) => ReturnType<typeof queryMembership>,
 ): Promise<RejoinPlan> {
   if (cluster.hasLeft) return { type: "join" };
   const answer = await ask({ peer, token }).catch((error: unknown) => errorMessage(error));
@@ -38,7 +38,7 @@ export async function planRejoin(
   }
   if (answer.type === "member") return { type: "follow", clusterId: answer.clusterId, servers: answer.servers };
   if (answer.type === "unknown" && !answer.isRelated && cluster.role === "server" && cluster.servers.length === 0) {
-    throw ownClusterError();
+    throw existingClusterError();
   }
   if (token !== undefined) return { type: "join" };
   throw new ConfigError(
@@ -47,7 +47,7 @@ export async function planRejoin(
   );
 }
 
-export const ownClusterError = (): ConfigError =>
+export const existingClusterError = (): ConfigError =>
   new ConfigError(
     'this machine has a cluster of its own; to discard it and join another, run "agent uninstall" first, or choose another --data-dir',
   );

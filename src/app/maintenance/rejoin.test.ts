@@ -5,7 +5,7 @@ import { testFolder } from "#test/support/test-folder.ts";
 import type { NodeFile, NodeFileCluster } from "../config/data-directory/node-file.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 import { planRejoin } from "./rejoin-plan.ts";
-import { checkSetAsideLimit, commitRejoin, finishRejoin } from "./set-aside.ts";
+import { checkArchivedStateLimit, commitRejoin, finishRejoin } from "./set-aside.ts";
 
 describe("agent join on a directory with a node", () => {
   const servers = [{ name: "own", address: "own", port: 1 }];
@@ -105,9 +105,9 @@ describe("the files of a former membership", () => {
   test("are kept for up to ten memberships, after which the user must delete some", () => {
     const paths = dataPaths(testFolder());
     for (let n = 1; n <= 10; n++) {
-      checkSetAsideLimit(paths);
+      checkArchivedStateLimit(paths);
       write(paths.root, { [`former-${n}/node.json`]: "" });
     }
-    expect(() => checkSetAsideLimit(paths)).toThrow("delete the former-N directories");
+    expect(() => checkArchivedStateLimit(paths)).toThrow("delete the former-N directories");
   });
 });

@@ -6,10 +6,10 @@ import { testFolder } from "#test/support/test-folder.ts";
 import { startingNode } from "../admin-socket/methods.ts";
 import { serveAdminSocket } from "../admin-socket/socket.ts";
 import { writeNodeFile } from "../config/data-directory/node-file.ts";
-import { surveyDataDirectory } from "../config/data-directory/ownership.ts";
+import { scanDataDirectory } from "../config/data-directory/ownership.ts";
 import { sampleNodeFile } from "../config/node-file.fixture.ts";
 import { resetNode, undoFirstStart } from "./reset.ts";
-import { findUserData, sizeOf } from "./user-data.ts";
+import { findUserData, userDataSizeBytes } from "./user-data.ts";
 
 const userFiles = [
   "backups/kubun-20261201T150000Z.db",
@@ -216,12 +216,12 @@ test.each<[string, string[], string[], string[]]>([
 
 test("a first start that fails before it has joined leaves nothing behind", async () => {
   const root = testFolder();
-  const found = surveyDataDirectory(root);
+  const found = scanDataDirectory(root);
   const podLogsDir = addNode(root);
   await undoFirstStart(root, { found, made: undefined });
   expect([readdirSync(root), readdirSync(podLogsDir)]).toEqual([[], ["shop_db_foreign"]]);
 });
 
 test("the size of user data is measured", async () => {
-  expect(await sizeOf({ type: "volume", path: dataDirectoryWith(["table"]) })).toBeGreaterThan(0);
+  expect(await userDataSizeBytes({ type: "volume", path: dataDirectoryWith(["table"]) })).toBeGreaterThan(0);
 });

@@ -17,20 +17,20 @@ import { resolveConfig } from "../config/config.ts";
 import { defaultDataDirectory, forgetInstalledNode } from "../config/data-directory/data-disk.ts";
 import { type NodeFile, readNodeFile } from "../config/data-directory/node-file.ts";
 import {
-  type Before,
-  hasTracesOfNode,
+  type PriorDirectoryState,
+  hasNodeStateFiles,
   removeIfEmpty,
   removeNewState,
-  surveyDataDirectory,
+  scanDataDirectory,
 } from "../config/data-directory/ownership.ts";
 import { dataPaths, type DataPaths } from "../config/data-directory/paths.ts";
 import { findDetachedProcesses } from "../config/data-directory/sockets-file.ts";
 import { readStoreRecord } from "../config/data-directory/store-record.ts";
 import { clusterFamilies, firstNodeCidr } from "../config/network/addresses.ts";
 import type { RuntimeName } from "../config/node-config.ts";
-import { claimDataplane } from "../preflight/dataplane-claim.ts";
-import { refuseSecondAgent } from "../preflight/preflight.ts";
-import { endProcesses } from "../preflight/stray-processes.ts";
+import { lockDataplane } from "../preflight/dataplane-claim.ts";
+import { assertAgentNotRunning } from "../preflight/preflight.ts";
+import { killProcesses } from "../preflight/stray-processes.ts";
 import { removeApiRedirect } from "../server/api/hold-api-address.ts";
 import { createCniNetwork, createNetwork } from "../subprocesses/kubelet/runtime.ts";
 import { isSameDirectory } from "./same-directory.ts";
@@ -56,7 +56,7 @@ export interface ResetOptions {
 }
 
 /** A path that a reset left behind because it does not belong to kubun. */
-export interface LeftPath {
+export interface PreservedPath {
   /** `link target` is the target of a symlink that replaced one of kubun's files. The symlink itself is removed. */
   readonly type: "foreign" | "mount" | "link target";
   readonly path: string;
@@ -67,21 +67,21 @@ export interface ResetOutcome {
   readonly hadNode: boolean;
   /** Whether anything was removed, even if only volumes or the record of an installed node whose disk is lost. */
   readonly isChanged: boolean;
-  readonly left: readonly LeftPath[];
+  readonly left: readonly PreservedPath[];
 }
 
 export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
   const paths = dataPaths(resolve(options.dataDirectory));
   const node = readNodeFile(paths.node) ?? readStoreRecord(paths)?.node;
-  const hadNode = hasTracesOfNode(paths.root);
-  await refuseSecondAgent(paths);
+  const hadNode = hasNodeStateFiles(paths.root);
+  await assertAgentNotRunning(paths);
   if (node && !isLeftoverCopy(paths, node)) await removeTraces(paths, node, options);
   if (options.keepData) return { hadNode, isChanged: hadNode, left: [] };
   options.onStep?.("data");
   if (hadNode && !options.deleteVolumes) keepKeysOfBackups(paths);
-  const { state, data, shared, foreign } = surveyDataDirectory(paths.root);
+  const { state, data, shared, foreign } = scanDataDirectory(paths.root);
   const doomed = [...(options.deleteVolumes ? data : []), ...(hadNode ? state : [])];
-  const left = [...foreign, ...(hadNode ? [] : state)].map((path): LeftPath => ({ type: "foreign", path }));
+  const left = [...foreign, ...(hadNode ? [] : state)].map((path): PreservedPath => ({ type: "foreign", path }));
   // Delete node.json last, so that an interrupted reset can be repeated.
   for (const path of doomed.filter((each) => each !== paths.node)) left.push(...(await removeOwned(path)));
   const wasRecorded = forgetInstalledNode(paths.root);
@@ -101,7 +101,7 @@ function isLeftoverCopy({ root }: DataPaths, { lastDataDir = root, nodeName, clu
   });
 }
 
-async function removeOwned(path: string): Promise<readonly LeftPath[]> {
+async function removeOwned(path: string): Promise<readonly PreservedPath[]> {
   const target = lstatSync(path).isSymbolicLink() && existsSync(path) ? realpathSync(path) : undefined;
   const mounts = await removeTreeExceptMounts(path);
   if (target !== undefined) return [{ type: "link target", path: target }];
@@ -121,7 +121,11 @@ function keepKeysOfBackups(paths: DataPaths): void {
  * Removes everything that a failed first start created, including the data directory if it was new. The keys that the
  * node joined with are kept, so that it can rejoin with the same token.
  */
-export async function undoFirstStart(dataDirectory: string, before: Before, cleanup?: FeatureCleanup): Promise<void> {
+export async function undoFirstStart(
+  dataDirectory: string,
+  before: PriorDirectoryState,
+  cleanup?: FeatureCleanup,
+): Promise<void> {
   const paths = dataPaths(dataDirectory);
   const node = readNodeFile(paths.node);
   if (node) await removePodsAndNetwork(paths, node, () => undefined, cleanup);
@@ -145,7 +149,7 @@ export async function removePodsAndNetwork(
   onStep: (what: string) => void,
   cleanup?: FeatureCleanup,
 ): Promise<void> {
-  await endProcesses(findDetachedProcesses(paths));
+  await killProcesses(findDetachedProcesses(paths));
   await destroyContainers(node.runtime as RuntimeName, paths);
   if (node.podLogsDir) await destroyPodLogs({ kubeletDirectory: paths.kubelet, logDirectory: node.podLogsDir });
   await unmountVolumes(paths, node);
@@ -154,7 +158,7 @@ export async function removePodsAndNetwork(
   if (node.driverDir) destroySockets(node.driverDir);
   await removeShutdownUnit(paths.root);
   if (node.dataplane === false || process.getuid?.() !== 0) return;
-  const claim = await claimDataplane();
+  const claim = await lockDataplane();
   // Another agent now owns the devices and rules.
   if (!claim) return;
   try {

@@ -6,9 +6,9 @@ import { replaceFileSync } from "#lib/base/io.ts";
 import type { ClusterSnapshot } from "#store/cluster-snapshot/index.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 import { readMachineId, readNodeFile } from "../config/data-directory/node-file.ts";
-import { surveyDataDirectory } from "../config/data-directory/ownership.ts";
+import { scanDataDirectory } from "../config/data-directory/ownership.ts";
 import { sampleNodeFile } from "../config/node-file.fixture.ts";
-import type { NodeChoice } from "./new-cluster.ts";
+import type { MissingNodePolicy } from "./new-cluster.ts";
 import { undoFirstStart } from "./reset.ts";
 import { planRestore, restoredNodeFile, restoreNode } from "./restore.ts";
 
@@ -69,7 +69,7 @@ describe("data left over from a previous node", () => {
   test("survives a first start that fails, and so do the keys with which the node has joined", async () => {
     const root = folderWithKeptData();
     const before = listing(root);
-    const found = surveyDataDirectory(root);
+    const found = scanDataDirectory(root);
     for (const path of ["kubelet/pods/p/file", "member/1.log", "pki/ca.key", "pki/kubelet.key"])
       replaceFileSync(join(root, path), "");
     // Another program writes to the directory during the start.
@@ -92,7 +92,7 @@ test("a forged snapshot cannot write outside the data directory", async () => {
 describe("the other nodes in a snapshot", () => {
   const dataDirectory = join(testFolder(), "new");
 
-  test.each<[readonly string[], NodeChoice, readonly string[]]>([
+  test.each<[readonly string[], MissingNodePolicy, readonly string[]]>([
     [["a"], {}, []],
     [["old"], {}, ["old"]],
     [["old"], { missingNodes: "keep" }, []],
@@ -108,7 +108,7 @@ describe("the other nodes in a snapshot", () => {
   });
 
   test("require an explicit selection of existing nodes", async () => {
-    const restore = (choice: NodeChoice) =>
+    const restore = (choice: MissingNodePolicy) =>
       restoreNode(snapshotOf(["a", "b"]), { dataDirectory, nodeName: "a", ...choice });
     await expect(restore({})).rejects.toThrow("also has the nodes b; pass --missing-nodes");
     await expect(restore({ exclude: ["x"] })).rejects.toThrow("x cannot be excluded");

@@ -6,21 +6,27 @@ import { createSystemWorld, makeDirectorySync, renameDurablySync, replaceFileSyn
 import { removeTreeExceptMounts } from "#lib/linux/io.ts";
 import type { ClusterSnapshot } from "#store/cluster-snapshot/index.ts";
 import { apiAddressKey } from "#store/cluster/index.ts";
-import { createFileDisk, type Identity, restoreMember } from "#store/member/index.ts";
+import { createFileDisk, type MemberIdentity, restoreMember } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { startCommandOf } from "../config/data-directory/data-disk.ts";
 import { type NodeFile, parseNodeFile, readMachineId, writeNodeFile } from "../config/data-directory/node-file.ts";
 import {
-  hasTracesOfNode,
-  nameSome,
-  refuseCollisions,
+  hasNodeStateFiles,
+  summarizePaths,
+  assertNoFileCollisions,
   removeNewState,
-  surveyDataDirectory,
+  scanDataDirectory,
 } from "../config/data-directory/ownership.ts";
 import { type DataPaths, dataPaths } from "../config/data-directory/paths.ts";
-import { newClusterContents, type NodeChoice, type OtherNode, otherNodes, type OtherNodes } from "./new-cluster.ts";
+import {
+  newClusterContents,
+  type MissingNodePolicy,
+  type FormerNode,
+  planFormerNodes,
+  type FormerNodesPlan,
+} from "./new-cluster.ts";
 
-export interface RestoreOptions extends NodeChoice {
+export interface RestoreOptions extends MissingNodePolicy {
   readonly dataDirectory: string;
   /** Defaults to the hostname. */
   readonly nodeName?: string | undefined;
@@ -34,7 +40,7 @@ export interface RestoreOutcome {
   readonly clusterId: string;
   readonly revision: number;
   readonly keys: number;
-  readonly nodes: readonly OtherNode[];
+  readonly nodes: readonly FormerNode[];
 }
 
 /**
@@ -44,22 +50,22 @@ export interface RestoreOutcome {
 export function planRestore(
   snapshot: ClusterSnapshot,
   options: RestoreOptions,
-): OtherNodes & { readonly nodeName: string } {
+): FormerNodesPlan & { readonly nodeName: string } {
   const stray = [...snapshot.files.keys()].find((path) => path.split("/").includes(".."));
   if (stray !== undefined) {
     throw new ConfigError(`the backup is forged: its file ${JSON.stringify(stray)} lies outside of the data directory`);
   }
   const root = resolve(options.dataDirectory);
-  refuseCollisions(root);
-  if (!isInterrupted(root) && hasTracesOfNode(root)) {
+  assertNoFileCollisions(root);
+  if (!isInterrupted(root) && hasNodeStateFiles(root)) {
     throw new ConfigError(
-      `${root} is not empty (it holds ${nameSome(root, surveyDataDirectory(root).state)}); choose another --data-dir, or remove the ` +
+      `${root} is not empty (it holds ${summarizePaths(root, scanDataDirectory(root).state)}); choose another --data-dir, or remove the ` +
         'node with "agent reset", which keeps its volumes and backups. If an earlier restore has created the node, ' +
         `start it with "${startCommandOf(root)}"`,
     );
   }
   const nodeName = options.nodeName ?? hostname().toLowerCase();
-  return { nodeName, ...otherNodes(snapshot.kvs, nodeName, options) };
+  return { nodeName, ...planFormerNodes(snapshot.kvs, nodeName, options) };
 }
 
 /** Exists from the first write of a restore until it is renamed to `node.json`. */
@@ -80,9 +86,9 @@ export async function restoreNode(snapshot: ClusterSnapshot, options: RestoreOpt
   if (settings === undefined) throw new ConfigError("the backup contains no node settings (node.json)");
   const root = resolve(options.dataDirectory);
   const pending = pendingNodeFile(root);
-  const leftovers = isInterrupted(root) ? surveyDataDirectory(root).state.filter((path) => path !== pending) : [];
+  const leftovers = isInterrupted(root) ? scanDataDirectory(root).state.filter((path) => path !== pending) : [];
   for (const path of leftovers) await removeTreeExceptMounts(path);
-  const found = surveyDataDirectory(root);
+  const found = scanDataDirectory(root);
   const made = makeDirectorySync(root);
   if (found.foreign.length === 0) chmodSync(root, 0o700);
   try {
@@ -108,7 +114,11 @@ export async function restoreNode(snapshot: ClusterSnapshot, options: RestoreOpt
 }
 
 /** Returns the node file for a new cluster on this machine. The node keeps its pod CIDR only if it keeps its name. */
-export function restoredNodeFile(before: NodeFile, { clusterId, memberId }: Identity, nodeName: string): NodeFile {
+export function restoredNodeFile(
+  before: NodeFile,
+  { clusterId, memberId }: MemberIdentity,
+  nodeName: string,
+): NodeFile {
   const { format, podCidr, serviceCidr, runtime, dnsAddress, apiPort, dataplane, server, nodePodCidr, cluster } =
     before;
   const machineId = readMachineId();

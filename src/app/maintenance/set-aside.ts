@@ -15,13 +15,13 @@ import { removeTreeDurablySync } from "#lib/linux/io.ts";
 import { CacheDirectory } from "#node/offline-mode/io.ts";
 import type { Disk } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { freeName } from "../config/data-directory/free-name.ts";
+import { firstUnusedPath } from "../config/data-directory/free-name.ts";
 import { type NodeFile, writeNodeFile } from "../config/data-directory/node-file.ts";
 import { type DataPaths, dataPaths } from "../config/data-directory/paths.ts";
 
 type Moves = Pick<Disk, "rename" | "syncDirectory">;
 
-export interface SetAside {
+export interface ArchivedNodeState {
   /** Directory with the old log, keys and `node.json`. */
   readonly folder: string;
   /** File with the old encryption keys. Workers have none. */
@@ -31,7 +31,7 @@ export interface SetAside {
 const formerFoldersMax = 10;
 
 /** Throws ConfigError if too many former memberships are already kept. */
-export function checkSetAsideLimit({ root }: DataPaths): void {
+export function checkArchivedStateLimit({ root }: DataPaths): void {
   if (readdirSync(root).filter((name) => /^former-\d+$/.test(name)).length < formerFoldersMax) return;
   throw new ConfigError(
     `${root} holds the logs and keys of ${formerFoldersMax} former memberships; delete the former-N directories that you no longer need, and try again`,
@@ -48,7 +48,7 @@ export async function commitRejoin(paths: DataPaths, file: NodeFile, disk: Moves
 }
 
 /** Performs steps 2 and 3 if step 1 is complete. Returns the old files' new locations if this call moved them. */
-export async function finishRejoin(paths: DataPaths, disk: Moves): Promise<SetAside | undefined> {
+export async function finishRejoin(paths: DataPaths, disk: Moves): Promise<ArchivedNodeState | undefined> {
   const staged = dataPaths(paths.rejoin);
   if (!existsSync(staged.node)) return undefined;
   // The cached pods are obsolete: the cluster has replaced the former member's pods.
@@ -60,7 +60,7 @@ export async function finishRejoin(paths: DataPaths, disk: Moves): Promise<SetAs
   return setAside;
 }
 
-async function moveOldFiles(paths: DataPaths, old: string, disk: Moves): Promise<SetAside> {
+async function moveOldFiles(paths: DataPaths, old: string, disk: Moves): Promise<ArchivedNodeState> {
   const { root, member, pki, history, upgrade, kubeconfig } = paths;
   for (const path of [member, pki, history, upgrade, kubeconfig, paths.kubeletKubeconfig]) {
     await move(path, join(old, basename(path)), disk);
@@ -68,9 +68,9 @@ async function moveOldFiles(paths: DataPaths, old: string, disk: Moves): Promise
   replaceFileSync(dataPaths(old).node, readFileSync(paths.node));
   // These may be the only keys for the Secrets in a backup, so rename the file to a name that a later reset does not
   // delete.
-  const keys = existsSync(paths.encryptionKeys) ? freeName(`${paths.encryptionKeys}.kept`) : undefined;
+  const keys = existsSync(paths.encryptionKeys) ? firstUnusedPath(`${paths.encryptionKeys}.kept`) : undefined;
   if (keys !== undefined) await move(paths.encryptionKeys, keys, disk);
-  const folder = freeName(join(root, "former"));
+  const folder = firstUnusedPath(join(root, "former"));
   await move(old, folder, disk);
   return { folder, encryptionKeys: keys };
 }

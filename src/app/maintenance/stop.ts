@@ -1,15 +1,15 @@
 /** `agent stop`: stops a node together with its pods. systemd also runs it at the start of a shutdown. */
 import { readFileSync } from "node:fs";
-import { errorMessage, within } from "#lib/base/index.ts";
+import { errorMessage, raceTimeout } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { identifyProcess, listenerOf, mountPointsBelow, type ProcessIdentity } from "#lib/linux/io.ts";
+import { identifyProcess, listeningProcessOf, mountPointsBelow, type ProcessIdentity } from "#lib/linux/io.ts";
 import { createLinuxHost, stopRemainingPods } from "#node/kubelet/io.ts";
 import { withRuntimeForStopping } from "#node/runtime/io.ts";
-import { askAgent } from "../admin-socket/client.ts";
-import { socketPath } from "../admin-socket/format.ts";
+import { callAdminSocket } from "../admin-socket/client.ts";
+import { adminSocketPath } from "../admin-socket/format.ts";
 import { agentCommand } from "../config/agent-command.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { isService } from "../config/data-directory/data-disk.ts";
+import { isSystemdService } from "../config/data-directory/data-disk.ts";
 import { type NodeFile, readNodeFile } from "../config/data-directory/node-file.ts";
 import { dataPaths, type DataPaths } from "../config/data-directory/paths.ts";
 import { findDetachedProcesses } from "../config/data-directory/sockets-file.ts";
@@ -47,7 +47,7 @@ export async function stopNode(dataDirectory: string, onStep: (what: string) => 
   const isResponsive = await askToStopPods(paths, endMs + overheadMsMax);
   onStep("stopping the agent");
   await terminateProcesses(findAgent(paths), isResponsive ? exitMsMax : 0);
-  if (hasSystemd() && isService(paths.root)) await stopService();
+  if (hasSystemd() && isSystemdService(paths.root)) await stopService();
   onStep("stopping what is left");
   await stopRuntime(paths, node, Math.max(0, endMs - performance.now()));
   await terminateProcesses(findDetachedProcesses(paths), drainMsMax);
@@ -71,7 +71,7 @@ async function askToStopPods({ root }: DataPaths, endMs: number): Promise<boolea
   for (let limitMs = firstAnswerMsMax; performance.now() < endMs; limitMs = answerMsMax) {
     const signal = AbortSignal.timeout(limitMs);
     try {
-      if ((await askAgent({ dataDirectory: root, signal }, "stopPods")) === "done") return true;
+      if ((await callAdminSocket({ dataDirectory: root, signal }, "stopPods")) === "done") return true;
     } catch {
       // The agent is down, has no kubelet yet, or is an older version. `stopRuntime` stops its pods.
       return !signal.aborted;
@@ -83,7 +83,7 @@ async function askToStopPods({ root }: DataPaths, endMs: number): Promise<boolea
 
 /** For an agent on probation, returns its supervisor, which would otherwise start the node again. */
 function findAgent({ root }: DataPaths): readonly ProcessIdentity[] {
-  const agent = listenerOf(socketPath(root));
+  const agent = listeningProcessOf(adminSocketPath(root));
   if (agent === undefined) return [];
   const read = (file: string) => readFileSync(`/proc/${agent.pid}/${file}`, "latin1");
   const parent = Number(/^PPid:\s+(\d+)/m.exec(read("status"))?.[1]);
@@ -108,7 +108,7 @@ async function stopRuntime(paths: DataPaths, { runtime: name, nodeName }: NodeFi
     (runtime) => stopRemainingPods({ world, host, runtime, nodeName, directory }, periodMs),
   ).catch(errorMessage);
   const late = "a container did not exit after SIGKILL, as happens when its disk or NFS server hangs";
-  const failure = await within(world.clock, periodMs + overheadMsMax, { result, late });
+  const failure = await raceTimeout(world.clock, periodMs + overheadMsMax, { result, late });
   if (failure === undefined) return;
   throw new ConfigError(`the agent has stopped, but pods may still be running: ${failure}; run this command again`);
 }

@@ -2,8 +2,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { measureDiskUsage } from "#lib/linux/io.ts";
-import { siblingPath, localDirectories, parseLabel } from "#node/kubelet/index.ts";
-import { surveyDataDirectory } from "../config/data-directory/ownership.ts";
+import { siblingPath, localDirectories, parseVolumeLabel } from "#node/kubelet/index.ts";
+import { scanDataDirectory } from "../config/data-directory/ownership.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 
 export interface UserData {
@@ -19,7 +19,7 @@ export const keptKeysPrefix = "encryption.keys.kept-";
 /** Includes the data of machines that the autoscaler's local provider created on this machine. */
 export function findUserData(dataDirectory: string): readonly UserData[] {
   // Skip the volumes' label files.
-  const paths = surveyDataDirectory(dataDirectory).data.filter((path) => !basename(path).startsWith("."));
+  const paths = scanDataDirectory(dataDirectory).data.filter((path) => !basename(path).startsWith("."));
   return paths.map((path): UserData => {
     const parent = basename(dirname(path));
     if (basename(path).startsWith(keptKeysPrefix)) return { type: "keys", path };
@@ -31,12 +31,12 @@ export function findUserData(dataDirectory: string): readonly UserData[] {
 }
 
 /** Returns the disk usage in bytes, or undefined if it cannot be measured. */
-export async function sizeOf({ path }: UserData): Promise<number | undefined> {
+export async function userDataSizeBytes({ path }: UserData): Promise<number | undefined> {
   return (await measureDiskUsage(path, { pauseMs: 0 }).catch(() => undefined))?.bytes;
 }
 
 function claimOf(volume: string): Pick<UserData, "claim"> {
   const label = siblingPath(volume, "label");
-  const { claim } = parseLabel(existsSync(label) ? readFileSync(label) : undefined);
+  const { claim } = parseVolumeLabel(existsSync(label) ? readFileSync(label) : undefined);
   return claim === undefined ? {} : { claim };
 }

@@ -1,5 +1,5 @@
 import { joinHostPort } from "#lib/base/index.ts";
-import { describeOwner, findListener } from "./port-owner.ts";
+import { describePortOwner, findListener } from "./port-owner.ts";
 
 export class PreflightError extends Error {
   override readonly name = "PreflightError";
@@ -38,7 +38,7 @@ export function checkPort({ address, port, flag, needs }: PortCheck): void {
     switch (code) {
       case "EADDRINUSE":
         throw new PreflightError(
-          `${what}: the port is taken${describeOwner(findListener(port))}; stop that process, or choose another port with ${flag}`,
+          `${what}: the port is taken${describePortOwner(findListener(port))}; stop that process, or choose another port with ${flag}`,
           { cause: error },
         );
       case "EADDRNOTAVAIL":

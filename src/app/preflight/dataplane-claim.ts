@@ -3,7 +3,7 @@ import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { createFileDisk, DiskError } from "#store/member/index.ts";
 
-export interface Claim {
+export interface DataplaneLock {
   release(): void;
 }
 
@@ -12,7 +12,7 @@ export interface Claim {
  * can open the lock file, so other users cannot block a node from starting. The file is never deleted, because another
  * agent may already have it open.
  */
-export async function claimDataplane(folder = "/run/kubun"): Promise<Claim | undefined> {
+export async function lockDataplane(folder = "/run/kubun"): Promise<DataplaneLock | undefined> {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const namespace = statSync("/proc/self/ns/net").ino;
   try {

@@ -28,7 +28,7 @@ export function findListener(port: number): PortOwner | undefined {
 }
 
 /** Returns ` by nginx (process 17)`, or an empty string. */
-export function describeOwner(owner: PortOwner | undefined): string {
+export function describePortOwner(owner: PortOwner | undefined): string {
   return owner ? ` by ${owner.command} (process ${owner.pid})` : "";
 }
 

@@ -16,7 +16,7 @@ import { createFileDisk } from "#store/member/index.ts";
 import { freePort } from "#test/support/free-ports.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { testFolder } from "#test/support/test-folder.ts";
-import { askAgent } from "../admin-socket/client.ts";
+import { callAdminSocket } from "../admin-socket/client.ts";
 import { serveAdminSocket } from "../admin-socket/socket.ts";
 import { resolveConfig } from "../config/config.ts";
 import { formatKubeconfig, writeKubeconfig } from "../config/data-directory/kubeconfig.ts";
@@ -202,7 +202,7 @@ test("finds the listener on a port in /proc/net/tcp", () => {
 describe("the admin socket", () => {
   test("reports what is running, and serves images only with the embedded runtime", async () => {
     const directory = testFolder();
-    await expect(askAgent({ dataDirectory: directory }, "status")).rejects.toThrow(
+    await expect(callAdminSocket({ dataDirectory: directory }, "status")).rejects.toThrow(
       `no agent is running on ${directory}`,
     );
     const control = serveAdminSocket(directory, {
@@ -212,12 +212,18 @@ describe("the admin socket", () => {
       injectError: () => false,
       saveSnapshot: () => Promise.reject(new Error("full")),
     });
-    expect(await askAgent({ dataDirectory: directory }, "status")).toMatchObject({ agent: { pid: process.pid } });
-    await expect(askAgent({ dataDirectory: directory }, "saveSnapshot", { path: undefined })).rejects.toThrow("full");
-    await expect(askAgent({ dataDirectory: directory }, "listImages")).rejects.toThrow("requires the embedded runtime");
+    expect(await callAdminSocket({ dataDirectory: directory }, "status")).toMatchObject({
+      agent: { pid: process.pid },
+    });
+    await expect(callAdminSocket({ dataDirectory: directory }, "saveSnapshot", { path: undefined })).rejects.toThrow(
+      "full",
+    );
+    await expect(callAdminSocket({ dataDirectory: directory }, "listImages")).rejects.toThrow(
+      "requires the embedded runtime",
+    );
     expect(statSync(join(directory, "agent.sock")).mode & 0o777).toBe(0o600);
     await control.close();
-    await expect(askAgent({ dataDirectory: directory }, "status")).rejects.toThrow("no agent is running on");
+    await expect(callAdminSocket({ dataDirectory: directory }, "status")).rejects.toThrow("no agent is running on");
   });
 });
 

@@ -5,30 +5,30 @@
 import { chmodSync, existsSync, lstatSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { makeDirectorySync } from "#lib/base/io.ts";
-import { listenerOf } from "#lib/linux/io.ts";
+import { listeningProcessOf } from "#lib/linux/io.ts";
 import { createFileDisk, DiskError } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { isService, refuseMissingDisk, refuseSecondNode } from "../config/data-directory/data-disk.ts";
+import { isSystemdService, assertDataDiskMounted, assertNoOtherNode } from "../config/data-directory/data-disk.ts";
 import { checkNodeFile, readNodeFile } from "../config/data-directory/node-file.ts";
 import {
-  type Before,
-  hasTracesOfNode,
-  refuseCollisions,
-  removeMadeDirectories,
-  type Survey,
-  surveyDataDirectory,
+  type PriorDirectoryState,
+  hasNodeStateFiles,
+  assertNoFileCollisions,
+  removeCreatedDirectories,
+  type PathsByOwnership,
+  scanDataDirectory,
 } from "../config/data-directory/ownership.ts";
 import { type DataPaths, dataPaths } from "../config/data-directory/paths.ts";
-import { refuseMissingNodeFile } from "../config/data-directory/store-record.ts";
+import { assertNodeFileNotLost } from "../config/data-directory/store-record.ts";
 import { bindAddress } from "../config/network/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { isServiceActive } from "../config/systemd.ts";
 import { type PortCheck, PreflightError, waitForPort } from "./check-port.ts";
-import { type Claim, claimDataplane } from "./dataplane-claim.ts";
-import { findRangeClashes } from "./range-clashes.ts";
-import { endStrayProcesses } from "./stray-processes.ts";
+import { type DataplaneLock, lockDataplane } from "./dataplane-claim.ts";
+import { findCidrConflicts } from "./range-clashes.ts";
+import { killOrphanedProcesses } from "./stray-processes.ts";
 
-export interface PreflightResult extends Before {
+export interface PreflightResult extends PriorDirectoryState {
   /** The data directory held no node, not even an incomplete one. */
   readonly isFirstStart: boolean;
   /** Allows another agent to use the devices and rules of this network namespace. */
@@ -38,38 +38,38 @@ export interface PreflightResult extends Before {
 export async function preflight(config: NodeConfig): Promise<PreflightResult> {
   const paths = dataPaths(config.dataDirectory);
   const found = readableEntries(paths.root);
-  const isFirstStart = !hasTracesOfNode(paths.root);
+  const isFirstStart = !hasNodeStateFiles(paths.root);
   if (!existsSync(paths.node) && !config.join) {
-    refuseMissingNodeFile(paths);
-    await refuseMissingDisk(paths.root);
+    assertNodeFileNotLost(paths);
+    await assertDataDiskMounted(paths.root);
   }
-  if (!existsSync(paths.node) && usesDataplane(config)) refuseSecondNode(paths.root);
-  refuseCollisions(paths.root);
+  if (!existsSync(paths.node) && usesDataplane(config)) assertNoOtherNode(paths.root);
+  assertNoFileCollisions(paths.root);
   const made = prepareDirectory(paths, found);
-  let claim: Claim | undefined;
+  let claim: DataplaneLock | undefined;
   try {
     const existing = readNodeFile(paths.node);
     if (existing) checkNodeFile(paths.node, existing, config);
-    await refuseSecondAgent(paths);
-    for (const port of portsOf(config)) await waitForPort(port);
+    await assertAgentNotRunning(paths);
+    for (const port of requiredPortsOf(config)) await waitForPort(port);
     const isRoot = process.getuid?.() === 0;
-    if (usesDataplane(config) && isRoot) claim = (await claimDataplane()) ?? refuseSecondDataplane(paths);
-    if (claim) await endStrayProcesses(paths);
+    if (usesDataplane(config) && isRoot) claim = (await lockDataplane()) ?? refuseSecondDataplane(paths);
+    if (claim) await killOrphanedProcesses(paths);
     // Addresses on `lo` are leftovers from an earlier cluster, and do not clash with a real network.
     const isFounding = !existing && !config.join && usesDataplane(config);
-    const clash = isFounding && findRangeClashes(config).find(({ device }) => device !== "lo");
+    const clash = isFounding && findCidrConflicts(config).find(({ device }) => device !== "lo");
     if (clash) throw new PreflightError(`${clash.message}; choose another range with ${clash.flag}`);
     return { isFirstStart, found, made, release: () => claim?.release() };
   } catch (error) {
     claim?.release();
-    removeMadeDirectories(paths.root, made);
+    removeCreatedDirectories(paths.root, made);
     throw error;
   }
 }
 
-function readableEntries(path: string): Survey {
+function readableEntries(path: string): PathsByOwnership {
   try {
-    return surveyDataDirectory(path);
+    return scanDataDirectory(path);
   } catch (error) {
     throw new PreflightError(`the data directory ${path} ${whyNot(error)}`, { cause: error });
   }
@@ -80,7 +80,7 @@ function readableEntries(path: string): Survey {
  * node may start even on a full disk. The node must be running to free space by removing images and logs, and to let
  * the administrator delete pods.
  */
-function prepareDirectory({ root: path, node, probe }: DataPaths, found: Survey): string | undefined {
+function prepareDirectory({ root: path, node, probe }: DataPaths, found: PathsByOwnership): string | undefined {
   const hasNode = existsSync(node);
   let made: string | undefined;
   try {
@@ -97,14 +97,14 @@ function prepareDirectory({ root: path, node, probe }: DataPaths, found: Survey)
     removeWriteAccessOfOthers(path);
     return made;
   } catch (error) {
-    removeMadeDirectories(path, made);
+    removeCreatedDirectories(path, made);
     if (error instanceof PreflightError) throw error;
     throw new PreflightError(`the data directory ${path} ${whyNot(error)}`, { cause: error });
   }
 }
 
 /** Under a directory such as /tmp, another user may have created the data directory first and planted keys in it. */
-function refuseFilesOfOthers(path: string, found: Survey): void {
+function refuseFilesOfOthers(path: string, found: PathsByOwnership): void {
   // The user who ran sudo already has full access.
   const own = [0, process.getuid?.(), Number(process.env["SUDO_UID"])];
   const isForeign = (file: string): boolean => !own.includes(lstatSync(file).uid) || !own.includes(statSync(file).uid);
@@ -152,12 +152,13 @@ function whyNot(error: unknown): string {
  * Throws ConfigError if an agent is running. The kernel releases the log's lock when its process exits, so the lock is
  * never stale.
  */
-export async function refuseSecondAgent(paths: DataPaths): Promise<void> {
+export async function assertAgentNotRunning(paths: DataPaths): Promise<void> {
   // Workers, and servers with an external etcd, hold no lock.
   const agent =
-    (await findLockHolder(paths)) ?? (existsSync(paths.adminSocket) ? listenerOf(paths.adminSocket) : undefined);
+    (await findLockHolder(paths)) ??
+    (existsSync(paths.adminSocket) ? listeningProcessOf(paths.adminSocket) : undefined);
   if (agent === undefined) return;
-  const stop = isService(paths.root) && (await isServiceActive()) ? "systemctl stop kubun" : `kill ${agent.pid}`;
+  const stop = isSystemdService(paths.root) && (await isServiceActive()) ? "systemctl stop kubun" : `kill ${agent.pid}`;
   throw new ConfigError(
     `an agent (process ${agent.pid}) is running on ${paths.root}; stop it first with "${stop}", or choose another --data-dir`,
   );
@@ -176,7 +177,7 @@ async function findLockHolder({ member }: DataPaths): Promise<{ readonly pid: nu
 }
 
 /** Returns the ports that must be free for the node to start. */
-export function portsOf(config: NodeConfig): readonly PortCheck[] {
+export function requiredPortsOf(config: NodeConfig): readonly PortCheck[] {
   const bind = bindAddress(config);
   const ports: PortCheck[] = [{ address: bind, port: config.apiPort, flag: "--api-port", needs: "the API server" }];
   if (!config.disabled.has("kubelet")) {

@@ -3,14 +3,14 @@ import { networkInterfaces } from "node:os";
 import { cidrHas, cidrsOf, formatCidr } from "#lib/base/index.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
-export interface RangeClash {
+export interface CidrConflict {
   readonly device: string;
   readonly message: string;
   /** The flag that sets the range. */
   readonly flag: string;
 }
 
-export function findRangeClashes({ podCidr, serviceCidr }: NodeConfig): readonly RangeClash[] {
+export function findCidrConflicts({ podCidr, serviceCidr }: NodeConfig): readonly CidrConflict[] {
   const own = Object.entries(networkInterfaces()).flatMap(([device, all = []]) =>
     all.map(({ address }) => ({ device, address })),
   );

@@ -5,19 +5,19 @@
  */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { signals } from "#lib/linux/index.ts";
-import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from "#lib/linux/io.ts";
+import { identifyProcess, isProcessAlive, type ProcessIdentity, signalProcess } from "#lib/linux/io.ts";
 import type { DataPaths } from "../config/data-directory/paths.ts";
 import { findDetachedProcesses, detachedSubprocesses } from "../config/data-directory/sockets-file.ts";
 
 /** Kills the orphaned processes that do not belong to `paths`. The caller must hold the dataplane claim. */
-export function endStrayProcesses(paths: DataPaths): Promise<void> {
+export function killOrphanedProcesses(paths: DataPaths): Promise<void> {
   const own = new Set(findDetachedProcesses(paths).map(({ pid }) => pid));
   const pids = readdirSync("/proc").map(Number);
-  return endProcesses(pids.flatMap((pid) => (pid > 0 && !own.has(pid) && isStray(pid) && identifyProcess(pid)) || []));
+  return killProcesses(pids.flatMap((pid) => (pid > 0 && !own.has(pid) && isStray(pid) && identifyProcess(pid)) || []));
 }
 
 /** Kills the processes and waits up to 2 s for them to exit, which frees their ports. */
-export async function endProcesses(processes: readonly ProcessIdentity[]): Promise<void> {
+export async function killProcesses(processes: readonly ProcessIdentity[]): Promise<void> {
   for (const each of processes) signalProcess(each);
   await untilExited(processes, 2_000);
 }
@@ -26,12 +26,12 @@ export async function endProcesses(processes: readonly ProcessIdentity[]): Promi
 export async function terminateProcesses(processes: readonly ProcessIdentity[], graceMs: number): Promise<void> {
   for (const each of processes) signalProcess(each, signals.SIGTERM);
   await untilExited(processes, graceMs);
-  await endProcesses(processes);
+  await killProcesses(processes);
 }
 
 async function untilExited(processes: readonly ProcessIdentity[], timeoutMs: number): Promise<void> {
   const endMs = performance.now() + timeoutMs;
-  while (processes.some(isAlive) && performance.now() < endMs) await Bun.sleep(10);
+  while (processes.some(isProcessAlive) && performance.now() < endMs) await Bun.sleep(10);
 }
 
 function isStray(pid: number): boolean {

@@ -9,6 +9,6 @@
 export const probationVariable = "KUBUN_PROBATION";
 
 /** Exit code with which a binary on probation asks to be installed. Any other exit rejects it. */
-export const provenExitCode = 80;
+export const probationPassedExitCode = 80;
 
 export const isOnProbation = process.env[probationVariable] === String(process.ppid);

@@ -1,14 +1,14 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readState, writeState } from "#cluster/upgrade/state.ts";
+import { readUpgradeState, writeUpgradeState } from "#cluster/upgrade/state.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { Clock } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { identifyProcess } from "#lib/linux/io.ts";
 import { until } from "#test/support/eventually.ts";
 import { testFolder } from "#test/support/test-folder.ts";
-import { provenExitCode } from "./probation-protocol.ts";
+import { probationPassedExitCode } from "./probation-protocol.ts";
 import { runProbation, withoutToken } from "./probation.ts";
 
 const timeMs = 3_600_000;
@@ -22,7 +22,7 @@ function begin(script: string) {
   writeFileSync(binaryPath, "installed");
   writeFileSync(path, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   const sha256 = { old: "a", new: "b" };
-  writeState(folder, {
+  writeUpgradeState(folder, {
     id: "1",
     binaryPath,
     sha256,
@@ -47,7 +47,7 @@ function begin(script: string) {
   const result = async () => ({
     type: (await outcome).type,
     isReplaced: readFileSync(binaryPath, "utf8") !== "installed",
-    problem: readState(folder)!.problems.new,
+    problem: readUpgradeState(folder)!.problems.new,
   });
   const noted = async () => {
     await until(() => existsSync(note) && readFileSync(note, "utf8").endsWith("\n"));
@@ -58,7 +58,7 @@ function begin(script: string) {
 
 describe("a binary on probation", () => {
   test("is installed when it passes probation", async () => {
-    const probation = begin(`[ "$KUBUN_PROBATION" = "$PPID" ] && exit ${provenExitCode}`);
+    const probation = begin(`[ "$KUBUN_PROBATION" = "$PPID" ] && exit ${probationPassedExitCode}`);
     expect(await probation.result()).toEqual({ type: "installed", isReplaced: true, problem: undefined });
   });
 
@@ -92,7 +92,7 @@ describe("a binary on probation", () => {
   test("that times out is reported with its output before the signal, and can no longer pass", async () => {
     using write = spyOn(process.stdout, "write").mockReturnValue(true);
     const probation = begin(
-      `trap 'echo bye; exit ${provenExitCode}' TERM; printf 'no '; until [ -e "$1" ]; do sleep 0.01; done; echo quorum; sleep 600 & wait`,
+      `trap 'echo bye; exit ${probationPassedExitCode}' TERM; printf 'no '; until [ -e "$1" ]; do sleep 0.01; done; echo quorum; sleep 600 & wait`,
     );
     await until(() => write.mock.calls.length === 1);
     writeFileSync(join(probation.folder, "note"), "");

@@ -3,12 +3,12 @@
  * until the candidate has proven healthy, so after a crash, a hang or a reboot the node falls back to the installed
  * binary.
  */
-import { readState, withProblem, writeState } from "#cluster/upgrade/io.ts";
-import { errorMessage, sleep, within, type World } from "#lib/base/index.ts";
+import { readUpgradeState, withUpgradeProblem, writeUpgradeState } from "#cluster/upgrade/io.ts";
+import { errorMessage, sleep, raceTimeout, type World } from "#lib/base/index.ts";
 import { renameDurablySync } from "#lib/base/io.ts";
 import { signals } from "#lib/linux/index.ts";
 import { kill } from "#lib/linux/io.ts";
-import { provenExitCode, probationVariable } from "./probation-protocol.ts";
+import { probationPassedExitCode, probationVariable } from "./probation-protocol.ts";
 
 export interface ProbationOptions {
   readonly world: Pick<World, "clock" | "log">;
@@ -28,7 +28,7 @@ const stopMsMax = 10_000;
 
 export async function runProbation(options: ProbationOptions): Promise<ProbationOutcome> {
   const { world, folder } = options;
-  const state = readState(folder)!;
+  const state = readUpgradeState(folder)!;
   const { side, path, timeMs } = state.probation!;
   try {
     if ((await watch(options, path, timeMs)) === "stopped") return { type: "stopped" };
@@ -38,7 +38,7 @@ export async function runProbation(options: ProbationOptions): Promise<Probation
     const problem = `the ${side} binary ${errorMessage(error)}`;
     world.log.error(`${problem}; restarting the node with the installed binary`);
     try {
-      writeState(folder, withProblem(state, side, problem));
+      writeUpgradeState(folder, withUpgradeProblem(state, side, problem));
     } catch (cause) {
       // The state already has a generic reason.
       world.log.warn("failed to record why the probation failed", { error: cause });
@@ -59,18 +59,21 @@ async function watch({ world, words, stopped }: ProbationOptions, path: string, 
   const output = new LastLine(child.stdout, process.stdout);
   const errors = new LastLine(child.stderr, process.stderr);
   const result = Promise.race([child.exited, stopped.then(() => "stopped" as const)]);
-  const end = await within(world.clock, timeMs, { result, late: "late" as const });
+  const end = await raceTimeout(world.clock, timeMs, { result, late: "late" as const });
   const lastWords = () => errors.error ?? errors.line ?? output.line;
   // Capture the output before signaling the child. What it prints in response to our own signal does not explain the
   // failure.
   const beforeSignal = lastWords();
   if (typeof end !== "number") {
     child.kill("SIGTERM");
-    await within(world.clock, end === "late" ? stopMsMax / 5 : stopMsMax, { result: child.exited, late: undefined });
+    await raceTimeout(world.clock, end === "late" ? stopMsMax / 5 : stopMsMax, {
+      result: child.exited,
+      late: undefined,
+    });
   }
   await endGroup(world, child.pid);
-  await within(world.clock, 1_000, { result: Promise.all([output.ended, errors.ended]), late: undefined });
-  if (end === "stopped" || end === provenExitCode) return end;
+  await raceTimeout(world.clock, 1_000, { result: Promise.all([output.ended, errors.ended]), late: undefined });
+  if (end === "stopped" || end === probationPassedExitCode) return end;
   const quote = (line: string | undefined) => (line === undefined ? "" : `: ${line}`);
   if (end !== "late") throw new Error(`exited (${child.signalCode ?? `exit code ${end}`})${quote(lastWords())}`);
   const said = beforeSignal === undefined ? "" : `; last output${quote(beforeSignal)}`;

@@ -1,14 +1,14 @@
 import { renewAllCertificates } from "#cluster/certificates/index.ts";
 import { RotationCoordinator } from "#cluster/credential-rotation/index.ts";
-import { createDeparture } from "#cluster/membership/index.ts";
-import { commonAdministration } from "../common/admin-socket.ts";
+import { createLeaveClient } from "#cluster/membership/index.ts";
+import { commonAdminHandlers } from "../common/admin-socket.ts";
 import { kubeletProcess } from "../common/kubelet.host.ts";
 import { adminSocketServer, endNode, nodeClient, nodeIdentity } from "../common/node.ts";
 import { subprocesses } from "../common/subprocesses.host.ts";
-import { defineHostComponent, stoppedBy, whileRunning } from "../components/component.ts";
+import { defineHostComponent, startedWithCleanup, whileRunning } from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
 import { apiServer } from "./api/api-server.ts";
-import { administrator } from "./api/identities.ts";
+import { systemAdminUser } from "./api/identities.ts";
 import { certificateRenewal } from "./certificates/certificate-renewal.host.ts";
 import { ClusterSnapshots } from "./snapshots/cluster-snapshots.ts";
 import { snapshotWatch } from "./snapshots/snapshot-watch.host.ts";
@@ -54,7 +54,7 @@ export const adminSocket = defineHostComponent({
   }) {
     const clusterSnapshots = new ClusterSnapshots({ world, config, paths, store });
     const withdraw = socket.offer({
-      ...commonAdministration({ config, runner, subprocesses, kubelet }),
+      ...commonAdminHandlers({ config, runner, subprocesses, kubelet }),
       saveSnapshot: (path, options) => clusterSnapshots.save(path, options),
       snapshotSchedule: { status: () => snapshots.status(), target: clusterSnapshots.target },
       async useServers(servers) {
@@ -64,7 +64,7 @@ export const adminSocket = defineHostComponent({
       encryption,
       rotation: {
         coordinator: new RotationCoordinator({ world, storage: store.storage, pki: renewal.certificates.pki }),
-        client: apiServer.clientFor({ user: administrator, userAgent: "agent" }),
+        client: apiServer.clientFor({ user: systemAdminUser, userAgent: "agent" }),
         snapshotLocation: config.snapshotLocation,
         encryptionConfigFile: config.encryptionConfigFile,
       },
@@ -72,7 +72,7 @@ export const adminSocket = defineHostComponent({
       member: store.member,
       rotateCertificates: () => renewAllCertificates(renewal),
       recordCredentials: () => users.reconcile(),
-      departure: createDeparture({
+      departure: createLeaveClient({
         client,
         async beforeRemoval() {
           await kubelet.stop();
@@ -84,6 +84,6 @@ export const adminSocket = defineHostComponent({
         },
       }),
     });
-    return stoppedBy(withdraw);
+    return startedWithCleanup(withdraw);
   },
 });

@@ -1,14 +1,14 @@
 /** What a composition root passes to a server: its component lists, and what features add to the core components. */
 import type { Client } from "#api/client/index.ts";
 import type { ProblemCatalog } from "#api/problems/index.ts";
-import type { Additions, ApiServerOptions } from "#apiserver/index.ts";
+import type { ApiServerExtensions, ApiServerOptions } from "#apiserver/index.ts";
 import type { ClusterApiOptions } from "#cluster/api/index.ts";
 import type { ControllerSet } from "#control/controllers/index.ts";
 import { type ComponentList, defineSlot } from "../components/component.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
 export interface ControlPlaneComposition {
-  readonly additions: Additions;
+  readonly additions: ApiServerExtensions;
   readonly controllers: ControllerSet;
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { server } from "#cmd/agent/server.ts";
+import { agentServerComposition } from "#cmd/agent/server.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { FaultyDisk } from "#store/member/index.ts";
 import { kubeletProcess } from "../common/kubelet.host.ts";
@@ -8,14 +8,14 @@ import { endNode, nodeIdentity, onStartedOffline } from "../common/node.ts";
 import { offlineMode } from "../common/offline-mode.host.ts";
 import { preparePodNetwork } from "../common/pod-network.host.ts";
 import { subprocesses } from "../common/subprocesses.host.ts";
-import { started, stoppedBy } from "../components/component.ts";
+import { startedComponent, startedWithCleanup } from "../components/component.ts";
 import { ComponentRunner } from "../components/runner.ts";
-import { type StandIn, standIn, withStandIns } from "../components/stand-in.ts";
+import { type ComponentStub, stubComponent, withComponentStubs } from "../components/stand-in.ts";
 import { resolveConfig } from "../config/config.ts";
 import { NodeIdentity } from "../config/data-directory/node-identity.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 import { chooseAddresses } from "../config/network/addresses.ts";
-import { foundCluster } from "../new-node.ts";
+import { bootstrapNodeFile } from "../new-node.ts";
 import { certificates } from "./certificates/certificates.host.ts";
 import { earlyPodNetwork } from "./membership/pod-network.ts";
 import { withoutQuorum, withQuorum } from "./offline-start.ts";
@@ -24,7 +24,7 @@ import { store } from "./store/store.ts";
 import { serverComposition } from "./composition.ts";
 
 /** Starts a server that has an offline cache and cannot reach its two peers, up to the wait for a quorum. */
-async function startWithoutQuorum(...standIns: readonly StandIn[]) {
+async function startWithoutQuorum(...standIns: readonly ComponentStub[]) {
   const world = createFakeWorld();
   const config = resolveConfig({ dataDir: "/data", bind: "127.0.0.1" });
   const events: string[] = [];
@@ -33,18 +33,18 @@ async function startWithoutQuorum(...standIns: readonly StandIn[]) {
     scope: "agent",
     environment: { world, config, paths: dataPaths(config.dataDirectory), print() {} },
     onFatal,
-    descriptorOf: withStandIns([
-      standIn(offlineMode, () => started({ canStart: async () => undefined, use() {} })),
-      standIn(certificates, () => started({ follow: () => () => undefined })),
-      standIn(kubeletProcess, () => {
+    descriptorOf: withComponentStubs([
+      stubComponent(offlineMode, () => startedComponent({ canStart: async () => undefined, use() {} })),
+      stubComponent(certificates, () => startedComponent({ follow: () => () => undefined })),
+      stubComponent(kubeletProcess, () => {
         events.push("kubelet starts");
-        return stoppedBy(() => events.push("kubelet stops"));
+        return startedWithCleanup(() => events.push("kubelet stops"));
       }),
       ...standIns,
     ]),
   });
-  runner.provide(nodeIdentity, new NodeIdentity(() => undefined, foundCluster(config), { isFirstStart: false }));
-  runner.provide(serverComposition, server);
+  runner.provide(nodeIdentity, new NodeIdentity(() => undefined, bootstrapNodeFile(config), { isFirstStart: false }));
+  runner.provide(serverComposition, agentServerComposition);
   runner.provide(endNode, onFatal);
   runner.provide(onStartedOffline, () => events.push("pods run"));
   runner.provide(preparePodNetwork, async (podCidr) => ({ podCidr, addresses: chooseAddresses(config) }));
@@ -76,7 +76,9 @@ test("a server without a quorum runs its pods, and stops that kubelet when the q
 });
 
 test("a start without a quorum that fails is reported as a problem, until the quorum returns", async () => {
-  const server = await startWithoutQuorum(standIn(kubeletClock, () => Promise.reject(new Error("the disk is full"))));
+  const server = await startWithoutQuorum(
+    stubComponent(kubeletClock, () => Promise.reject(new Error("the disk is full"))),
+  );
   expect(await server.problems()).toMatchObject([
     { code: "OfflineModeUnavailable", detail: expect.stringContaining("the disk is full") },
   ]);

@@ -6,7 +6,12 @@
 import { errorMessage } from "#lib/base/index.ts";
 import { nodeAccess, onStartedOffline, podNetwork } from "../common/node.ts";
 import { offlineMode } from "../common/offline-mode.host.ts";
-import { defineComponent, finished, type Health, started } from "../components/component.ts";
+import {
+  defineComponent,
+  completedOneShot,
+  type ComponentHealthResult,
+  startedComponent,
+} from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
 import { connectToApi } from "../subprocesses/api-access.host.ts";
 import { certificatesOfNode } from "./api/api-socket.host.ts";
@@ -49,7 +54,7 @@ export const withoutQuorum = defineComponent({
       await nested.start(composition.offlineComponents);
       onStartedOffline();
     };
-    let problem: Health;
+    let problem: ComponentHealthResult;
     startOffline().catch((error: unknown) => {
       if (isOver) return;
       world.log.error("failed to start in offline mode", { error });
@@ -67,7 +72,7 @@ export const withoutQuorum = defineComponent({
       isOver = true;
       offlineMode.use(probe);
     };
-    return started({ end, problem: () => (isOver ? undefined : problem) }, end);
+    return startedComponent({ end, problem: () => (isOver ? undefined : problem) }, end);
   },
   health: ({ problem }) => problem(),
 });
@@ -78,7 +83,7 @@ export const withQuorum = defineComponent({
   needs: { withoutQuorum },
   async start({ withoutQuorum }) {
     await withoutQuorum.end();
-    return finished;
+    return completedOneShot;
   },
 });
 

@@ -1,6 +1,6 @@
 /** A subprocess's link to its agent: calls to the agent, and the listeners that keep serving after the agent exits. */
-import { receiveFile, type SocketAddress } from "#lib/linux/io.ts";
-import type { Channel } from "#lib/rpc/index.ts";
+import { receiveFd, type SocketAddress } from "#lib/linux/io.ts";
+import type { RpcChannel } from "#lib/rpc/index.ts";
 import { defineSlot } from "../components/component.ts";
 import { type AgentMethods, fileChannelFd } from "./protocol.ts";
 
@@ -9,11 +9,11 @@ export const agentLink = defineSlot<AgentLink>("agent-link");
 type Finish = () => Promise<unknown>;
 
 export class AgentLink {
-  readonly call: Channel<AgentMethods>["call"];
+  readonly call: RpcChannel<AgentMethods>["call"];
   /** Defined only once the agent has exited. */
   #postponed: Finish[] | undefined;
 
-  constructor(channel: Pick<Channel<AgentMethods>, "call">) {
+  constructor(channel: Pick<RpcChannel<AgentMethods>, "call">) {
     this.call = channel.call.bind(channel);
   }
 
@@ -23,7 +23,7 @@ export class AgentLink {
    */
   async openSocket(address: SocketAddress): Promise<{ readonly fd: number; readonly isServed: boolean }> {
     const isServed = await this.call("openSocket", address);
-    return { fd: receiveFile(fileChannelFd), isServed };
+    return { fd: receiveFd(fileChannelFd), isServed };
   }
 
   /**

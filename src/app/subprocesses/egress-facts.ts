@@ -1,6 +1,6 @@
 import { cidrsOf } from "#lib/base/index.ts";
 import { lookupAddresses } from "#lib/base/io.ts";
-import type { ClusterFacts } from "#node/egress/index.ts";
+import type { EgressGuardOptions } from "#node/egress/index.ts";
 import { localAddresses } from "#node/egress/io.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
@@ -11,4 +11,4 @@ export const egressFactsOf = ({ podCidr, serviceCidr, httpPort, httpsPort }: Nod
     localAddresses,
     clusterRanges: cidrsOf(`${podCidr},${serviceCidr}`),
     webPorts: [httpPort, httpsPort],
-  }) satisfies Partial<ClusterFacts>;
+  }) satisfies Partial<EgressGuardOptions>;

@@ -2,9 +2,9 @@
 import { openSync } from "node:fs";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
-import { isInFinalKill, processControl, setProcessName, systemCall } from "#lib/linux/io.ts";
-import { Channel } from "#lib/rpc/index.ts";
-import type { Environment } from "../components/component.ts";
+import { isSystemdShutdownRunning, processControl, setProcessName, systemCall } from "#lib/linux/io.ts";
+import { RpcChannel } from "#lib/rpc/index.ts";
+import type { ComponentEnvironment } from "../components/component.ts";
 import { handleUncaughtErrors } from "../components/escaped-errors.host.ts";
 import { exitCodes } from "../components/exit-codes.ts";
 import { ComponentRunner } from "../components/runner.ts";
@@ -14,7 +14,7 @@ import { AgentLink, agentLink } from "./agent-link.ts";
 import { offlineCache, openOfflineCache } from "./offline-cache.ts";
 import {
   type AgentMethods,
-  type CommonMethods,
+  type CommonSubprocessMethods,
   loadedMessage,
   type SubprocessMethods,
   type SubprocessName,
@@ -60,7 +60,7 @@ async function outliveAgent(link: AgentLink, runner: ComponentRunner): Promise<v
   const timer = setTimeout(exit, stopMsMax);
   const postponed = await link.outlive(() => runner.stop());
   clearTimeout(timer);
-  if (postponed.length === 0 || isInFinalKill()) exit();
+  if (postponed.length === 0 || isSystemdShutdownRunning()) exit();
   void due.then(() => Promise.all(postponed.map((finish) => finish()))).then(exit);
 }
 
@@ -71,8 +71,8 @@ function serve(scope: SubprocessName, config: NodeConfig, methodsFor: (runner: C
     process.exit(exitCodes.failed);
   };
   handleUncaughtErrors(onFatal);
-  const lines: Parameters<Environment["print"]>[] = [];
-  const environment: Environment = {
+  const lines: Parameters<ComponentEnvironment["print"]>[] = [];
+  const environment: ComponentEnvironment = {
     world,
     config,
     paths: dataPaths(config.dataDirectory),
@@ -81,14 +81,14 @@ function serve(scope: SubprocessName, config: NodeConfig, methodsFor: (runner: C
   const runner = new ComponentRunner({ scope, environment, onFatal });
   let outliving: Promise<void> | undefined;
   const stop = (): Promise<void> => (outliving ??= outliveAgent(link, runner));
-  const common: CommonMethods = {
+  const common: CommonSubprocessMethods = {
     ping: () => undefined,
     setLinkState: (state) => cache.setState(state),
     lines: () => lines,
     status: () => runner.status(),
     stop: scope === "kubelet" ? () => runner.stop().then(exit) : stop,
   };
-  const channel = new Channel<AgentMethods>({
+  const channel = new RpcChannel<AgentMethods>({
     post: (message) => {
       if (process.connected) process.send?.(message);
     },

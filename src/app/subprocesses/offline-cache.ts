@@ -4,7 +4,7 @@
  */
 import type { World } from "#lib/base/index.ts";
 import { type CacheFiles, OfflineCache } from "#node/offline-mode/index.ts";
-import { defineComponent, defineSlot, started } from "../components/component.ts";
+import { defineComponent, defineSlot, startedComponent } from "../components/component.ts";
 import type { AgentLink } from "./agent-link.ts";
 import type { SubprocessName } from "./protocol.ts";
 
@@ -30,6 +30,6 @@ export const offlineCacheIn = (runsIn: SubprocessName) =>
     name: `${runsIn}-offline-cache`,
     runsIn,
     needs: { cache: offlineCache },
-    start: ({ cache }) => started(cache, () => cache.stop()),
+    start: ({ cache }) => startedComponent(cache, () => cache.stop()),
     health: (cache) => cache.problem,
   });

@@ -2,25 +2,25 @@
  * The protocol between the agent and its subprocesses. A subprocess sends `loaded`, and the agent replies with the node
  * configuration. All later messages are calls, in either direction. Arguments and results are structured clones.
  */
-import type { MeasuredComponent } from "#api/kubun/index.ts";
+import type { MetricsComponent } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import type { Route } from "#cluster/reverse-tunnel/index.ts";
+import type { DialRoute } from "#cluster/reverse-tunnel/index.ts";
 import type { SocketAddress } from "#lib/linux/io.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import type { ShutdownProgress } from "#node/kubelet/index.ts";
 import type { KubeletTls } from "#node/kubelet/io.ts";
 import type { OfflineModeMethods, LinkState } from "#node/offline-mode/index.ts";
-import type { Environment } from "../components/component.ts";
+import type { ComponentEnvironment } from "../components/component.ts";
 import type { ComponentStatus } from "../components/runner.ts";
-import type { Addresses } from "../config/network/addresses.ts";
+import type { NodeAddressPlan } from "../config/network/addresses.ts";
 import type { ApiAccess, NodeCredentials } from "./api-access.host.ts";
 
 export const loadedMessage = "loaded";
 /** A subprocess that serves ports receives their sockets over this descriptor. */
 export const fileChannelFd = 3;
 
-export type MetricsSource = MeasuredComponent | "certificates";
+export type MetricsSource = MetricsComponent | "certificates";
 
 /** The agent's methods. Each subprocess is offered only those that it needs. */
 export interface AgentMethods extends OfflineModeMethods {
@@ -33,7 +33,7 @@ export interface AgentMethods extends OfflineModeMethods {
   /** Returns the Prometheus text format. Rejects if the source is not running. */
   readonly readMetrics: (source: MetricsSource) => Promise<string>;
   /** Returns the address at which the node's kubelet can be reached right now. */
-  readonly reachKubelet: (node: Node) => Promise<Route>;
+  readonly reachKubelet: (node: Node) => Promise<DialRoute>;
   /** Passes the names of the nodes that this node cannot reach on to the HTTP proxy. */
   readonly reportEjectedNodes: (names: readonly string[]) => void;
 }
@@ -55,11 +55,11 @@ export interface SubprocessMethods {
 export type SubprocessName = keyof SubprocessMethods;
 
 /** Methods that every subprocess has. */
-export interface CommonMethods {
+export interface CommonSubprocessMethods {
   readonly ping: () => void;
   readonly setLinkState: (state: LinkState) => Promise<void>;
   /** Returns the lines that the components printed during startup. */
-  readonly lines: () => readonly Parameters<Environment["print"]>[];
+  readonly lines: () => readonly Parameters<ComponentEnvironment["print"]>[];
   readonly status: () => Promise<readonly ComponentStatus[]>;
   /**
    * Stops the components and exits, so the call never returns. A subprocess that serves ports returns instead, and
@@ -89,7 +89,7 @@ export interface KubeletMethods {
 export interface KubeletSetup {
   readonly role: "server" | "worker";
   readonly isOnlyServer: boolean;
-  readonly addresses: Addresses;
+  readonly addresses: NodeAddressPlan;
   /**
    * A kubelet may read only its own Node. Routes and NetworkPolicies need all Nodes, so they use the `proxy` identity.
    */

@@ -1,5 +1,5 @@
 /** Releases memory that a process no longer needs. None of these timers keeps the process alive. */
-import { collectGarbageWhenIdle, meterBusyShare } from "#lib/base/io.ts";
+import { collectGarbageWhenIdle, createCpuUsageMeter } from "#lib/base/io.ts";
 import { unmapUnusedCode } from "#lib/linux/io.ts";
 import { expireCaches, expiryIntervalMs } from "#lib/cache/index.ts";
 
@@ -27,7 +27,7 @@ function dropCompiledCode(): void {
 
 /** Calls `release` after the first window in which the process is idle. */
 function onceIdleFor(windowMs: number, release: () => void): void {
-  const busyShare = meterBusyShare();
+  const busyShare = createCpuUsageMeter();
   let looks = 0;
   const timer = setInterval(() => {
     const isBusy = busyShare() > idleShare;

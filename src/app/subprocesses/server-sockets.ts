@@ -11,10 +11,10 @@ import { join } from "node:path";
 import { joinHostPort, type Logger } from "#lib/base/index.ts";
 import { signals } from "#lib/linux/index.ts";
 import {
-  copyFiles,
+  duplicateProcessFds,
   identifyProcess,
-  isAlive,
-  openProcess,
+  isProcessAlive,
+  openPidfd,
   openServerSocket,
   type ProcessIdentity,
   signalProcess,
@@ -22,7 +22,7 @@ import {
 } from "#lib/linux/io.ts";
 import type { DataPaths } from "../config/data-directory/paths.ts";
 import {
-  type DetachedName,
+  type DetachedSubprocessName,
   readSocketsFile,
   type SocketsFile,
   socketsFileOf,
@@ -41,22 +41,22 @@ export class ServerSockets {
   #earlier: readonly ProcessIdentity[];
   #present: ProcessIdentity | undefined;
 
-  constructor(paths: DataPaths, name: DetachedName, log: Logger) {
+  constructor(paths: DataPaths, name: DetachedSubprocessName, log: Logger) {
     this.#path = socketsFileOf(paths, name);
     this.#log = log;
     const { processes, inodes } = readSocketsFile(this.#path);
-    this.#earlier = processes.filter(isAlive);
+    this.#earlier = processes.filter(isProcessAlive);
     for (const each of this.#earlier.toReversed()) this.#copyFrom(each, inodes);
   }
 
   /** Whether an earlier subprocess is still alive and may be serving the sockets. */
   get hasPredecessor(): boolean {
-    return this.#earlier.some(isAlive);
+    return this.#earlier.some(isProcessAlive);
   }
 
   /** Registers a new subprocess as the current one. */
   lendTo(pid: number): void {
-    const living = [...this.#earlier, this.#present].filter(isAlive);
+    const living = [...this.#earlier, this.#present].filter(isProcessAlive);
     for (const each of living.splice(0, Math.max(0, living.length + 1 - processesMax))) signalProcess(each);
     this.#earlier = living;
     this.#present = identifyProcess(pid);
@@ -103,7 +103,7 @@ export class ServerSockets {
     const wanted = new Map(
       Object.entries(inodes).flatMap(([key, inode]) => (this.#fds.has(key) ? [] : [[`socket:[${inode}]`, key]])),
     );
-    const handle = wanted.size === 0 ? undefined : openProcess(identity);
+    const handle = wanted.size === 0 ? undefined : openPidfd(identity);
     if (handle === undefined) return;
     try {
       const folder = `/proc/${identity.pid}/fd`;
@@ -111,7 +111,7 @@ export class ServerSockets {
         const link = readLink(join(folder, number));
         const key = wanted.get(link);
         if (key === undefined) continue;
-        const { fd } = copyFiles(handle, { fd: Number(number) });
+        const { fd } = duplicateProcessFds(handle, { fd: Number(number) });
         if (fstatSync(fd).ino === inodes[key]) this.#fds.set(key, fd);
         else closeSync(fd);
         if (wanted.delete(link) && wanted.size === 0) break;

@@ -3,14 +3,14 @@
  * their crashes and load cannot stall the rest of the agent (decision 0045).
  */
 import { closeSync } from "node:fs";
-import { type Clock, repeat, within } from "#lib/base/index.ts";
-import { sendFile, socketPair } from "#lib/linux/io.ts";
-import { Channel } from "#lib/rpc/index.ts";
-import { usualDriverDirectory } from "#node/kubelet/layout/index.ts";
+import { type Clock, repeat, raceTimeout } from "#lib/base/index.ts";
+import { sendFd, socketPair } from "#lib/linux/io.ts";
+import { RpcChannel } from "#lib/rpc/index.ts";
+import { standardKubeletDirectory } from "#node/kubelet/layout/index.ts";
 import type { OfflineModeMethods } from "#node/offline-mode/index.ts";
 import { agentCommand } from "../config/agent-command.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { type AgentMethods, type CommonMethods, loadedMessage, type SubprocessName } from "./protocol.ts";
+import { type AgentMethods, type CommonSubprocessMethods, loadedMessage, type SubprocessName } from "./protocol.ts";
 import type { ServerSockets } from "./server-sockets.ts";
 
 const pingMs = 5_000;
@@ -39,13 +39,13 @@ export interface SubprocessOptions {
 
 type SocketMethods = Pick<AgentMethods, "openSocket" | "closeSocket" | "completeHandover">;
 
-/** `Methods` are the subprocess's methods in addition to `CommonMethods`. */
+/** `Methods` are the subprocess's methods in addition to `CommonSubprocessMethods`. */
 export class Subprocess<Methods> {
   /** Resolves when the process exits, to a description with the signal name or exit code. */
   readonly ended: Promise<string>;
   readonly #process: Bun.Subprocess<"ignore", "inherit", "inherit">;
   readonly #clock: Clock;
-  readonly #channel: Channel<Record<string, (...parameters: unknown[]) => unknown>>;
+  readonly #channel: RpcChannel<Record<string, (...parameters: unknown[]) => unknown>>;
   readonly #isDetached: boolean;
   /** Stops the pings and rejects pending calls. */
   readonly #letGo: (why: string) => void;
@@ -65,20 +65,20 @@ export class Subprocess<Methods> {
     const ends = sockets ? [...socketPair()] : [];
     const usual: SocketMethods | undefined = sockets && {
       openSocket(address) {
-        sendFile(ends[0]!, sockets.open(address));
+        sendFd(ends[0]!, sockets.open(address));
         return sockets.hasPredecessor;
       },
       closeSocket: (address) => sockets.close(address),
       completeHandover: () => sockets.completeHandover(),
     };
-    this.#channel = new Channel({
+    this.#channel = new RpcChannel({
       post: (message) => this.#send(message),
       functions: { ...offlineMode, ...usual, ...(usual && methods?.(usual)), ...exclusiveMethods },
     });
     this.#process = Bun.spawn([...agentCommand(), "part", name], {
       // Installers such as Longhorn's look for a process named kubelet. If that process has no --root-dir, they assume
       // the default kubelet directory.
-      ...(name === "kubelet" && config.driverDir === usualDriverDirectory && { argv0: "agent/kubelet" }),
+      ...(name === "kubelet" && config.driverDir === standardKubeletDirectory && { argv0: "agent/kubelet" }),
       stdio: ["ignore", "inherit", "inherit", ...ends.slice(1)],
       ...(environment && { env: environment }),
       // Use a separate process group. When an upgrade's test run (probation) ends, the agent's whole process group is
@@ -123,7 +123,7 @@ export class Subprocess<Methods> {
 
   /** Rejects if the method throws, or if the process exits before responding. */
   readonly call = ((method: string, ...parameters: unknown[]) => this.#call(method, ...parameters)) as Call<Methods> &
-    Call<CommonMethods>;
+    Call<CommonSubprocessMethods>;
 
   /** Asks the process to stop its components, and kills it if that takes too long. Idempotent, and never rejects. */
   stop(): Promise<void> {
@@ -144,7 +144,7 @@ export class Subprocess<Methods> {
       () => true,
       () => false,
     );
-    if ((await within(this.#clock, stopMsMax, { result: hasAnswered, late: false })) && this.#isDetached) {
+    if ((await raceTimeout(this.#clock, stopMsMax, { result: hasAnswered, late: false })) && this.#isDetached) {
       this.#isReleased = true;
       this.#letGo("the process has been stopped");
       this.#process.disconnect();

@@ -1,10 +1,15 @@
 /** A worker's components reach the API through the node's own API port, each with its own client certificate. */
-import { readWorkerPair } from "#cluster/certificates/index.ts";
+import { readWorkerKeyPair } from "#cluster/certificates/index.ts";
 import type { PkiDirectory } from "#lib/pki/index.ts";
 import { nodeAccess, type NodeAccess, nodeClient, nodeIdentity } from "../common/node.ts";
-import { defineHostComponent, finished, started, type Started } from "../components/component.ts";
+import {
+  defineHostComponent,
+  completedOneShot,
+  startedComponent,
+  type StartedComponent,
+} from "../components/component.ts";
 import { formatKubeconfig, writeKubeconfig } from "../config/data-directory/kubeconfig.ts";
-import { localServer } from "../config/network/addresses.ts";
+import { localApiServerUrl } from "../config/network/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { type ApiAccess, connectToApi, type NodeCredentials } from "../subprocesses/api-access.host.ts";
 import { certificates } from "./certificates.host.ts";
@@ -15,7 +20,7 @@ export const clientOfWorker = defineHostComponent({
   needs: { certificates },
   provides: nodeClient,
   start: ({ config, certificates }) =>
-    started(connectToApi(accessAs("kubelet", config, certificates.folder), "kubelet")),
+    startedComponent(connectToApi(accessAs("kubelet", config, certificates.folder), "kubelet")),
 });
 
 export const workerAccess = defineHostComponent({
@@ -23,22 +28,22 @@ export const workerAccess = defineHostComponent({
   runsIn: "agent",
   needs: { certificates },
   provides: nodeAccess,
-  start({ config, certificates }): Started<NodeAccess> {
+  start({ config, certificates }): StartedComponent<NodeAccess> {
     const { folder } = certificates;
     const ca = folder.read("ca.crt");
-    const client = readWorkerPair(folder, "kubelet");
+    const client = readWorkerKeyPair(folder, "kubelet");
     const credentials = {
       kubelet: accessAs("kubelet", config, folder),
       proxy: accessAs("proxy", config, folder),
       dns: accessAs("dns", config, folder),
     };
     const kubeletTls = {
-      ...readWorkerPair(folder, "kubelet-server"),
+      ...readWorkerKeyPair(folder, "kubelet-server"),
       client,
       apiServerCa: folder.read("kubelet-client-ca.crt"),
       clientCa: ca,
     };
-    return started({
+    return startedComponent({
       credentials,
       proxyClient: () => connectToApi(credentials.proxy, "agent"),
       proxyTransport: async () => (await import("./http2-transport.ts")).createHttp2Transport(credentials.proxy),
@@ -59,14 +64,14 @@ export const nodeFiles = defineHostComponent({
   start({ config, paths, identity, certificates: { folder } }) {
     identity.save();
     const kubeconfig = formatKubeconfig({
-      server: localServer(config),
+      server: localApiServerUrl(config),
       ca: folder.read("ca.crt"),
-      client: readWorkerPair(folder, "kubelet"),
+      client: readWorkerKeyPair(folder, "kubelet"),
       user: `system:node:${config.nodeName}`,
       context: "kubun",
     });
     writeKubeconfig(paths.kubeletKubeconfig, kubeconfig);
-    return finished;
+    return completedOneShot;
   },
 });
 
@@ -75,6 +80,13 @@ function accessAs(
   config: NodeConfig,
   folder: PkiDirectory,
 ): Extract<ApiAccess, { type: "https" }> {
-  const { certificate: cert, key } = readWorkerPair(folder, name);
-  return { type: "https", server: localServer(config), serverName: "kubernetes", ca: folder.read("ca.crt"), cert, key };
+  const { certificate: cert, key } = readWorkerKeyPair(folder, name);
+  return {
+    type: "https",
+    server: localApiServerUrl(config),
+    serverName: "kubernetes",
+    ca: folder.read("ca.crt"),
+    cert,
+    key,
+  };
 }

@@ -1,12 +1,12 @@
 import { renewWorkerCertificates } from "#cluster/certificates/index.ts";
-import { createDeparture } from "#cluster/membership/index.ts";
+import { createLeaveClient } from "#cluster/membership/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
-import { errorMessage, within, type World } from "#lib/base/index.ts";
-import { commonAdministration } from "../common/admin-socket.ts";
+import { errorMessage, raceTimeout, type World } from "#lib/base/index.ts";
+import { commonAdminHandlers } from "../common/admin-socket.ts";
 import { kubeletProcess } from "../common/kubelet.host.ts";
 import { adminSocketServer, endNode, nodeClient, nodeIdentity } from "../common/node.ts";
 import { subprocesses } from "../common/subprocesses.host.ts";
-import { defineHostComponent, stoppedBy, whileRunning } from "../components/component.ts";
+import { defineHostComponent, startedWithCleanup, whileRunning } from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
 import { certificates } from "./certificates.host.ts";
 import { serverList } from "./server-list.host.ts";
@@ -33,7 +33,7 @@ export const adminSocket = defineHostComponent({
       return list;
     };
     const withdraw = socket.offer({
-      ...commonAdministration({ config, runner, subprocesses, kubelet }),
+      ...commonAdminHandlers({ config, runner, subprocesses, kubelet }),
       checkConnection: () => checkConnection(world, client, config.nodeName),
       async rotateCertificates() {
         const outcome = await renewWorkerCertificates(certificates, { isForced: true });
@@ -42,7 +42,7 @@ export const adminSocket = defineHostComponent({
       },
       offerServers: async (servers) => startedList().offer(servers),
       useServers: async (servers) => startedList().use(servers),
-      departure: createDeparture({
+      departure: createLeaveClient({
         client,
         beforeRemoval: kubelet.stop,
         onRemoved() {
@@ -51,7 +51,7 @@ export const adminSocket = defineHostComponent({
         },
       }),
     });
-    return stoppedBy(withdraw);
+    return startedWithCleanup(withdraw);
   },
 });
 
@@ -66,5 +66,8 @@ function checkConnection({ clock }: World, client: Client, nodeName: string): Pr
     ([node, { items: pods }]) => ({ node, pods }),
     (error: unknown) => ({ problem: errorMessage(error) }),
   );
-  return within(clock, answerWithinMs, { result, late: { problem: `no response within ${answerWithinMs / 1000} s` } });
+  return raceTimeout(clock, answerWithinMs, {
+    result,
+    late: { problem: `no response within ${answerWithinMs / 1000} s` },
+  });
 }

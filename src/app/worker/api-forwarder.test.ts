@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { serverOnlyName } from "#cluster/reverse-tunnel/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { paceOf } from "../config/network/pace.ts";
+import { connectionTimingsOf } from "../config/network/pace.ts";
 import { ApiForwarder } from "./api-forwarder.ts";
 
 function startServer(name: string) {
@@ -28,7 +28,7 @@ test("a worker switches away from a server that accepts connections but is not r
     port,
     servers: [a, b],
     isReady,
-    pace: paceOf({ isRemote: false }),
+    pace: connectionTimingsOf({ isRemote: false }),
   });
   await using _closing = { [Symbol.asyncDispose]: () => forwarder.close() };
   const inUse = async () => (await fetch(`http://127.0.0.1:${port}/`, { proxy: false, keepalive: false })).text();
@@ -53,7 +53,7 @@ test("a worker's API forwarder never forwards to itself, or for a client that is
     world: createFakeWorld(),
     hostname: "127.0.0.1",
     port: twin.port,
-    pace: paceOf({ isRemote: false }),
+    pace: connectionTimingsOf({ isRemote: false }),
   };
   const forwarder = await ApiForwarder.open({ ...options, servers: [twin] });
   await using _closing = { [Symbol.asyncDispose]: () => forwarder.close() };

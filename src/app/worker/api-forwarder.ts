@@ -5,12 +5,12 @@
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { serverOnlyName, type TunnelClient } from "#cluster/reverse-tunnel/index.ts";
-import { anyAddress, type Cancel, familyOf, repeat, type World } from "#lib/base/index.ts";
+import { anyAddress, type Cancel, ipFamilyOf, repeat, type World } from "#lib/base/index.ts";
 import type { LimitedConnection } from "#lib/http/index.ts";
 import { createClientLimits } from "#lib/http/io.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
-import { askReadyz } from "../checks/ask-readyz.ts";
-import type { Pace } from "../config/network/pace.ts";
+import { probeReadyz } from "../checks/ask-readyz.ts";
+import type { ConnectionTimings } from "../config/network/pace.ts";
 import { addressesOfMachine } from "../config/network/preferred-addresses.host.ts";
 
 export interface ApiForwarderOptions {
@@ -18,7 +18,7 @@ export interface ApiForwarderOptions {
   readonly hostname: string;
   readonly port: number;
   readonly servers: readonly ServerAddress[];
-  readonly pace: Pace;
+  readonly pace: ConnectionTimings;
   /** Defaults to checking `/readyz`. */
   readonly isReady?: (server: ServerAddress) => Promise<boolean>;
 }
@@ -130,7 +130,7 @@ export class ApiForwarder {
   /** A server at another site may advertise this very address and port, which would create a forwarding loop. */
   #withoutItself(servers: readonly ServerAddress[]): readonly ServerAddress[] {
     const { hostname, port } = this.#options;
-    const own = hostname === anyAddress[familyOf(hostname)] ? addressesOfMachine() : [hostname];
+    const own = hostname === anyAddress[ipFamilyOf(hostname)] ? addressesOfMachine() : [hostname];
     return servers.filter((server) => server.port !== port || !own.includes(server.address));
   }
 
@@ -185,7 +185,7 @@ export class ApiForwarder {
 }
 
 /** A server that rejects anonymous requests counts as ready. */
-const answersReadyz = async (server: ServerAddress): Promise<boolean> => ((await askReadyz(server)) ?? 500) < 500;
+const answersReadyz = async (server: ServerAddress): Promise<boolean> => ((await probeReadyz(server)) ?? 500) < 500;
 
 function toUpstream(server: ServerAddress): Upstream {
   return { server, failures: 0, sockets: new Map() };

@@ -1,8 +1,8 @@
 /** Runs `ApiForwarder` on a worker's API port. */
 import { nodeIdentity, podNetwork } from "../common/node.ts";
-import { defineHostComponent, started } from "../components/component.ts";
-import { chooseAddresses, listenAddresses, localServer } from "../config/network/addresses.ts";
-import { paceOf } from "../config/network/pace.ts";
+import { defineHostComponent, startedComponent } from "../components/component.ts";
+import { chooseAddresses, listenAddresses, localApiServerUrl } from "../config/network/addresses.ts";
+import { connectionTimingsOf } from "../config/network/pace.ts";
 import { ApiForwarder } from "./api-forwarder.ts";
 
 /** Listens on a machine address, because the pod network does not exist yet. */
@@ -19,9 +19,15 @@ export const apiPort = defineHostComponent({
     if (config.apiAddress !== undefined)
       world.log.warn("--api-address has no effect while this node is a worker; set it on a server");
     const hostname = listenAddresses(config, chooseAddresses(config))[0]!;
-    const forwarder = await ApiForwarder.open({ world, hostname, port: config.apiPort, servers, pace: paceOf(config) });
-    print("API server", `${localServer(config)}, forwarded to ${servers.length} servers`);
-    return started(forwarder, () => forwarder.close());
+    const forwarder = await ApiForwarder.open({
+      world,
+      hostname,
+      port: config.apiPort,
+      servers,
+      pace: connectionTimingsOf(config),
+    });
+    print("API server", `${localApiServerUrl(config)}, forwarded to ${servers.length} servers`);
+    return startedComponent(forwarder, () => forwarder.close());
   },
 });
 
@@ -40,11 +46,11 @@ export const apiPortForPods = defineHostComponent({
         hostname,
         port: config.apiPort,
         servers,
-        pace: paceOf(config),
+        pace: connectionTimingsOf(config),
       });
       stack.defer(() => forwarder.close());
       forwarders.push(forwarder);
     }
-    return started(forwarders, stack.move());
+    return startedComponent(forwarders, stack.move());
   },
 });

@@ -1,16 +1,16 @@
 /** A worker's certificates. Its components read them only once, so the node restarts after each renewal. */
 import {
   certificateSource,
-  keepWorkerCertificates,
+  startCertificateRenewal,
   renewWorkerCertificates,
   type WorkerCertificates,
 } from "#cluster/certificates/index.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
 import { endNode, nodeClient } from "../common/node.ts";
 import { offlineMode } from "../common/offline-mode.host.ts";
-import { defineHostComponent, started, stoppedBy } from "../components/component.ts";
-import { localServer } from "../config/network/addresses.ts";
-import { paceOf } from "../config/network/pace.ts";
+import { defineHostComponent, startedComponent, startedWithCleanup } from "../components/component.ts";
+import { localApiServerUrl } from "../config/network/addresses.ts";
+import { connectionTimingsOf } from "../config/network/pace.ts";
 import { apiPort } from "./api-port.host.ts";
 
 /** Renews certificates that expired while the node was off. */
@@ -23,7 +23,7 @@ export const certificates = defineHostComponent({
       world,
       nodeName: config.nodeName,
       folder: openPkiDirectory(paths.pki),
-      source: certificateSource(localServer(config)),
+      source: certificateSource(localApiServerUrl(config)),
     };
     // The real check for a reachable server needs these certificates. Until they are available, use a check that always
     // fails, so that the wait counts toward entering offline mode.
@@ -35,7 +35,7 @@ export const certificates = defineHostComponent({
     const renewal = renewWorkerCertificates(worker);
     const isLate = await Promise.race([renewal.then(() => false), offlineMode.canStart("kubelet").then(() => true)]);
     if (isLate) void renewal.then((outcome) => outcome === true && endNode("renewed"));
-    return started({ ...worker, failedRenewals: 0 });
+    return startedComponent({ ...worker, failedRenewals: 0 });
   },
 });
 
@@ -44,10 +44,10 @@ export const certificateRenewal = defineHostComponent({
   runsIn: "agent",
   needs: { certificates, client: nodeClient, endNode },
   start: ({ config, certificates, client, endNode }) =>
-    stoppedBy(
-      keepWorkerCertificates(certificates, {
+    startedWithCleanup(
+      startCertificateRenewal(certificates, {
         client,
-        periodMs: paceOf(config).certificatesMs,
+        periodMs: connectionTimingsOf(config).certificatesMs,
         onRenewed: () => endNode("renewed"),
       }),
     ),

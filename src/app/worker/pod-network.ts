@@ -2,7 +2,7 @@ import { nodeClient, nodeIdentity, podNetwork } from "../common/node.ts";
 import { preparePodNetwork } from "../common/pod-network.host.ts";
 import { findPodCidr } from "../common/pod-cidr.ts";
 import { subprocesses } from "../common/subprocesses.host.ts";
-import { defineComponent, started } from "../components/component.ts";
+import { defineComponent, startedComponent } from "../components/component.ts";
 
 export const workerPodNetwork = defineComponent({
   name: "pod-cidr",
@@ -11,6 +11,6 @@ export const workerPodNetwork = defineComponent({
   provides: podNetwork,
   async start({ world, config, identity, subprocesses, client, preparePodNetwork }, lifecycle) {
     const podCidr = identity.podCidr ?? (await findPodCidr({ world, config, client }, lifecycle));
-    return started(await preparePodNetwork(podCidr, { config, identity, subprocesses }));
+    return startedComponent(await preparePodNetwork(podCidr, { config, identity, subprocesses }));
   },
 });

@@ -3,21 +3,21 @@
  * upgrades and credential rotations.
  */
 import { join } from "node:path";
-import { LastingFailure } from "#api/problems/index.ts";
-import { followAsWorker } from "#cluster/credential-rotation/index.ts";
-import { answerServerOffer, ServerListFollower } from "#cluster/membership/index.ts";
+import { FailureTracker } from "#api/problems/index.ts";
+import { rotateWorkerCredentials } from "#cluster/credential-rotation/index.ts";
+import { handleServerOffer, ServerListFollower } from "#cluster/membership/index.ts";
 import { locateServer } from "#cluster/reverse-tunnel/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
-import { keepReachedAddresses, type ServerAddress } from "#store/cluster/index.ts";
+import { mergeServerAddresses, type ServerAddress } from "#store/cluster/index.ts";
 import { createKubeletRenewal } from "../common/kubelet.host.ts";
-import { askAsNode } from "../common/membership.ts";
+import { fetchNodeMembership } from "../common/membership.ts";
 import { endNode, nodeClient, nodeIdentity } from "../common/node.ts";
 import { reverseTunnels } from "../common/reverse-tunnels.host.ts";
 import { subprocesses } from "../common/subprocesses.host.ts";
 import { upgradeAgent } from "../common/upgrade-agent.host.ts";
-import { defineHostComponent, started, whileRunning } from "../components/component.ts";
-import { paceOf } from "../config/network/pace.ts";
+import { defineHostComponent, startedComponent, whileRunning } from "../components/component.ts";
+import { connectionTimingsOf } from "../config/network/pace.ts";
 import { apiPort, apiPortForPods } from "./api-port.host.ts";
 
 export const serverList = defineHostComponent({
@@ -48,9 +48,9 @@ export const serverList = defineHostComponent({
     const use = (servers: readonly ServerAddress[], clusterId = identity.cluster.clusterId): void =>
       identity.changeCluster({ servers, clusterId });
     const asReached = (listed: readonly ServerAddress[]) =>
-      keepReachedAddresses({ known: identity.cluster.servers, listed });
+      mergeServerAddresses({ known: identity.cluster.servers, listed });
     const isWorking = (peer: ServerAddress): Promise<boolean> =>
-      askAsNode({ nodeName: config.nodeName, cluster: identity.cluster }, paths, { peer }).then(
+      fetchNodeMembership({ nodeName: config.nodeName, cluster: identity.cluster }, paths, { peer }).then(
         ({ type }) => type === "member",
         () => false,
       );
@@ -61,7 +61,7 @@ export const serverList = defineHostComponent({
         entry: identity.cluster.entry,
       };
       const offered = await Promise.all(listed.map((server) => locateServer(server, options)));
-      const answer = await answerServerOffer({ offered, present: identity.cluster.servers, isWorking });
+      const answer = await handleServerOffer({ offered, present: identity.cluster.servers, isWorking });
       if (answer === "taken")
         world.log.warn("ignoring a restored cluster's servers because this node's current servers are still working");
       else use(offered);
@@ -70,18 +70,18 @@ export const serverList = defineHostComponent({
     const { clock, log } = world;
     const kubelet = createKubeletRenewal(config, subprocesses);
     const worker = { log, client, kubelet, nodeName: config.nodeName, folder: openPkiDirectory(paths.pki) };
-    const rotationFailure = new LastingFailure(clock, "follow the credential rotation");
+    const rotationFailure = new FailureTracker(clock, "follow the credential rotation");
     let following: Promise<void> | undefined;
     const follower = new ServerListFollower({
       world,
       client,
       nodeName: config.nodeName,
-      periodMs: paceOf(config).listMs,
+      periodMs: connectionTimingsOf(config).listMs,
       onServers: (listed, clusterId) => use(asReached(listed), clusterId),
       onUpgrade: () => upgrades.current()?.start(),
       onRotationNotice(notice) {
         following ??= rotationFailure
-          .track(followAsWorker(worker, notice))
+          .track(rotateWorkerCredentials(worker, notice))
           .catch((error: unknown) => log.warn("failed to follow the credential rotation, will retry", { error }))
           .finally(() => (following = undefined));
       },
@@ -92,7 +92,7 @@ export const serverList = defineHostComponent({
       },
     });
     stack.defer(() => follower.stop());
-    return started({ follower, offer, use, rotationFailure }, stack);
+    return startedComponent({ follower, offer, use, rotationFailure }, stack);
   },
   health: ({ follower, rotationFailure }) => follower.problem ?? rotationFailure.problem,
 });

@@ -3,7 +3,7 @@ import { objectPath, resourceReferences } from "#api/client/index.ts";
 import { ApiError } from "#api/index.ts";
 import { nodeClient } from "../common/node.ts";
 import { offlineMode } from "../common/offline-mode.host.ts";
-import { defineComponent, finished } from "../components/component.ts";
+import { defineComponent, completedOneShot } from "../components/component.ts";
 
 const answerWithinMs = 15_000;
 
@@ -23,6 +23,6 @@ export const serverProbe = defineComponent({
         return error.code === 401 ? "refused" : "connected";
       }
     });
-    return finished;
+    return completedOneShot;
   },
 });

@@ -27,9 +27,9 @@ const collator = new Intl.Collator("en", { numeric: true });
 export function compareFields(a: unknown, b: unknown): number {
   if (a === undefined || b === undefined) return Number(a !== undefined) - Number(b !== undefined);
   if (isNumeric(a) && isNumeric(b)) return compareNumbers(a, b);
-  return collator.compare(textOf(a), textOf(b));
+  return collator.compare(stringifyFieldValue(a), stringifyFieldValue(b));
 }
 
-export function textOf(value: unknown): string {
+export function stringifyFieldValue(value: unknown): string {
   return typeof value === "object" ? JSON.stringify(value) : String(value);
 }

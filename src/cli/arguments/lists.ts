@@ -7,7 +7,7 @@ export function parseList(values: readonly string[]): string[] {
 }
 
 /** Splits `NAME=VALUE` at the first `=`. */
-export function parsePair(flag: string, text: string): readonly [name: string, value: string] {
+export function parseKeyValueFlag(flag: string, text: string): readonly [name: string, value: string] {
   const [, name, value] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
   if (name === undefined) throw new UsageError(`${flag} takes NAME=VALUE, not ${JSON.stringify(text)}`);
   return [name, value!];
@@ -15,5 +15,5 @@ export function parsePair(flag: string, text: string): readonly [name: string, v
 
 /** Parses labels such as `app=web,tier=front`. */
 export function parseLabels(flag: string, text: string): Record<string, string> {
-  return Object.fromEntries(parseList([text]).map((pair) => parsePair(flag, pair)));
+  return Object.fromEntries(parseList([text]).map((pair) => parseKeyValueFlag(flag, pair)));
 }

@@ -6,21 +6,21 @@ import type { LabelSelector } from "#api/types/meta.v1.ts";
 import type { Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";
-import { namedObject, parseTargets } from "./targets.ts";
+import { targetObjectName, parseResourceTargets } from "./targets.ts";
 
 /**
  * Resolves an argument to one pod. For a workload with several, it picks the first running pod and prints its name to
  * standard error.
  */
-export async function podOf(io: Io, session: Session, word: string | undefined): Promise<Pod> {
+export async function resolveTargetPod(io: Io, session: Session, word: string | undefined): Promise<Pod> {
   if (!word) throw new UsageError("specify a pod, or an object with pods such as deployment/web");
-  const [target, ...more] = await parseTargets(session, word.includes("/") ? [word] : ["pod", word]);
+  const [target, ...more] = await parseResourceTargets(session, word.includes("/") ? [word] : ["pod", word]);
   if (!target?.name || more.length > 0) {
     throw new UsageError(
       `${JSON.stringify(word)} is not one object; specify one pod, or one object such as deployment/web`,
     );
   }
-  const name = namedObject(session, { ...target, name: target.name });
+  const name = targetObjectName(session, { ...target, name: target.name });
   if (target.resource.plural === "pods") return session.client.get(resourceReferences.pods, name);
   const selector = selectorOf(await session.client.get(target.resource, name));
   if (selector === undefined) {
@@ -28,14 +28,14 @@ export async function podOf(io: Io, session: Session, word: string | undefined):
       `a ${target.resource.singular} has no pods; specify a pod, or an object such as deployment/web`,
     );
   }
-  const pods = await podsBy(session, selector);
+  const pods = await listPodsBySelector(session, selector);
   const pod = pods.find((each) => podSummary(each).status === "Running") ?? pods[0];
   if (!pod) throw new UsageError(`${word} has no pods; "agent describe ${word}" shows the reason`);
   if (pods.length > 1) io.error(`Found ${pods.length} pods, using pod/${pod.metadata.name}\n`);
   return pod;
 }
 
-export async function podsBy(session: Session, labelSelector: string): Promise<readonly Pod[]> {
+export async function listPodsBySelector(session: Session, labelSelector: string): Promise<readonly Pod[]> {
   const { namespace } = session;
   return (await session.client.list(resourceReferences.pods, { namespace, labelSelector })).items;
 }

@@ -5,8 +5,8 @@
 import { createPublicKey, type KeyObject, verify } from "node:crypto";
 import { UsageError } from "../errors.ts";
 
-export const sumsName = "SHA256SUMS";
-export const signatureName = `${sumsName}.sig`;
+export const checksumsFileName = "SHA256SUMS";
+export const signatureFileName = `${checksumsFileName}.sig`;
 
 /** All Ed25519 keys begin with the same twelve bytes of DER (RFC 8410 §4). scripts/install.sh has the same pattern. */
 const publicKeyPattern = /^MCowBQYDK2VwAyEA[A-Za-z0-9+/]{43}=$/;

@@ -8,7 +8,7 @@ import type { Binary } from "#cluster/upgrade/index.ts";
 import { architectureOfFile, sha256OfFile } from "#cluster/upgrade/io.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
-import { isSignedBy, signatureName, sumsName } from "./release-signature.ts";
+import { isSignedBy, signatureFileName, checksumsFileName } from "./release-signature.ts";
 
 export interface ReleaseOptions {
   /** Expected checksum of the binary, or of SHA256SUMS. */
@@ -47,7 +47,7 @@ export async function readRelease(release: string, options: ReleaseOptions): Pro
   const sha256 = options.sha256?.toLowerCase();
   if (!isUrl(release) && !existsSync(release)) throw new UsageError(`${release} does not exist`);
   const base = release.replace(/\/(SHA256SUMS)?$/, "");
-  const sums = base.includes("?") ? undefined : await readSmallFile(`${base}/${sumsName}`, options);
+  const sums = base.includes("?") ? undefined : await readSmallFile(`${base}/${checksumsFileName}`, options);
   if (sums === undefined) return { binaries: [await takeSingle(release, sha256, options)] };
   const signedBy = await checkSums(base, sums, { ...options, sha256 });
   const binaries: LocalBinary[] = [];
@@ -56,7 +56,9 @@ export async function readRelease(release: string, options: ReleaseOptions): Pro
     if (architectures?.has(architecture) !== false) binaries.push(await take(`${base}/${name}`, sum, options));
   }
   if (binaries.length > 0) return { binaries, signedBy };
-  throw new UsageError(`${base}/${sumsName} lists no agent-linux-${[...(architectures ?? ["amd64"])].join(" or -")}`);
+  throw new UsageError(
+    `${base}/${checksumsFileName} lists no agent-linux-${[...(architectures ?? ["amd64"])].join(" or -")}`,
+  );
 }
 
 /**
@@ -65,15 +67,17 @@ export async function readRelease(release: string, options: ReleaseOptions): Pro
  */
 async function checkSums(base: string, sums: Buffer, options: ReleaseOptions): Promise<string | undefined> {
   const { sha256, publicKey = sha256 === undefined ? options.ownKey : undefined } = options;
-  checkSum(`${base}/${sumsName}`, { found: Bun.SHA256.hash(sums, "hex"), expected: sha256 });
-  const remedy = `pass its key with --public-key, or the checksum of ${sumsName} with --sha256`;
+  checkSum(`${base}/${checksumsFileName}`, { found: Bun.SHA256.hash(sums, "hex"), expected: sha256 });
+  const remedy = `pass its key with --public-key, or the checksum of ${checksumsFileName} with --sha256`;
   if (publicKey === undefined) {
     if (sha256 !== undefined || !isUrl(base)) return undefined;
     throw new UsageError(`this binary knows no key that could verify the download; ${remedy}`);
   }
-  const signature = await readSmallFile(`${base}/${signatureName}`, options);
+  const signature = await readSmallFile(`${base}/${signatureFileName}`, options);
   if (signature === undefined)
-    throw new UsageError(`${base} is not signed. If you have built it, pass the checksum of ${sumsName} with --sha256`);
+    throw new UsageError(
+      `${base} is not signed. If you have built it, pass the checksum of ${checksumsFileName} with --sha256`,
+    );
   if (isSignedBy(publicKey, { sums, signature })) return publicKey;
   throw new UsageError(`${base} is not signed by the key ${publicKey}; it may be forged. If you trust it, ${remedy}`);
 }
@@ -88,11 +92,11 @@ async function readSmallFile(source: string, options: ReleaseOptions): Promise<B
 /** Fetches a single binary, which has no signature. */
 function takeSingle(source: string, sha256: string | undefined, options: ReleaseOptions): Promise<LocalBinary> {
   if (!isUrl(source) && statSync(source).isDirectory())
-    throw new UsageError(`${source} is not a release: it has no ${sumsName}`);
+    throw new UsageError(`${source} is not a release: it has no ${checksumsFileName}`);
   if (options.publicKey !== undefined)
-    throw new UsageError(`${source}/${sumsName} was not found; --public-key needs a release directory`);
+    throw new UsageError(`${source}/${checksumsFileName} was not found; --public-key needs a release directory`);
   if (sha256 === undefined && isUrl(source))
-    throw new UsageError(`${source}/${sumsName} was not found; pass --sha256 with the checksum of the binary`);
+    throw new UsageError(`${source}/${checksumsFileName} was not found; pass --sha256 with the checksum of the binary`);
   return take(source, sha256, options);
 }
 

@@ -2,11 +2,11 @@ import { describe, expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { DiscoveredResource } from "#api/client/index.ts";
-import { createCatalogue } from "../connection/discovery.ts";
+import { createRestMapper } from "../connection/discovery.ts";
 import type { Session } from "../connection/session.ts";
 import { bufferIo } from "../terminal/test-io.ts";
 import { parseManifest, readManifests } from "./manifests.ts";
-import { chooseObjects, parseTargets, targetPath } from "./targets.ts";
+import { selectObjects, parseResourceTargets, targetApiPath } from "./targets.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 
 const base = { version: "v1", shortNames: [], categories: ["all"], verbs: ["get", "list", "delete"] };
@@ -19,7 +19,7 @@ const nodes: DiscoveredResource = {
   kind: "Node",
   namespaced: false,
 };
-const catalogue = createCatalogue([pods, nodes]);
+const catalogue = createRestMapper([pods, nodes]);
 
 const session = {
   namespace: "default",
@@ -53,33 +53,34 @@ describe("objects in arguments", () => {
     ["all", [{ resource: pods }, { resource: nodes }]],
   ];
   for (const [line, expected] of cases) {
-    test(`parses ${line}`, async () => expect(await parseTargets(session, line.split(" "))).toEqual(expected as never));
+    test(`parses ${line}`, async () =>
+      expect(await parseResourceTargets(session, line.split(" "))).toEqual(expected as never));
   }
 
   for (const line of ["pod/a nodes", "pod/", "/a", "pod/a/b"]) {
     test(`${line} is rejected`, async () =>
-      await expect(parseTargets(session, line.split(" "))).rejects.toThrow("TYPE/NAME"));
+      await expect(parseResourceTargets(session, line.split(" "))).rejects.toThrow("TYPE/NAME"));
   }
 
   test("an empty argument list is rejected", async () =>
-    await expect(parseTargets(session, [])).rejects.toThrow("specify a resource type"));
+    await expect(parseResourceTargets(session, [])).rejects.toThrow("specify a resource type"));
 });
 
 test("all objects of a kind are selected only with --all or a selector", async () => {
-  await expect(chooseObjects(session, ["pods"], {})).rejects.toThrow("pod/NAME");
-  await expect(chooseObjects(session, ["pods", "a"], { all: true })).rejects.toThrow("do not use both");
-  expect(await chooseObjects(session, ["pods"], { selector: "app=web" })).toEqual([
+  await expect(selectObjects(session, ["pods"], {})).rejects.toThrow("pod/NAME");
+  await expect(selectObjects(session, ["pods", "a"], { all: true })).rejects.toThrow("do not use both");
+  expect(await selectObjects(session, ["pods"], { selector: "app=web" })).toEqual([
     { resource: pods, name: { name: "a", namespace: "x" } },
   ]);
-  expect(await chooseObjects(session, ["node/n"], {})).toEqual([{ resource: nodes, name: { name: "n" } }]);
+  expect(await selectObjects(session, ["node/n"], {})).toEqual([{ resource: nodes, name: { name: "n" } }]);
 });
 
 test("builds API paths for objects", () => {
-  expect(targetPath(session, { resource: pods }, {})).toBe("/api/v1/namespaces/default/pods");
-  expect(targetPath(session, { resource: pods }, { allNamespaces: true, selector: "a=b" })).toBe(
+  expect(targetApiPath(session, { resource: pods }, {})).toBe("/api/v1/namespaces/default/pods");
+  expect(targetApiPath(session, { resource: pods }, { allNamespaces: true, selector: "a=b" })).toBe(
     "/api/v1/pods?labelSelector=a%3Db",
   );
-  expect(targetPath(session, { resource: nodes, name: "n/x" }, { selector: "a=b" })).toBe("/api/v1/nodes/n%2Fx");
+  expect(targetApiPath(session, { resource: nodes, name: "n/x" }, { selector: "a=b" })).toBe("/api/v1/nodes/n%2Fx");
 });
 
 describe("manifests", () => {

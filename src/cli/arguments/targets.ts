@@ -6,15 +6,18 @@ import { resourceName, singularName } from "../connection/discovery.ts";
 import type { Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
 
-export interface Target {
+export interface ResourceTarget {
   readonly resource: DiscoveredResource;
   /** If absent, the target is all objects of the kind. */
   readonly name?: string;
 }
 
-export type NamedTarget = Required<Target>;
+export type NamedResourceTarget = Required<ResourceTarget>;
 
-export async function parseTargets(session: Session, words: readonly string[]): Promise<readonly Target[]> {
+export async function parseResourceTargets(
+  session: Session,
+  words: readonly string[],
+): Promise<readonly ResourceTarget[]> {
   const [first] = words;
   if (first === undefined) throw new UsageError("specify a resource type such as pods, or an object such as pod/web-1");
   const catalogue = await session.catalogue();
@@ -33,7 +36,7 @@ export async function parseTargets(session: Session, words: readonly string[]): 
   return resources.flatMap((resource) => names.map((name) => ({ resource, name })));
 }
 
-export interface Selection {
+export interface SelectorOptions {
   readonly selector?: string;
   readonly fieldSelector?: string;
   readonly all?: boolean;
@@ -42,7 +45,7 @@ export interface Selection {
   readonly at?: string;
 }
 
-export interface ChosenObject {
+export interface SelectedObject {
   readonly resource: DiscoveredResource;
   readonly name: ObjectName;
 }
@@ -50,20 +53,20 @@ export interface ChosenObject {
 /**
  * Returns the named objects, or those that match `-l` or `--all`. All objects of a kind are only selected by `--all`.
  */
-export async function chooseObjects(
+export async function selectObjects(
   session: Session,
   words: readonly string[],
-  selection: Selection,
-): Promise<readonly ChosenObject[]> {
-  const chosen: ChosenObject[] = [];
-  for (const target of await parseTargets(session, words)) {
+  selection: SelectorOptions,
+): Promise<readonly SelectedObject[]> {
+  const chosen: SelectedObject[] = [];
+  for (const target of await parseResourceTargets(session, words)) {
     if (target.name !== undefined) {
       if (selection.selector || selection.fieldSelector || selection.all) {
         throw new UsageError(
           "specify objects by name, or select them with -l, --field-selector or --all; do not use both",
         );
       }
-      chosen.push({ resource: target.resource, name: namedObject(session, { ...target, name: target.name }) });
+      chosen.push({ resource: target.resource, name: targetObjectName(session, { ...target, name: target.name }) });
       continue;
     }
     if (!selection.all && !selection.selector && !selection.fieldSelector) {
@@ -79,27 +82,27 @@ export async function chooseObjects(
   return chosen;
 }
 
-export function namedObject(session: Pick<Session, "namespace">, target: NamedTarget): ObjectName {
+export function targetObjectName(session: Pick<Session, "namespace">, target: NamedResourceTarget): ObjectName {
   return target.resource.namespaced ? { name: target.name, namespace: session.namespace } : { name: target.name };
 }
 
 /** Returns a name such as `pods/web-1`, for error messages. */
-export function displayName({ resource, name }: ChosenObject): string {
+export function pluralObjectName({ resource, name }: SelectedObject): string {
   return `${resourceName(resource)}/${name.name}`;
 }
 
 /** Returns a name such as `pod/web-1`, for standard output. */
-export function shortName({ resource, name }: ChosenObject): string {
+export function singularObjectName({ resource, name }: SelectedObject): string {
   return `${singularName(resource)}/${name.name}`;
 }
 
 /** Reads one object, or all that match. List items have their apiVersion and kind filled in. */
 export async function fetchObjects(
   session: Session,
-  target: Target,
-  selection: Selection,
+  target: ResourceTarget,
+  selection: SelectorOptions,
 ): Promise<readonly KubeObject[]> {
-  const response = await session.client.raw(targetPath(session, target, selection));
+  const response = await session.client.raw(targetApiPath(session, target, selection));
   const body = (await readJson(response)) as KubeObject & { items?: KubeObject[] };
   if (!body.items) return [body];
   const { group, version, kind } = target.resource;
@@ -107,10 +110,10 @@ export async function fetchObjects(
   return body.items.map((item) => ({ apiVersion, kind, ...item }));
 }
 
-export function targetPath(
+export function targetApiPath(
   session: Pick<Session, "namespace">,
-  target: Target,
-  selection: Selection,
+  target: ResourceTarget,
+  selection: SelectorOptions,
   parameters: Readonly<Record<string, string>> = {},
 ): string {
   const { resource, name } = target;
@@ -121,7 +124,7 @@ export function targetPath(
   const path =
     name === undefined
       ? collectionPath(resource, selection.allNamespaces ? undefined : session.namespace)
-      : objectPath(resource, namedObject(session, { resource, name }));
+      : objectPath(resource, targetObjectName(session, { resource, name }));
   return query.size === 0 ? path : `${path}?${query}`;
 }
 

@@ -6,7 +6,7 @@ import type { Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
 import type { DryRun } from "../output/format.ts";
 
-export const lastApplied = "kubectl.kubernetes.io/last-applied-configuration";
+export const lastAppliedAnnotationKey = "kubectl.kubernetes.io/last-applied-configuration";
 
 export interface ApplySettings {
   readonly dryRun?: DryRun;
@@ -20,7 +20,7 @@ interface ApplyResult {
   readonly outcome: "created" | "configured" | "unchanged" | "serverside-applied";
 }
 
-export async function applyOne(
+export async function applyManifestObject(
   session: Session,
   resource: DiscoveredResource,
   manifest: KubeObject,
@@ -58,7 +58,7 @@ export async function applyOne(
     return { object, outcome: "created" };
   }
 
-  const previous = current.metadata.annotations?.[lastApplied];
+  const previous = current.metadata.annotations?.[lastAppliedAnnotationKey];
   const original = previous ? (parseJson(previous) as KubeObject) : {};
   const { contentType, patch } = threeWayMerge({ original, modified, current }, typeOfKind(resource)?.name);
   if (Object.keys(patch).length === 0) return { object: current, outcome: "unchanged" };
@@ -73,8 +73,8 @@ export async function applyOne(
 function withLastApplied(session: Session, resource: DiscoveredResource, manifest: KubeObject): KubeObject {
   const wanted = cloneJson(manifest);
   if (resource.namespaced) wanted.metadata.namespace ??= session.namespace;
-  const { [lastApplied]: _, ...annotations } = wanted.metadata.annotations ?? {};
+  const { [lastAppliedAnnotationKey]: _, ...annotations } = wanted.metadata.annotations ?? {};
   wanted.metadata.annotations = annotations;
-  wanted.metadata.annotations = { ...annotations, [lastApplied]: `${JSON.stringify(wanted)}\n` };
+  wanted.metadata.annotations = { ...annotations, [lastAppliedAnnotationKey]: `${JSON.stringify(wanted)}\n` };
   return wanted;
 }

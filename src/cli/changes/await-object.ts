@@ -6,7 +6,7 @@ import { oneLine } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
 
-export interface Awaited<T> {
+export interface AwaitObjectOptions<T> {
   readonly activity: string;
   readonly isDone: (object: T) => boolean;
   readonly progressOf?: (object: T) => string | undefined;
@@ -23,7 +23,7 @@ export function awaitObject<T extends KubeObject>(
   client: Client,
   resource: ResourceReference<T>,
   { metadata: { name = "", uid } }: T,
-  { activity, isDone, progressOf, warningOf }: Awaited<T>,
+  { activity, isDone, progressOf, warningOf }: AwaitObjectOptions<T>,
 ): Promise<T | undefined> {
   return withProgress(io, activity, async ({ update, error: print }) => {
     let hasWarned = false;

@@ -1,10 +1,10 @@
 import { isReason } from "#api/index.ts";
-import { errorMessage, sleep, within } from "#lib/base/index.ts";
+import { errorMessage, sleep, raceTimeout } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
 
-export interface AwaitedResult<State> {
+export interface AwaitResultOptions<State> {
   readonly activity: string;
   readonly read: () => Promise<State>;
   /** Describes what is still missing, or returns undefined when the result is there. */
@@ -23,7 +23,7 @@ const pollMs = 500;
  *
  * @throws UsageError with the last known state if there is no progress for `stallMsMax`
  */
-export function awaitResult<State>(io: Io, awaited: AwaitedResult<State>): Promise<State> {
+export function awaitResult<State>(io: Io, awaited: AwaitResultOptions<State>): Promise<State> {
   const { activity, read, pendingOf, stallMsMax, advice } = awaited;
   const { clock } = io;
   return withProgress(io, activity, async ({ update }) => {
@@ -34,7 +34,7 @@ export function awaitResult<State>(io: Io, awaited: AwaitedResult<State>): Promi
         (state) => ({ state }),
         (error: unknown) => ({ error }),
       );
-      const outcome = await within(clock, stallMsMax, { result, late: { error: "no response" } });
+      const outcome = await raceTimeout(clock, stallMsMax, { result, late: { error: "no response" } });
       if ("state" in outcome) {
         const pending = pendingOf(outcome.state);
         if (pending === undefined) return outcome.state;

@@ -6,13 +6,13 @@ import { objectPath, type PatchType } from "#api/client/index.ts";
 import { applyPatch, isReason, type KubeObject, typeOfKind } from "#api/index.ts";
 import { readJson } from "#lib/base/index.ts";
 import { readManifests } from "../arguments/manifests.ts";
-import { type ChosenObject, chooseObjects, type Selection, shortName } from "../arguments/targets.ts";
+import { type SelectedObject, selectObjects, type SelectorOptions, singularObjectName } from "../arguments/targets.ts";
 import type { ConnectionOptions, Session } from "../connection/session.ts";
-import { throwCollected, UsageError } from "../errors.ts";
+import { throwIfAnyErrors, UsageError } from "../errors.ts";
 import { type DryRun, dryRunNote, formatObject, isDataFormat } from "../output/format.ts";
 import type { Io } from "../terminal/io.ts";
 
-export interface ChangeOptions extends ConnectionOptions, Selection {
+export interface ChangeOptions extends ConnectionOptions, SelectorOptions {
   readonly filename?: readonly string[];
   readonly dryRun?: DryRun;
   readonly output?: "json" | "yaml" | "name";
@@ -20,7 +20,7 @@ export interface ChangeOptions extends ConnectionOptions, Selection {
   readonly subresource?: string;
 }
 
-export interface Change {
+export interface ObjectPatchPlan {
   /** Absent if the object needs no change. */
   readonly patch?: unknown;
   /** The default is a merge patch. */
@@ -32,12 +32,12 @@ export interface Change {
 }
 
 export interface ChangeRequest {
-  readonly objects: readonly ChosenObject[];
+  readonly objects: readonly SelectedObject[];
   readonly options: ChangeOptions;
   /** Default for --field-manager. */
   readonly manager: string;
   /** Called again after a conflict with another writer. */
-  readonly decide: (object: KubeObject) => Change;
+  readonly decide: (object: KubeObject) => ObjectPatchPlan;
 }
 
 const attemptsMax = 5;
@@ -52,16 +52,16 @@ export async function changeObjects(io: Io, session: Session, request: ChangeReq
       const { result, outcome } = await changeOne(session, chosen, request);
       if (isDataFormat(output)) io.out(separator + formatObject(result, output));
       else if (outcome !== undefined)
-        io.out(`${shortName(chosen)}${output === "name" ? "" : ` ${outcome}${dryRunNote(dryRun)}`}\n`);
+        io.out(`${singularObjectName(chosen)}${output === "name" ? "" : ` ${outcome}${dryRunNote(dryRun)}`}\n`);
       if (output === "yaml") separator = "---\n";
     } catch (error) {
       errors.push(error);
     }
   }
-  throwCollected(errors);
+  throwIfAnyErrors(errors);
 }
 
-async function changeOne(session: Session, chosen: ChosenObject, { options, manager, decide }: ChangeRequest) {
+async function changeOne(session: Session, chosen: SelectedObject, { options, manager, decide }: ChangeRequest) {
   const { dryRun, fieldManager = manager, subresource } = options;
   for (let attempt = 1; ; attempt += 1) {
     const object = await readObject(session, chosen, subresource);
@@ -87,7 +87,11 @@ async function changeOne(session: Session, chosen: ChosenObject, { options, mana
   }
 }
 
-export async function readObject({ client }: Session, chosen: ChosenObject, subresource?: string): Promise<KubeObject> {
+export async function readObject(
+  { client }: Session,
+  chosen: SelectedObject,
+  subresource?: string,
+): Promise<KubeObject> {
   return (await readJson(await client.raw(objectPath(chosen.resource, chosen.name, subresource)))) as KubeObject;
 }
 
@@ -97,7 +101,7 @@ export async function objectsToChange(
   session: Session,
   words: readonly string[],
   options: ChangeOptions,
-): Promise<readonly ChosenObject[]> {
+): Promise<readonly SelectedObject[]> {
   const { filename = [] } = options;
   if (filename.length > 0) {
     if (words.length > 0) throw new UsageError("specify objects by name, or files with -f; do not use both");
@@ -108,7 +112,7 @@ export async function objectsToChange(
       return { resource, name: resource.namespaced ? { name, namespace } : { name } };
     });
   }
-  const objects = await chooseObjects(session, words, options);
+  const objects = await selectObjects(session, words, options);
   if (objects.length === 0) io.error("No resources found\n");
   return objects;
 }

@@ -1,7 +1,7 @@
 /** Shared by `create`, `run` and `expose`: sends an object that was generated from flags, and prints the result. */
 import type { KubeObject } from "#api/index.ts";
 import { openSession, type Session } from "../connection/session.ts";
-import { dryRunNote, formatObject, isDataFormat, nameOf } from "../output/format.ts";
+import { dryRunNote, formatObject, isDataFormat, kindAndNameOf } from "../output/format.ts";
 import { defineFlags, type OptionsOf } from "../program/syntax.ts";
 import type { Io } from "../terminal/io.ts";
 
@@ -13,7 +13,7 @@ export const createFlags = defineFlags()
 
 export type CreateOptions = OptionsOf<typeof createFlags>;
 
-export interface Creation<T extends KubeObject> {
+export interface CreateObjectRequest<T extends KubeObject> {
   /** Must have an `apiVersion` and a `kind`. */
   readonly object: T;
   /** The kubectl command, which names the field manager. Defaults to `create`. */
@@ -30,7 +30,11 @@ const clusterScopedKinds = new Set(["Namespace", "ClusterRole", "ClusterRoleBind
  * Returns the object as the server stored it. `--dry-run=client` needs no cluster, and prints a manifest that has a
  * namespace only if the user specified one.
  */
-export async function createObject<T extends KubeObject>(io: Io, options: CreateOptions, creation: Creation<T>) {
+export async function createObject<T extends KubeObject>(
+  io: Io,
+  options: CreateOptions,
+  creation: CreateObjectRequest<T>,
+) {
   const { object, command = "create", outcome = "created" } = creation;
   const { dryRun, output, fieldManager = `kubectl-${command}` } = options;
   const { apiVersion = "", kind = "", metadata } = object;
@@ -45,7 +49,7 @@ export async function createObject<T extends KubeObject>(io: Io, options: Create
     result = inNamespace(object, metadata.namespace ?? options.namespace);
   }
   if (isDataFormat(output)) io.out(formatObject(result, output));
-  else io.out(`${nameOf(result)}${output === "name" ? "" : ` ${outcome}${dryRunNote(dryRun)}`}\n`);
+  else io.out(`${kindAndNameOf(result)}${output === "name" ? "" : ` ${outcome}${dryRunNote(dryRun)}`}\n`);
   return result;
 }
 

@@ -1,7 +1,7 @@
 /** The containers and pods of `agent debug`, with the profiles of KEP-1441. */
 import type { Container, Pod, SecurityContext } from "#api/types/core.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
-import { parsePair } from "../arguments/lists.ts";
+import { parseKeyValueFlag } from "../arguments/lists.ts";
 import { UsageError } from "../errors.ts";
 
 interface Profile {
@@ -44,7 +44,7 @@ const profileOf = ({ profile = "general" }: DebugFlags): Profile => profiles[pro
 export function debugContainer(name: string, words: readonly string[], flags: DebugFlags): Container {
   const { image, imagePullPolicy, stdin = false, tty = false } = flags;
   const { securityContext } = profileOf(flags);
-  const env = flags.env.map((text) => parsePair("--env", text)).map(([key, value]) => ({ name: key, value }));
+  const env = flags.env.map((text) => parseKeyValueFlag("--env", text)).map(([key, value]) => ({ name: key, value }));
   return {
     name,
     stdin,
@@ -57,7 +57,12 @@ export function debugContainer(name: string, words: readonly string[], flags: De
   };
 }
 
-export function podOnNode(nodeName: string, metadata: Pod["metadata"], container: Container, flags: DebugFlags): Pod {
+export function nodeDebugPod(
+  nodeName: string,
+  metadata: Pod["metadata"],
+  container: Container,
+  flags: DebugFlags,
+): Pod {
   const { host } = profileOf(flags);
   const hasFiles = host === "namespaces and files";
   return {
@@ -77,9 +82,9 @@ export function podOnNode(nodeName: string, metadata: Pod["metadata"], container
  * The copy has no labels, so Services send it no traffic, and no probes, so it survives being paused by a debugger.
  * `container` is added, or merged into the container with the same name.
  */
-export function copyOfPod(pod: Pod, name: string, container: Container | undefined, flags: DebugFlags): Pod {
+export function debugCopyOfPod(pod: Pod, name: string, container: Container | undefined, flags: DebugFlags): Pod {
   const { ephemeralContainers: _, nodeName, containers: originals = [], ...spec } = cloneJson(pod.spec!);
-  const images = new Map(flags.setImage.map((text) => parsePair("--set-image", text)));
+  const images = new Map(flags.setImage.map((text) => parseKeyValueFlag("--set-image", text)));
   const unknown = [...images.keys()].find((key) => key !== "*" && !originals.some((each) => each.name === key));
   if (unknown !== undefined) throw new UsageError(`--set-image: pod ${pod.metadata.name} has no container ${unknown}`);
   const containers = originals.map((original): Container => {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
-import { type NodeTies, planDrain } from "./drain-plan.ts";
+import { type DrainConstraints, planDrain } from "./drain-plan.ts";
 
 const pod: Pod = {
   metadata: { namespace: "shop", name: "db-0" },
@@ -10,7 +10,7 @@ const volumeOf = (name: string): PersistentVolume => ({
   metadata: { name },
   spec: { claimRef: { namespace: "shop", name } },
 });
-const plan = (ties: Partial<NodeTies>, keepVolumes = false) => {
+const plan = (ties: Partial<DrainConstraints>, keepVolumes = false) => {
   const volumes = [volumeOf("data"), volumeOf("unused")];
   return planDrain(
     [pod],

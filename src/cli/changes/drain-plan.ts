@@ -1,7 +1,7 @@
 /** Decides which pods `drain` evicts, skips or is blocked by. The messages match kubectl's. */
 import { controllerOf, isEmptyDirOnDisk, isMirrorPod, keyOf, usesVolume } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
-import { volumeLabel } from "#cluster/membership/index.ts";
+import { volumeDisplayName } from "#cluster/membership/index.ts";
 
 export interface DrainPermissions {
   readonly ignoreDaemonsets?: boolean;
@@ -11,7 +11,7 @@ export interface DrainPermissions {
 }
 
 /** What ties pods to the drained node, and whether they have somewhere else to go. */
-export interface NodeTies {
+export interface DrainConstraints {
   /** Why a pod cannot run on another node, if its workload says so. */
   readonly pins: ReadonlyMap<Pod, string>;
   /** The node's local volumes that may be moved. */
@@ -37,7 +37,7 @@ const isOfDaemonSet = (pod: Pod) => !hasEnded(pod) && controllerOf(pod)?.kind ==
 export function planDrain(
   pods: readonly Pod[],
   permissions: DrainPermissions,
-  { pins, volumes: local, isOnlyNode, isReady, hasTarget }: NodeTies,
+  { pins, volumes: local, isOnlyNode, isReady, hasTarget }: DrainConstraints,
 ): DrainPlan {
   const evicted = pods.filter((pod) => !isOfDaemonSet(pod) && !isMirrorPod(pod));
   const running = evicted.filter((pod) => !hasEnded(pod));
@@ -74,7 +74,8 @@ export function planDrain(
   }
   const volumes = local.filter((volume) => evicted.some((pod) => usesVolume(pod, volume)));
   const obstacle = isReady ? "no other node is ready and schedulable" : "the node is not ready";
-  const stuck = isReady && hasTarget ? [] : volumes.map((volume) => `cannot move ${volumeLabel(volume)}: ${obstacle}`);
+  const stuck =
+    isReady && hasTarget ? [] : volumes.map((volume) => `cannot move ${volumeDisplayName(volume)}: ${obstacle}`);
   if (pinned.length + stuck.length > 0)
     refusals.push(
       ...pinned,

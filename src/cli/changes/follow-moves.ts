@@ -15,7 +15,7 @@ const activities: Readonly<Partial<Record<VolumeMoveStatus["phase"], string>>> =
   RollingBack: "rolling back",
 };
 
-export interface FollowOptions {
+export interface VolumeMoveWaitOptions {
   /** Names a volume in messages. */
   readonly labelOf?: (name: string) => string;
   /** How long a move may wait for the same disruption budget or pod. Copying has no limit. Defaults to five minutes. */
@@ -27,11 +27,11 @@ export interface FollowOptions {
  *
  * @throws UsageError if a move stays blocked
  */
-export function followMoves(
+export function waitForVolumeMoves(
   io: Io,
   names: readonly string[],
   read: () => Promise<readonly VolumeMove[]>,
-  { labelOf = (name) => name, blockedMsMax = 5 * 60_000 }: FollowOptions = {},
+  { labelOf = (name) => name, blockedMsMax = 5 * 60_000 }: VolumeMoveWaitOptions = {},
 ): Promise<boolean> {
   const left = new Set(names);
   let haveSucceeded = true;

@@ -1,15 +1,18 @@
 /** The changes that `label` and `annotate` make. Messages are kubectl's. */
 import type { KubeObject } from "#api/index.ts";
 import { UsageError } from "../errors.ts";
-import type { Change } from "./change-objects.ts";
+import type { ObjectPatchPlan } from "./change-objects.ts";
 
 export type MetadataField = "labels" | "annotations";
 
 /** `null` removes the key. */
-export type Pairs = ReadonlyMap<string, string | null>;
+export type MetadataUpdates = ReadonlyMap<string, string | null>;
 
 /** Splits `pod web a=1 b-` into the object arguments and the changes. */
-export function parsePairs(words: readonly string[]): { readonly targets: readonly string[]; readonly pairs: Pairs } {
+export function parseMetadataUpdates(words: readonly string[]): {
+  readonly targets: readonly string[];
+  readonly pairs: MetadataUpdates;
+} {
   const isPair = (word: string) => word.includes("=") || word.endsWith("-");
   const first = words.some(isPair) ? words.findIndex(isPair) : words.length;
   const pairs = new Map<string, string | null>();
@@ -30,7 +33,7 @@ export function parsePairs(words: readonly string[]): { readonly targets: readon
 
 export interface MetadataChange {
   readonly field: MetadataField;
-  readonly pairs: Pairs;
+  readonly pairs: MetadataUpdates;
   readonly overwrite?: boolean;
   readonly resourceVersion?: string;
 }
@@ -38,7 +41,7 @@ export interface MetadataChange {
 export function changeMetadata(
   object: KubeObject,
   { field, pairs, overwrite, resourceVersion }: MetadataChange,
-): Change {
+): ObjectPatchPlan {
   const present = new Map(Object.entries(object.metadata[field] ?? {}));
   const changed = [...pairs].filter(([key, value]) => (present.get(key) ?? null) !== value);
   const taken = overwrite ? [] : changed.filter(([key, value]) => value !== null && present.has(key));

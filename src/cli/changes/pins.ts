@@ -9,7 +9,7 @@ const workloads: readonly ResourceReference<KubeObject>[] = [replicaSets, deploy
 
 const reasonLengthMax = 500;
 
-export async function findPins(client: Client, pods: readonly Pod[]): Promise<ReadonlyMap<Pod, string>> {
+export async function findNodePinnedPods(client: Client, pods: readonly Pod[]): Promise<ReadonlyMap<Pod, string>> {
   const pins = new Map<Pod, string>();
   for (const pod of pods) {
     if (!pod.spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution) continue;

@@ -4,8 +4,8 @@ import type { Container, PodSpec } from "#api/types/core.v1.ts";
 import { equalJson } from "#lib/base/index.ts";
 import { readField } from "../arguments/field-path.ts";
 import { UsageError } from "../errors.ts";
-import { nameOf } from "../output/format.ts";
-import type { Change } from "./change-objects.ts";
+import { kindAndNameOf } from "../output/format.ts";
+import type { ObjectPatchPlan } from "./change-objects.ts";
 
 function podSpecPath({ kind }: KubeObject): readonly string[] {
   if (kind === "Pod") return ["spec"];
@@ -21,16 +21,22 @@ export const podSpecOf = (object: KubeObject) => readField(object, podSpecPath(o
 export function matchContainers(object: KubeObject, pattern: string): readonly Container[] {
   const { initContainers = [], containers = [] } = podSpecOf(object) ?? {};
   const all = [...initContainers, ...containers];
-  if (all.length === 0) throw new UsageError(`${nameOf(object)} has no containers; specify a workload`);
+  if (all.length === 0) throw new UsageError(`${kindAndNameOf(object)} has no containers; specify a workload`);
   const glob = new RegExp(`^${pattern.replaceAll(/[^\w*-]/g, "\\$&").replaceAll(/\*+/g, ".*")}$`);
   const matching = all.filter(({ name }) => glob.test(name));
   if (matching.length > 0) return matching;
   const names = all.map(({ name }) => name).join(", ");
-  throw new UsageError(`unable to find container named ${JSON.stringify(pattern)}; ${nameOf(object)} has ${names}`);
+  throw new UsageError(
+    `unable to find container named ${JSON.stringify(pattern)}; ${kindAndNameOf(object)} has ${names}`,
+  );
 }
 
 /** Applies `update` to every container and init container. As in kubectl, an unchanged object is not printed. */
-export function changeContainers(object: KubeObject, outcome: string, update: (each: Container) => Container): Change {
+export function changeContainers(
+  object: KubeObject,
+  outcome: string,
+  update: (each: Container) => Container,
+): ObjectPatchPlan {
   const { initContainers, containers } = podSpecOf(object)!;
   const before = { containers, ...(initContainers && { initContainers }) };
   const after = Object.fromEntries(Object.entries(before).map(([field, list]) => [field, list.map(update)]));

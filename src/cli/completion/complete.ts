@@ -1,7 +1,7 @@
 /** The hidden command `agent __complete`, which the shell completion scripts call. */
 import type { Command } from "commander";
 import { resourceReferences } from "#api/client/index.ts";
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
 import { openSession, type Session } from "../connection/session.ts";
 import { type CommandDefinition, defineCommand } from "../program/syntax.ts";
@@ -45,7 +45,7 @@ async function candidates(io: Io, asked: Completion): Promise<readonly string[]>
       return [];
     case "images": {
       const dataDirectory = findDataDirectory(asked);
-      const images = await askAgent({ dataDirectory }, "listImages");
+      const images = await callAdminSocket({ dataDirectory }, "listImages");
       return images.flatMap((image) => image.repoTags);
     }
     default: {

@@ -1,7 +1,7 @@
 /** Determines which kind of word can come next on a command line, without contacting the cluster. */
 import type { Command, Option } from "commander";
 import { lookupTable } from "#lib/base/index.ts";
-import { choicesOf } from "../program/command.ts";
+import { choicesByParser } from "../program/command.ts";
 
 export type CandidateSource =
   | { readonly type: "words"; readonly words: readonly string[] }
@@ -128,7 +128,7 @@ class CommandLine {
 const fileOptions = new Set(["filename", "config", "kubeconfig", "writeKubeconfig", "dataDir"]);
 
 function valueOf(option: Option): CandidateSource {
-  const choices = option.parseArg ? choicesOf.get(option.parseArg) : undefined;
+  const choices = option.parseArg ? choicesByParser.get(option.parseArg) : undefined;
   if (choices) return { type: "words", words: choices };
   const name = option.attributeName();
   if (fileOptions.has(name)) return { type: "files" };

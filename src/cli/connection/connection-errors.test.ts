@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
-import { explainFailure, explainRefusal } from "./connection-errors.ts";
+import { toConnectionError, unauthorizedErrorOf } from "./connection-errors.ts";
 
 describe("messages for a server that does not answer", () => {
   const endpoint = { server: "https://host:6443", kubeconfig: "/kc", credentials: {} };
   const words = (code: string, message = "x") =>
-    (explainFailure(Object.assign(new Error(message), { code }), endpoint) as Error).message;
+    (toConnectionError(Object.assign(new Error(message), { code }), endpoint) as Error).message;
 
   test("each cause has its own message", () => {
     expect(words("ECONNREFUSED")).toContain(
@@ -20,10 +20,10 @@ describe("messages for a server that does not answer", () => {
   });
   test("an error that does not concern the connection is returned unchanged", () => {
     const error = new Error("mine");
-    expect(explainFailure(error, endpoint)).toBe(error);
+    expect(toConnectionError(error, endpoint)).toBe(error);
   });
   test("missing credentials and rejected credentials have different messages", () => {
-    expect(explainRefusal(endpoint).message).toContain("/kc has none");
-    expect(explainRefusal({ ...endpoint, credentials: { token: "x" } }).message).toContain("does not accept");
+    expect(unauthorizedErrorOf(endpoint).message).toContain("/kc has none");
+    expect(unauthorizedErrorOf({ ...endpoint, credentials: { token: "x" } }).message).toContain("does not accept");
   });
 });

@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { startCommandOf } from "#app/index.ts";
 import type { HttpsTransportOptions } from "#api/client/index.ts";
 import { ConnectionError } from "../errors.ts";
-import { writerOf } from "./local-node.ts";
+import { kubeconfigDataDirectory } from "./local-node.ts";
 
 /** A server, and the kubeconfig that it came from. */
 export interface Endpoint {
@@ -13,7 +13,7 @@ export interface Endpoint {
 }
 
 /** Converts a transport error into a ConnectionError. Other errors are returned unchanged. */
-export function explainFailure(error: unknown, endpoint: Endpoint): unknown {
+export function toConnectionError(error: unknown, endpoint: Endpoint): unknown {
   const code = (error as { readonly code?: unknown } | null)?.code;
   if (typeof code !== "string") return error;
   const reason = unreachableReason(code, endpoint) ?? untrustedReason(code, endpoint);
@@ -21,7 +21,7 @@ export function explainFailure(error: unknown, endpoint: Endpoint): unknown {
 }
 
 /** Returns true if a request failed on an established connection, so that the server may have received it. */
-export function mayHaveArrived(error: unknown): boolean {
+export function mayHaveReachedServer(error: unknown): boolean {
   const code = (error as { readonly code?: unknown } | null)?.code;
   return error instanceof ConnectionError || code === "ECONNRESET" || code === "ConnectionClosed" || code === "EPIPE";
 }
@@ -81,7 +81,7 @@ const printAnother =
   'print a new kubeconfig with "agent kubeconfig" on a server of the cluster, or for a named user with "agent user add"';
 
 /** Returns the error for a response with status 401. */
-export function explainRefusal({ server, kubeconfig, credentials }: Endpoint): ConnectionError {
+export function unauthorizedErrorOf({ server, kubeconfig, credentials }: Endpoint): ConnectionError {
   if (!credentials.cert && !credentials.token) {
     return new ConnectionError(
       `${server} needs credentials, and ${kubeconfig} has none (Unauthorized); ${printAnother}`,
@@ -107,7 +107,7 @@ function parseCertificate(pem: string): X509Certificate | undefined {
 
 /** On any other machine than the server's, `agent up` would create a second cluster. */
 function startAdviceFor(kubeconfig: string): string {
-  const dataDirectory = writerOf(kubeconfig);
+  const dataDirectory = kubeconfigDataDirectory(kubeconfig);
   return dataDirectory === undefined
     ? 'run "agent status" on that machine, or get a new kubeconfig if that server has left the cluster'
     : `start the node with "${startCommandOf(dataDirectory)}"`;

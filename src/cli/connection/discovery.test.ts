@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { Client, DiscoveredResource } from "#api/client/index.ts";
-import { createCatalogue, discover, editDistance } from "./discovery.ts";
+import { createRestMapper, discover, editDistance } from "./discovery.ts";
 
 function entry(plural: string, more: Partial<DiscoveredResource> = {}): DiscoveredResource {
   const singular = plural.replace(/s$/, "");
@@ -25,7 +25,7 @@ const newEvents = entry("events", { shortNames: ["ev"], group: "events.k8s.io" }
 const deployments = entry("deployments", { group: "apps", shortNames: ["deploy"], categories: ["all"] });
 const scalers = entry("scalers", { group: "autoscaling", version: "v2", categories: ["all"] });
 const oldScalers = entry("scalers", { group: "autoscaling", version: "v1", categories: ["all"] });
-const catalogue = createCatalogue([pods, nodes, events, deployments, newEvents, scalers, oldScalers]);
+const catalogue = createRestMapper([pods, nodes, events, deployments, newEvents, scalers, oldScalers]);
 
 describe("names of resources", () => {
   const cases: readonly (readonly [string, readonly DiscoveredResource[]])[] = [

@@ -2,7 +2,7 @@
 import { type Client, type DiscoveredResource, discoverResources } from "#api/client/index.ts";
 import { UsageError } from "../errors.ts";
 
-export interface Catalogue {
+export interface RestMapper {
   readonly entries: readonly DiscoveredResource[];
   /** Returns several resources for a category such as `all`. */
   resolve(word: string): readonly DiscoveredResource[];
@@ -12,17 +12,17 @@ export interface Catalogue {
 
 const answerWithinMs = 30_000;
 
-export async function discover(client: Client): Promise<Catalogue> {
+export async function discover(client: Client): Promise<RestMapper> {
   const signal = AbortSignal.timeout(answerWithinMs);
   try {
-    return createCatalogue((await discoverResources(client, signal)).resources);
+    return createRestMapper((await discoverResources(client, signal)).resources);
   } catch (error) {
     if (!signal.aborted) throw error;
     throw new UsageError(`the server did not respond within ${answerWithinMs / 1000} s; run "agent status"`);
   }
 }
 
-export function createCatalogue(entries: readonly DiscoveredResource[]): Catalogue {
+export function createRestMapper(entries: readonly DiscoveredResource[]): RestMapper {
   const findKind = (apiVersion: string, kind: string): DiscoveredResource | undefined =>
     entries.find((entry) => entry.kind === kind && apiVersionOf(entry) === apiVersion);
   return {

@@ -8,7 +8,7 @@ import { clusterIdHeader } from "#api/kubun/index.ts";
 import { type Cancel, type Clock, errorMessage, sleep, untilAborted } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { ConnectionError } from "../errors.ts";
-import { type Endpoint, explainFailure, mayHaveArrived } from "./connection-errors.ts";
+import { type Endpoint, toConnectionError, mayHaveReachedServer } from "./connection-errors.ts";
 import type { Upstream, WebSocketConnection } from "./connection.ts";
 import { ServerPool } from "./server-pool.ts";
 import { openWebSocket } from "./websocket.ts";
@@ -66,7 +66,7 @@ export class FailoverUpstream implements Upstream {
         if (request.signal.aborted) throw error;
         this.#pool.distrust();
         if (isRead && this.#canFailOver && attempt < attemptsMax) continue;
-        if (isRead || !mayHaveArrived(error)) throw explainFailure(error, { ...this.#endpoint, server });
+        if (isRead || !mayHaveReachedServer(error)) throw toConnectionError(error, { ...this.#endpoint, server });
         throw new ConnectionError(
           `lost the connection to ${server} during a write, which may or may not have been applied; check its result ` +
             "before you repeat the command",
@@ -92,7 +92,7 @@ export class FailoverUpstream implements Upstream {
     } catch (error) {
       guard.release();
       this.#pool.distrust();
-      throw explainFailure(error, { ...this.#endpoint, server });
+      throw toConnectionError(error, { ...this.#endpoint, server });
     }
   }
 
@@ -165,7 +165,7 @@ export class FailoverUpstream implements Upstream {
   }
 
   #describe(error: unknown, server: string): string {
-    return errorMessage(explainFailure(error ?? { code: "ETIMEDOUT" }, { ...this.#endpoint, server }));
+    return errorMessage(toConnectionError(error ?? { code: "ETIMEDOUT" }, { ...this.#endpoint, server }));
   }
 }
 

@@ -7,7 +7,7 @@ import type { Session } from "./session.ts";
  * Yields the object's current state and then each change, or undefined while it does not exist. Restarts the watch when
  * the server closes it, and returns when `signal` aborts.
  */
-export async function* follow<T extends KubeObject>(
+export async function* watchObjectState<T extends KubeObject>(
   session: Session,
   resource: ResourceReference<T>,
   name: ObjectName,
@@ -29,6 +29,6 @@ export async function* follow<T extends KubeObject>(
 }
 
 /** Adds an optional timeout to a signal. */
-export function limit(signal: AbortSignal, timeoutMs: number | undefined): AbortSignal {
+export function withOptionalTimeout(signal: AbortSignal, timeoutMs: number | undefined): AbortSignal {
   return timeoutMs === undefined ? signal : AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
 }

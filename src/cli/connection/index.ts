@@ -1,19 +1,19 @@
 /** Connects a command to a cluster, and reads, changes and awaits its objects. */
 export { readManifests } from "../arguments/manifests.ts";
 export { checkNodeIsReady, checkNodeName } from "../arguments/node-name.ts";
-export { applyOne } from "../changes/apply-object.ts";
+export { applyManifestObject } from "../changes/apply-object.ts";
 export { awaitObject } from "../changes/await-object.ts";
 export { awaitResult } from "../changes/await-result.ts";
 export { awaitStoppedPods } from "../changes/await-stopped-pods.ts";
 export { findKubeconfig } from "../system/kubeconfig.ts";
-export { limit } from "./follow.ts";
+export { withOptionalTimeout } from "./follow.ts";
 export {
   findDataDirectory,
-  listedKubeconfig,
+  kubeconfigFromEnv,
   type LocalNodeOptions,
   locateNode,
   nodeOfThisMachine,
-  writerOf,
+  kubeconfigDataDirectory,
 } from "./local-node.ts";
 export { readLog } from "./read-log.ts";
 export { podStreamPath, runRemoteCommand } from "./remote-command.ts";

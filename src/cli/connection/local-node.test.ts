@@ -3,7 +3,7 @@ import { chmodSync, chownSync, mkdirSync, symlinkSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { testFolder } from "#test/support/test-folder.ts";
-import { findDataDirectory, isOwn } from "./local-node.ts";
+import { findDataDirectory, isTrustedDirectory } from "./local-node.ts";
 
 const root = testFolder();
 
@@ -24,24 +24,24 @@ test("a directory that another user can write or replace is not trusted", () => 
   const parent = join(root, "parent");
   const directory = join(root, "parent", "node");
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  expect(isOwn(directory)).toBe(true);
+  expect(isTrustedDirectory(directory)).toBe(true);
   symlinkSync(parent, join(root, "link"));
-  expect(isOwn(join(root, "link", "node"))).toBe(true);
+  expect(isTrustedDirectory(join(root, "link", "node"))).toBe(true);
   symlinkSync("link/node/", join(root, "relative"));
   symlinkSync(root, join(parent, "back"));
   symlinkSync("loop", join(root, "loop"));
   const paths = [directory, join(root, "relative"), join(parent, "back"), join(root, "loop")];
-  expect(paths.map(isOwn)).toEqual([true, true, true, false]);
+  expect(paths.map(isTrustedDirectory)).toEqual([true, true, true, false]);
   chmodSync(parent, 0o777);
-  expect(paths.filter(isOwn)).toEqual([]);
+  expect(paths.filter(isTrustedDirectory)).toEqual([]);
   chmodSync(parent, 0o1777);
-  expect([isOwn(directory), isOwn(parent)]).toEqual([true, false]);
+  expect([isTrustedDirectory(directory), isTrustedDirectory(parent)]).toEqual([true, false]);
 });
 
 test.skipIf(cannotRun(noRoot))("another user's directory is not trusted", () => {
   const directory = join(testFolder(), "node");
   mkdirSync(directory, { mode: 0o700 });
-  expect(isOwn(directory)).toBe(true);
+  expect(isTrustedDirectory(directory)).toBe(true);
   chownSync(directory, 54_321, 54_321);
-  expect(isOwn(directory)).toBe(false);
+  expect(isTrustedDirectory(directory)).toBe(false);
 });

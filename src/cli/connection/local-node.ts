@@ -15,9 +15,9 @@ export interface LocalNodeOptions {
  */
 export function findDataDirectory({ dataDir, kubeconfig }: LocalNodeOptions): string {
   if (dataDir) return resolve(dataDir);
-  const chosen = kubeconfig ?? listedKubeconfig();
+  const chosen = kubeconfig ?? kubeconfigFromEnv();
   const usual = defaultDataDirectory();
-  if (chosen !== undefined) return writerOf(chosen) ?? usual;
+  if (chosen !== undefined) return kubeconfigDataDirectory(chosen) ?? usual;
   return hasNode(usual) ? usual : (onlyRunningNode() ?? usual);
 }
 
@@ -30,13 +30,13 @@ export function locateNode<Options extends LocalNodeOptions>(options: Options) {
 }
 
 /** Returns the first existing file in $KUBECONFIG, or else its first entry. */
-export function listedKubeconfig(): string | undefined {
+export function kubeconfigFromEnv(): string | undefined {
   const listed = (process.env.KUBECONFIG ?? "").split(delimiter).filter((path) => path !== "");
   return listed.find((path) => existsSync(path)) ?? listed[0];
 }
 
 /** Returns the data directory of the node that wrote this admin kubeconfig. */
-export function writerOf(kubeconfig: string): string | undefined {
+export function kubeconfigDataDirectory(kubeconfig: string): string | undefined {
   const beside = dirname(resolve(kubeconfig));
   if (hasNode(beside)) return beside;
   const text = readText(kubeconfig);
@@ -75,12 +75,12 @@ const hasNode = (directory: string): boolean => existsSync(dataPaths(directory).
 function runningNodes(): readonly string[] {
   const sockets = readText("/proc/net/unix").matchAll(/^(?:\S+ +){7}(\/.*)\/agent\.sock$/gm);
   return [...new Set(Array.from(sockets, ([, directory]) => directory!))].filter(
-    (each) => isOwn(each) && hasNode(each),
+    (each) => isTrustedDirectory(each) && hasNode(each),
   );
 }
 
 /** Returns true if no other user can have written or replaced the directory, or a symlink that leads to it. */
-export function isOwn(directory: string): boolean {
+export function isTrustedDirectory(directory: string): boolean {
   try {
     // This also fails for a symlink loop, which bounds the recursion.
     const stat = statSync(directory);

@@ -1,5 +1,5 @@
 /** Chooses a working server among those of one cluster, and notices when it fails (decision 0200). */
-import { type Cancel, type Clock, repeat, within } from "#lib/base/index.ts";
+import { type Cancel, type Clock, repeat, raceTimeout } from "#lib/base/index.ts";
 
 export interface ServerPoolOptions {
   readonly clock: Clock;
@@ -73,7 +73,7 @@ export class ServerPool {
           () => true,
           () => false,
         );
-        return within(clock, answerMsMax, { result, late: false });
+        return raceTimeout(clock, answerMsMax, { result, late: false });
       });
     const cancel = repeat(clock, monitorMs, async () => {
       if ((await this.choose().catch(() => server)) === server) return;
@@ -112,7 +112,7 @@ export class ServerPool {
       }
       if (ready !== undefined || errors.size === servers.length) decided.resolve();
     };
-    await within(clock, headStartMs, { result: ask(this.#current, "/readyz"), late: undefined });
+    await raceTimeout(clock, headStartMs, { result: ask(this.#current, "/readyz"), late: undefined });
     while (ready === undefined) {
       const waitedMs = clock.monotonicMs() - startMs;
       const fallback = [this.#current, ...servers].find((server) => alive.has(server));
@@ -125,7 +125,7 @@ export class ServerPool {
         void ask(server, "/readyz");
         if (!alive.has(server)) void ask(server, "/livez");
       }
-      await within(clock, roundMs, { result: decided.promise, late: undefined });
+      await raceTimeout(clock, roundMs, { result: decided.promise, late: undefined });
     }
     return { server: ready, isReady: true };
   }

@@ -4,7 +4,7 @@ import { readJson } from "#lib/base/index.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
 import type { Connection, ConnectionOptions } from "./connection.ts";
-import { type Catalogue, discover } from "./discovery.ts";
+import { type RestMapper, discover } from "./discovery.ts";
 
 export type { ConnectionOptions };
 
@@ -12,7 +12,7 @@ export interface Session extends Pick<Connection, "server" | "kubeconfig" | "cre
   readonly client: Client;
   readonly namespace: string;
   /** Returns the server's resources, cached until `forgetCatalogue` is called. */
-  catalogue(): Promise<Catalogue>;
+  catalogue(): Promise<RestMapper>;
   forgetCatalogue(): void;
 }
 
@@ -35,7 +35,7 @@ export async function openSession(io: Io, options: ConnectionOptions): Promise<S
     );
   };
   const client = createClient({ transport, baseUrl: server, userAgent });
-  let catalogue: Promise<Catalogue> | undefined;
+  let catalogue: Promise<RestMapper> | undefined;
   return {
     client,
     server,

@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, test } from "bun:test";
-import { openWebSocket, UpgradeRefused } from "./websocket.ts";
+import { openWebSocket, WebSocketUpgradeError } from "./websocket.ts";
 
 const server = Bun.serve({
   port: 0,
@@ -39,7 +39,7 @@ describe("a WebSocket", () => {
 
   test("if the server refuses the upgrade, the error has the body of its response", async () => {
     const refused = await open("/no").catch((error: unknown) => error);
-    if (!(refused instanceof UpgradeRefused)) throw refused;
+    if (!(refused instanceof WebSocketUpgradeError)) throw refused;
     expect({ status: refused.status, body: JSON.parse(refused.body) }).toEqual({
       status: 403,
       body: { kind: "Status", message: "not you" },

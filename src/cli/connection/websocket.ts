@@ -20,8 +20,8 @@ export interface WebSocketOptions {
 }
 
 /** The server rejected the WebSocket upgrade. */
-export class UpgradeRefused extends Error {
-  override readonly name = "UpgradeRefused";
+export class WebSocketUpgradeError extends Error {
+  override readonly name = "WebSocketUpgradeError";
   readonly status: number;
   readonly body: string;
   constructor(status: number, body: string) {
@@ -47,9 +47,12 @@ export async function openWebSocket(options: WebSocketOptions): Promise<WebSocke
     const { status, headers } = response;
     if (status !== 101) {
       const length = Math.min(Number(headers.get("content-length") ?? 0) || 0, refusalBytesMax);
-      throw new UpgradeRefused(status, new TextDecoder().decode(await createByteReader(stream.readable).read(length)));
+      throw new WebSocketUpgradeError(
+        status,
+        new TextDecoder().decode(await createByteReader(stream.readable).read(length)),
+      );
     }
-    if (headers.get("sec-websocket-accept") !== (await acceptKeyOf(key))) throw new UpgradeRefused(status, "");
+    if (headers.get("sec-websocket-accept") !== (await acceptKeyOf(key))) throw new WebSocketUpgradeError(status, "");
     const connection = createWebSocket(stream, { type: "client", newMask: () => randomBytes(4) });
     return {
       messages: untilFailure(connection.messages(), socket, options.signal),

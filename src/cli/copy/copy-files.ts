@@ -10,8 +10,8 @@ import { UsageError } from "../errors.ts";
 import { oneLine } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 import { type Progress, withProgress } from "../terminal/progress.ts";
-import { extract } from "./extract.ts";
-import { entriesOf } from "./pack.ts";
+import { extractCopyArchive } from "./extract.ts";
+import { tarEntriesOf } from "./pack.ts";
 
 export interface CopyRequest {
   readonly pod: Pod;
@@ -67,7 +67,7 @@ async function download(run: Run, source: string, destination: string, progress:
   const writer = writable.getWriter();
   // Follow a symlink that the user gave as the destination.
   const real = existsSync(destination) && place === resolve(destination) ? realpathSync(place) : place;
-  const extracted = extract(counted(readable, progress), { name, destination: real, warn: progress.error });
+  const extracted = extractCopyArchive(counted(readable, progress), { name, destination: real, warn: progress.error });
   const command = ["tar", "cf", "-", "-C", name === "." ? source : posix.dirname(source), `./${name}`];
   const ran = run(command, { output: (bytes) => writer.write(bytes) }).finally(() =>
     writer.close().catch(() => undefined),
@@ -92,7 +92,7 @@ async function upload(
   const own = [".", ".."].includes(basename(source)) ? "." : basename(source);
   const [folder, name] = isFolder ? [destination, own] : [posix.dirname(destination), posix.basename(destination)];
   const flags = options.preserve === false ? ["--no-same-permissions", "--no-same-owner"] : [];
-  const input = counted(writeTar(entriesOf(realpathSync(source), name)), progress);
+  const input = counted(writeTar(tarEntriesOf(realpathSync(source), name)), progress);
   return run(["tar", ...flags, "-xmf", "-", "-C", folder], { input });
 }
 

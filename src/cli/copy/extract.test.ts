@@ -2,15 +2,15 @@ import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { testFolder } from "#test/support/test-folder.ts";
-import { fileEntry, type NewEntry, writeTar } from "#lib/tar/index.ts";
-import { extract } from "./extract.ts";
+import { fileEntry, type NewTarEntry, writeTar } from "#lib/tar/index.ts";
+import { extractCopyArchive } from "./extract.ts";
 
 const root = testFolder();
 const file = (name: string, mode = 0o644) => fileEntry(name, mode, Buffer.from("hostile"));
 
 /** The user requested the directory `logs`. Next to its destination is a file that must not change. */
 async function receive(
-  entries: (outside: string) => NewEntry[],
+  entries: (outside: string) => NewTarEntry[],
   prepare?: (destination: string, outside: string) => void,
 ) {
   const home = mkdtempSync(join(root, "home-"));
@@ -27,7 +27,7 @@ async function receive(
       warnings += text;
     },
   };
-  const error = await extract(writeTar(entries(outside)), extraction).catch((each: Error) => each.message);
+  const error = await extractCopyArchive(writeTar(entries(outside)), extraction).catch((each: Error) => each.message);
   expect([readdirSync(home).sort(), readdirSync(outside), readFileSync(join(outside, "key"), "utf8")]).toEqual([
     ["logs", "outside"],
     ["key"],

@@ -8,7 +8,7 @@ import { readTar } from "#lib/tar/index.ts";
 import { UsageError } from "../errors.ts";
 import { oneLine } from "../output/text.ts";
 
-export interface Extraction {
+export interface ExtractArchiveOptions {
   /** Base name of the file or directory requested from the container, or `.` for a directory's contents. */
   readonly name: string;
   /** The local path that `name` is written to. */
@@ -16,7 +16,10 @@ export interface Extraction {
   readonly warn: (text: string) => void;
 }
 
-export async function extract(archive: AsyncIterable<Uint8Array>, { name, destination, warn }: Extraction) {
+export async function extractCopyArchive(
+  archive: AsyncIterable<Uint8Array>,
+  { name, destination, warn }: ExtractArchiveOptions,
+) {
   for await (const { entry, content, sparse } of readTar(archive)) {
     const parts = entry.name.split("/").filter((part) => part !== "" && part !== ".");
     const isInside = (name === "." || parts.shift() === name) && !parts.includes("..") && !entry.name.startsWith("/");

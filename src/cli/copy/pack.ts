@@ -1,13 +1,13 @@
 /** Converts local files to tar entries. */
 import { createReadStream, lstatSync, readdirSync, readlinkSync } from "node:fs";
 import { join, posix } from "node:path";
-import type { NewEntry } from "#lib/tar/index.ts";
+import type { NewTarEntry } from "#lib/tar/index.ts";
 import { UsageError } from "../errors.ts";
 
 /**
  * Yields `path` and everything under it, renamed to `name`. Symlinks are preserved; sockets and devices are skipped.
  */
-export function* entriesOf(path: string, name: string): Iterable<NewEntry> {
+export function* tarEntriesOf(path: string, name: string): Iterable<NewTarEntry> {
   const stat = lstatSync(path);
   const mode = stat.mode & 0o777;
   if (stat.isSymbolicLink()) yield { type: "symlink", name, mode, target: readlinkSync(path) };
@@ -15,7 +15,7 @@ export function* entriesOf(path: string, name: string): Iterable<NewEntry> {
   else if (stat.isDirectory()) {
     // A directory that only receives the contents keeps its own mode.
     if (name !== ".") yield { type: "directory", name, mode };
-    for (const child of readdirSync(path).sort()) yield* entriesOf(join(path, child), posix.join(name, child));
+    for (const child of readdirSync(path).sort()) yield* tarEntriesOf(join(path, child), posix.join(name, child));
   }
 }
 

@@ -8,9 +8,9 @@ import type { Transport } from "#api/client/index.ts";
 import { type ApiError, badRequest, offeredProtocols, serviceUnavailable, unauthorized } from "#api/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type { Upstream, WebSocketConnection } from "../connection/connection.ts";
-import { UpgradeRefused } from "../connection/websocket.ts";
-import { SignIns } from "./sign-ins.ts";
-import { isOwnConnection } from "./socket-owner.ts";
+import { WebSocketUpgradeError } from "../connection/websocket.ts";
+import { SignInStore } from "./sign-ins.ts";
+import { isSameUserConnection } from "./socket-owner.ts";
 
 export interface LocalServerOptions {
   /** The API server's `https://host:port`. */
@@ -49,7 +49,7 @@ const droppedHeaders = ["content-encoding", "content-length", "transfer-encoding
 const bodyBytesMax = 4 * 1024 * 1024;
 
 export function startLocalServer(options: LocalServerOptions): LocalServer {
-  const signIns = new SignIns({
+  const signIns = new SignInStore({
     randomText: () => randomBytes(24).toString("base64url"),
     hash: (text) => Bun.SHA256.hash(text, "hex"),
   });
@@ -90,7 +90,7 @@ export function startLocalServer(options: LocalServerOptions): LocalServer {
   const ownCodes = new Set<string>();
 
   function redeem(code: string, clientPort: number): Response {
-    if (ownCodes.has(code) && !isOwnConnection({ clientPort, serverPort: port })) {
+    if (ownCodes.has(code) && !isSameUserConnection({ clientPort, serverPort: port })) {
       return refusal(unauthorized('this link is for another user; open the link that "agent dashboard" printed'));
     }
     const redemption = signIns.redeem(code, Date.now());
@@ -163,7 +163,7 @@ async function relay(socket: ServerWebSocket<Relay>): Promise<void> {
 }
 
 function failure(error: unknown, server: string): Response {
-  if (error instanceof UpgradeRefused) return new Response(error.body, { status: Math.max(error.status, 400) });
+  if (error instanceof WebSocketUpgradeError) return new Response(error.body, { status: Math.max(error.status, 400) });
   return refusal(serviceUnavailable(`${server} is not responding: ${errorMessage(error)}`));
 }
 

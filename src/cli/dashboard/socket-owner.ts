@@ -10,7 +10,7 @@ const established = "01";
  * Returns true if root or this process's user owns the client end of a loopback connection. Always true on systems
  * other than Linux, which do not expose the owner.
  */
-export function isOwnConnection({
+export function isSameUserConnection({
   clientPort,
   serverPort,
 }: {

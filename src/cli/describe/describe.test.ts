@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import type { KubeObject } from "#api/index.ts";
 import { describeObject } from "./describe.ts";
-import { formatProbe, stateLines } from "./pod-spec.ts";
-import { annotationLines, render, title } from "./text.ts";
+import { formatProbe, containerStateLines } from "./pod-spec.ts";
+import { annotationLines, renderDescription, fieldNameToTitle } from "./text.ts";
 
 const nowMs = Date.parse("2026-01-01T00:10:00Z");
 const created = "2026-01-01T00:00:00Z";
@@ -15,7 +15,7 @@ function update(object: object, related: object = {}, events: readonly object[] 
 describe("layout", () => {
   test("values are aligned, lists use one line for each item, empty lists are <none>, missing values are not printed", () => {
     expect(
-      render([
+      renderDescription([
         ["Name", "web"],
         ["Long Name", ["a", "b"]],
         ["Empty", []],
@@ -41,7 +41,11 @@ describe("layout", () => {
     );
   });
   test("field names become title-case headings", () =>
-    expect(["minReadySeconds", "type", "podIPs"].map(title)).toEqual(["Min Ready Seconds", "Type", "Pod IPs"]));
+    expect(["minReadySeconds", "type", "podIPs"].map(fieldNameToTitle)).toEqual([
+      "Min Ready Seconds",
+      "Type",
+      "Pod IPs",
+    ]));
   test("annotations are shortened to one line; machine-only ones are not printed", () => {
     expect(
       annotationLines({
@@ -219,16 +223,17 @@ test("other kinds are described by their fields", () => {
 
 describe("states", () => {
   test("a waiting container has its reason", () => {
-    expect(stateLines({ waiting: { reason: "ErrImagePull", message: "no such image\n" } }, nowMs)).toEqual([
+    expect(containerStateLines({ waiting: { reason: "ErrImagePull", message: "no such image\n" } }, nowMs)).toEqual([
       "Waiting: ErrImagePull",
       "no such image",
     ]);
   });
   test("describes a container killed by a signal", () => {
     const terminated = { exitCode: 143, signal: 15, reason: "Error", startedAt: created, finishedAt: created };
-    expect(stateLines({ terminated }, nowMs)[0]).toBe("Terminated: Error, signal 15");
+    expect(containerStateLines({ terminated }, nowMs)[0]).toBe("Terminated: Error, signal 15");
   });
-  test("describes an empty container state", () => expect(stateLines({}, nowMs)).toEqual(["Waiting: not started yet"]));
+  test("describes an empty container state", () =>
+    expect(containerStateLines({}, nowMs)).toEqual(["Waiting: not started yet"]));
 });
 
 test("probes are printed with their default values", () => {

@@ -3,10 +3,10 @@ import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import type { Line } from "./text.ts";
+import type { DescribeLine } from "./text.ts";
 
 /** Other objects that a description draws on. */
-export interface Related {
+export interface RelatedObjects {
   readonly pods?: readonly Pod[];
   readonly replicaSets?: readonly ReplicaSet[];
   readonly endpointSlices?: readonly EndpointSlice[];
@@ -14,4 +14,8 @@ export interface Related {
 }
 
 /** Builds the lines for one kind. */
-export type Describer<T extends KubeObject> = (object: T, related: Related, nowMs: number) => readonly Line[];
+export type Describer<T extends KubeObject> = (
+  object: T,
+  related: RelatedObjects,
+  nowMs: number,
+) => readonly DescribeLine[];

@@ -1,6 +1,6 @@
 import { formatHumanDuration } from "#api/index.ts";
 import type { Event } from "#api/types/core.v1.ts";
-import type { Line } from "./text.ts";
+import type { DescribeLine } from "./text.ts";
 
 /** Returns the time of the Event's last occurrence. */
 export function eventTimeMs(event: Event): number {
@@ -8,7 +8,7 @@ export function eventTimeMs(event: Event): number {
   return Date.parse(series?.lastObservedTime ?? lastTimestamp ?? eventTime ?? metadata.creationTimestamp ?? "") || 0;
 }
 
-export function eventsLine(events: readonly Event[], nowMs: number): Line {
+export function eventsLine(events: readonly Event[], nowMs: number): DescribeLine {
   const rows = events
     .toSorted((a, b) => eventTimeMs(a) - eventTimeMs(b))
     .map((event) => [

@@ -15,20 +15,29 @@ import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import type { Describer } from "./describer.ts";
 import { describeNode } from "./node.ts";
-import { specLines, templateLines, tolerationLines } from "./pod-spec.ts";
-import { annotationLines, conditionTable, fields, type Line, pairs, timeLine, title, type Value } from "./text.ts";
+import { podSpecLines, podTemplateLines, tolerationLines } from "./pod-spec.ts";
+import {
+  annotationLines,
+  conditionTable,
+  fieldsBlock,
+  type DescribeLine,
+  keyValueLines,
+  formatTimeWithAge,
+  fieldNameToTitle,
+  type DescribeValue,
+} from "./text.ts";
 
 /** Returns name, labels and annotations: the first lines of every description. */
-export function headLines(object: KubeObject, nowMs: number): readonly Line[] {
+export function metadataLines(object: KubeObject, nowMs: number): readonly DescribeLine[] {
   const { metadata } = object;
   const owner = controllerOf(object);
   const deleting = parseTime(metadata.deletionTimestamp);
   return [
     ["Name", metadata.name ?? ""],
     ["Namespace", metadata.namespace],
-    ["Labels", pairs(metadata.labels)],
+    ["Labels", keyValueLines(metadata.labels)],
     ["Annotations", annotationLines(metadata.annotations)],
-    ["Created", timeLine(metadata.creationTimestamp, nowMs)],
+    ["Created", formatTimeWithAge(metadata.creationTimestamp, nowMs)],
     ["Controlled By", owner && `${owner.kind}/${owner.name}`],
     ["Finalizers", metadata.finalizers?.length ? metadata.finalizers : undefined],
     ["Terminating", deleting === undefined ? undefined : `since ${formatHumanDuration(nowMs - deleting)}`],
@@ -44,14 +53,16 @@ const describePod: Describer<Pod> = (pod, _, nowMs) => {
     ["Reason", status?.reason],
     ["Message", status?.message],
     ["Node", spec?.nodeName ? `${spec.nodeName}${status?.hostIP ? ` (${status.hostIP})` : ""}` : "<none>"],
-    ["Start Time", timeLine(status?.startTime, nowMs)],
+    ["Start Time", formatTimeWithAge(status?.startTime, nowMs)],
     ["IP", addresses.length > 0 ? addresses : undefined],
     ["Service Account", spec?.serviceAccountName],
     ["Priority", spec?.priority ? String(spec.priority) : undefined],
     ["QoS Class", status?.qosClass ?? (spec ? qosClass(spec) : undefined)],
-    ...(spec ? specLines(spec, { init: status?.initContainerStatuses, main: status?.containerStatuses, nowMs }) : []),
+    ...(spec
+      ? podSpecLines(spec, { init: status?.initContainerStatuses, main: status?.containerStatuses, nowMs })
+      : []),
     ["Conditions", conditionTable(status?.conditions, nowMs)],
-    ["Node-Selectors", pairs(spec?.nodeSelector)],
+    ["Node-Selectors", keyValueLines(spec?.nodeSelector)],
     ["Tolerations", tolerationLines(spec?.tolerations)],
   ];
 };
@@ -83,7 +94,7 @@ const describeDeployment: Describer<Deployment> = (deployment, { replicaSets = [
     ],
     ["Min Ready Seconds", spec?.minReadySeconds ? String(spec.minReadySeconds) : undefined],
     ["Paused", spec?.paused ? "yes" : undefined],
-    ["Pod Template", fields(...templateLines(spec?.template))],
+    ["Pod Template", fieldsBlock(...podTemplateLines(spec?.template))],
     ["Conditions", conditionTable(status.conditions, nowMs)],
     ["ReplicaSets", { type: "table", head: ["NAME", "REVISION", "READY", "AGE"], rows }],
   ];
@@ -99,12 +110,12 @@ const describeReplicaSet: Describer<ReplicaSet> = (replicaSet, { pods = [] }, no
     ],
     ["Selector", formatLabelSelector(spec?.selector)],
     ["Pods", podTable(own, nowMs)],
-    ["Pod Template", fields(...templateLines(spec?.template))],
+    ["Pod Template", fieldsBlock(...podTemplateLines(spec?.template))],
     ["Conditions", status?.conditions?.length ? conditionTable(status.conditions, nowMs) : undefined],
   ];
 };
 
-function podTable(pods: readonly Pod[], nowMs: number): Value {
+function podTable(pods: readonly Pod[], nowMs: number): DescribeValue {
   const rows = pods.map((pod) => {
     const { ready, restarts, status } = podSummary(pod);
     return [pod.metadata.name ?? "", ready, status, String(restarts), formatAge(pod.metadata.creationTimestamp, nowMs)];
@@ -123,7 +134,7 @@ const describeService: Describer<Service> = (service, { endpointSlices = [] }) =
   const ingress = (status?.loadBalancer?.ingress ?? []).map((each) => each.ip ?? each.hostname ?? "");
   return [
     ["Type", spec?.type ?? "ClusterIP"],
-    ["Selector", pairs(spec?.selector)],
+    ["Selector", keyValueLines(spec?.selector)],
     ["Cluster IP", spec?.clusterIPs?.length ? spec.clusterIPs : (spec?.clusterIP ?? "<none>")],
     ["External IPs", spec?.externalIPs],
     ["External Name", spec?.externalName],
@@ -135,7 +146,7 @@ const describeService: Describer<Service> = (service, { endpointSlices = [] }) =
   ];
 };
 
-function endpointTable(slices: readonly EndpointSlice[]): Value {
+function endpointTable(slices: readonly EndpointSlice[]): DescribeValue {
   const rows = slices.flatMap((slice) => {
     const ports = (slice.ports ?? []).map((port) => `${port.port}/${port.protocol ?? "TCP"}`).join(",");
     return (slice.endpoints ?? []).map(({ addresses, conditions, nodeName, targetRef }) => [
@@ -160,16 +171,16 @@ const describeEndpointSlice: Describer<EndpointSlice> = (slice) => [
 
 const describeConfigMap: Describer<ConfigMap> = ({ binaryData = {}, data = {}, immutable }) => [
   ["Immutable", immutable ? "yes" : undefined],
-  ["Data", fields(...Object.entries(data).map(([key, value]): Line => [key, textValue(value)]))],
+  ["Data", fieldsBlock(...Object.entries(data).map(([key, value]): DescribeLine => [key, textValue(value)]))],
   [
     "Binary Data",
     Object.keys(binaryData).length === 0
       ? undefined
-      : fields(...Object.entries(binaryData).map(([key, value]): Line => [key, byteCount(value)])),
+      : fieldsBlock(...Object.entries(binaryData).map(([key, value]): DescribeLine => [key, byteCount(value)])),
   ],
 ];
 
-function textValue(text: string): Value {
+function textValue(text: string): DescribeValue {
   return text.includes("\n") ? { type: "text", text } : text;
 }
 
@@ -177,7 +188,7 @@ function textValue(text: string): Value {
 const describeSecret: Describer<Secret> = ({ data = {}, immutable, type }) => [
   ["Type", type ?? "Opaque"],
   ["Immutable", immutable ? "yes" : undefined],
-  ["Data", fields(...Object.entries(data).map(([key, value]): Line => [key, byteCount(value)]))],
+  ["Data", fieldsBlock(...Object.entries(data).map(([key, value]): DescribeLine => [key, byteCount(value)]))],
 ];
 
 function byteCount(base64: string): string {
@@ -193,18 +204,21 @@ const describeNamespace: Describer<Namespace> = ({ status }, _, nowMs) => [
 /** Shows all fields of the object except its metadata. */
 export const describeGeneric: Describer<KubeObject> = (object) => {
   const { apiVersion: _, kind: _kind, metadata: _metadata, ...rest } = object as KubeObject & Record<string, unknown>;
-  return Object.entries(rest).map(([key, value]): Line => [title(key), genericValue(value)]);
+  return Object.entries(rest).map(([key, value]): DescribeLine => [fieldNameToTitle(key), genericValue(value)]);
 };
 
-function genericValue(value: unknown): Value | undefined {
+function genericValue(value: unknown): DescribeValue | undefined {
   if (value === null || value === undefined) return undefined;
   if (typeof value !== "object") return textValue(String(value));
   if (!Array.isArray(value)) {
-    const entries = Object.entries(value).map(([key, each]): Line => [title(key), genericValue(each)]);
-    return entries.length === 0 ? undefined : fields(...entries);
+    const entries = Object.entries(value).map(([key, each]): DescribeLine => [
+      fieldNameToTitle(key),
+      genericValue(each),
+    ]);
+    return entries.length === 0 ? undefined : fieldsBlock(...entries);
   }
   if (value.every((item) => typeof item !== "object")) return value.map(String);
-  return fields(...value.map((item, index): Line => [String(index + 1), genericValue(item)]));
+  return fieldsBlock(...value.map((item, index): DescribeLine => [String(index + 1), genericValue(item)]));
 }
 
 /** Keyed by kind. All other kinds use `describeGeneric`. */

@@ -12,7 +12,7 @@ import {
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import type { Describer } from "./describer.ts";
-import { conditionTable, fields, type Line, title, type Value } from "./text.ts";
+import { conditionTable, fieldsBlock, type DescribeLine, fieldNameToTitle, type DescribeValue } from "./text.ts";
 
 const rolePrefix = "node-role.kubernetes.io/";
 
@@ -30,14 +30,14 @@ export const describeNode: Describer<Node> = (node, { lease, pods = [] }, nowMs)
     ["Addresses", (status?.addresses ?? []).map((each) => `${each.address} (${each.type})`)],
     ["Pod CIDR", spec?.podCIDRs?.length ? spec.podCIDRs : spec?.podCIDR],
     ["Conditions", conditionTable(status?.conditions, nowMs)],
-    ["System", fields(...system.map(([key, value]): Line => [title(key), String(value)]))],
+    ["System", fieldsBlock(...system.map(([key, value]): DescribeLine => [fieldNameToTitle(key), String(value)]))],
     ["Resources", resourceTable(node, live)],
     ["Pods", podTable(live, nowMs)],
   ];
 };
 
 /** Returns the capacity and allocatable resources of the node, and the sum of its pods' requests. */
-function resourceTable(node: Node, pods: readonly Pod[]): Value {
+function resourceTable(node: Node, pods: readonly Pod[]): DescribeValue {
   const { allocatable = {}, capacity = {} } = node.status ?? {};
   const requests = pods.map(requestsOf);
   const rows = Object.keys(capacity).map((name) => {
@@ -62,7 +62,7 @@ function share(asked: Quantity, available: Quantity): string {
   return `${formatQuantity(asked)} (${(quantityMilliValue(asked) * 100n) / whole}%)`;
 }
 
-function podTable(pods: readonly Pod[], nowMs: number): Value {
+function podTable(pods: readonly Pod[], nowMs: number): DescribeValue {
   const rows = pods.map((pod) => {
     const requests = requestsOf(pod);
     return [

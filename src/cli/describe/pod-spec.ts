@@ -12,17 +12,25 @@ import type {
   Toleration,
   Volume,
 } from "#api/types/core.v1.ts";
-import { annotationLines, fields, type Line, pairs, timeLine, title, type Value } from "./text.ts";
+import {
+  annotationLines,
+  fieldsBlock,
+  type DescribeLine,
+  keyValueLines,
+  formatTimeWithAge,
+  fieldNameToTitle,
+  type DescribeValue,
+} from "./text.ts";
 
-export function templateLines(template: PodTemplateSpec | undefined): readonly Line[] {
+export function podTemplateLines(template: PodTemplateSpec | undefined): readonly DescribeLine[] {
   const { metadata, spec } = template ?? {};
   const annotations = annotationLines(metadata?.annotations);
   return [
-    ["Labels", pairs(metadata?.labels)],
+    ["Labels", keyValueLines(metadata?.labels)],
     ["Annotations", annotations.length > 0 ? annotations : undefined],
     ["Service Account", spec?.serviceAccountName],
-    ...(spec ? specLines(spec) : []),
-    ["Node-Selectors", pairs(spec?.nodeSelector)],
+    ...(spec ? podSpecLines(spec) : []),
+    ["Node-Selectors", keyValueLines(spec?.nodeSelector)],
     ["Tolerations", tolerationLines(spec?.tolerations)],
   ];
 }
@@ -34,19 +42,22 @@ interface StatusesOf {
 }
 
 /** Describes containers and volumes, and with `statuses` also the state of the containers. */
-export function specLines(spec: PodSpec, statuses?: StatusesOf): readonly Line[] {
-  const blocks = (containers: readonly Container[], own: readonly ContainerStatus[] | undefined): Value =>
-    fields(
-      ...containers.map((container): Line => {
+export function podSpecLines(spec: PodSpec, statuses?: StatusesOf): readonly DescribeLine[] {
+  const blocks = (containers: readonly Container[], own: readonly ContainerStatus[] | undefined): DescribeValue =>
+    fieldsBlock(
+      ...containers.map((container): DescribeLine => {
         const status = own?.find((each) => each.name === container.name);
-        return [container.name, fields(...containerLines(container, status, statuses?.nowMs))];
+        return [container.name, fieldsBlock(...containerLines(container, status, statuses?.nowMs))];
       }),
     );
   const { initContainers = [], containers = [], volumes = [] } = spec;
   return [
     ["Init Containers", initContainers.length > 0 ? blocks(initContainers, statuses?.init) : undefined],
     ["Containers", blocks(containers, statuses?.main)],
-    ["Volumes", fields(...volumes.map((volume): Line => [volume.name, fields(...volumeLines(volume))]))],
+    [
+      "Volumes",
+      fieldsBlock(...volumes.map((volume): DescribeLine => [volume.name, fieldsBlock(...volumeLines(volume))])),
+    ],
   ];
 }
 
@@ -54,7 +65,7 @@ function containerLines(
   container: Container,
   status: ContainerStatus | undefined,
   nowMs: number | undefined,
-): readonly Line[] {
+): readonly DescribeLine[] {
   const ports = (container.ports ?? []).map(
     ({ containerPort, protocol = "TCP", name, hostPort }) =>
       `${containerPort}/${protocol}${name ? ` (${name})` : ""}${hostPort ? ` on host port ${hostPort}` : ""}`,
@@ -90,10 +101,10 @@ function containerLines(
   ];
 }
 
-function statusLines(status: ContainerStatus, nowMs: number): readonly Line[] {
+function statusLines(status: ContainerStatus, nowMs: number): readonly DescribeLine[] {
   return [
-    ["State", stateLines(status.state ?? {}, nowMs)],
-    ["Last State", hasState(status.lastState) ? stateLines(status.lastState ?? {}, nowMs) : undefined],
+    ["State", containerStateLines(status.state ?? {}, nowMs)],
+    ["Last State", hasState(status.lastState) ? containerStateLines(status.lastState ?? {}, nowMs) : undefined],
     ["Ready", status.ready ? "True" : "False"],
     ["Restart Count", String(status.restartCount ?? 0)],
   ];
@@ -104,16 +115,16 @@ function hasState(state: ContainerState | undefined): boolean {
 }
 
 /** Returns the state of a container, with its reason and start time. */
-export function stateLines(state: ContainerState, nowMs: number): readonly string[] {
+export function containerStateLines(state: ContainerState, nowMs: number): readonly string[] {
   const { running, terminated, waiting } = state;
-  if (running) return [`Running since ${timeLine(running.startedAt, nowMs) ?? "just now"}`];
+  if (running) return [`Running since ${formatTimeWithAge(running.startedAt, nowMs) ?? "just now"}`];
   if (terminated) {
     const { exitCode, finishedAt, message, reason, signal, startedAt } = terminated;
     const how = signal ? `signal ${signal}` : `exit code ${exitCode}`;
     const ranMs = (parseTime(finishedAt) ?? 0) - (parseTime(startedAt) ?? 0);
     return [
       `Terminated: ${reason ?? "unknown reason"}, ${how}`,
-      `finished ${timeLine(finishedAt, nowMs) ?? "at an unknown time"}${startedAt ? `, ran ${Math.round(ranMs / 1000)}s` : ""}`,
+      `finished ${formatTimeWithAge(finishedAt, nowMs) ?? "at an unknown time"}${startedAt ? `, ran ${Math.round(ranMs / 1000)}s` : ""}`,
       ...(message ? message.trim().split("\n") : []),
     ];
   }
@@ -167,14 +178,17 @@ function formatEnvFrom({ configMapRef, prefix, secretRef }: EnvFromSource): stri
   return `${source}${prefix ? `, with the prefix ${prefix}` : ""}${optional}`;
 }
 
-function volumeLines(volume: Volume): readonly Line[] {
+function volumeLines(volume: Volume): readonly DescribeLine[] {
   const { name: _, ...sources } = volume;
   const [type = "unknown", source] = Object.entries(sources)[0] ?? [];
   const details = Object.entries((source ?? {}) as Record<string, unknown>)
     .filter(([, value]) => typeof value !== "object")
-    .map(([key, value]): Line => [title(key), /mode$/i.test(key) ? octal(Number(value)) : String(value)]);
+    .map(([key, value]): DescribeLine => [
+      fieldNameToTitle(key),
+      /mode$/i.test(key) ? octal(Number(value)) : String(value),
+    ]);
   const projected = volume.projected?.sources?.map(formatProjection);
-  return [["Type", title(type)], ...details, ...(projected ? ([["Sources", projected]] as const) : [])];
+  return [["Type", fieldNameToTitle(type)], ...details, ...(projected ? ([["Sources", projected]] as const) : [])];
 }
 
 /** Formats file modes as octal numbers: 420 becomes 0644. */

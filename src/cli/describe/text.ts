@@ -3,25 +3,25 @@ import { formatAge, formatHumanDuration, parseTime } from "#api/index.ts";
 import { formatTable } from "../output/table.ts";
 
 /** A name and its value. Lines without a value are not printed. */
-export type Line = readonly [name: string, value: Value | undefined];
+export type DescribeLine = readonly [name: string, value: DescribeValue | undefined];
 
-export type Value =
+export type DescribeValue =
   /** A string is printed on the same line as the name. */
   | string
   /** Each element gets a line, the first on the same line as the name. An empty list is printed as `<none>`. */
   | readonly string[]
   /** A block is printed below the name, indented. */
-  | Block;
+  | DescribeBlock;
 
-export type Block =
-  | { readonly type: "fields"; readonly lines: readonly Line[] }
+export type DescribeBlock =
+  | { readonly type: "fields"; readonly lines: readonly DescribeLine[] }
   | { readonly type: "table"; readonly head: readonly string[]; readonly rows: readonly (readonly string[])[] }
   | { readonly type: "text"; readonly text: string };
 
 const none = "<none>";
 
-export function render(lines: readonly Line[], indent = ""): string {
-  const shown = lines.filter((line): line is readonly [string, Value] => line[1] !== undefined);
+export function renderDescription(lines: readonly DescribeLine[], indent = ""): string {
+  const shown = lines.filter((line): line is readonly [string, DescribeValue] => line[1] !== undefined);
   const inline = shown.filter(([, value]) => !isBlock(value) || isEmpty(value));
   const width = Math.max(0, ...inline.map(([name]) => name.length)) + 3;
   return shown
@@ -35,20 +35,20 @@ export function render(lines: readonly Line[], indent = ""): string {
     .join("");
 }
 
-function isBlock(value: Value): value is Block {
+function isBlock(value: DescribeValue): value is DescribeBlock {
   return typeof value === "object" && "type" in value;
 }
 
-function isEmpty(block: Value): boolean {
+function isEmpty(block: DescribeValue): boolean {
   if (!isBlock(block)) return false;
   if (block.type === "fields") return block.lines.every(([, value]) => value === undefined);
   return block.type === "table" ? block.rows.length === 0 : block.text === "";
 }
 
-function renderBlock(block: Block, indent: string): string {
+function renderBlock(block: DescribeBlock, indent: string): string {
   switch (block.type) {
     case "fields":
-      return render(block.lines, indent);
+      return renderDescription(block.lines, indent);
     case "table":
       return formatTable(block.head, block.rows, { indent });
     case "text":
@@ -60,12 +60,12 @@ function renderBlock(block: Block, indent: string): string {
   }
 }
 
-export function fields(...lines: readonly Line[]): Block {
+export function fieldsBlock(...lines: readonly DescribeLine[]): DescribeBlock {
   return { type: "fields", lines };
 }
 
 /** Returns sorted lines of the form `key=value`. */
-export function pairs(map: Readonly<Record<string, string>> | undefined, separator = "="): readonly string[] {
+export function keyValueLines(map: Readonly<Record<string, string>> | undefined, separator = "="): readonly string[] {
   return Object.entries(map ?? {})
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([key, value]) => `${key}${separator}${value}`);
@@ -77,20 +77,20 @@ const hiddenAnnotations: ReadonlySet<string> = new Set(["kubectl.kubernetes.io/l
 
 export function annotationLines(annotations: Readonly<Record<string, string>> | undefined): readonly string[] {
   const shown = Object.entries(annotations ?? {}).filter(([key]) => !hiddenAnnotations.has(key));
-  return pairs(Object.fromEntries(shown), ": ").map((line) => {
+  return keyValueLines(Object.fromEntries(shown), ": ").map((line) => {
     const flat = line.replaceAll(/\s*\n\s*/g, " ");
     return flat.length > annotationLengthMax ? `${flat.slice(0, annotationLengthMax - 1)}…` : flat;
   });
 }
 
 /** Returns a text such as `2026-11-22T10:00:00Z (5m ago)`, or undefined if there is no such time. */
-export function timeLine(time: string | undefined, nowMs: number): string | undefined {
+export function formatTimeWithAge(time: string | undefined, nowMs: number): string | undefined {
   const ms = parseTime(time);
   return ms === undefined ? undefined : `${time} (${formatHumanDuration(nowMs - ms)} ago)`;
 }
 
 /** `minReadySeconds` → `Min Ready Seconds` */
-export function title(field: string): string {
+export function fieldNameToTitle(field: string): string {
   const words = field.replaceAll(/([a-z0-9])([A-Z])/g, "$1 $2");
   return words.charAt(0).toUpperCase() + words.slice(1);
 }
@@ -103,7 +103,7 @@ interface ConditionLike {
   readonly lastTransitionTime?: string;
 }
 
-export function conditionTable(conditions: readonly ConditionLike[] | undefined, nowMs: number): Block {
+export function conditionTable(conditions: readonly ConditionLike[] | undefined, nowMs: number): DescribeBlock {
   const rows = (conditions ?? []).map((each) => [
     each.type ?? "",
     each.status ?? "",

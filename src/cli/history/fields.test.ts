@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
-import { authorOf, blame, changesBetween, type Version } from "./fields.ts";
+import { changedFieldManagers, blame, fieldChangesBetween, type ObjectVersion } from "./fields.ts";
 
 const container = (name: string, image: string) => ({ name, image });
 
-function version(revision: number, spec: object, managers: Readonly<Record<string, string>> = {}): Version {
+function version(revision: number, spec: object, managers: Readonly<Record<string, string>> = {}): ObjectVersion {
   const managedFields = Object.entries(managers).map(([manager, time]) => ({ manager, time }));
   const metadata = { name: "web", resourceVersion: String(revision), managedFields };
   return { revision: String(revision), time: `t${revision}`, object: { metadata, spec } as never };
@@ -16,7 +16,7 @@ test("paths name list elements by their identifying field", () => {
     containers: [container("b", "y:2"), container("c", "z:1")],
     args: ["1", "2"],
   });
-  expect(changesBetween(before.object, after.object)).toEqual([
+  expect(fieldChangesBetween(before.object, after.object)).toEqual([
     { path: "spec.containers[name=a].name", before: "a", after: undefined },
     { path: "spec.containers[name=a].image", before: "x:1", after: undefined },
     { path: "spec.containers[name=b].image", before: "y:1", after: "y:2" },
@@ -38,11 +38,11 @@ test("blame names the version that added a removed field again", () => {
 
 test("blame starts again after a deletion, and is empty for a deleted object", () => {
   const made = version(1, { a: 1 });
-  const deleted: Version = { revision: "2", time: "t2" };
+  const deleted: ObjectVersion = { revision: "2", time: "t2" };
   const again = version(3, { a: 1 });
   expect(blame([again, deleted, made]).map(({ since }) => since.revision)).toEqual(["3", "3"]);
   expect(blame([deleted, made])).toEqual([]);
-  expect(authorOf(again, deleted)).toBe("-");
+  expect(changedFieldManagers(again, deleted)).toBe("-");
 });
 
 describe("the author of a change", () => {
@@ -55,7 +55,7 @@ describe("the author of a change", () => {
     spec: object,
     managers: Readonly<Record<string, object>>,
     time: Record<string, string> = {},
-  ): Version {
+  ): ObjectVersion {
     const managedFields = Object.entries(managers).map(([manager, fields]) => ({
       manager,
       time: time[manager] ?? "0",
@@ -67,14 +67,14 @@ describe("the author of a change", () => {
   test("is not the manager that lost the field", () => {
     const applied = managed({ replicas: 1, paused: true }, { apply: { ...paused, ...replicas } });
     const scaled = managed({ replicas: 2, paused: true }, { scale: replicas, apply: paused });
-    expect(authorOf(scaled, applied)).toBe("scale");
+    expect(changedFieldManagers(scaled, applied)).toBe("scale");
   });
 
   test("is found if managedFields are the same", () => {
     const managers = { one: image("a"), other: image("b") };
     const before = managed({ containers: [container("a", "x:1"), container("b", "y:1")] }, managers);
     const after = managed({ containers: [container("b", "y:2"), container("a", "x:1")] }, managers);
-    expect(authorOf(after, before)).toBe("other");
+    expect(changedFieldManagers(after, before)).toBe("other");
   });
 
   test("is not the manager of a map or a set that got a member from another", () => {
@@ -82,12 +82,12 @@ describe("the author of a change", () => {
     const second = { "f:labels": { "f:b": {} }, "f:finalizers": { 'v:"b"': {} } };
     const before = managed({ labels: {}, finalizers: ["a"] }, { first });
     const after = managed({ labels: { b: "1" }, finalizers: ["a", "b"] }, { first, second });
-    expect(authorOf(after, before)).toBe("second");
+    expect(changedFieldManagers(after, before)).toBe("second");
   });
 
   test("of a removal is the manager with a new time, or nobody", () => {
     const before = managed({ replicas: 1, paused: true }, { apply: { ...paused, ...replicas } });
-    expect(authorOf(managed({ replicas: 1 }, { apply: replicas }, { apply: "1" }), before)).toBe("apply");
-    expect(authorOf(managed({ replicas: 1 }, { apply: replicas }), before)).toBe("-");
+    expect(changedFieldManagers(managed({ replicas: 1 }, { apply: replicas }, { apply: "1" }), before)).toBe("apply");
+    expect(changedFieldManagers(managed({ replicas: 1 }, { apply: replicas }), before)).toBe("-");
   });
 });

@@ -2,7 +2,7 @@
 import { type FieldSet, hasChangedField, type KubeObject } from "#api/index.ts";
 import type { ManagedFieldsEntry } from "#api/types/meta.v1.ts";
 
-export interface Version {
+export interface ObjectVersion {
   readonly revision: string;
   readonly time: string;
   /** Absent if the object was deleted. */
@@ -18,7 +18,7 @@ export interface FieldChange {
 export interface BlamedField {
   readonly path: string;
   readonly value: string;
-  readonly since: Version;
+  readonly since: ObjectVersion;
   readonly by: string;
 }
 
@@ -28,7 +28,7 @@ const hiddenFields = new Set(["metadata.managedFields", "metadata.resourceVersio
 const identities = ["name", "type", "key", "containerPort", "port", "ip", "uid"];
 
 /** Returns the values by path, in the order of the object. Example: `spec.containers[name=web].image`. */
-export function fieldsOf(object: KubeObject | undefined): ReadonlyMap<string, string> {
+export function fieldValuesByPath(object: KubeObject | undefined): ReadonlyMap<string, string> {
   const fields = new Map<string, string>();
   if (object !== undefined) collect(object, "", fields);
   return fields;
@@ -59,9 +59,12 @@ function textOf(value: unknown): string {
   return typeof value === "string" ? value : JSON.stringify(value);
 }
 
-export function changesBetween(before: KubeObject | undefined, after: KubeObject | undefined): readonly FieldChange[] {
-  const old = fieldsOf(before);
-  const now = fieldsOf(after);
+export function fieldChangesBetween(
+  before: KubeObject | undefined,
+  after: KubeObject | undefined,
+): readonly FieldChange[] {
+  const old = fieldValuesByPath(before);
+  const now = fieldValuesByPath(after);
   const paths = [...new Set([...old.keys(), ...now.keys()])];
   return paths
     .map((path) => ({ path, before: old.get(path), after: now.get(path) }))
@@ -69,15 +72,15 @@ export function changesBetween(before: KubeObject | undefined, after: KubeObject
 }
 
 /** Returns each field of the newest version, with the version that set its value. `versions` starts with the newest. */
-export function blame(versions: readonly Version[]): readonly BlamedField[] {
+export function blame(versions: readonly ObjectVersion[]): readonly BlamedField[] {
   const [newest, ...older] = versions;
   if (newest?.object === undefined) return [];
   const blamed = new Map<string, BlamedField>();
-  const open = new Map(fieldsOf(newest.object));
+  const open = new Map(fieldValuesByPath(newest.object));
   let since = newest;
   for (const version of [...older, undefined]) {
-    const then = fieldsOf(version?.object);
-    const by = authorOf(since, version);
+    const then = fieldValuesByPath(version?.object);
+    const by = changedFieldManagers(since, version);
     for (const [path, value] of open) {
       if (then.get(path) === value) continue;
       blamed.set(path, { path, value, since, by });
@@ -86,14 +89,14 @@ export function blame(versions: readonly Version[]): readonly BlamedField[] {
     if (version === undefined) break;
     since = version;
   }
-  return [...fieldsOf(newest.object).keys()].map((path) => blamed.get(path)!);
+  return [...fieldValuesByPath(newest.object).keys()].map((path) => blamed.get(path)!);
 }
 
 /**
  * Returns the managers of the fields that changed, such as `kubelet/status` for a subresource. A write that only
  * removed fields is detected by its new timestamp in `managedFields`. Returns `-` if the author is unknown.
  */
-export function authorOf(version: Version, previous: Version | undefined): string {
+export function changedFieldManagers(version: ObjectVersion, previous: ObjectVersion | undefined): string {
   const entries = managedFieldsOf(version);
   const writers = entries.filter(
     ({ fieldsV1 }) => fieldsV1 && hasChangedField(fieldsV1 as FieldSet, previous?.object, version.object),
@@ -108,6 +111,6 @@ const nameOf = ({ manager = "", subresource }: ManagedFieldsEntry): string =>
 
 const lastWriteOf = (entry: ManagedFieldsEntry): string => `${nameOf(entry)} ${entry.operation} ${entry.time}`;
 
-function managedFieldsOf(version: Version | undefined) {
+function managedFieldsOf(version: ObjectVersion | undefined) {
   return version?.object?.metadata.managedFields ?? [];
 }

@@ -12,31 +12,35 @@ export function formatData(data: unknown, format: DataFormat): string {
   return format === "json" ? `${JSON.stringify(data, undefined, 4)}\n` : dumpYaml(data);
 }
 
-export interface ObjectOptions {
+export interface FormatObjectOptions {
   /** Defaults to false, because `managedFields` is long and rarely needed. */
   readonly showManagedFields?: boolean;
 }
 
-export const formatObject = (object: KubeObject, format: DataFormat, options: ObjectOptions = {}): string =>
+export const formatObject = (object: KubeObject, format: DataFormat, options: FormatObjectOptions = {}): string =>
   formatData(shown(object, options), format);
 
 /** Formats objects as a `List`, even if there are fewer than two. */
-export function formatList(objects: readonly KubeObject[], format: DataFormat, options: ObjectOptions = {}): string {
-  return formatData(listOf(objects.map((object) => shown(object, options))), format);
+export function formatList(
+  objects: readonly KubeObject[],
+  format: DataFormat,
+  options: FormatObjectOptions = {},
+): string {
+  return formatData(toKubeList(objects.map((object) => shown(object, options))), format);
 }
 
-export function listOf(objects: readonly KubeObject[]): KubeList {
+export function toKubeList(objects: readonly KubeObject[]): KubeList {
   return { apiVersion: "v1", kind: "List", metadata: { resourceVersion: "" }, items: [...objects] };
 }
 
-function shown(object: KubeObject, { showManagedFields = false }: ObjectOptions): KubeObject {
+function shown(object: KubeObject, { showManagedFields = false }: FormatObjectOptions): KubeObject {
   if (showManagedFields || !object.metadata?.managedFields) return object;
   const { managedFields: _, ...metadata } = object.metadata;
   return { ...object, metadata };
 }
 
 /** Returns a name such as `pod/x` or `deployment.apps/web`. */
-export function nameOf(object: KubeObject): string {
+export function kindAndNameOf(object: KubeObject): string {
   const [group] = object.apiVersion?.includes("/") ? object.apiVersion.split("/") : [""];
   return `${(object.kind ?? "").toLowerCase()}${group ? `.${group}` : ""}/${object.metadata.name ?? ""}`;
 }

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { problemCatalog } from "#cmd/agent/problems.ts";
 import { formatProblem } from "#features/health/cli/format-problem.ts";
 import { formatBytes } from "#lib/base/index.ts";
-import { dryRunNote, formatData, formatList, nameOf } from "./format.ts";
+import { dryRunNote, formatData, formatList, kindAndNameOf } from "./format.ts";
 import { LinePrefixer } from "./lines.ts";
 import { formatTable, TablePrinter } from "./table.ts";
 
@@ -56,7 +56,8 @@ describe("tables", () => {
 describe("data output", () => {
   const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: "web" } };
   const deployment = { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "web" } };
-  test("prints object names", () => expect([pod, deployment].map(nameOf)).toEqual(["pod/web", "deployment.apps/web"]));
+  test("prints object names", () =>
+    expect([pod, deployment].map(kindAndNameOf)).toEqual(["pod/web", "deployment.apps/web"]));
   test("JSON ends with a newline; YAML has no document markers", () => {
     expect(formatData({ a: 1 }, "json")).toBe('{\n    "a": 1\n}\n');
     expect(formatData({ a: 1 }, "yaml")).toBe("a: 1\n");

@@ -1,5 +1,5 @@
 /** Wraps and sanitizes prose for a terminal. */
-import { shellWord } from "#lib/base/index.ts";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 
 const columns = 100;
 
@@ -12,24 +12,26 @@ export function oneLine(text: string): string {
 }
 
 /** Word-wraps `text`. `head` precedes the first line, and later lines are indented to match. */
-export function paragraph(head: string, text: string): string {
+export function wrapParagraph(head: string, text: string): string {
   const width = columns - head.length;
   const lines = oneLine(text).match(new RegExp(`\\S.{0,${width - 1}}(?=\\s|$)|\\S+`, "g")) ?? [];
   return `${head}${lines.join(`\n${" ".repeat(head.length)}`)}\n`;
 }
 
-/** Like `paragraph`, but a command that follows ", run: " gets a line of its own, unbroken, so that it can be copied. */
+/** Like `wrapParagraph`, but a command that follows ", run: " gets a line of its own, unbroken, so that it can be copied. */
 export function paragraphWithCommand(head: string, text: string): string {
   const [words = "", command] = text.split(/(?<=, run:) /, 2);
-  return paragraph(head, words) + (command === undefined ? "" : `${" ".repeat(head.length)}  ${oneLine(command)}\n`);
+  return (
+    wrapParagraph(head, words) + (command === undefined ? "" : `${" ".repeat(head.length)}  ${oneLine(command)}\n`)
+  );
 }
 
 /**
  * Returns a command as this user would have to type it, with `sudo` and a path such as `dist/agent` if the current
  * invocation used them.
  */
-export function asTyped(command: string): string {
-  const path = /^[^/].*\/agent$/.test(process.argv0) ? shellWord(process.argv0) : "agent";
+export function formatUserCommand(command: string): string {
+  const path = /^[^/].*\/agent$/.test(process.argv0) ? shellQuoteIfNeeded(process.argv0) : "agent";
   const program = process.env["SUDO_USER"] ? `sudo ${path}` : path;
   return command.replace(/(?<=^|\| )agent(?= )/g, () => program);
 }

@@ -35,7 +35,7 @@ export class AgentCommand extends Command {
 }
 
 /** The accepted values for each option parser, for shell completion. */
-export const choicesOf = new WeakMap<object, readonly string[]>();
+export const choicesByParser = new WeakMap<object, readonly string[]>();
 
 /** Returns a parser for the value of a flag, which throws a UsageError unless the value is among `words`. A word that ends in `=` accepts any text after it. */
 export function oneOf(flags: string, words: readonly string[]): (value: string) => string {
@@ -44,7 +44,7 @@ export function oneOf(flags: string, words: readonly string[]): (value: string) 
     const flag = flags.split(/[ ,]/)[0];
     throw new UsageError(`${flag} takes one of ${words.join(", ")}, not ${JSON.stringify(value)}`);
   };
-  choicesOf.set(parse, words);
+  choicesByParser.set(parse, words);
   return parse;
 }
 

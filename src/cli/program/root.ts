@@ -13,7 +13,7 @@ export interface ProgramDefinition {
 }
 
 /** Loads the commands that the command line `words` needs, or all commands if it is undefined. */
-export async function createRoot(
+export async function createRootCommand(
   io: Io,
   { name, description, groups }: ProgramDefinition,
   words: readonly string[] | undefined,

@@ -1,6 +1,6 @@
 import { expect, expectTypeOf, test } from "bun:test";
 import { bufferIo } from "../terminal/test-io.ts";
-import { createRoot, runProgram } from "./root.ts";
+import { createRootCommand, runProgram } from "./root.ts";
 import { defineCommand, defineFlags, type OptionsOf } from "./syntax.ts";
 
 const syntax = defineCommand("move <claim> [node] [more...]", "move a volume")
@@ -24,7 +24,11 @@ test("an action receives its arguments and flags with the declared types, and re
   });
   const { io } = bufferIo();
   const words = ["move", "data", "--mode", "link"];
-  const program = await createRoot(io, { name: "agent", description: "", groups: [{ commands: [command] }] }, words);
+  const program = await createRootCommand(
+    io,
+    { name: "agent", description: "", groups: [{ commands: [command] }] },
+    words,
+  );
   expect(await runProgram(io, program, words)).toBe(3);
   expect(received).toEqual(["data", undefined, [], { wait: true, env: [], mode: "link" }]);
 });

@@ -1,14 +1,14 @@
 /** Reads the files and URLs given as arguments. */
 import { createReadStream, readdirSync, type Stats, statSync } from "node:fs";
 import { join } from "node:path";
-import { MissingPath, UsageError } from "../errors.ts";
+import { PathNotFoundError, UsageError } from "../errors.ts";
 import type { Files } from "../terminal/io.ts";
 
 export const systemFiles: Files = {
   manifestsAt: async (path, isRecursive) => (isUrl(path) ? [path] : expandPath(path, isRecursive)),
   async readText(path, signal) {
     if (isUrl(path)) return download(path, signal);
-    if (!statSync(path, { throwIfNoEntry: false })) throw new MissingPath(path);
+    if (!statSync(path, { throwIfNoEntry: false })) throw new PathNotFoundError(path);
     return Bun.file(path).text();
   },
   async filesAt(path) {
@@ -35,7 +35,7 @@ const dataBytesMax = 1024 * 1024;
 
 function statOf(path: string): Stats {
   const stat = statSync(path, { throwIfNoEntry: false });
-  if (!stat) throw new MissingPath(path);
+  if (!stat) throw new PathNotFoundError(path);
   return stat;
 }
 

@@ -9,16 +9,16 @@ import {
   dataPaths,
   defaultDataDirectory,
   explainMissingNode,
-  installedUnit,
+  installedUnitPath,
   startCommandOf,
   systemDataDirectory,
   userAgent,
 } from "#app/index.ts";
-import { type Endpoint, explainRefusal } from "../connection/connection-errors.ts";
+import { type Endpoint, unauthorizedErrorOf } from "../connection/connection-errors.ts";
 import type { Connection, ConnectionOptions } from "../connection/connection.ts";
 import { FailoverUpstream } from "../connection/failover.ts";
-import { listedKubeconfig, onlyRunningNode } from "../connection/local-node.ts";
-import { UpgradeRefused } from "../connection/websocket.ts";
+import { kubeconfigFromEnv, onlyRunningNode } from "../connection/local-node.ts";
+import { WebSocketUpgradeError } from "../connection/websocket.ts";
 import { UsageError } from "../errors.ts";
 
 export async function connectByKubeconfig(options: ConnectionOptions): Promise<Connection> {
@@ -42,7 +42,7 @@ export async function connectByKubeconfig(options: ConnectionOptions): Promise<C
     async transport(request) {
       const response = await upstream.fetch(request);
       if (response.status === 401 || (response.status === 403 && (await isAnonymous(response)))) {
-        throw explainRefusal(endpoint);
+        throw unauthorizedErrorOf(endpoint);
       }
       return response;
     },
@@ -65,8 +65,8 @@ function kubeconfigIn(dataDirectory: string | undefined): string | undefined {
 
 /** Returns the error that the server sent, if it sent one. */
 function explainUpgrade(error: unknown, endpoint: Endpoint): unknown {
-  if (!(error instanceof UpgradeRefused)) return error;
-  if (error.status === 401) return explainRefusal(endpoint);
+  if (!(error instanceof WebSocketUpgradeError)) return error;
+  if (error.status === 401) return unauthorizedErrorOf(endpoint);
   const status = parseStatus(error.body);
   return status ? new ApiError(status) : error;
 }
@@ -90,7 +90,7 @@ async function isAnonymous(response: Response): Promise<boolean> {
  * directory, ~/.kube/config, and the admin kubeconfig of the only node running on this machine.
  */
 export function findKubeconfig(explicit: string | undefined): string {
-  const chosen = explicit || listedKubeconfig();
+  const chosen = explicit || kubeconfigFromEnv();
   if (chosen) return readable(chosen);
   const candidates = [dataPaths(defaultDataDirectory()).kubeconfig, join(homedir(), ".kube", "config")];
   const found = candidates.find((path) => existsSync(path));
@@ -101,7 +101,7 @@ export function findKubeconfig(explicit: string | undefined): string {
 }
 
 function adviceWithoutKubeconfig(): string {
-  if (process.getuid?.() !== 0 && [systemDataDirectory, installedUnit].some(existsSync)) {
+  if (process.getuid?.() !== 0 && [systemDataDirectory, installedUnitPath].some(existsSync)) {
     return "the cluster on this machine belongs to root; use sudo";
   }
   const directory = defaultDataDirectory();

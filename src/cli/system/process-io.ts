@@ -6,7 +6,7 @@ import { systemFiles } from "./files.ts";
 import { enterRawMode } from "./raw-mode.ts";
 
 /** The API client is loaded only by commands that connect. */
-export const systemAccess: Pick<Io, "clock" | "files" | "connect"> = {
+export const systemIoDefaults: Pick<Io, "clock" | "files" | "connect"> = {
   clock: systemClock,
   files: systemFiles,
   connect: async (options) => (await import("./kubeconfig.ts")).connectByKubeconfig(options),
@@ -40,7 +40,7 @@ export function processIo(): Io {
     streamStdin: () => Bun.stdin.stream(),
     ...(process.stdin.isTTY && { enterRawMode: useRawTerminal }),
     signal: abort.signal,
-    ...systemAccess,
+    ...systemIoDefaults,
   };
 }
 

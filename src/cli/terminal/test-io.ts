@@ -1,5 +1,5 @@
 /** An `Io` that writes to buffers, for tests. */
-import { systemAccess } from "../system/process-io.ts";
+import { systemIoDefaults } from "../system/process-io.ts";
 import type { Io } from "./io.ts";
 
 export interface BufferIo {
@@ -31,7 +31,7 @@ export function bufferIo(given: Partial<Io> = {}): BufferIo {
     detach: () => undefined,
     signal: new AbortController().signal,
     async *streamStdin() {},
-    ...systemAccess,
+    ...systemIoDefaults,
     ...given,
   };
   return { io, text: () => text, errors: () => errors };

@@ -3,14 +3,14 @@
  * server. A leader task then advances the rotation, and every node follows it.
  */
 import { badRequest } from "#api/index.ts";
-import { createAuthorityRecord, replaceCaRecords } from "#cluster/certificates/index.ts";
+import { createCaRecord, replaceCaRecords } from "#cluster/certificates/index.ts";
 import {
-  authorities,
+  clusterCaNames,
   type CaName,
   type CaRecord,
   readCaRecords,
   readCredentialRotation,
-  readNodes,
+  readNodeRecords,
 } from "#store/cluster/index.ts";
 import { listCertificates } from "./certificate-handlers.ts";
 import { type ClusterCall, conflict, readJson } from "./cluster-call.ts";
@@ -31,12 +31,12 @@ const overlapDefaultMs = 25 * 3_600_000;
 const overlapMsMax = 365 * 86_400_000;
 
 /** The body lists the CAs to rotate, and how long the old ones stay trusted. */
-export async function rotateAuthorities(call: ClusterCall): Promise<Response> {
+export async function rotateCas(call: ClusterCall): Promise<Response> {
   const { storage, world } = call;
   const body = await readJson(call);
   const names = readNames(body);
   const overlapMs = readOverlap(body);
-  const [records, nodes] = await Promise.all([readCaRecords(storage), readNodes(storage)]);
+  const [records, nodes] = await Promise.all([readCaRecords(storage), readNodeRecords(storage)]);
   const busy = names.filter((name) => records.some((record) => record.name === name && record.replacement));
   if (busy.length > 0) {
     throw conflict(`${busy.join(", ")} is being replaced already; "agent certs show --all" shows the progress`);
@@ -47,18 +47,18 @@ export async function rotateAuthorities(call: ClusterCall): Promise<Response> {
   const nodeKeys = new Map(servers.map(({ name, nodeKey }) => [name, nodeKey!]));
   const options = { pki: call.pki, records, nodeKeys, nowMs: world.clock.now() };
   const create = (name: CaName) =>
-    createAuthorityRecord(name, { ...options, overlapMs: overlapMs ?? (isUsedOutside[name] ? overlapDefaultMs : 0) });
+    createCaRecord(name, { ...options, overlapMs: overlapMs ?? (isUsedOutside[name] ? overlapDefaultMs : 0) });
   await put(call, records, await Promise.all(names.map(create)));
   world.log.info("started CA rotation", { names: names.join(", "), user: call.request.user.username });
   return listCertificates(call);
 }
 
 /** Updates the rotations in progress. The body has `without`, the workers not to wait for, and `overlapMs`. */
-export async function hurryRotations(call: ClusterCall): Promise<Response> {
+export async function expediteCaRotations(call: ClusterCall): Promise<Response> {
   const body = await readJson(call);
   const overlapMs = readOverlap(body);
   const { without = [] } = body;
-  const workers = (await readNodes(call.storage)).filter(({ role }) => role === "worker");
+  const workers = (await readNodeRecords(call.storage)).filter(({ role }) => role === "worker");
   if (!Array.isArray(without)) throw badRequest("without must be a list of workers");
   const unknown = without.filter((name) => !workers.some((worker) => worker.name === name));
   if (unknown.length > 0)
@@ -81,9 +81,9 @@ export async function hurryRotations(call: ClusterCall): Promise<Response> {
 }
 
 function readNames({ names }: Record<string, unknown>): readonly CaName[] {
-  const isKnown = (name: unknown): name is CaName => authorities.includes(name as CaName);
+  const isKnown = (name: unknown): name is CaName => clusterCaNames.includes(name as CaName);
   if (Array.isArray(names) && names.length > 0 && names.every(isKnown)) return [...new Set(names)];
-  throw badRequest(`names must be a list of ${authorities.join(", ")}`);
+  throw badRequest(`names must be a list of ${clusterCaNames.join(", ")}`);
 }
 
 function readOverlap({ overlapMs }: Record<string, unknown>): number | undefined {

@@ -1,6 +1,6 @@
 /** Serves the list of all certificates, and receives the workers' reports that it is built from. */
 import { badRequest } from "#api/index.ts";
-import { parseReport, putCertificates, readCertificateList } from "#cluster/certificates/index.ts";
+import { parseCertificateReport, putCertificates, readCertificateList } from "#cluster/certificates/index.ts";
 import { encodeRecord } from "#store/cluster/index.ts";
 import { callingNode, type ClusterCall, findNodeRecord, readJson } from "./cluster-call.ts";
 
@@ -15,7 +15,7 @@ export async function reportCertificates(call: ClusterCall): Promise<Response> {
   const name = callingNode(call);
   if (name === undefined) throw badRequest("only nodes report their certificates");
   await findNodeRecord(call, name);
-  const own = parseReport(name, await readJson(call));
+  const own = parseCertificateReport(name, await readJson(call));
   if (own === undefined)
     throw badRequest("authorities and certificates must be lists in the format that kubun nodes send");
   if (encodeRecord(own).length > reportBytesMax) throw badRequest(`a report has at most ${reportBytesMax} bytes`);

@@ -7,14 +7,14 @@ import type { LeaveBlocker, LeaveFacts } from "#cluster/membership/index.ts";
 import type { DirectPaths, NodeDialer, TunnelServer } from "#cluster/reverse-tunnel/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
 import type { CredentialRegistry } from "#cluster/users/index.ts";
-import type { Counts, IpFamily, World } from "#lib/base/index.ts";
+import type { PerClientCounter, IpFamily, World } from "#lib/base/index.ts";
 import type { ClusterPki } from "#lib/pki/index.ts";
 import {
   type JoinService,
   type NodeRecord,
   type Promotion,
-  readNode,
-  type Renewal,
+  readNodeRecord,
+  type RenewalResponse,
   type RoleChanger,
   type WorkerKeys,
 } from "#store/cluster/index.ts";
@@ -34,7 +34,7 @@ export interface ClusterContext {
   readonly nodeName: string;
   readonly nodes: { readonly tunnels: TunnelServer; readonly direct: DirectPaths; readonly dialer: NodeDialer };
   /** Number of connections that each worker is relaying through this server. */
-  readonly relays: Counts;
+  readonly relays: PerClientCounter;
   readonly join: JoinService;
   readonly users: CredentialRegistry;
   readonly readEndpoints: () => ApiEndpoints;
@@ -42,7 +42,7 @@ export interface ClusterContext {
   /** The fields of `pki` change when certificates are renewed. */
   readonly pki: ClusterPki;
   readonly serverFiles: () => Promotion["files"];
-  readonly workerFiles: (record: NodeRecord & { readonly keys: WorkerKeys }) => Promise<Renewal["files"]>;
+  readonly workerFiles: (record: NodeRecord & { readonly keys: WorkerKeys }) => Promise<RenewalResponse["files"]>;
   readonly readSnapshotSchedule: () => Promise<object>;
   /** Undefined if upgrades are disabled on this server. */
   readonly binaries: BinaryStore | undefined;
@@ -80,7 +80,7 @@ export function callingNode({ request }: Pick<ClusterCall, "request">): string |
 }
 
 export async function findNodeRecord({ storage }: ClusterCall, name: string): Promise<NodeRecord> {
-  const record = await readNode(storage, name);
+  const record = await readNodeRecord(storage, name);
   if (record === undefined) throw notFound(`there is no node ${JSON.stringify(name)} in the cluster`);
   return record;
 }

@@ -1,5 +1,5 @@
-export { isAccepted } from "./revocation.ts";
+export { isNodeCertificateAccepted } from "./revocation.ts";
 export { type ClusterApiOptions, createClusterApi } from "./routes.ts";
 export type { TokenInfo } from "./token-handlers.ts";
 export type { UpgradeStatus } from "./upgrade-handlers.ts";
-export { takeHeartbeat } from "./heartbeat-handler.ts";
+export { handleNodeHeartbeat } from "./heartbeat-handler.ts";

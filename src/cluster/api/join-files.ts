@@ -10,7 +10,7 @@ import type { JoinResponse, NodeRecord, WorkerKeys } from "#store/cluster/index.
 const certificateDays = 365;
 
 /** Signs certificates for the public keys in a worker's record. The result is keyed by path in the data directory. */
-export async function workerFiles(
+export async function workerPkiFiles(
   { name, keys }: Omit<NodeRecord, "keys"> & { readonly keys: WorkerKeys },
   pki: ClusterPki,
   { nowMs, names }: { readonly nowMs: number; readonly names: ServingNames },
@@ -48,7 +48,7 @@ export async function workerFiles(
 /**
  * Returns all CA keys, so that a server can issue any of the cluster's certificates, and the store's encryption keys.
  */
-export function serverFiles(pki: ClusterPki, encryptionKeys: string): JoinResponse["files"] {
+export function serverPkiFiles(pki: ClusterPki, encryptionKeys: string): JoinResponse["files"] {
   return { ...inPkiFolder(caFiles(pki)), "encryption.keys": encryptionKeys };
 }
 

@@ -6,35 +6,35 @@ import * as v from "valibot";
 import { resourceReferences } from "#api/client/index.ts";
 import { type ApiError, badRequest, serverLabel, tooManyRequests, unauthorized } from "#api/index.ts";
 import { workerGroup } from "#apiserver/index.ts";
-import { isNameOfApi } from "#cluster/certificates/index.ts";
+import { isReservedDnsName } from "#cluster/certificates/index.ts";
 import {
   acceptWorkerReport,
   isWorkerExposed,
   withApprovedKeys,
   workerReportSchema,
 } from "#cluster/credential-rotation/index.ts";
-import { findNode, joinAnswerFormat, promotionFormat, rejoinAdvice } from "#cluster/membership/index.ts";
+import { findNode, joinResponseFormat, promotionFormat, rejoinAdvice } from "#cluster/membership/index.ts";
 import { type CertificateAuthority, fingerprintOf, isPublicKey, keyProof } from "#lib/pki/index.ts";
 import {
-  contestNode,
+  checkDuplicateInstance,
   JoinRejection,
   type JoinRequest,
   joinRequestSchema,
-  joinText,
-  type Membership,
+  joinProofPayload,
+  type MembershipResponse,
   membershipRequestSchema,
   type PublicCas,
   readCaRecords,
-  readNode,
-  type Renewal,
+  readNodeRecord,
+  type RenewalResponse,
   renewalRequestSchema,
-  renewalText,
+  renewalProofPayload,
   workerCertificates,
 } from "#store/cluster/index.ts";
 import { callingNode, type ClusterCall, conflict, findNodeRecord, readJson } from "./cluster-call.ts";
-import { readInstance } from "./heartbeat-handler.ts";
+import { parseNodeInstance } from "./heartbeat-handler.ts";
 
-export async function sendAuthority({ pki, request, storage, families, nodeName }: ClusterCall): Promise<Response> {
+export async function sendCaBundle({ pki, request, storage, families, nodeName }: ClusterCall): Promise<Response> {
   if (request.url.searchParams.get("format") !== "json") {
     return new Response(pki.ca.trusted, { headers: { "content-type": "application/x-pem-file" } });
   }
@@ -50,7 +50,7 @@ export async function sendAuthority({ pki, request, storage, families, nodeName 
 
 export async function joinNode(call: ClusterCall): Promise<Response> {
   const request = checkJoinRequest(await readJson(call));
-  if (!keyProof.isValid(request.keys.kubelet, joinText(request), request.proof)) {
+  if (!keyProof.isValid(request.keys.kubelet, joinProofPayload(request), request.proof)) {
     throw badRequest("the request is not signed by the kubelet key; is the other node running the same version?");
   }
   const answer = await call.join.join(request, call.request.connection?.address).catch((error: unknown) => {
@@ -64,7 +64,7 @@ export async function joinNode(call: ClusterCall): Promise<Response> {
     await call.client.patch(resourceReferences.nodes, { name }, patch, { type: "merge" });
   }
   const nodePodCidr = node?.spec?.podCIDRs?.join();
-  return new Response(joinAnswerFormat.pack({ ...answer, ...(nodePodCidr && { nodePodCidr }) }), { status: 201 });
+  return new Response(joinResponseFormat.pack({ ...answer, ...(nodePodCidr && { nodePodCidr }) }), { status: 201 });
 }
 
 export async function sendMembership(call: ClusterCall): Promise<Response> {
@@ -75,8 +75,8 @@ export async function sendMembership(call: ClusterCall): Promise<Response> {
   const { name, role, memberId, proofs, instance, address } = body;
   const membership = await call.join.membership({ name, role, memberId, proofs });
   if (membership.type !== "member" || instance === undefined) return Response.json(membership);
-  const claim = await contestNode(call.storage, name, readInstance({ id: instance, address }));
-  return Response.json({ ...membership, claim } satisfies Membership);
+  const claim = await checkDuplicateInstance(call.storage, name, parseNodeInstance({ id: instance, address }));
+  return Response.json({ ...membership, claim } satisfies MembershipResponse);
 }
 
 /** Issues new certificates for the keys in a worker's record. */
@@ -84,14 +84,14 @@ export async function renewCertificates(call: ClusterCall): Promise<Response> {
   const body = await readJson(call);
   if (!v.is(renewalRequestSchema, body)) throw badRequest("name and proof must be strings");
   const { name, proof } = body;
-  const stored = await readNode(call.storage, name);
+  const stored = await readNodeRecord(call.storage, name);
   const isProven = [stored?.keys, stored?.formerKeys].some(
-    (keys) => keys !== undefined && keyProof.isValid(keys.kubelet, renewalText(name), proof),
+    (keys) => keys !== undefined && keyProof.isValid(keys.kubelet, renewalProofPayload(name), proof),
   );
   if (!isProven) throw unauthorized(`no node called ${name} has joined with this key; ${rejoinAdvice}`);
   const record = await withApprovedKeys(call.storage, stored!);
   if (record?.keys === undefined) throw conflict(`the administrator has not approved new keys for ${name}`);
-  return Response.json({ files: await call.workerFiles({ ...record, keys: record.keys }) } satisfies Renewal);
+  return Response.json({ files: await call.workerFiles({ ...record, keys: record.keys }) } satisfies RenewalResponse);
 }
 
 /** Receives a worker's new keys and its progress during a credential rotation. */
@@ -125,7 +125,7 @@ function checkJoinRequest(body: unknown): JoinRequest {
   if (!success || !workerCertificates.every((name) => isPublicKey(request.keys[name]))) {
     throw badRequest("the body is not a request to join; is the other node running the same version?");
   }
-  if (isNameOfApi(request.node.name)) {
+  if (isReservedDnsName(request.node.name)) {
     throw badRequest(`${request.node.name} is a name of the API server; choose another name with --node-name`);
   }
   return request;

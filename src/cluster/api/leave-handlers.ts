@@ -14,12 +14,12 @@ import {
   type LeaveStep,
   leaveStepSchema,
   planLeave,
-  startMove,
+  startVolumeMove,
 } from "#cluster/membership/index.ts";
-import { isUnderWay, readUpgrade } from "#cluster/upgrade/index.ts";
-import { type NodeRecord, readNodes } from "#store/cluster/index.ts";
+import { isUpgradeInProgress, readUpgrade } from "#cluster/upgrade/index.ts";
+import { type NodeRecord, readNodeRecords } from "#store/cluster/index.ts";
 import { callerClient, callingNode, type ClusterCall, conflict, readJson } from "./cluster-call.ts";
-import { checkRemoval, findMember, removeRecord, resign } from "./member-handlers.ts";
+import { checkMemberRemoval, findMember, removeNodeRecord, resignAsVoter } from "./member-handlers.ts";
 
 const steps: Readonly<Record<LeaveStep, (call: ClusterCall, node: NodeRecord) => Promise<unknown>>> = {
   plan,
@@ -27,7 +27,7 @@ const steps: Readonly<Record<LeaveStep, (call: ClusterCall, node: NodeRecord) =>
   readMoves: async ({ client }, { name }) =>
     (await client.list(volumeMoves)).items.filter(({ spec }) => spec.sourceNodeName === name),
   evict: (call, { name }) => evictPods(callerClient(call), name),
-  resign,
+  resign: resignAsVoter,
   forget,
   forgetAndWipe: (call, node) => forget(call, node, { willWipe: true }),
 };
@@ -44,13 +44,13 @@ export async function leaveNode(call: ClusterCall): Promise<Response> {
 async function plan(call: ClusterCall, node: NodeRecord): Promise<LeavePlan> {
   const { client, storage } = call;
   const nodeName = node.name;
-  await checkRemoval(call, node);
+  await checkMemberRemoval(call, node);
   // The server may have the only copy of the new binary.
-  if (node.role === "server" && isUnderWay((await readUpgrade(storage)).upgrade))
+  if (node.role === "server" && isUpgradeInProgress((await readUpgrade(storage)).upgrade))
     throw conflict('an upgrade is in progress; wait for it, or run "agent upgrade --abort"');
   const facts: LeaveFacts = {
     nodeName,
-    records: await readNodes(storage),
+    records: await readNodeRecords(storage),
     nodes: (await client.list(resourceReferences.nodes)).items,
     pods: (await client.list(resourceReferences.pods, { fieldSelector: `spec.nodeName=${nodeName}` })).items,
     volumes: (await client.list(resourceReferences.persistentVolumes)).items,
@@ -71,15 +71,15 @@ async function startMoves(call: ClusterCall, { name: sourceNodeName }: NodeRecor
   await cordon(callerClient(call), sourceNodeName);
   const volumes = await findMovableVolumes(client, sourceNodeName);
   return Promise.all(
-    volumes.map(({ metadata }) => startMove(client, { volumeName: metadata.name!, sourceNodeName, force: true })),
+    volumes.map(({ metadata }) => startVolumeMove(client, { volumeName: metadata.name!, sourceNodeName, force: true })),
   );
 }
 
 /** The record goes last, because the node cannot repeat this request without it. */
 async function forget(call: ClusterCall, node: NodeRecord, { willWipe = false } = {}): Promise<void> {
-  await checkRemoval(call, node);
+  await checkMemberRemoval(call, node);
   const object = await findNode(call.client, node.name);
   if (object !== undefined && node.role === "worker") await retainTaints(call.storage, object);
   await deleteNodeAndPods(call.client, node.name);
-  await removeRecord(call, node, { willWipe });
+  await removeNodeRecord(call, node, { willWipe });
 }

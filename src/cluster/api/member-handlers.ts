@@ -3,18 +3,18 @@ import { badRequest, isNodeReady } from "#api/index.ts";
 import { kubeletKeysClaim } from "#apiserver/index.ts";
 import { readRotationNotice } from "#cluster/credential-rotation/index.ts";
 import { findNode, readMemberInfos } from "#cluster/membership/index.ts";
-import { isUnderWay, readUpgrade } from "#cluster/upgrade/index.ts";
+import { isUpgradeInProgress, readUpgrade } from "#cluster/upgrade/index.ts";
 import {
   encodeRecord,
   type FormerMember,
   formerMemberKey,
   identifyingKeys,
-  nodeKey,
+  nodeRecordKey,
   type NodeRecord,
-  onlyServerRefusal,
-  readNode,
-  readNodes,
-  recordRemovedServer,
+  onlyServerMessage,
+  readNodeRecord,
+  readNodeRecords,
+  putRemovedServerOp,
   RoleChangeError,
   serverAddresses,
   type ServerList,
@@ -23,13 +23,13 @@ import { callingNode, type ClusterCall, conflict, findNodeRecord, readJson, time
 
 /** Workers poll this to keep their server list up to date. */
 export async function listServers(call: ClusterCall): Promise<Response> {
-  const records = await readNodes(call.storage, true);
+  const records = await readNodeRecords(call.storage, true);
   const caller = records.find(({ name }) => name === callingNode(call));
   return Response.json({
     servers: serverAddresses(records, caller),
     role: caller?.role ?? "worker",
     clusterId: call.clusterId,
-    isUpgrading: isUnderWay((await readUpgrade(call.storage, true)).upgrade),
+    isUpgrading: isUpgradeInProgress((await readUpgrade(call.storage, true)).upgrade),
     ...(await readRotationNotice(call.storage)),
   } satisfies ServerList);
 }
@@ -53,29 +53,29 @@ export async function changeMember(call: ClusterCall, name: string): Promise<Res
 export async function removeMember(call: ClusterCall, name: string): Promise<Response> {
   const isFormerMember = async (serializable: boolean): Promise<boolean> =>
     (await call.storage.range({ key: formerMemberKey(name), serializable })).kvs.length > 0;
-  // Ask the local replica first, so that a missing quorum gets the better error of `checkRemoval`.
+  // Ask the local replica first, so that a missing quorum gets the better error of `checkMemberRemoval`.
   if ((await isFormerMember(true)) && (await isFormerMember(false))) return Response.json({ name });
   const record = await findMember(call, name);
-  await checkRemoval(call, record);
+  await checkMemberRemoval(call, record);
   // A removed server exits, so it could not confirm its own removal.
   if (name === call.nodeName)
     throw conflict(`${name} is not lost, since it serves this request; run "agent leave" on it`);
-  await removeRecord(call, record);
+  await removeNodeRecord(call, record);
   return Response.json(record);
 }
 
 /** Reads a Raft member's record even without a quorum. It may be stale, but `RoleChanger` reads it again. */
 export async function findMember(call: ClusterCall, name: string): Promise<NodeRecord> {
-  const local = await readNode(call.storage, name, { serializable: true });
+  const local = await readNodeRecord(call.storage, name, { serializable: true });
   return local?.memberId ? local : findNodeRecord(call, name);
 }
 
 /** Throws Conflict if the cluster cannot do without this node now. */
-export async function checkRemoval({ roles, storage, client }: ClusterCall, record: NodeRecord): Promise<void> {
+export async function checkMemberRemoval({ roles, storage, client }: ClusterCall, record: NodeRecord): Promise<void> {
   if (record.role !== "server") return;
   if (roles) return roles.check(record, "learner").catch(throwAsApiError);
-  const others = (await readNodes(storage)).filter(({ role, name }) => role === "server" && name !== record.name);
-  if (others.length === 0) throw conflict(onlyServerRefusal(record.name));
+  const others = (await readNodeRecords(storage)).filter(({ role, name }) => role === "server" && name !== record.name);
+  if (others.length === 0) throw conflict(onlyServerMessage(record.name));
   // A server without a kubelet has no Node.
   const nodes = await Promise.all(others.map(({ name }) => findNode(client, name)));
   if (nodes.every((node) => node !== undefined && !isNodeReady(node)))
@@ -83,7 +83,7 @@ export async function checkRemoval({ roles, storage, client }: ClusterCall, reco
 }
 
 /** Hands the node's vote to another server, if it has one. */
-export async function resign({ roles }: ClusterCall, record: NodeRecord): Promise<void> {
+export async function resignAsVoter({ roles }: ClusterCall, record: NodeRecord): Promise<void> {
   if (record.role === "server") await roles?.assign(record, "learner").catch(throwAsApiError);
 }
 
@@ -92,7 +92,7 @@ export async function resign({ roles }: ClusterCall, record: NodeRecord): Promis
  * through CertificateSigningRequests. Those keys are consulted only for nodes without a record, so they would otherwise
  * become valid once the record is gone.
  */
-export async function removeRecord(
+export async function removeNodeRecord(
   { roles, storage, client }: ClusterCall,
   record: NodeRecord,
   { willWipe = false } = {},
@@ -103,11 +103,15 @@ export async function removeRecord(
   const hasNode = (await findNode(client, name)) !== undefined;
   const keyChanges = [
     { type: "delete", key: kubeletKeysClaim(name) } as const,
-    ...(record.role === "server" && !willWipe ? [recordRemovedServer(name)] : []),
+    ...(record.role === "server" && !willWipe ? [putRemovedServerOp(name)] : []),
     ...(hasNode ? [{ type: "put", key: formerMemberKey(name), value: encodeRecord(former) } as const] : []),
   ];
   if (roles && record.role === "server") return roles.remove(record, keyChanges).catch(throwAsApiError);
-  await storage.txn({ compare: [], success: [{ type: "delete", key: nodeKey(name) }, ...keyChanges], failure: [] });
+  await storage.txn({
+    compare: [],
+    success: [{ type: "delete", key: nodeRecordKey(name) }, ...keyChanges],
+    failure: [],
+  });
 }
 
 function throwAsApiError(error: unknown): never {

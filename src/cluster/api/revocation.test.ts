@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { workerGroup } from "#apiserver/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { type NodeRecord, putNode } from "#store/cluster/index.ts";
+import { type NodeRecord, putNodeRecord } from "#store/cluster/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
-import { isAccepted } from "./revocation.ts";
+import { isNodeCertificateAccepted } from "./revocation.ts";
 
 const keys = { kubelet: "kubelet-key", "kubelet-server": "server-key", proxy: "proxy-key", dns: "dns-key" };
 const record: NodeRecord = {
@@ -22,10 +22,14 @@ const record: NodeRecord = {
 
 test("a certificate with a joined node's name must have that node's key, with or without the worker group", async () => {
   const storage = createMemoryStorage(createFakeWorld());
-  await putNode(storage, { ...record, keys });
-  await putNode(storage, { ...record, name: "m1", role: "server" });
+  await putNodeRecord(storage, { ...record, keys });
+  await putNodeRecord(storage, { ...record, name: "m1", role: "server" });
   const ask = (name: string, publicKey: string, ...more: readonly string[]) =>
-    isAccepted(storage, { username: `system:node:${name}`, groups: ["system:nodes", ...more], publicKey });
+    isNodeCertificateAccepted(storage, {
+      username: `system:node:${name}`,
+      groups: ["system:nodes", ...more],
+      publicKey,
+    });
   expect(await ask("w1", "kubelet-key", workerGroup("w1"))).toBe(true);
   expect(await ask("w1", "other-key", workerGroup("w1"))).toBe(false);
   expect(await ask("w1", "other-key")).toBe(false);
@@ -33,5 +37,7 @@ test("a certificate with a joined node's name must have that node's key, with or
   expect(await ask("gone", "kubelet-key", workerGroup("gone"))).toBe(false);
   // The API server knows the keys of kubelets that have not joined.
   expect(await ask("upstream", "any-key")).toBeUndefined();
-  expect(isAccepted(storage, { username: "ada", groups: ["dev"], publicKey: "any-key" })).toBeUndefined();
+  expect(
+    isNodeCertificateAccepted(storage, { username: "ada", groups: ["dev"], publicKey: "any-key" }),
+  ).toBeUndefined();
 });

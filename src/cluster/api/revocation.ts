@@ -1,6 +1,6 @@
 /** Decides which node client certificates the API server accepts. */
-import { type CertificateUser, workerOf } from "#apiserver/index.ts";
-import { readNode } from "#store/cluster/index.ts";
+import { type CertificateUser, workerNameOf } from "#apiserver/index.ts";
+import { readNodeRecord } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 
 /**
@@ -9,15 +9,15 @@ import type { Storage } from "#store/mvcc/index.ts";
  * server itself tracks the keys of kubelets that used a CSR instead of joining. Those kubelets cannot use the name of a
  * joined node.
  */
-export function isAccepted(
+export function isNodeCertificateAccepted(
   storage: Storage,
   { username, groups, publicKey }: CertificateUser,
 ): Promise<boolean | undefined> | undefined {
-  const worker = workerOf(groups);
+  const worker = workerNameOf(groups);
   const name = worker ?? (groups.includes("system:nodes") ? /^system:node:(.+)$/.exec(username)?.[1] : undefined);
   if (name === undefined || publicKey === undefined) return undefined;
   const hasKey = async (serializable: boolean): Promise<boolean | undefined> => {
-    const record = await readNode(storage, name, { serializable });
+    const record = await readNodeRecord(storage, name, { serializable });
     if (record === undefined) return worker === undefined ? undefined : false;
     return [record.keys, record.formerKeys].some((keys) => Object.values(keys ?? {}).includes(publicKey));
   };

@@ -8,39 +8,39 @@ import { heartbeatPath, revocationsPath, usersPath } from "#api/kubun/index.ts";
 import type { ExtensionRequest } from "#apiserver/index.ts";
 import { servingNames } from "#cluster/certificates/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
-import { cidrsOf, Counts, type World } from "#lib/base/index.ts";
+import { cidrsOf, PerClientCounter, type World } from "#lib/base/index.ts";
 import { type ClusterPki, keyProof, sha256Hex } from "#lib/pki/index.ts";
 import { createRouter, type RouteHandler } from "#lib/router/index.ts";
 import {
-  clusterPaths,
+  clusterApiPaths,
   type ClusterSettings,
   JoinService,
   type NodeState,
-  readNodes,
+  readNodeRecords,
   RoleChanger,
 } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
-import { hurryRotations, rotateAuthorities } from "./authority-handlers.ts";
+import { expediteCaRotations, rotateCas } from "./authority-handlers.ts";
 import { listCertificates, reportCertificates } from "./certificate-handlers.ts";
 import type { ClusterCall, ClusterContext } from "./cluster-call.ts";
-import { takeHeartbeat } from "./heartbeat-handler.ts";
-import { serverFiles, workerFiles } from "./join-files.ts";
+import { handleNodeHeartbeat } from "./heartbeat-handler.ts";
+import { serverPkiFiles, workerPkiFiles } from "./join-files.ts";
 import {
   joinNode,
   renewCertificates,
   reportRotation,
-  sendAuthority,
+  sendCaBundle,
   sendMembership,
   sendServerFiles,
 } from "./join-handlers.ts";
 import { leaveNode } from "./leave-handlers.ts";
 import { changeMember, listMembers, listServers, removeMember } from "./member-handlers.ts";
 import { createToken, deleteToken, listTokens } from "./token-handlers.ts";
-import { openTunnel, relayToNode, takeStream } from "./tunnel-handlers.ts";
+import { openTunnel, relayToNode, acceptTunnelStream } from "./tunnel-handlers.ts";
 import {
   abortUpgrade,
-  exchangeReport,
+  handleUpgradeReport,
   sendBinary,
   showUpgrade,
   startUpgrade,
@@ -49,40 +49,40 @@ import {
 import { addUser, listUsers, revokeUser, sendRevocations } from "./user-handlers.ts";
 
 const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
-  [`POST ${heartbeatPath}`]: takeHeartbeat,
-  [`GET ${clusterPaths.ca}`]: sendAuthority,
-  [`POST ${clusterPaths.join}`]: joinNode,
-  [`POST ${clusterPaths.membership}`]: sendMembership,
-  [`POST ${clusterPaths.certificates}`]: renewCertificates,
-  [`GET ${clusterPaths.nodeCertificates}`]: listCertificates,
-  [`POST ${clusterPaths.nodeCertificates}`]: reportCertificates,
-  [`POST ${clusterPaths.authorities}`]: rotateAuthorities,
-  [`PATCH ${clusterPaths.authorities}`]: hurryRotations,
-  [`POST ${clusterPaths.rotationReports}`]: reportRotation,
-  [`POST ${clusterPaths.promotion}`]: sendServerFiles,
-  [`GET ${clusterPaths.servers}`]: listServers,
-  [`POST ${clusterPaths.leave}`]: leaveNode,
-  [`GET ${clusterPaths.tunnel}`]: openTunnel,
-  [`GET ${clusterPaths.tunnelStreams}/:id`]: takeStream,
-  [`GET ${clusterPaths.tunnelRelay}/:name`]: relayToNode,
-  [`GET ${clusterPaths.tokens}`]: listTokens,
-  [`POST ${clusterPaths.tokens}`]: createToken,
-  [`DELETE ${clusterPaths.tokens}/:id`]: deleteToken,
+  [`POST ${heartbeatPath}`]: handleNodeHeartbeat,
+  [`GET ${clusterApiPaths.ca}`]: sendCaBundle,
+  [`POST ${clusterApiPaths.join}`]: joinNode,
+  [`POST ${clusterApiPaths.membership}`]: sendMembership,
+  [`POST ${clusterApiPaths.certificates}`]: renewCertificates,
+  [`GET ${clusterApiPaths.nodeCertificates}`]: listCertificates,
+  [`POST ${clusterApiPaths.nodeCertificates}`]: reportCertificates,
+  [`POST ${clusterApiPaths.authorities}`]: rotateCas,
+  [`PATCH ${clusterApiPaths.authorities}`]: expediteCaRotations,
+  [`POST ${clusterApiPaths.rotationReports}`]: reportRotation,
+  [`POST ${clusterApiPaths.promotion}`]: sendServerFiles,
+  [`GET ${clusterApiPaths.servers}`]: listServers,
+  [`POST ${clusterApiPaths.leave}`]: leaveNode,
+  [`GET ${clusterApiPaths.tunnel}`]: openTunnel,
+  [`GET ${clusterApiPaths.tunnelStreams}/:id`]: acceptTunnelStream,
+  [`GET ${clusterApiPaths.tunnelRelay}/:name`]: relayToNode,
+  [`GET ${clusterApiPaths.tokens}`]: listTokens,
+  [`POST ${clusterApiPaths.tokens}`]: createToken,
+  [`DELETE ${clusterApiPaths.tokens}/:id`]: deleteToken,
   [`GET ${usersPath}`]: listUsers,
   [`POST ${usersPath}`]: addUser,
   [`DELETE ${usersPath}`]: revokeUser,
   [`GET ${revocationsPath}`]: sendRevocations,
-  [`GET ${clusterPaths.members}`]: listMembers,
-  [`PATCH ${clusterPaths.members}/:name`]: changeMember,
-  [`DELETE ${clusterPaths.members}/:name`]: removeMember,
-  [`GET ${clusterPaths.snapshotSchedule}`]: async ({ readSnapshotSchedule }) =>
+  [`GET ${clusterApiPaths.members}`]: listMembers,
+  [`PATCH ${clusterApiPaths.members}/:name`]: changeMember,
+  [`DELETE ${clusterApiPaths.members}/:name`]: removeMember,
+  [`GET ${clusterApiPaths.snapshotSchedule}`]: async ({ readSnapshotSchedule }) =>
     Response.json(await readSnapshotSchedule()),
-  [`GET ${clusterPaths.upgrade}`]: showUpgrade,
-  [`POST ${clusterPaths.upgrade}`]: startUpgrade,
-  [`DELETE ${clusterPaths.upgrade}`]: abortUpgrade,
-  [`PUT ${clusterPaths.upgradeBinaries}/:sum`]: uploadBinary,
-  [`GET ${clusterPaths.upgradeBinaries}/:sum`]: sendBinary,
-  [`POST ${clusterPaths.upgradeReports}`]: exchangeReport,
+  [`GET ${clusterApiPaths.upgrade}`]: showUpgrade,
+  [`POST ${clusterApiPaths.upgrade}`]: startUpgrade,
+  [`DELETE ${clusterApiPaths.upgrade}`]: abortUpgrade,
+  [`PUT ${clusterApiPaths.upgradeBinaries}/:sum`]: uploadBinary,
+  [`GET ${clusterApiPaths.upgradeBinaries}/:sum`]: sendBinary,
+  [`POST ${clusterApiPaths.upgradeReports}`]: handleUpgradeReport,
 };
 
 /** Each entry has the form `DELETE /kubun/v1/tokens/:id`. */
@@ -122,11 +122,11 @@ export interface ClusterApiOptions extends Pick<
 /** Returns the handler of all paths below `/kubun/`. */
 export function createClusterApi(options: ClusterApiOptions): (request: ExtensionRequest) => Promise<Response> {
   const { world, storage, member, client, pki, settings, binaries } = options;
-  const filesOfServer = () => serverFiles(pki, options.readEncryptionKeys());
+  const filesOfServer = () => serverPkiFiles(pki, options.readEncryptionKeys());
   const filesOfWorker: ClusterContext["workerFiles"] = async (record) => {
-    const nodes = await readNodes(storage);
+    const nodes = await readNodeRecords(storage);
     const names = servingNames(record, { nodes, serviceCidrs: cidrsOf(settings.serviceCidr) });
-    return workerFiles(record, pki, { nowMs: world.clock.now(), names });
+    return workerPkiFiles(record, pki, { nowMs: world.clock.now(), names });
   };
   const context: ClusterContext = {
     world,
@@ -141,7 +141,7 @@ export function createClusterApi(options: ClusterApiOptions): (request: Extensio
     nodes: options.nodes,
     users: options.users,
     readEndpoints: options.readEndpoints,
-    relays: new Counts(),
+    relays: new PerClientCounter(),
     readSnapshotSchedule: options.readSnapshotSchedule,
     clusterId: options.clusterId,
     families: cidrsOf(settings.podCidr).map(({ family }) => family),

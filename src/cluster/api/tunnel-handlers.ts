@@ -3,11 +3,11 @@ import { badRequest, serviceUnavailable, tooManyRequests } from "#api/index.ts";
 import { findNode } from "#cluster/membership/index.ts";
 import {
   DialError,
-  firstPreferred,
+  raceByPreference,
   isAcknowledged,
   isEndpoint,
-  type Measure,
-  type Measured,
+  type ReachabilityRequest,
+  type ReachabilityResponse,
   sendsNonce,
   tunnelProtocol,
 } from "#cluster/reverse-tunnel/index.ts";
@@ -19,7 +19,7 @@ import {
   splitHostPort,
   streamPair,
 } from "#lib/base/index.ts";
-import { type NodeRecord, readNode, replaceNode } from "#store/cluster/index.ts";
+import { type NodeRecord, readNodeRecord, replaceNodeRecord } from "#store/cluster/index.ts";
 import { callingNode, type ClusterCall, conflict, findNodeRecord, notFound } from "./cluster-call.ts";
 
 /** Keeps one node from using up the connections of another node's tunnel. */
@@ -32,8 +32,9 @@ export async function openTunnel(call: ClusterCall): Promise<Response> {
   // The node dialed an address that may now belong to a different server than it intended. Reject the request, or it
   // would replace the node's existing tunnel to this server.
   if (request.url.searchParams.get("server") !== server) throw conflict(`this is the server ${server}`);
-  const record = (await readNode(storage, nodeName, { serializable: true })) ?? (await findNodeRecord(call, nodeName));
-  const own = await readNode(storage, server, { serializable: true });
+  const record =
+    (await readNodeRecord(storage, nodeName, { serializable: true })) ?? (await findNodeRecord(call, nodeName));
+  const own = await readNodeRecord(storage, server, { serializable: true });
   const peerPort = record.peerAddress && own?.peerAddress ? Number(splitHostPort(own.peerAddress).port) : undefined;
   const stream = upgrade(call);
   const { address: observedAddress, fd } = request.connection!;
@@ -48,7 +49,7 @@ export async function openTunnel(call: ClusterCall): Promise<Response> {
   return new Response();
 }
 
-export async function takeStream(call: ClusterCall, id: string): Promise<Response> {
+export async function acceptTunnelStream(call: ClusterCall, id: string): Promise<Response> {
   const query = call.request.url.searchParams;
   const answer = call.nodes.tunnels.takeDial(callerOf(call), id);
   if (answer === undefined) throw notFound("the server is not waiting for this stream");
@@ -109,9 +110,13 @@ function upgrade(call: ClusterCall): ByteStream {
 }
 
 /** Rejects for a node that was removed, which closes its tunnel. */
-async function measure(call: ClusterCall, nodeName: string, request: Measure): Promise<Measured> {
+async function measure(
+  call: ClusterCall,
+  nodeName: string,
+  request: ReachabilityRequest,
+): Promise<ReachabilityResponse> {
   const { kubelet, externalAddresses } = request;
-  const record = await readNode(call.storage, nodeName, { serializable: true });
+  const record = await readNodeRecord(call.storage, nodeName, { serializable: true });
   if (record === undefined) throw notFound(`${nodeName} is not a member`);
   const [reachableAddress, reachesPeerPort] = await Promise.all([
     call.nodes.direct.measure({ nodeName, addresses: [kubelet.address, ...externalAddresses], port: kubelet.port }),
@@ -128,12 +133,12 @@ async function measure(call: ClusterCall, nodeName: string, request: Measure): P
 async function reachesCandidate(
   { world, storage }: ClusterCall,
   record: NodeRecord,
-  { peer, externalAddresses }: Measure,
+  { peer, externalAddresses }: ReachabilityRequest,
 ): Promise<boolean> {
   if (peer === undefined || record.peerAddress === "") return false;
   const { address, port, nonce } = peer;
   const addresses = [address, ...externalAddresses.slice(0, 1)];
-  if (!(await firstPreferred(world.clock, addresses, (each) => sendsNonce({ address: each, port }, nonce))))
+  if (!(await raceByPreference(world.clock, addresses, (each) => sendsNonce({ address: each, port }, nonce))))
     return false;
   const next: NodeRecord = {
     ...record,
@@ -141,7 +146,7 @@ async function reachesCandidate(
     peerAddress: joinHostPort(address, port),
     externalAddresses: externalAddresses.length > 0 ? externalAddresses : undefined,
   };
-  return replaceNode(storage, { record, next }).catch((error: unknown) => {
+  return replaceNodeRecord(storage, { record, next }).catch((error: unknown) => {
     world.log.debug("failed to record a worker's new addresses", { node: record.name, error });
     return false;
   });

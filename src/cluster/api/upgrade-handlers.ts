@@ -4,18 +4,18 @@ import { badRequest } from "#api/index.ts";
 import {
   type Binary,
   ChecksumError,
-  instructionFor,
+  upgradeInstructionFor,
   inUpgradeOrder,
-  isUnderWay,
-  namesOf,
-  type NodeReport,
-  nodeReportSchema,
+  isUpgradeInProgress,
+  formatNodeNames,
+  type NodeUpgradeReport,
+  nodeUpgradeReportSchema,
   type ObservedNode,
   observeNodes,
   readUpgrade,
   replaceUpgrade,
-  reportRange,
-  rollBack,
+  upgradeReportRange,
+  rollBackUpgrade,
   type Upgrade,
   type UpgradeRequest,
 } from "#cluster/upgrade/index.ts";
@@ -37,7 +37,7 @@ const textLengthMax = 500;
 
 export async function showUpgrade(call: ClusterCall): Promise<Response> {
   const { upgrade } = await readUpgrade(call.storage);
-  const nodes = await observe(call, isUnderWay(upgrade) ? upgrade : undefined);
+  const nodes = await observe(call, isUpgradeInProgress(upgrade) ? upgrade : undefined);
   return Response.json({ upgrade, nodes } satisfies UpgradeStatus);
 }
 
@@ -49,7 +49,7 @@ export async function startUpgrade(call: ClusterCall): Promise<Response> {
   const binaries = binariesOf(call);
   const wanted = parseRequest(await readJson(call));
   const stored = await readUpgrade(storage);
-  if (isUnderWay(stored.upgrade)) throw conflict(underWay);
+  if (isUpgradeInProgress(stored.upgrade)) throw conflict(underWay);
   const nodes = await observe(call);
   checkNodes(nodes, wanted);
   if (request.url.searchParams.has("dryRun")) return Response.json({ nodes } satisfies UpgradeStatus);
@@ -67,7 +67,7 @@ export async function startUpgrade(call: ClusterCall): Promise<Response> {
   const replace = replaceUpgrade(stored, upgrade);
   const { succeeded } = await storage.txn({
     ...replace,
-    success: [...replace.success, { type: "delete", ...reportRange }],
+    success: [...replace.success, { type: "delete", ...upgradeReportRange }],
   });
   if (!succeeded) throw conflict(underWay);
   binaries.assign(upgrade.id, wanted.binaries);
@@ -85,7 +85,7 @@ function checkNodes(all: readonly ObservedNode[], { binaries, without }: Upgrade
   const others = nodes.filter((node) => !hasBinary(node));
   if (others.length > 0) {
     throw badRequest(
-      `there is no binary for ${others[0]!.architecture}, the architecture of ${namesOf(others)}; ` +
+      `there is no binary for ${others[0]!.architecture}, the architecture of ${formatNodeNames(others)}; ` +
         "use a release with binaries for all architectures, or skip nodes with --without",
     );
   }
@@ -120,9 +120,9 @@ export async function abortUpgrade(call: ClusterCall): Promise<Response> {
   for (;;) {
     const stored = await readUpgrade(call.storage);
     const { upgrade } = stored;
-    if (!isUnderWay(upgrade)) throw notFound("no upgrade is in progress");
+    if (!isUpgradeInProgress(upgrade)) throw notFound("no upgrade is in progress");
     if (upgrade.phase === "rollingBack") return Response.json(upgrade);
-    const next = rollBack(upgrade, `${call.request.user.username} has aborted the upgrade`);
+    const next = rollBackUpgrade(upgrade, `${call.request.user.username} has aborted the upgrade`);
     if ((await call.storage.txn(replaceUpgrade(stored, next))).succeeded) return Response.json(next);
   }
 }
@@ -146,23 +146,23 @@ export async function uploadBinary(call: ClusterCall, sha256: string): Promise<R
 /** Sends one chunk of a binary of the current upgrade, starting at `?offset=`. */
 export async function sendBinary(call: ClusterCall, sha256: string): Promise<Response> {
   const { upgrade } = await readUpgrade(call.storage, true);
-  const isListed = isUnderWay(upgrade) && upgrade.binaries.some((binary) => binary.sha256 === sha256);
+  const isListed = isUpgradeInProgress(upgrade) && upgrade.binaries.some((binary) => binary.sha256 === sha256);
   const piece = isListed ? await binariesOf(call).read(upgrade.id, sha256, bytesParameter(call, "offset")) : undefined;
   if (piece === undefined) throw notFound("this server does not have this binary");
   return new Response(piece, { headers: { "content-type": "application/octet-stream" } });
 }
 
 /** Receives a node's progress as `{ report? }`, and responds with its next instruction as `{ order? }`. */
-export async function exchangeReport(call: ClusterCall): Promise<Response> {
+export async function handleUpgradeReport(call: ClusterCall): Promise<Response> {
   const { storage } = call;
   const name = callingNode(call);
   if (name === undefined) throw badRequest("only nodes report on an upgrade");
   await findNodeRecord(call, name);
   const { report } = await readJson(call);
   const { upgrade } = await readUpgrade(storage);
-  if (!isUnderWay(upgrade)) return Response.json({});
+  if (!isUpgradeInProgress(upgrade)) return Response.json({});
   if (isJsonObject(report) && report["id"] === upgrade.id) {
-    const key = reportRange.key + name;
+    const key = upgradeReportRange.key + name;
     const value = encodeRecord(parseReport(report));
     const [present] = (await storage.range({ key, serializable: true })).kvs;
     if (present === undefined || !equalJson([...present.value], [...value])) {
@@ -170,15 +170,15 @@ export async function exchangeReport(call: ClusterCall): Promise<Response> {
     }
   }
   const nodes = await storage.range({ key: nodePrefix, rangeEnd: nodePrefixEnd, countOnly: true, serializable: true });
-  return Response.json({ order: instructionFor(upgrade, name, nodes.count) });
+  return Response.json({ order: upgradeInstructionFor(upgrade, name, nodes.count) });
 }
 
 /**
  * Validates and sanitizes a report. A compromised node may send anything, and its text ends up on an administrator's
  * terminal.
  */
-function parseReport(report: object): NodeReport {
-  const { success, output } = v.safeParse(nodeReportSchema, {
+function parseReport(report: object): NodeUpgradeReport {
+  const { success, output } = v.safeParse(nodeUpgradeReportSchema, {
     version: "",
     onProbation: false,
     isPrepared: false,

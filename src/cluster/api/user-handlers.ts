@@ -12,25 +12,25 @@ import {
 } from "#api/kubun/index.ts";
 import type { SelfSubjectAccessReview } from "#api/types/authorization.v1.ts";
 import {
-  appliesTo,
-  type Binding,
+  bindingAppliesTo,
+  type RbacBinding,
   boundRoleOf,
   createGrant,
   type CredentialRecord,
-  descendantsOf,
-  grantOf,
+  derivedCredentialsOf,
+  grantDigestOf,
   isGrantTo,
   isPublicBinding,
   isRevokedGrant,
-  labelPrefix,
+  grantLabelPrefix,
   listBindings,
   removeGrant,
-  statusOf,
-  type Validity,
+  credentialStatusOf,
+  type CredentialValidity,
 } from "#cluster/users/index.ts";
-import { errorMessage, within } from "#lib/base/index.ts";
+import { errorMessage, raceTimeout } from "#lib/base/index.ts";
 import { isPublicKey, sha256Hex, signCertificate } from "#lib/pki/index.ts";
-import { readNodes } from "#store/cluster/index.ts";
+import { readNodeRecords } from "#store/cluster/index.ts";
 import { callerClient, type ClusterCall, conflict, notFound, readJson } from "./cluster-call.ts";
 import { deleteTokensOf } from "./token-handlers.ts";
 
@@ -55,8 +55,8 @@ export async function addUser(call: ClusterCall): Promise<Response> {
   await users.readRevocations();
   const applying = (await listBindings(client)).filter((each) => isGrantTo(name, each));
   for (const each of applying) if (isRevokedGrant(users, each)) await removeGrant(client, each);
-  const label = labelPrefix(users, name) + world.random.uuid();
-  const grant = role && grantOf(await createGrant(caller, { name, role, namespace, label }));
+  const label = grantLabelPrefix(users, name) + world.random.uuid();
+  const grant = role && grantDigestOf(await createGrant(caller, { name, role, namespace, label }));
   const nowMs = world.clock.now();
   const certificate = await signCertificate(pki.ca, publicKey, {
     commonName: name,
@@ -134,9 +134,9 @@ export async function revokeUser(call: ClusterCall): Promise<Response> {
     revoked: revoked.map((each) => each.id),
     removedBindings: grants.filter((_, index) => removals[index]!.status === "fulfilled").map(boundRoleOf),
     deletedJoinTokens,
-    remainingBindings: bindings.filter((each) => appliesTo({ name, groups: [] }, each)).map(boundRoleOf),
+    remainingBindings: bindings.filter((each) => bindingAppliesTo({ name, groups: [] }, each)).map(boundRoleOf),
     publicBindings: bindings.filter(isPublicBinding).map(boundRoleOf),
-    remainingCredentials: descendantsOf(name, records)
+    remainingCredentials: derivedCredentialsOf(name, records)
       .map((each) => describe(each, validity, bindings))
       .filter(({ status }) => status === "active"),
     unconfirmedNodes,
@@ -162,7 +162,7 @@ const roundsMax = 10;
 async function revokeAll(
   { users, world }: ClusterCall,
   name: string,
-  grants: readonly Binding[],
+  grants: readonly RbacBinding[],
 ): Promise<readonly CredentialRecord[]> {
   const revokedMs = world.clock.now();
   // Comes first, so that no unrecorded certificate gets a record after the records were read.
@@ -174,7 +174,9 @@ async function revokeAll(
   if (records.length + grants.length === 0)
     throw notFound(`there is no user ${JSON.stringify(name)}; see "agent user list"`);
   for (let round = 0; round < roundsMax; round++) {
-    const digests = [...grants.map(grantOf), ...records.map(({ grant }) => grant)].filter((each) => each !== undefined);
+    const digests = [...grants.map(grantDigestOf), ...records.map(({ grant }) => grant)].filter(
+      (each) => each !== undefined,
+    );
     await users.revoke([...records, ...digests.map((digest) => ({ digest, notAfterMs: world.clock.now() + yearMs }))]);
     // Servers replace their revoked certificates, and the replacements must stay valid.
     const added = (await read()).filter(({ digest, source }) => source !== "server" && !users.isRevoked(digest));
@@ -193,7 +195,7 @@ const confirmationMs = 2_000;
  * from its own server, so its confirmation covers both.
  */
 async function notifyNodes({ world, client, storage, nodeName }: ClusterCall): Promise<readonly string[]> {
-  const [nodes, members] = await Promise.all([client.list(resourceReferences.nodes), readNodes(storage)]);
+  const [nodes, members] = await Promise.all([client.list(resourceReferences.nodes), readNodeRecords(storage)]);
   const others = members.map(({ name }) => name).filter((name) => name !== nodeName);
   const unconfirmed = new Set([...nodes.items.map(({ metadata }) => metadata.name!), ...others]);
   const deadline = new AbortController();
@@ -205,7 +207,7 @@ async function notifyNodes({ world, client, storage, nodeName }: ClusterCall): P
     await response.body?.cancel();
     unconfirmed.delete(name);
   };
-  await within(world.clock, confirmationMs, {
+  await raceTimeout(world.clock, confirmationMs, {
     result: Promise.allSettled([...unconfirmed].map(notify)),
     late: undefined,
   });
@@ -220,10 +222,14 @@ export async function sendRevocations({ users }: ClusterCall): Promise<Response>
   return new Response(users.revocations.encode(), { headers: { "content-type": "application/json" } });
 }
 
-function describe(record: CredentialRecord, validity: Validity, bindings: readonly Binding[]): UserCredential {
+function describe(
+  record: CredentialRecord,
+  validity: CredentialValidity,
+  bindings: readonly RbacBinding[],
+): UserCredential {
   const { id, name, groups, source, issuedBy, createdMs, notAfterMs, lastUsedMs } = record;
-  const status = statusOf(record, validity);
-  const roles = status === "active" ? bindings.filter((each) => appliesTo(record, each)).map(boundRoleOf) : [];
+  const status = credentialStatusOf(record, validity);
+  const roles = status === "active" ? bindings.filter((each) => bindingAppliesTo(record, each)).map(boundRoleOf) : [];
   const time = (ms: number | undefined) => (ms === undefined ? "" : new Date(ms).toISOString());
   return {
     id,

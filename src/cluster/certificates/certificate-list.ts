@@ -7,7 +7,7 @@ import {
   planRotation,
   readCaRecords,
   readCertificates,
-  readNodes,
+  readNodeRecords,
   type RotationStep,
 } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
@@ -39,7 +39,7 @@ export async function readCertificateList(
 ): Promise<CertificateList> {
   const [records, nodes, certificates] = await Promise.all([
     readCaRecords(storage, serializable),
-    readNodes(storage, serializable),
+    readNodeRecords(storage, serializable),
     readCertificates(storage, serializable),
   ]);
   const time = (ms: number): string => new Date(ms).toISOString();

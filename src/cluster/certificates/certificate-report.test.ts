@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { KnownCa, NodeCertificate } from "#store/cluster/index.ts";
-import { parseReport } from "./certificate-report.ts";
+import { parseCertificateReport } from "./certificate-report.ts";
 
 const authority: KnownCa = { name: "ca", fingerprint: "f", notAfterMs: 2, signing: true };
 const certificate: NodeCertificate = {
@@ -16,11 +16,11 @@ const certificate: NodeCertificate = {
 const report = { node: "w1", authorities: [authority], certificates: [certificate] };
 
 test("a node's report is stored unchanged, under the sender's name", () => {
-  expect(parseReport("w1", { ...report, node: "other", more: 1 } as object)).toEqual(report);
+  expect(parseCertificateReport("w1", { ...report, node: "other", more: 1 } as object)).toEqual(report);
 });
 
 test("a problem message is truncated and stripped of control characters", () => {
-  const { problem } = parseReport("w1", { ...report, problem: `no\n\u001B[2J${"x".repeat(5_000)}` })!;
+  const { problem } = parseCertificateReport("w1", { ...report, problem: `no\n\u001B[2J${"x".repeat(5_000)}` })!;
   expect(problem).toStartWith("no [2Jxxx");
   expect(problem!.length).toBeLessThanOrEqual(1_000);
 });
@@ -37,6 +37,6 @@ describe("a certificate report is rejected with", () => {
     ["a problem that is not a string", { problem: {} }],
   ];
   test.each(wrong)("%s", (what, change) => {
-    expect(parseReport("w1", what === "no lists" ? {} : { ...report, ...change })).toBeUndefined();
+    expect(parseCertificateReport("w1", what === "no lists" ? {} : { ...report, ...change })).toBeUndefined();
   });
 });

@@ -7,7 +7,7 @@ import { type NodeCertificates, nodeCertificatesSchema } from "#store/cluster/in
 const problemLengthMax = 1_000;
 
 /** Returns undefined if the report is malformed. Unknown fields are dropped. */
-export function parseReport(node: string, report: object): NodeCertificates | undefined {
+export function parseCertificateReport(node: string, report: object): NodeCertificates | undefined {
   const { success, output } = v.safeParse(nodeCertificatesSchema, { ...report, node }, { abortEarly: true });
   if (!success) return undefined;
   if (output.problem === undefined) return output;

@@ -3,22 +3,22 @@
  * know yet.
  */
 import * as v from "valibot";
-import { type Infer, readJsonAnswer } from "#lib/base/schema/index.ts";
+import { type Infer, readJsonResponse } from "#lib/base/schema/index.ts";
 import {
-  clusterPaths,
+  clusterApiPaths,
   type PublicCas,
   publicCasSchema,
-  type Renewal,
+  type RenewalResponse,
   type RenewalRequest,
-  renewalSchema,
+  renewalResponseSchema,
 } from "#store/cluster/index.ts";
-import { followRotations } from "./rotation-proofs.ts";
+import { withSuccessorCas } from "./rotation-proofs.ts";
 
 export interface CertificateSource {
-  /** The response is unauthenticated, so trust only what `followRotations` can verify. */
+  /** The response is unauthenticated, so trust only what `withSuccessorCas` can verify. */
   authorities(): Promise<PublicCas>;
   /** `trusted` holds the known `ca` certificates in PEM. Their successors are trusted too. */
-  renew(request: RenewalRequest, trusted: string): Promise<Renewal>;
+  renew(request: RenewalRequest, trusted: string): Promise<RenewalResponse>;
 }
 
 const answerWithinMs = 10_000;
@@ -36,18 +36,22 @@ export function certificateSource(url: string): CertificateSource {
       keepalive: false,
       signal: AbortSignal.timeout(answerWithinMs),
     });
-    if (response.ok) return readJsonAnswer(schema, response, url);
-    const status = await readJsonAnswer(v.object({ message: v.string() }), response, url).catch(() => undefined);
+    if (response.ok) return readJsonResponse(schema, response, url);
+    const status = await readJsonResponse(v.object({ message: v.string() }), response, url).catch(() => undefined);
     throw new Error(status?.message ?? `${url} answered ${response.status}`);
   };
   const authorities = () =>
-    ask(publicCasSchema, `${clusterPaths.ca}?format=json`, { tls: { rejectUnauthorized: false } });
+    ask(publicCasSchema, `${clusterApiPaths.ca}?format=json`, { tls: { rejectUnauthorized: false } });
   return {
     authorities,
     async renew(request, trusted) {
       const { rotationProofs } = await authorities();
-      const tls = { ca: followRotations(trusted, rotationProofs), serverName: "kubernetes" };
-      return ask(renewalSchema, clusterPaths.certificates, { method: "POST", body: JSON.stringify(request), tls });
+      const tls = { ca: withSuccessorCas(trusted, rotationProofs), serverName: "kubernetes" };
+      return ask(renewalResponseSchema, clusterApiPaths.certificates, {
+        method: "POST",
+        body: JSON.stringify(request),
+        tls,
+      });
     },
   };
 }

@@ -46,10 +46,10 @@ export function certificateWarnings(
 }
 
 function endOf(of: readonly { readonly notAfterMs: number }[], nowMs: number): string {
-  const endMs = earliestEnd(of);
+  const endMs = earliestNotAfterMs(of);
   const day = new Date(endMs).toISOString().slice(0, 10);
   return endMs <= nowMs ? `expired on ${day}` : `expiring on ${day}`;
 }
 
-export const earliestEnd = (of: readonly { readonly notAfterMs: number }[]): number =>
+export const earliestNotAfterMs = (of: readonly { readonly notAfterMs: number }[]): number =>
   Math.min(...of.map(({ notAfterMs }) => notAfterMs));

@@ -1,25 +1,25 @@
 export { type CertificateList, putCertificates, readCertificateList } from "./certificate-list.ts";
-export { parseReport } from "./certificate-report.ts";
+export { parseCertificateReport } from "./certificate-report.ts";
 export { certificateSource } from "./certificate-source.ts";
-export { certificateWarnings, earliestEnd } from "./certificate-warnings.ts";
-export { isNameOfApi, refuseNamesOfApi, type ServingNames, servingNames } from "./kubelet-names.ts";
+export { certificateWarnings, earliestNotAfterMs } from "./certificate-warnings.ts";
+export { isReservedDnsName, rejectReservedSans, type ServingNames, servingNames } from "./kubelet-names.ts";
 export { LiveCertificates } from "./live-certificates.ts";
-export { createAuthorityRecord, replaceCaRecords } from "./new-authorities.ts";
+export { createCaRecord, replaceCaRecords } from "./new-authorities.ts";
 export { nextWorkerKeys } from "./next-keys.ts";
-export { describeNode } from "./node-certificates.ts";
-export { purposeOf } from "./purposes.ts";
-export { continueRotations } from "./rotation-task.ts";
+export { inspectNodeCertificates } from "./node-certificates.ts";
+export { certificatePurposeOf } from "./purposes.ts";
+export { startCaRotationTask } from "./rotation-task.ts";
 export { renewAllCertificates, renewCertificates, type RenewingServer } from "./server-renewal.ts";
-export { followRotations } from "./rotation-proofs.ts";
+export { withSuccessorCas } from "./rotation-proofs.ts";
 export { reportCertificateWarnings } from "./warning-events.ts";
 export {
   isIdentityFile,
   isWorkerKey,
   joiningKeys,
   type JoiningKeys,
-  keepWorkerCertificates,
+  startCertificateRenewal,
   proveIdentity,
-  readWorkerPair,
+  readWorkerKeyPair,
   removeWorkerKeys,
   renewWorkerCertificates,
   type WorkerCertificates,

@@ -2,15 +2,16 @@ import { expect, test } from "bun:test";
 import { cidrsOf } from "#lib/base/index.ts";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import type { NodeRecord } from "#store/cluster/index.ts";
-import { isNameOfApi, refuseNamesOfApi, servingNames } from "./kubelet-names.ts";
+import { isReservedDnsName, rejectReservedSans, servingNames } from "./kubelet-names.ts";
 
 const serviceCidrs = cidrsOf("10.43.0.0/16,fd00:43::/112");
 
 test("no node has a name of the API server", () => {
   const names = ["kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local"];
-  for (const name of [...names, "localhost", "web.shop.svc"]) expect([name, isNameOfApi(name)]).toEqual([name, true]);
+  for (const name of [...names, "localhost", "web.shop.svc"])
+    expect([name, isReservedDnsName(name)]).toEqual([name, true]);
   for (const name of ["kubernetes-1", "n1", "svc1.example.com"])
-    expect([name, isNameOfApi(name)]).toEqual([name, false]);
+    expect([name, isReservedDnsName(name)]).toEqual([name, false]);
 });
 
 test("a certificate has the node's own address only", () => {
@@ -40,7 +41,7 @@ test("a CSR is denied for a name or address of the API server", async () => {
   const check = async (names: { readonly dnsNames?: string[]; readonly ipAddresses?: string[] }) => {
     const request = { commonName: "system:node:w1", usages: ["server"] as const, ...names, ...validity };
     const { certificate } = await issueCertificate(authority, request);
-    return refuseNamesOfApi(certificate, serviceCidrs) === certificate;
+    return rejectReservedSans(certificate, serviceCidrs) === certificate;
   };
   expect(await check({ dnsNames: ["w1"], ipAddresses: ["10.0.0.9", "fd00::1"] })).toBe(true);
   await expect(check({ dnsNames: ["w1", "kubernetes.default.svc"] })).rejects.toThrow("cannot serve as kubernetes");

@@ -4,26 +4,26 @@
  * pods reach an API server.
  */
 import { checkDns1123Subdomain } from "#api/index.ts";
-import { canonicalIp, type Cidr, cidrHas, isIp, withoutMapping } from "#lib/base/index.ts";
+import { canonicalIp, type Cidr, cidrHas, isIp, unmapIpv4 } from "#lib/base/index.ts";
 import { describeCertificate } from "#lib/pki/index.ts";
 import type { NodeRecord } from "#store/cluster/index.ts";
 
 /** Returns whether the name is reserved for the API server or Services, so that no node may have it. */
-export const isNameOfApi = (name: string): boolean =>
+export const isReservedDnsName = (name: string): boolean =>
   /^(localhost|kubernetes(\.default)?)$/.test(name) || /(^|\.)svc(\.|$)/.test(name);
 
 /** Clients treat `::ffff:10.43.0.1` as 10.43.0.1. */
 const isOfService = (address: string, serviceCidrs: readonly Cidr[]): boolean =>
-  serviceCidrs.some((range) => cidrHas(range, withoutMapping(canonicalIp(address) ?? "")));
+  serviceCidrs.some((range) => cidrHas(range, unmapIpv4(canonicalIp(address) ?? "")));
 
 /** Checks a certificate issued for a CertificateSigningRequest. Returns it, or throws if it has a forbidden name. */
-export function refuseNamesOfApi(certificate: string, serviceCidrs: readonly Cidr[]): string {
+export function rejectReservedSans(certificate: string, serviceCidrs: readonly Cidr[]): string {
   for (const value of describeCertificate(certificate, "").names) {
     // Clients ignore case and a trailing dot, and expand wildcards, so such a name could match a forbidden one.
     if (!isIp(value) && checkDns1123Subdomain(value).length > 0) {
       throw new Error(`a kubelet cannot serve as ${value}; use a DNS name in lower case, without a wildcard`);
     }
-    if (isNameOfApi(value) || isOfService(value, serviceCidrs)) {
+    if (isReservedDnsName(value) || isOfService(value, serviceCidrs)) {
       throw new Error(`a kubelet cannot serve as ${value}, where pods find the API server and Services`);
     }
   }
@@ -43,7 +43,7 @@ export function servingNames(
   { name, address }: Pick<NodeRecord, "name" | "address">,
   { nodes, serviceCidrs }: { readonly nodes: readonly NodeRecord[]; readonly serviceCidrs: readonly Cidr[] },
 ): ServingNames {
-  const spelled = (text: string): string => withoutMapping(canonicalIp(text) ?? "");
+  const spelled = (text: string): string => unmapIpv4(canonicalIp(text) ?? "");
   const isForeign =
     !isIp(address) ||
     isOfService(address, serviceCidrs) ||

@@ -1,8 +1,8 @@
 /** Creates the replacements of CAs, and the store records that start their rotation. */
 import {
-  authoritiesOf,
+  casByName,
   type ClusterPki,
-  createSuccessor,
+  createNextKeyPair,
   crossSign,
   fingerprintOf,
   publicKeyOf,
@@ -12,7 +12,7 @@ import { type CaName, type CaRecord, caRecordKey, encodeRecord } from "#store/cl
 import type { Compare, Op } from "#store/mvcc/index.ts";
 import { signRotation } from "./rotation-proofs.ts";
 
-export interface NewAuthorityOptions {
+export interface NewCaOptions {
   readonly pki: ClusterPki;
   /** The stored records. */
   readonly records: readonly CaRecord[];
@@ -23,9 +23,9 @@ export interface NewAuthorityOptions {
 }
 
 /** The result supersedes any rotation of this CA that is in progress. */
-export async function createAuthorityRecord(name: CaName, options: NewAuthorityOptions): Promise<CaRecord> {
+export async function createCaRecord(name: CaName, options: NewCaOptions): Promise<CaRecord> {
   const { pki, records, nodeKeys, overlapMs, nowMs } = options;
-  const next = await createSuccessor(name, nowMs);
+  const next = await createNextKeyPair(name, nowMs);
   const certificate = next.certificate === "" ? publicKeyOf(next.key) : next.certificate;
   const keys = Object.fromEntries(Array.from(nodeKeys, ([server, nodeKey]) => [server, seal(nodeKey, next.key)]));
   const earlier = records.find((record) => record.name === name)?.rotationProofs ?? [];
@@ -40,7 +40,7 @@ export async function createAuthorityRecord(name: CaName, options: NewAuthorityO
 
 function rotationProofsTo(pki: ClusterPki, name: CaName, certificate: string): CaRecord["rotationProofs"] {
   if (name === "service-account") return [];
-  const { published, certificate: signing, key } = authoritiesOf(pki)[name];
+  const { published, certificate: signing, key } = casByName(pki)[name];
   const present = published.certificate === signing ? [published] : [published, { certificate: signing, key }];
   return present.map((pair) => signRotation(pair, certificate));
 }

@@ -1,8 +1,8 @@
 /** The keys that a worker generates for a credential rotation. It adopts them when a server certifies them. */
 import * as v from "valibot";
 import { decodeJson } from "#lib/base/schema/index.ts";
-import { createKey, type PkiDirectory, publicKeyIn, publicKeyOf } from "#lib/pki/index.ts";
-import { type Renewal, workerCertificates, type WorkerKeys, workerKeysSchema } from "#store/cluster/index.ts";
+import { createKey, type PkiDirectory, extractPublicKey, publicKeyOf } from "#lib/pki/index.ts";
+import { type RenewalResponse, workerCertificates, type WorkerKeys, workerKeysSchema } from "#store/cluster/index.ts";
 
 export const nextKeysFile = "next-keys.json";
 const nextKeysSchema = v.object({ rotationId: v.string(), privateKeys: workerKeysSchema });
@@ -22,16 +22,17 @@ export function nextWorkerKeys(folder: PkiDirectory, rotationId: string): Worker
   return mapKeys((name) => publicKeyOf(privateKeys[name]));
 }
 
-export const isKeyOf = (certificate: string, privateKey: string): boolean =>
-  publicKeyIn(certificate) === publicKeyOf(privateKey);
+export const matchesPrivateKey = (certificate: string, privateKey: string): boolean =>
+  extractPublicKey(certificate) === publicKeyOf(privateKey);
 
 /** Installs the private keys of renewed certificates. Throws if this machine does not have them. */
-export function adoptKeysOf(folder: PkiDirectory, files: Renewal["files"]): void {
+export function installRenewedKeys(folder: PkiDirectory, files: RenewalResponse["files"]): void {
   for (const name of workerCertificates) {
     const certificate = files[`pki/${name}.crt`]!;
-    if (isKeyOf(certificate, folder.read(`${name}.key`))) continue;
+    if (matchesPrivateKey(certificate, folder.read(`${name}.key`))) continue;
     const next = read(folder)?.privateKeys[name];
-    if (next === undefined || !isKeyOf(certificate, next)) throw new Error("another machine has replaced its keys");
+    if (next === undefined || !matchesPrivateKey(certificate, next))
+      throw new Error("another machine has replaced its keys");
     folder.write(`${name}.key`, next);
   }
 }

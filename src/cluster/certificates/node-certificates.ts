@@ -1,13 +1,19 @@
 /** Builds a node's certificate report for the cluster. */
 import { join } from "node:path";
-import { describeAll, describeCertificate, fingerprintOf, type PkiDirectory, splitPem } from "#lib/pki/index.ts";
+import {
+  describeCertificates,
+  describeCertificate,
+  fingerprintOf,
+  type PkiDirectory,
+  splitPem,
+} from "#lib/pki/index.ts";
 import type { CaName, KnownCa, NodeCertificate, NodeCertificates } from "#store/cluster/index.ts";
-import { purposes } from "./purposes.ts";
+import { certificatePurposes } from "./purposes.ts";
 
 const caFiles: readonly CaName[] = ["ca", "kubelet-client-ca", "front-proxy-ca", "etcd-ca", "peer-ca"];
 
 /** Reads the `pki` directory of a server or worker. */
-export function describeNode(folder: PkiDirectory, node: string): NodeCertificates {
+export function inspectNodeCertificates(folder: PkiDirectory, node: string): NodeCertificates {
   const of = <T>(name: string, describe: () => T): T => {
     try {
       return describe();
@@ -16,7 +22,7 @@ export function describeNode(folder: PkiDirectory, node: string): NodeCertificat
     }
   };
   const read = (file: string): string => (folder.has(file) ? folder.read(file) : "");
-  const certificates = Object.entries(purposes).flatMap(([name, { authority, isPublished = false }]) => {
+  const certificates = Object.entries(certificatePurposes).flatMap(([name, { authority, isPublished = false }]) => {
     const certificate = read(`${name}.crt`);
     if (certificate === "") return [];
     const { fingerprint: _, ...facts } = of(name, () => describeCertificate(certificate, read(`${authority}.crt`)));
@@ -25,7 +31,7 @@ export function describeNode(folder: PkiDirectory, node: string): NodeCertificat
   const authorities = caFiles.flatMap((name) => {
     const signing = splitPem(read(`${name}.key`))[0];
     const ownIssuer = certificates.find(({ authority, isPublished }) => authority === name && !isPublished)?.issuer;
-    return of(name, () => describeAll(read(`${name}.crt`))).map(
+    return of(name, () => describeCertificates(read(`${name}.crt`))).map(
       ({ fingerprint, notAfterMs, publicKeyFingerprint }): KnownCa => ({
         name,
         fingerprint,

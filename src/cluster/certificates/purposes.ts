@@ -8,7 +8,7 @@ interface Purpose {
   readonly isPublished?: boolean;
 }
 
-export const purposes = lookupTable<Purpose>({
+export const certificatePurposes = lookupTable<Purpose>({
   apiserver: { authority: "ca", purpose: "API server", isPublished: true },
   admin: { authority: "ca", purpose: "administrator, in admin.kubeconfig" },
   kubelet: { authority: "ca", purpose: "kubelet as a client of the API" },
@@ -22,4 +22,4 @@ export const purposes = lookupTable<Purpose>({
   peer: { authority: "peer-ca", purpose: "connections between servers" },
 });
 
-export const purposeOf = (name: string): string => purposes[name]?.purpose ?? "";
+export const certificatePurposeOf = (name: string): string => certificatePurposes[name]?.purpose ?? "";

@@ -9,7 +9,7 @@ import {
   readCaRecords,
   readCertificates,
   readCredentialRotation,
-  readNodes,
+  readNodeRecords,
 } from "#store/cluster/index.ts";
 import { type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
 
@@ -21,18 +21,18 @@ export interface RotationTaskOptions {
 
 const periodMs = 5_000;
 
-export function continueRotations(options: RotationTaskOptions): () => void {
+export function startCaRotationTask(options: RotationTaskOptions): () => void {
   const { world } = options;
   return repeat(world.clock, periodMs, () =>
-    takeNextSteps(options).catch((error: unknown) => {
+    advanceCaRotations(options).catch((error: unknown) => {
       world.log.warn("failed to advance the CA rotation", { error });
     }),
   );
 }
 
-export async function takeNextSteps({ world, storage, leaderKey }: RotationTaskOptions): Promise<void> {
+export async function advanceCaRotations({ world, storage, leaderKey }: RotationTaskOptions): Promise<void> {
   const records = await readCaRecords(storage, true);
-  const [nodes, certificates] = await Promise.all([readNodes(storage, true), readCertificates(storage, true)]);
+  const [nodes, certificates] = await Promise.all([readNodeRecords(storage, true), readCertificates(storage, true)]);
   const phase = (await readCredentialRotation(storage, true))?.phase;
   for (const record of records) {
     const { name, replacement } = record;

@@ -2,7 +2,7 @@
 import { crossCertificateFile, fingerprintOf, type PkiDirectory, rotateCaFiles, unseal } from "#lib/pki/index.ts";
 import { type CaRecord, readCaRecords } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
-import { describeNode } from "./node-certificates.ts";
+import { inspectNodeCertificates } from "./node-certificates.ts";
 
 export interface ServerIdentity {
   readonly storage: Storage;
@@ -15,11 +15,11 @@ export interface ServerIdentity {
  *
  * @throws Error if this server was not given a new CA key. It cannot ask for one, or a copy of its disk could too.
  */
-export async function updateAuthorities(server: ServerIdentity): Promise<readonly string[]> {
+export async function syncCaFiles(server: ServerIdentity): Promise<readonly string[]> {
   const { storage, folder, nodeName } = server;
   const records = await readCaRecords(storage, true);
   if (records.length === 0) return [];
-  const { authorities } = describeNode(folder, nodeName);
+  const { authorities } = inspectNodeCertificates(folder, nodeName);
   const trusted = new Set(authorities.map(({ fingerprint }) => fingerprint));
   const lacking = records.filter((record) =>
     record.replacement ? !takeStep(server, record) : isBehind(record, trusted),

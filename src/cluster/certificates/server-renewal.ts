@@ -1,13 +1,13 @@
 /** Renews a running server's certificates: every minute, when a node joins, and when a CA is rotated. */
 import { errorMessage, type World } from "#lib/base/index.ts";
 import { type ClusterPki, type PkiDirectory, restoreCaFiles } from "#lib/pki/index.ts";
-import { certificatesKey, encodeRecord, type NodeRecord, readNodes } from "#store/cluster/index.ts";
+import { certificatesKey, encodeRecord, type NodeRecord, readNodeRecords } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { putCertificates } from "./certificate-list.ts";
 import type { LiveCertificates } from "./live-certificates.ts";
-import { describeNode } from "./node-certificates.ts";
-import { purposes } from "./purposes.ts";
-import { updateAuthorities } from "./server-authorities.ts";
+import { inspectNodeCertificates } from "./node-certificates.ts";
+import { certificatePurposes } from "./purposes.ts";
+import { syncCaFiles } from "./server-authorities.ts";
 
 export interface RenewingServer {
   readonly world: Pick<World, "log">;
@@ -33,8 +33,8 @@ export function renewCertificates(server: RenewingServer, nodes: readonly NodeRe
  */
 export function renewAllCertificates(server: RenewingServer): Promise<void> {
   return server.certificates.exclusively(async () => {
-    const nodes = await readNodes(server.storage, true);
-    for (const name of Object.keys(purposes)) server.folder.remove(`${name}.crt`);
+    const nodes = await readNodeRecords(server.storage, true);
+    for (const name of Object.keys(certificatePurposes)) server.folder.remove(`${name}.crt`);
     const problem = await renew(server, nodes);
     // The next periodic renewal repeats the report.
     await report(server, problem).catch((error: unknown) =>
@@ -52,7 +52,7 @@ async function renew(server: RenewingServer, nodes: readonly NodeRecord[]): Prom
     if (restoreCaFiles(folder, certificates.pki)) {
       world.log.warn("restored missing CA files", { directory: folder.path });
     }
-    const replaced = await updateAuthorities(server);
+    const replaced = await syncCaFiles(server);
     for (const authority of replaced) certificates.replaced.add(authority);
     certificates.replace(await server.load(nodes));
   });
@@ -62,7 +62,7 @@ async function renew(server: RenewingServer, nodes: readonly NodeRecord[]): Prom
 
 /** Call this only once the components use the certificates, because the cluster relies on the report. */
 async function report({ nodeName, storage, folder }: RenewingServer, problem: string | undefined): Promise<void> {
-  const own = { ...describeNode(folder, nodeName), ...(problem === undefined ? {} : { problem }) };
+  const own = { ...inspectNodeCertificates(folder, nodeName), ...(problem === undefined ? {} : { problem }) };
   const { kvs } = await storage.range({ key: certificatesKey(own.node), serializable: true });
   const isKnown = kvs[0] !== undefined && Buffer.from(kvs[0].value).equals(encodeRecord(own));
   if (!isKnown) await putCertificates(storage, own);

@@ -15,15 +15,15 @@ import {
   splitPem,
 } from "#lib/pki/index.ts";
 import {
-  clusterPaths,
+  clusterApiPaths,
   type PublicCas,
-  renewalText,
+  renewalProofPayload,
   workerCertificates,
   type WorkerKeys,
 } from "#store/cluster/index.ts";
 import type { CertificateSource } from "./certificate-source.ts";
-import { adoptKeysOf, isKeyOf, nextKeysFile } from "./next-keys.ts";
-import { describeNode } from "./node-certificates.ts";
+import { installRenewedKeys, matchesPrivateKey, nextKeysFile } from "./next-keys.ts";
+import { inspectNodeCertificates } from "./node-certificates.ts";
 
 /** The keys that a node uses for its join request. */
 export interface JoiningKeys {
@@ -61,7 +61,7 @@ export function removeWorkerKeys(folder: PkiDirectory): void {
 /** Returns whether a file in `pki` is one of a worker's private keys. */
 export const isWorkerKey = (file: string): boolean => workerCertificates.some((name) => file === `${name}.key`);
 
-export function readWorkerPair(folder: PkiDirectory, name: string): KeyPair {
+export function readWorkerKeyPair(folder: PkiDirectory, name: string): KeyPair {
   return { certificate: folder.read(`${name}.crt`), key: folder.read(`${name}.key`) };
 }
 
@@ -86,8 +86,8 @@ export async function renewWorkerCertificates(
   const isValid = (): boolean => {
     const want = { nowMs: world.clock.now(), marginDays: renewBeforeDays };
     // A crash while adopting new keys can leave one of them with the old certificate.
-    const pairs = workerCertificates.map((name) => readWorkerPair(folder, name));
-    return pairs.every(({ certificate, key }) => isValidFor(certificate, want) && isKeyOf(certificate, key));
+    const pairs = workerCertificates.map((name) => readWorkerKeyPair(folder, name));
+    return pairs.every(({ certificate, key }) => isValidFor(certificate, want) && matchesPrivateKey(certificate, key));
   };
   const isDue = isForced || !isValid();
   const present = await source.authorities().catch((error: unknown) => {
@@ -97,12 +97,12 @@ export async function renewWorkerCertificates(
   const isOutdated = present !== undefined && !usesAuthorities(read, present);
   if (!isDue && !isOutdated) return false;
   try {
-    const proof = keyProof.create(read("kubelet.key"), renewalText(nodeName));
+    const proof = keyProof.create(read("kubelet.key"), renewalProofPayload(nodeName));
     const { files } = await source.renew({ name: nodeName, proof }, read("ca.crt"));
     // During a CA rotation, some servers are a step behind the others.
     const isUseful = isDue || usesAuthorities((file) => files[`pki/${file}`] ?? "", present!);
     if (!isUseful) return false;
-    adoptKeysOf(folder, files);
+    installRenewedKeys(folder, files);
     for (const [path, text] of Object.entries(files)) folder.write(basename(path), text);
     if (isValid()) return true;
     return report(
@@ -118,7 +118,7 @@ export async function renewWorkerCertificates(
  * Periodically renews a running worker's certificates and reports them to the cluster. Returns a function that stops
  * it.
  */
-export function keepWorkerCertificates(
+export function startCertificateRenewal(
   worker: WorkerCertificates & { failedRenewals: number },
   {
     client,
@@ -132,9 +132,9 @@ export function keepWorkerCertificates(
     if (outcome === true) return onRenewed();
     if (outcome !== false) worker.failedRenewals++;
     const problem = outcome === false ? {} : outcome;
-    const text = JSON.stringify({ ...describeNode(worker.folder, worker.nodeName), ...problem });
+    const text = JSON.stringify({ ...inspectNodeCertificates(worker.folder, worker.nodeName), ...problem });
     if (text === reported) return;
-    await client.raw(clusterPaths.nodeCertificates, { method: "POST", body: text });
+    await client.raw(clusterApiPaths.nodeCertificates, { method: "POST", body: text });
     reported = text;
   };
   return repeat(worker.world.clock, periodMs, () =>

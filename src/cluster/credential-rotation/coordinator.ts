@@ -2,11 +2,11 @@
  * The administrator's operations on a credential rotation. They are served only on a server's admin socket, because a
  * thief has every credential that the API accepts.
  */
-import { createAuthorityRecord, replaceCaRecords } from "#cluster/certificates/index.ts";
+import { createCaRecord, replaceCaRecords } from "#cluster/certificates/index.ts";
 import { equalJson, type World } from "#lib/base/index.ts";
 import type { ClusterPki } from "#lib/pki/index.ts";
 import {
-  authorities,
+  clusterCaNames,
   type CredentialRotation,
   exposureRange,
   readCaRecords,
@@ -17,15 +17,15 @@ import {
   type RotationStep,
 } from "#store/cluster/index.ts";
 import type { Compare, Op, Storage } from "#store/mvcc/index.ts";
-import { newKeysOf, type PhasePlan, planPhase, type RotationFacts } from "./plan.ts";
-import { fingerprintOfKeys, isUnchanged, putRotation, readFacts } from "./state.ts";
+import { newKeysOf, type RotationPhasePlan, planRotationPhase, type RotationFacts } from "./plan.ts";
+import { fingerprintOfKeys, unchangedRecordGuard, putRotation, readRotationInput } from "./state.ts";
 
 export interface NodeFingerprint {
   readonly node: string;
   readonly fingerprint: string;
 }
 
-export interface RotationProgress extends CredentialRotation, Omit<PhasePlan, "next"> {
+export interface RotationProgress extends CredentialRotation, Omit<RotationPhasePlan, "next"> {
   readonly fingerprints: readonly NodeFingerprint[];
   /** After the approval: a server was removed, or a snapshot restored, that has the new keys. */
   readonly isExposed: boolean;
@@ -33,7 +33,7 @@ export interface RotationProgress extends CredentialRotation, Omit<PhasePlan, "n
   readonly step: RotationStep | undefined;
 }
 
-export interface CoordinatorOptions {
+export interface RotationCoordinatorOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
   readonly storage: Storage;
   readonly pki: ClusterPki;
@@ -41,9 +41,9 @@ export interface CoordinatorOptions {
 
 /** Each method that takes an `id` rejects if that rotation is over, or was changed concurrently. */
 export class RotationCoordinator {
-  readonly #options: CoordinatorOptions;
+  readonly #options: RotationCoordinatorOptions;
 
-  constructor(options: CoordinatorOptions) {
+  constructor(options: RotationCoordinatorOptions) {
     this.#options = options;
   }
 
@@ -52,8 +52,8 @@ export class RotationCoordinator {
     const { storage, world } = this.#options;
     const rotation = await readCredentialRotation(storage);
     if (rotation === undefined) return undefined;
-    const facts = await readFacts(storage, rotation, world.clock.now());
-    const { waitingFor, contested } = planPhase(facts);
+    const facts = await readRotationInput(storage, rotation, world.clock.now());
+    const { waitingFor, contested } = planRotationPhase(facts);
     return {
       ...rotation,
       waitingFor,
@@ -78,15 +78,15 @@ export class RotationCoordinator {
     const { storage, world, pki } = this.#options;
     const nowMs = world.clock.now();
     const rotation = await this.#read(id, "nodeKeys");
-    const facts = await readFacts(storage, rotation, nowMs);
-    const { waitingFor, contested } = planPhase(facts);
+    const facts = await readRotationInput(storage, rotation, nowMs);
+    const { waitingFor, contested } = planRotationPhase(facts);
     if (waitingFor.length + contested.length > 0 || !equalJson(fingerprints, fingerprintsOf(facts)))
       throw new Error("the nodes or their keys have changed since they were shown");
     const servers = facts.nodes.filter(({ role }) => role === "server");
     const nodeKeys = new Map(servers.map(({ name }) => [name, facts.reports.get(name)!.nodeKey!]));
     const records = await readCaRecords(storage);
     const options = { pki, records, nodeKeys, overlapMs: 0, nowMs };
-    const created = await Promise.all(authorities.map((name) => createAuthorityRecord(name, options)));
+    const created = await Promise.all(clusterCaNames.map((name) => createCaRecord(name, options)));
     const { compare, success } = replaceCaRecords(records, created);
     const approved = putRotation({ ...rotation, phase: "authorities", phaseStartedMs: nowMs });
     // A server that is removed from now on has the new keys, and is a new exposure.
@@ -121,7 +121,7 @@ export class RotationCoordinator {
   }
 
   async #write(basis: CredentialRotation | undefined, success: readonly Op[], more: readonly Compare[] = []) {
-    const compare = [isUnchanged(rotationKey, basis), ...more];
+    const compare = [unchangedRecordGuard(rotationKey, basis), ...more];
     const { succeeded } = await this.#options.storage.txn({ compare, success, failure: [] });
     if (!succeeded) throw new Error(concurrentChange);
   }

@@ -1,7 +1,7 @@
 export { type NodeFingerprint, RotationCoordinator, type RotationProgress } from "./coordinator.ts";
 export { KubeletRenewal } from "./kubelet-renewal.ts";
 export { advanceCredentialRotation, findCredentialProblems } from "./leader-task.ts";
-export { followAsServer } from "./server.ts";
+export { rotateServerCredentials } from "./server.ts";
 export { readReplacementKeys, readRotationNotice } from "./state.ts";
 export { acceptWorkerReport, isWorkerExposed, withApprovedKeys, workerReportSchema } from "./worker-keys.ts";
-export { followAsWorker } from "./worker.ts";
+export { rotateWorkerCredentials } from "./worker.ts";

@@ -7,14 +7,14 @@ import {
   type NodeRecord,
   readCredentialRotation,
   readExposures,
-  recordExposure,
+  putExposureOp,
   rotationKey,
   rotationRange,
   tokenPrefix,
 } from "#store/cluster/index.ts";
 import { type LeaderKey, type Op, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
-import { planPhase } from "./plan.ts";
-import { isUnchanged, putRotation, readFacts } from "./state.ts";
+import { planRotationPhase } from "./plan.ts";
+import { unchangedRecordGuard, putRotation, readRotationInput } from "./state.ts";
 
 export interface LeaderTaskOptions {
   readonly world: Pick<World, "clock" | "log">;
@@ -39,18 +39,26 @@ export async function advanceCredentialRotation(options: LeaderTaskOptions): Pro
   const rotation = await readCredentialRotation(storage, true);
   if (rotation === undefined) return;
   if (rotation.phase === "nodeKeys" && Math.abs(world.clock.now() - rotation.startedMs) > approvalMsMax) {
-    const success = [{ type: "delete", ...rotationRange }, recordExposure({ type: "abandonedRotation" })] as const;
-    await txnAsLeader(storage, { compare: [isUnchanged(rotationKey, rotation)], success, failure: [] }, leaderKey);
+    const success = [{ type: "delete", ...rotationRange }, putExposureOp({ type: "abandonedRotation" })] as const;
+    await txnAsLeader(
+      storage,
+      { compare: [unchangedRecordGuard(rotationKey, rotation)], success, failure: [] },
+      leaderKey,
+    );
     return;
   }
-  const facts = await readFacts(storage, rotation, world.clock.now());
-  const { next } = planPhase(facts);
+  const facts = await readRotationInput(storage, rotation, world.clock.now());
+  const { next } = planRotationPhase(facts);
   if (next === undefined) return;
   // Revoked last, so that the thief has no credential left with which to create them again.
   const isLast = next.phase === "secrets";
   if (isLast) await revokeObjects(client, facts.nodes);
   const success = [putRotation(next), ...(isLast ? joinRevocations : [])];
-  await txnAsLeader(storage, { compare: [isUnchanged(rotationKey, rotation)], success, failure: [] }, leaderKey);
+  await txnAsLeader(
+    storage,
+    { compare: [unchangedRecordGuard(rotationKey, rotation)], success, failure: [] },
+    leaderKey,
+  );
   world.log.info("credential rotation advanced", { phase: next.phase });
 }
 

@@ -16,7 +16,7 @@ export interface RotationFacts {
   readonly nowMs: number;
 }
 
-export interface PhasePlan {
+export interface RotationPhasePlan {
   /** Undefined unless the leader can advance. The command ends the first phase and the last. */
   readonly next: CredentialRotation | undefined;
   readonly waitingFor: readonly string[];
@@ -27,11 +27,11 @@ export interface PhasePlan {
 /** How long pods have to use their new tokens. Kubelets need up to 30 s, and client-go rereads the file every minute. */
 export const tokenOverlapMs = 100_000;
 
-export function planPhase({ rotation, nodes, reports, replacements, nowMs }: RotationFacts): PhasePlan {
+export function planRotationPhase({ rotation, nodes, reports, replacements, nowMs }: RotationFacts): RotationPhasePlan {
   const namesOf = (matches: (node: NodeRecord, report: RotationReport | undefined) => boolean) =>
     nodes.filter((node) => matches(node, reports.get(node.name))).map(({ name }) => name);
   const contested = namesOf((_, report) => report?.isContested === true);
-  const plan = (waitingFor: readonly string[], next?: Partial<CredentialRotation> | false): PhasePlan => ({
+  const plan = (waitingFor: readonly string[], next?: Partial<CredentialRotation> | false): RotationPhasePlan => ({
     next:
       next && waitingFor.length + contested.length === 0 ? { ...rotation, ...next, phaseStartedMs: nowMs } : undefined,
     waitingFor: [...new Set(waitingFor)],

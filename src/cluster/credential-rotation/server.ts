@@ -4,16 +4,16 @@ import { createKey, type PkiDirectory, publicKeyOf } from "#lib/pki/index.ts";
 import {
   type CredentialRotation,
   readCredentialRotation,
-  readNode,
+  readNodeRecord,
   readRotationReports,
-  replaceNode,
+  replaceNodeRecord,
   reportedPodsMax,
   type RotationReport,
 } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { updateKubeletQuarantine } from "./kubelet-quarantine.ts";
 import type { KubeletRenewal } from "./kubelet-renewal.ts";
-import { fingerprintOfKeys, readRotationNotice, replaceReport } from "./state.ts";
+import { fingerprintOfKeys, readRotationNotice, replaceRotationReport } from "./state.ts";
 
 export interface RotatingServer {
   readonly log: Logger;
@@ -25,7 +25,7 @@ export interface RotatingServer {
 }
 
 /** Does what the current phase asks, and reports it. Call it every few seconds until it returns `idle`. */
-export async function followAsServer(server: RotatingServer): Promise<"busy" | "idle"> {
+export async function rotateServerCredentials(server: RotatingServer): Promise<"busy" | "idle"> {
   const { storage, kubelet } = server;
   const notice = await readRotationNotice(storage);
   await updateKubeletQuarantine(server, notice);
@@ -49,8 +49,8 @@ async function report(
     log.warn("generated new node keys", { fingerprint: fingerprintOfKeys(publicKey) });
   }
   const nodeKey = publicKeyOf(folder.read("node.key"));
-  const record = await readNode(storage, node);
-  if (record === undefined || !(await replaceNode(storage, { record, next: { ...record, nodeKey } }))) return;
+  const record = await readNodeRecord(storage, node);
+  if (record === undefined || !(await replaceNodeRecord(storage, { record, next: { ...record, nodeKey } }))) return;
   const users = server.tokenUsers();
   const tokenUsers = { old: users.old.slice(0, reportedPodsMax), new: users.new.slice(0, reportedPodsMax) };
   const progress = unrefreshedPods && { unrefreshedPods, tokenUsers };
@@ -58,5 +58,5 @@ async function report(
     stored?.nodeKey !== undefined && stored.nodeKey !== nodeKey
       ? { ...stored, isContested: true }
       : { ...stored, rotationId: rotation.id, node, nodeKey, ...progress };
-  await replaceReport(storage, rotation, { stored, next });
+  await replaceRotationReport(storage, rotation, { stored, next });
 }

@@ -8,7 +8,7 @@ import {
   encodeRecord,
   readCaRecords,
   readCredentialRotation,
-  readNodes,
+  readNodeRecords,
   readRotationReports,
   rotationKey,
   type RotationNotice,
@@ -17,9 +17,9 @@ import {
 } from "#store/cluster/index.ts";
 import type { Compare, Op, Storage } from "#store/mvcc/index.ts";
 
-export async function readFacts(storage: Storage, rotation: CredentialRotation, nowMs: number) {
+export async function readRotationInput(storage: Storage, rotation: CredentialRotation, nowMs: number) {
   const [nodes, reports, { replacements }] = await Promise.all([
-    readNodes(storage),
+    readNodeRecords(storage),
     readRotationReports(storage, rotation),
     readCertificateList(storage, { nowMs }),
   ]);
@@ -54,7 +54,7 @@ export async function readReplacementKeys(storage: Storage) {
 const newestOf = ({ rotationProofs }: CaRecord): string => rotationProofs.at(-1)!.after;
 
 /** Holds if the key has this record, or does not exist if `record` is undefined. */
-export const isUnchanged = (key: string, record: object | undefined): Compare =>
+export const unchangedRecordGuard = (key: string, record: object | undefined): Compare =>
   record === undefined
     ? { key, target: "version", result: "=", value: 0 }
     : { key, target: "value", result: "=", value: encodeRecord(record) };
@@ -66,7 +66,7 @@ export const putRotation = (rotation: CredentialRotation): Op => ({
 });
 
 /** Does nothing if the rotation or the stored report has changed. Nodes report again every few seconds. */
-export async function replaceReport(
+export async function replaceRotationReport(
   storage: Storage,
   rotation: CredentialRotation,
   { stored, next }: { readonly stored: RotationReport | undefined; readonly next: RotationReport },
@@ -74,7 +74,7 @@ export async function replaceReport(
   if (equalJson(stored, next)) return;
   const key = rotationReportKey(next.node);
   await storage.txn({
-    compare: [isUnchanged(rotationKey, rotation), isUnchanged(key, stored)],
+    compare: [unchangedRecordGuard(rotationKey, rotation), unchangedRecordGuard(key, stored)],
     success: [{ type: "put", key, value: encodeRecord(next) }],
     failure: [],
   });

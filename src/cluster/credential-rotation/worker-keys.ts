@@ -10,13 +10,13 @@ import {
   type NodeRecord,
   readCredentialRotation,
   readRotationReports,
-  replaceNode,
+  replaceNodeRecord,
   rotationReportSchema,
   workerKeysSchema,
 } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { acceptsOldKeys, newKeysOf } from "./plan.ts";
-import { replaceReport } from "./state.ts";
+import { replaceRotationReport } from "./state.ts";
 
 export const workerReportSchema = v.object({
   ...v.pick(rotationReportSchema, ["rotationId", "unrefreshedPods"]).entries,
@@ -24,19 +24,19 @@ export const workerReportSchema = v.object({
     workerKeysSchema,
     v.check((keys) => Object.values(keys).every((key) => key.length <= 500 && isPublicKey(key))),
   ),
-  /** Signature of `reportText` by the kubelet key, because the holder of the CA key can impersonate any node. */
+  /** Signature of `reportSigningPayload` by the kubelet key, because the holder of the CA key can impersonate any node. */
   proof: v.string(),
 });
 export type WorkerReport = Infer<typeof workerReportSchema>;
 
-export const reportText = (node: string, report: Omit<WorkerReport, "proof">): string =>
+export const reportSigningPayload = (node: string, report: Omit<WorkerReport, "proof">): string =>
   `the keys of ${node} in the rotation ${report.rotationId} are ${newKeysOf({ role: "worker" }, report)}`;
 
 /**
  * How long after the start of a rotation an old key stays valid at least. Every worker polls within this time, so the
  * real worker can contest the keys of a thief who was faster.
  */
-export const contestMs = 30_000;
+export const oldKeyGraceMs = 30_000;
 
 /** Stores a worker's report. Returns false if none of the worker's keys has signed it. */
 export async function acceptWorkerReport(
@@ -47,7 +47,7 @@ export async function acceptWorkerReport(
   const { name: node, keys, formerKeys } = record;
   const { rotationId, workerKeys, unrefreshedPods, proof } = report;
   const signer = [keys, formerKeys].find(
-    (each) => each && keyProof.isValid(each.kubelet, reportText(node, report), proof),
+    (each) => each && keyProof.isValid(each.kubelet, reportSigningPayload(node, report), proof),
   );
   if (signer === undefined) return false;
   const rotation = await readCredentialRotation(storage);
@@ -59,9 +59,9 @@ export async function acceptWorkerReport(
     stored !== undefined && !equalJson(stored.workerKeys, workerKeys)
       ? ({ ...stored, isContested: true } as const)
       : { ...stored, rotationId, node, workerKeys, ...(unrefreshedPods && { unrefreshedPods }) };
-  await replaceReport(storage, rotation, { stored, next });
-  if (formerKeys !== undefined && signer === keys && Math.abs(nowMs - rotation.startedMs) >= contestMs)
-    await replaceNode(storage, { record, next: { ...record, formerKeys: undefined } });
+  await replaceRotationReport(storage, rotation, { stored, next });
+  if (formerKeys !== undefined && signer === keys && Math.abs(nowMs - rotation.startedMs) >= oldKeyGraceMs)
+    await replaceNodeRecord(storage, { record, next: { ...record, formerKeys: undefined } });
   return true;
 }
 
@@ -76,7 +76,7 @@ export async function withApprovedKeys(storage: Storage, record: NodeRecord): Pr
   if (keys === undefined || isContested) return undefined;
   if (equalJson(keys, record.keys)) return record;
   const next = { ...record, keys, formerKeys: record.keys };
-  return (await replaceNode(storage, { record, next })) ? next : undefined;
+  return (await replaceNodeRecord(storage, { record, next })) ? next : undefined;
 }
 
 /** Reports whether the holder of a stolen key could act as this worker while new CA keys exist. */

@@ -3,12 +3,12 @@ import type { Client } from "#api/client/index.ts";
 import { nextWorkerKeys } from "#cluster/certificates/index.ts";
 import type { Logger } from "#lib/base/index.ts";
 import { keyProof, type PkiDirectory } from "#lib/pki/index.ts";
-import { clusterPaths, type RotationNotice } from "#store/cluster/index.ts";
+import { clusterApiPaths, type RotationNotice } from "#store/cluster/index.ts";
 import { updateKubeletQuarantine } from "./kubelet-quarantine.ts";
 import type { KubeletRenewal } from "./kubelet-renewal.ts";
 import { newKeysOf } from "./plan.ts";
 import { fingerprintOfKeys } from "./state.ts";
-import { reportText, type WorkerReport } from "./worker-keys.ts";
+import { reportSigningPayload, type WorkerReport } from "./worker-keys.ts";
 
 export interface RotatingWorker {
   readonly log: Logger;
@@ -20,7 +20,7 @@ export interface RotatingWorker {
 }
 
 /** Does what the notice asks, and reports it. Called with each server list. */
-export async function followAsWorker(worker: RotatingWorker, notice: RotationNotice): Promise<void> {
+export async function rotateWorkerCredentials(worker: RotatingWorker, notice: RotationNotice): Promise<void> {
   const { log, nodeName, folder, client, kubelet } = worker;
   await updateKubeletQuarantine(worker, notice);
   const unrefreshedPods = await kubelet.follow(notice);
@@ -29,7 +29,7 @@ export async function followAsWorker(worker: RotatingWorker, notice: RotationNot
   const report = { rotationId, workerKeys: nextWorkerKeys(folder, rotationId), unrefreshedPods };
   if (phase === "nodeKeys")
     log.warn("generated new node keys", { fingerprint: fingerprintOfKeys(newKeysOf({ role: "worker" }, report)!) });
-  const proof = keyProof.create(folder.read("kubelet.key"), reportText(nodeName, report));
+  const proof = keyProof.create(folder.read("kubelet.key"), reportSigningPayload(nodeName, report));
   const body = JSON.stringify({ ...report, proof } satisfies WorkerReport);
-  await client.raw(clusterPaths.rotationReports, { method: "POST", body });
+  await client.raw(clusterApiPaths.rotationReports, { method: "POST", body });
 }

@@ -1,7 +1,7 @@
 /** Leader task that makes `kubectl delete node` remove a worker from the cluster. */
 import { type Client, createInformerSet, resourceReferences } from "#api/client/index.ts";
 import type { World } from "#lib/base/index.ts";
-import { encodeRecord, formerMemberKey, nodeKey, readNode } from "#store/cluster/index.ts";
+import { encodeRecord, formerMemberKey, nodeRecordKey, readNodeRecord } from "#store/cluster/index.ts";
 import { type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
 
 export interface DeletedNodesOptions {
@@ -17,13 +17,13 @@ export interface DeletedNodesOptions {
  */
 export function removeWorkersOfDeletedNodes({ world, storage, leaderKey, client }: DeletedNodesOptions): () => void {
   const removeWorker = async (name: string): Promise<void> => {
-    const record = await readNode(storage, name);
+    const record = await readNodeRecord(storage, name);
     if (record === undefined) {
       const success = [{ type: "delete", key: formerMemberKey(name) }] as const;
       await txnAsLeader(storage, { compare: [], success, failure: [] }, leaderKey);
     }
     if (record?.role !== "worker") return;
-    const key = nodeKey(name);
+    const key = nodeRecordKey(name);
     // A node that has rejoined in the meantime has a different record.
     const compare = [{ key, target: "value", result: "=", value: encodeRecord(record) }] as const;
     await txnAsLeader(storage, { compare, success: [{ type: "delete", key }], failure: [] }, leaderKey);

@@ -1,15 +1,15 @@
 /** Wire formats for the keys and certificates that a server sends to a joining or promoted node. */
-import { formats } from "#lib/base/index.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { PackedFormat } from "#lib/pack/index.ts";
 import { type JoinResponse, joinResponseSchema, type Promotion, promotionSchema } from "#store/cluster/index.ts";
 
-export const joinAnswerFormat = new PackedFormat<JoinResponse>(
+export const joinResponseFormat = new PackedFormat<JoinResponse>(
   "answer to a join request",
-  formats.joinResponse.writes,
+  formatVersions.joinResponse.writes,
   joinResponseSchema,
 );
 export const promotionFormat = new PackedFormat<Promotion>(
   "answer to a new server",
-  formats.joinResponse.writes,
+  formatVersions.joinResponse.writes,
   promotionSchema,
 );

@@ -1,23 +1,23 @@
 /** Joins a cluster: sends the token to one of its nodes, and receives certificates and the cluster's settings. */
 import * as v from "valibot";
-import { followRotations, type JoiningKeys } from "#cluster/certificates/index.ts";
+import { withSuccessorCas, type JoiningKeys } from "#cluster/certificates/index.ts";
 import { type Clock, errorMessage, type IpFamily, joinHostPort, sleep, type World } from "#lib/base/index.ts";
-import { type Infer, readJsonAnswer } from "#lib/base/schema/index.ts";
+import { type Infer, readJsonResponse } from "#lib/base/schema/index.ts";
 import { fingerprintOf, splitPem } from "#lib/pki/index.ts";
 import {
-  clusterPaths,
+  clusterApiPaths,
   type JoinResponse,
   type JoinRequest,
-  joinText,
-  type Membership,
+  joinProofPayload,
+  type MembershipResponse,
   type MembershipRequest,
-  membershipSchema,
+  membershipResponseSchema,
   parseToken,
   type PublicCas,
   publicCasSchema,
-  rejoinText,
+  rejoinProofPayload,
 } from "#store/cluster/index.ts";
-import { joinAnswerFormat } from "./formats.ts";
+import { joinResponseFormat } from "./formats.ts";
 
 const answerWithinMs = 30_000;
 const triesMax = 4;
@@ -48,7 +48,7 @@ class JoinError extends Error {
 }
 
 /** No response arrived, so the cluster may have admitted the node. The same machine can retry with the same token. */
-export class UnansweredJoin extends JoinError {}
+export class JoinNoResponseError extends JoinError {}
 
 /** Rejects with `JoinError`. */
 export async function joinCluster(options: JoinOptions): Promise<JoinResponse> {
@@ -72,10 +72,10 @@ export async function joinCluster(options: JoinOptions): Promise<JoinResponse> {
     node: options.describeNode(known.ipFamilies),
     keys,
   };
-  const formerProofs = options.proveFormerKeys?.(rejoinText(request)) ?? [];
+  const formerProofs = options.proveFormerKeys?.(rejoinProofPayload(request)) ?? [];
   return ask(clock, url, {
     method: "POST",
-    body: JSON.stringify({ ...request, proof: prove(joinText(request)), formerProofs } satisfies JoinRequest),
+    body: JSON.stringify({ ...request, proof: prove(joinProofPayload(request)), formerProofs } satisfies JoinRequest),
     headers: { "content-type": "application/json" },
     tls: { ca, serverName: "kubernetes" },
   });
@@ -84,7 +84,7 @@ export async function joinCluster(options: JoinOptions): Promise<JoinResponse> {
 /** Short, because startup waits for these requests and a server without a quorum never responds. */
 const questionMsMax = 5_000;
 
-export interface MembershipQuestion {
+export interface MembershipQuery {
   readonly peer: JoinOptions["peer"];
   /** The CAs that the node knows, in PEM. */
   readonly trusted: string;
@@ -97,9 +97,9 @@ export interface MembershipQuestion {
  * Asks a server whether this node is a member. Rejects unless a trusted server with a quorum responds. `isRelated` is
  * true if the server's CA is one that the node knows, or a successor of one.
  */
-export async function askMembership(
-  question: MembershipQuestion,
-): Promise<Membership & { readonly isRelated: boolean }> {
+export async function queryMembership(
+  question: MembershipQuery,
+): Promise<MembershipResponse & { readonly isRelated: boolean }> {
   const { peer, trusted, token, request } = question;
   const url = `https://${joinHostPort(peer.address, peer.port)}`;
   const signal = AbortSignal.timeout(questionMsMax);
@@ -111,24 +111,24 @@ export async function askMembership(
       keepalive: false,
     } as BunFetchRequestInit);
     if (!response.ok) throw new JoinError(`${url} answered ${response.status}`);
-    return readJsonAnswer(schema, response, url);
+    return readJsonResponse(schema, response, url);
   };
-  const known = await json(publicCasSchema, `${clusterPaths.ca}?format=json`, {
+  const known = await json(publicCasSchema, `${clusterApiPaths.ca}?format=json`, {
     tls: { rejectUnauthorized: false },
   });
-  const own = followRotations(trusted, known.rotationProofs);
+  const own = withSuccessorCas(trusted, known.rotationProofs);
   const ownIds = splitPem(own).map(fingerprintOf);
   const isRelated = splitPem(known.authorities.ca.trusted).some((pem) => ownIds.includes(fingerprintOf(pem)));
   const ca = isRelated ? own : trustedBy(parseToken(token ?? "")?.caHash ?? "", known);
   if (ca === "") throw new JoinError(`${url} has a CA that neither this node nor the token trusts`);
   const init = { method: "POST", body: JSON.stringify(request), tls: { ca, serverName: "kubernetes" } };
-  return { ...(await json(membershipSchema, clusterPaths.membership, init)), isRelated };
+  return { ...(await json(membershipResponseSchema, clusterApiPaths.membership, init)), isRelated };
 }
 
 /** TLS cannot be verified yet. The caller compares the certificates with the hash in the token. */
 async function fetchAuthorities(clock: Clock, url: string): Promise<PublicCas> {
-  const response = await send(clock, url, `${clusterPaths.ca}?format=json`, { tls: { rejectUnauthorized: false } });
-  const answer = await readJsonAnswer(publicCasSchema, response, url).catch(() => undefined);
+  const response = await send(clock, url, `${clusterApiPaths.ca}?format=json`, { tls: { rejectUnauthorized: false } });
+  const answer = await readJsonResponse(publicCasSchema, response, url).catch(() => undefined);
   if (!response.ok || answer === undefined) {
     throw new JoinError(`${url} is not a node of a kubun cluster (it returned ${response.status}); check the address`);
   }
@@ -139,21 +139,21 @@ async function fetchAuthorities(clock: Clock, url: string): Promise<PublicCas> {
 function trustedBy(hash: string, { authorities, rotationProofs }: PublicCas): string {
   const all = [...splitPem(authorities.ca.trusted), ...rotationProofs.map(({ before }) => before)];
   const named = all.find((pem) => fingerprintOf(pem) === hash);
-  return named === undefined ? "" : followRotations(named, rotationProofs);
+  return named === undefined ? "" : withSuccessorCas(named, rotationProofs);
 }
 
 type Init = Omit<BunFetchRequestInit, "tls"> & { readonly tls: Record<string, unknown> };
 
 async function ask(clock: Clock, url: string, init: Init): Promise<JoinResponse> {
-  const response = await send(clock, url, clusterPaths.join, init).catch((error: Error) => {
-    throw new UnansweredJoin(error.message, { cause: error });
+  const response = await send(clock, url, clusterApiPaths.join, init).catch((error: Error) => {
+    throw new JoinNoResponseError(error.message, { cause: error });
   });
   if (!response.ok) {
-    const status = await readJsonAnswer(v.object({ message: v.string() }), response, url).catch(() => undefined);
+    const status = await readJsonResponse(v.object({ message: v.string() }), response, url).catch(() => undefined);
     throw new JoinError(`the cluster refuses this node: ${status?.message ?? `${url} answered ${response.status}`}`);
   }
   try {
-    return joinAnswerFormat.unpack(new Uint8Array(await response.arrayBuffer()));
+    return joinResponseFormat.unpack(new Uint8Array(await response.arrayBuffer()));
   } catch (cause) {
     throw new JoinError(`invalid response from ${url}: ${errorMessage(cause)}; use the same version`, { cause });
   }

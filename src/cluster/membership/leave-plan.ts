@@ -9,7 +9,7 @@ import {
   isNodeReady,
   isPinned,
   keyOf,
-  localNodeOf,
+  localVolumeNodeOf,
   localNodeOfSnapshot,
   type VolumeSnapshotContent,
 } from "#api/index.ts";
@@ -18,7 +18,7 @@ import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { Infer } from "#lib/base/schema/index.ts";
 import type { NodeRecord } from "#store/cluster/index.ts";
 import { isEvictable } from "./drain.ts";
-import { canReceiveVolumes, volumeLabel } from "./volume-moves.ts";
+import { canReceiveVolumes, volumeDisplayName } from "./volume-moves.ts";
 
 const leaveBlockerSchema = v.object({
   type: v.picklist(["volume", "backup", "image", "worker"]),
@@ -32,7 +32,7 @@ const leaveBlockerSchema = v.object({
 export type LeaveBlocker = Infer<typeof leaveBlockerSchema>;
 
 export const leavePlanSchema = v.object({
-  /** The local volumes to move, by `volumeLabel`. */
+  /** The local volumes to move, by `volumeDisplayName`. */
   volumes: v.array(v.string()),
   /** Whether another node accepts these volumes. */
   canMoveVolumes: v.boolean(),
@@ -57,7 +57,7 @@ export interface LeaveFacts {
 
 export function planLeave(facts: LeaveFacts): LeavePlan {
   return {
-    volumes: facts.movableVolumes.map(volumeLabel),
+    volumes: facts.movableVolumes.map(volumeDisplayName),
     canMoveVolumes: otherNodes(facts).some(canReceiveVolumes),
     unmanagedPods: facts.pods.filter((pod) => isEvictable(pod) && !controllerOf(pod)).map(keyOf),
     blockers: [...immovableData(facts), ...pinnedPods(facts), ...lastImageCopies(facts), ...dependentWorkers(facts)],
@@ -66,8 +66,8 @@ export function planLeave(facts: LeaveFacts): LeavePlan {
 
 function* immovableData({ nodeName, volumes, snapshots }: LeaveFacts): Iterable<LeaveBlocker> {
   for (const volume of volumes) {
-    if (isLocalVolume(volume) || localNodeOf(volume) !== nodeName || !volume.spec?.claimRef) continue;
-    const what = `The volume ${volumeLabel(volume)} is on this node, and kubun cannot move volumes of its type.`;
+    if (isLocalVolume(volume) || localVolumeNodeOf(volume) !== nodeName || !volume.spec?.claimRef) continue;
+    const what = `The volume ${volumeDisplayName(volume)} is on this node, and kubun cannot move volumes of its type.`;
     yield { type: "volume", what, remedy: "Copy the files to a new volume, and delete the old volume." };
   }
   for (const { spec } of snapshots.filter((content) => localNodeOfSnapshot(content) === nodeName)) {

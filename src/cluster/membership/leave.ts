@@ -2,8 +2,8 @@
 import * as v from "valibot";
 import type { Client } from "#api/client/index.ts";
 import type { VolumeMove } from "#api/index.ts";
-import { readJsonAnswer } from "#lib/base/schema/index.ts";
-import { clusterPaths } from "#store/cluster/index.ts";
+import { readJsonResponse } from "#lib/base/schema/index.ts";
+import { clusterApiPaths } from "#store/cluster/index.ts";
 import { type LeavePlan, leavePlanSchema } from "./leave-plan.ts";
 
 export const leaveStepSchema = v.picklist([
@@ -18,7 +18,7 @@ export const leaveStepSchema = v.picklist([
 export type LeaveStep = v.InferOutput<typeof leaveStepSchema>;
 
 /** The steps of `agent leave`, in order. Each can be repeated. */
-export interface Departure {
+export interface LeaveClient {
   /** Changes nothing. Rejects if the store cannot do without this node. */
   plan(): Promise<LeavePlan>;
   /** Cordons the node, and starts to move its volumes. */
@@ -31,7 +31,7 @@ export interface Departure {
   finish(options?: { readonly willWipe?: boolean | undefined }): Promise<void>;
 }
 
-export interface DepartureOptions {
+export interface LeaveClientOptions {
   /** Acts as this node. */
   readonly client: Client;
   /** Called before the Node is deleted. Must stop the kubelet, which would create the Node again. */
@@ -40,14 +40,15 @@ export interface DepartureOptions {
   readonly onRemoved: () => void;
 }
 
-export function createDeparture({ client, beforeRemoval, onRemoved }: DepartureOptions): Departure {
-  const post = (step: LeaveStep) => client.raw(clusterPaths.leave, { method: "POST", body: JSON.stringify({ step }) });
+export function createLeaveClient({ client, beforeRemoval, onRemoved }: LeaveClientOptions): LeaveClient {
+  const post = (step: LeaveStep) =>
+    client.raw(clusterApiPaths.leave, { method: "POST", body: JSON.stringify({ step }) });
   const moves = async (step: LeaveStep) => (await (await post(step)).json()) as readonly VolumeMove[];
   return {
-    plan: async () => readJsonAnswer(leavePlanSchema, await post("plan"), "the server"),
+    plan: async () => readJsonResponse(leavePlanSchema, await post("plan"), "the server"),
     startMoves: () => moves("startMoves"),
     readMoves: () => moves("readMoves"),
-    evict: async () => readJsonAnswer(v.array(v.string()), await post("evict"), "the server"),
+    evict: async () => readJsonResponse(v.array(v.string()), await post("evict"), "the server"),
     async finish({ willWipe } = {}) {
       // The vote goes first, so that a node that has to stay still has its kubelet.
       await post("resign");

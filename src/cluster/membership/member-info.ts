@@ -1,4 +1,4 @@
-import { type NodeRecord, readApiAddress, readNodes } from "#store/cluster/index.ts";
+import { type NodeRecord, readApiAddress, readNodeRecords } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 
@@ -29,7 +29,7 @@ export interface MemberInfo {
  * `member` is this server's Raft member, which knows the configuration and asks the leader for replication progress.
  */
 export async function readMemberInfos(storage: Storage, member: Member | undefined): Promise<readonly MemberInfo[]> {
-  const records = await readNodes(storage, true);
+  const records = await readNodeRecords(storage, true);
   const { endpoint, holder } = (await readApiAddress(storage, true)).record;
   const known = await member?.followers().catch(() => undefined);
   const status = member?.status();

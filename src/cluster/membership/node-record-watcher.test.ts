@@ -1,15 +1,15 @@
 import { expect, mock, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { sleep } from "#lib/base/index.ts";
-import { caRecordKey, type NodeRecord, putNode } from "#store/cluster/index.ts";
+import { caRecordKey, type NodeRecord, putNodeRecord } from "#store/cluster/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
-import { faulty } from "#test/integration/apiserver/faulty-storage.ts";
+import { createFaultyStorage } from "#test/integration/apiserver/faulty-storage.ts";
 import { putRecord, workerRecord } from "#test/support/node-records.ts";
 import { NodeRecordWatcher } from "./node-record-watcher.ts";
 
 function setUp() {
   const world = createFakeWorld();
-  const { storage, watches } = faulty(createMemoryStorage(world));
+  const { storage, watches } = createFaultyStorage(createMemoryStorage(world));
   const onNodes = mock(async (_nodes: readonly NodeRecord[]) => {});
   const watcher = new NodeRecordWatcher({ world, storage, onNodes });
   /** Returns the number of nodes in each callback so far. */
@@ -24,7 +24,7 @@ function setUp() {
     onNodes,
     watcher,
     countsAfter,
-    add: (name: string) => putNode(storage, workerRecord(name)),
+    add: (name: string) => putNodeRecord(storage, workerRecord(name)),
   };
 }
 

@@ -1,11 +1,11 @@
 /** Watches the node, CA and rotation records, and calls back with all nodes whenever one of them changes. */
-import { type Cancel, within, type World } from "#lib/base/index.ts";
+import { type Cancel, raceTimeout, type World } from "#lib/base/index.ts";
 import {
   caRecordPrefix,
   nodePrefix,
   nodePrefixEnd,
   type NodeRecord,
-  readNodes,
+  readNodeRecords,
   rotationKey,
 } from "#store/cluster/index.ts";
 import type { Storage, WatchHandle } from "#store/mvcc/index.ts";
@@ -81,7 +81,7 @@ export class NodeRecordWatcher {
     while (this.#isStale && !this.#isStopped) {
       this.#isStale = false;
       try {
-        this.#nodes = await readNodes(this.#options.storage, true);
+        this.#nodes = await readNodeRecords(this.#options.storage, true);
         await this.#options.onNodes(this.#nodes);
       } catch (error) {
         if (!this.#isStopped) this.#options.world.log.warn("failed to process a change of node records", { error });
@@ -92,6 +92,9 @@ export class NodeRecordWatcher {
 
   #pause(): Promise<void> {
     const result = new Promise<void>((resolve) => (this.#endPause = resolve));
-    return within(this.#options.world.clock, this.#nodes.length * pause.msForEachNode, { result, late: undefined });
+    return raceTimeout(this.#options.world.clock, this.#nodes.length * pause.msForEachNode, {
+      result,
+      late: undefined,
+    });
   }
 }

@@ -1,5 +1,5 @@
 /** Obtains the pod CIDR that a newly joined node needs before its kubelet can start. */
-import { type Client, ifAbsent, resourceReferences } from "#api/client/index.ts";
+import { type Client, ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import { ApiError, isReason } from "#api/index.ts";
 import type { Node, Taint } from "#api/types/core.v1.ts";
 import { sleep, type World } from "#lib/base/index.ts";
@@ -41,7 +41,7 @@ async function findOrCreateNode(client: Client, fresh: Node): Promise<Node> {
   const name = fresh.metadata.name!;
   return (
     (await findNode(client, name)) ??
-    (await ifAbsent(client.create(resourceReferences.nodes, fresh))) ??
+    (await ignoreAlreadyExists(client.create(resourceReferences.nodes, fresh))) ??
     client.get(resourceReferences.nodes, { name })
   );
 }

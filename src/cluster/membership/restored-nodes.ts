@@ -4,23 +4,23 @@
  */
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
-import { awaitedAnnotation, type AwaitedAs } from "#api/kubun/index.ts";
+import { awaitingReconnectAnnotation, type ReconnectRole } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { backoffMs, type Cancel, errorMessage, repeat, Semaphore, type World } from "#lib/base/index.ts";
-import { readJsonAnswer } from "#lib/base/schema/index.ts";
+import { readJsonResponse } from "#lib/base/schema/index.ts";
 import {
   decodeRecord,
   encodeRecord,
-  readNode,
-  readNodes,
+  readNodeRecord,
+  readNodeRecords,
   type RestoredNode,
   restoredNodeKey,
   restoredNodePrefix,
   restoredNodePrefixEnd,
   restoredNodeSchema,
   serverAddresses,
-  serverOfferAnswerSchema,
+  serverOfferResponseSchema,
 } from "#store/cluster/index.ts";
 import { type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
 import { deleteNodeAndPods } from "./drain.ts";
@@ -91,7 +91,7 @@ export class RestoredNodes {
     const { name, role, state } = restored;
     const node = await findNode(client, name);
     // An excluded node has a record only if it has rejoined since.
-    if (state === "excluded" && (await readNode(storage, name)) === undefined) {
+    if (state === "excluded" && (await readNodeRecord(storage, name)) === undefined) {
       await keepVolumesOf(client, node);
       await deleteNodeAndPods(client, name);
       world.log.info("deleted a node excluded by the restore, and its pods", { node: name });
@@ -134,7 +134,7 @@ export class RestoredNodes {
   async #offer(restored: RestoredNode): Promise<void> {
     const { world, storage, client } = this.#options;
     const { name } = restored;
-    const records = await readNodes(storage, true);
+    const records = await readNodeRecords(storage, true);
     const worker = records.find((each) => each.name === name);
     if (worker === undefined) return;
     const late = new AbortController();
@@ -145,7 +145,7 @@ export class RestoredNodes {
         method: "PUT",
         signal: AbortSignal.any([late.signal, this.#stopped.signal]),
       });
-      if ((await readJsonAnswer(serverOfferAnswerSchema, response, name)) !== "taken") return;
+      if ((await readJsonResponse(serverOfferResponseSchema, response, name)) !== "taken") return;
     } finally {
       cancel();
     }
@@ -162,9 +162,9 @@ export class RestoredNodes {
   }
 }
 
-async function mark(client: Client, { metadata }: Node, as: AwaitedAs | undefined): Promise<void> {
-  if (metadata.annotations?.[awaitedAnnotation] === as) return;
-  const patch = { metadata: { annotations: { [awaitedAnnotation]: as ?? null } } };
+async function mark(client: Client, { metadata }: Node, as: ReconnectRole | undefined): Promise<void> {
+  if (metadata.annotations?.[awaitingReconnectAnnotation] === as) return;
+  const patch = { metadata: { annotations: { [awaitingReconnectAnnotation]: as ?? null } } };
   await client.patch(nodes, { name: metadata.name! }, patch, { type: "merge" });
 }
 

@@ -6,9 +6,9 @@ import type { Client } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { type Cancel, repeat, type World } from "#lib/base/index.ts";
-import { readJsonAnswer } from "#lib/base/schema/index.ts";
+import { readJsonResponse } from "#lib/base/schema/index.ts";
 import {
-  clusterPaths,
+  clusterApiPaths,
   type Promotion,
   type RotationNotice,
   type ServerAddress,
@@ -57,8 +57,8 @@ export class ServerListFollower {
   async #ask(): Promise<void> {
     const { client, nodeName, onServers, onUpgrade, onRotationNotice } = this.#options;
     try {
-      const response = await client.raw(clusterPaths.servers);
-      const { servers, role, isUpgrading, clusterId, ...notice } = await readJsonAnswer(
+      const response = await client.raw(clusterApiPaths.servers);
+      const { servers, role, isUpgrading, clusterId, ...notice } = await readJsonResponse(
         serverListSchema,
         response,
         "the server",
@@ -88,7 +88,7 @@ export class ServerListFollower {
 
   async #becomeServer(): Promise<void> {
     const { world, client, onPromoted } = this.#options;
-    const answer = await client.raw(clusterPaths.promotion, { method: "POST" });
+    const answer = await client.raw(clusterApiPaths.promotion, { method: "POST" });
     onPromoted(promotionFormat.unpack(new Uint8Array(await answer.arrayBuffer())));
     world.log.info("promoted to server");
     this.stop();

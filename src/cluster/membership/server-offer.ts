@@ -1,5 +1,5 @@
 /** Decides whether a worker switches to the servers that a restored cluster offers it. */
-import type { ServerAddress, ServerOfferAnswer } from "#store/cluster/index.ts";
+import type { ServerAddress, ServerOfferResponse } from "#store/cluster/index.ts";
 
 export interface ServerOffer {
   readonly offered: readonly ServerAddress[];
@@ -13,7 +13,7 @@ export interface ServerOffer {
  * workers. A worker therefore stays with its current servers while any of them works. Rejects if none of the offered
  * servers is reachable.
  */
-export async function answerServerOffer({ offered, present, isWorking }: ServerOffer): Promise<ServerOfferAnswer> {
+export async function handleServerOffer({ offered, present, isWorking }: ServerOffer): Promise<ServerOfferResponse> {
   const isAnyWorking = async (servers: readonly ServerAddress[]): Promise<boolean> =>
     (await Promise.all(servers.map(isWorking))).includes(true);
   const others = present.filter(

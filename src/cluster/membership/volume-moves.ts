@@ -5,7 +5,7 @@ import {
   isLocalVolume,
   isLocalVolumeUsed,
   isNodeReady,
-  localNodeOf,
+  localVolumeNodeOf,
   type VolumeMove,
   volumeMoves,
 } from "#api/index.ts";
@@ -19,7 +19,7 @@ export async function findMovableVolumes(client: Client, nodeName: string): Prom
   const { items } = await client.list(resourceReferences.persistentVolumes, {});
   const movable: PersistentVolume[] = [];
   for (const volume of items) {
-    if (!isLocalVolume(volume) || localNodeOf(volume) !== nodeName || !isLocalVolumeUsed(volume)) continue;
+    if (!isLocalVolume(volume) || localVolumeNodeOf(volume) !== nodeName || !isLocalVolumeUsed(volume)) continue;
     if (await outlivesPod(client, volume)) movable.push(volume);
   }
   return movable;
@@ -38,11 +38,11 @@ async function outlivesPod(client: Client, { spec }: PersistentVolume): Promise<
 export const canReceiveVolumes = (node: Node): boolean => isNodeReady(node) && !node.spec?.unschedulable;
 
 /** Names a volume as its user knows it: `NAMESPACE/CLAIM`, or its own name if it has no claim. */
-export const volumeLabel = ({ metadata, spec }: PersistentVolume): string =>
+export const volumeDisplayName = ({ metadata, spec }: PersistentVolume): string =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name!;
 
 /** A move is named after its volume. A move in progress is returned as is, and a finished one is replaced. */
-export async function startMove(client: Client, spec: VolumeMove["spec"]): Promise<VolumeMove> {
+export async function startVolumeMove(client: Client, spec: VolumeMove["spec"]): Promise<VolumeMove> {
   const name = spec.volumeName;
   const present = await ifFound(client.get(volumeMoves, { name }));
   if (present !== undefined && !hasMoveEnded(present)) return present;

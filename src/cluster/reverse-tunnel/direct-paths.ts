@@ -4,7 +4,7 @@
  */
 import type { Clock } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
-import { firstPreferred } from "./first-preferred.ts";
+import { raceByPreference } from "./first-preferred.ts";
 import type { Endpoint } from "./protocol.ts";
 
 export interface KubeletAddresses {
@@ -68,7 +68,7 @@ export class DirectPaths {
     const { clock, accepts, isKubeletOf } = this.#options;
     // Rechecking a proven address needs no TLS handshake, so it also works for an overloaded kubelet.
     if (proven !== undefined && proven === addresses[0] && (await accepts({ address: proven, port }))) return proven;
-    return firstPreferred(clock, addresses, (address) => isKubeletOf(nodeName, { address, port }));
+    return raceByPreference(clock, addresses, (address) => isKubeletOf(nodeName, { address, port }));
   }
 
   #reachabilityOf({ nodeName, addresses, port }: KubeletAddresses): Reachability {

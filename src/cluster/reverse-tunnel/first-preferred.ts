@@ -1,4 +1,4 @@
-import { type Clock, within } from "#lib/base/index.ts";
+import { type Clock, raceTimeout } from "#lib/base/index.ts";
 
 /** RFC 8305 §5 recommends this delay between two attempts. */
 const headStartMs = 250;
@@ -7,7 +7,7 @@ const headStartMs = 250;
  * Returns the first candidate found to work, or undefined if none does. As in Happy Eyeballs, each candidate gets a
  * head start on the next. `works` must not reject.
  */
-export async function firstPreferred<T>(
+export async function raceByPreference<T>(
   clock: Pick<Clock, "after">,
   candidates: readonly T[],
   works: (candidate: T) => Promise<boolean>,
@@ -19,7 +19,7 @@ export async function firstPreferred<T>(
       if (does) winner.resolve(candidate);
     });
     attempts.push(attempt);
-    const found = await within(clock, headStartMs, {
+    const found = await raceTimeout(clock, headStartMs, {
       result: Promise.race([winner.promise, attempt]),
       late: undefined,
     });

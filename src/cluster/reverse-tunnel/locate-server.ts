@@ -1,11 +1,11 @@
 /** Finds the address at which this machine can reach a server. A server behind NAT may not know that address itself. */
 import { lookup } from "node:dns/promises";
-import { type Clock, isIp, joinHostPort, within } from "#lib/base/index.ts";
-import { readJsonAnswer } from "#lib/base/schema/index.ts";
-import { clusterPaths, publicCasSchema, reachableAddress, type ServerAddress } from "#store/cluster/index.ts";
-import { firstPreferred } from "./first-preferred.ts";
+import { type Clock, isIp, joinHostPort, raceTimeout } from "#lib/base/index.ts";
+import { readJsonResponse } from "#lib/base/schema/index.ts";
+import { clusterApiPaths, publicCasSchema, reachableAddress, type ServerAddress } from "#store/cluster/index.ts";
+import { raceByPreference } from "./first-preferred.ts";
 import type { Endpoint } from "./protocol.ts";
-import { serverItself } from "./sockets.ts";
+import { serverOnlyTlsOptions } from "./sockets.ts";
 
 export interface LocateOptions {
   readonly clock: Clock;
@@ -27,7 +27,7 @@ export async function locateServer(server: ServerAddress, { clock, ca, entry }: 
   const all = [own, server, ...external, ...(entry ? await resolve(clock, entry) : [])];
   const candidates = [...new Map(all.map((each) => [joinHostPort(each.address, each.port), each])).values()];
   if (candidates.length === 1) return server;
-  const found = await firstPreferred(clock, candidates, async (each) => (await askName(each, ca)) === server.name);
+  const found = await raceByPreference(clock, candidates, async (each) => (await askName(each, ca)) === server.name);
   return found === undefined ? server : reachableAddress(server, found);
 }
 
@@ -35,19 +35,23 @@ export async function locateServer(server: ServerAddress, { clock, ca, entry }: 
 async function resolve(clock: Clock, { address, port }: Endpoint): Promise<readonly Endpoint[]> {
   if (isIp(address)) return [{ address, port }];
   const result = lookup(address, { all: true }).catch(() => []);
-  const found = await within(clock, answerMsMax, { result, late: [] });
+  const found = await raceTimeout(clock, answerMsMax, { result, late: [] });
   return found.slice(0, 8).map((each) => ({ address: each.address, port }));
 }
 
 async function askName({ address, port }: Endpoint, ca: string): Promise<string | undefined> {
   try {
-    const response = await fetch(`https://${joinHostPort(address, port)}${clusterPaths.ca}?format=json`, {
+    const response = await fetch(`https://${joinHostPort(address, port)}${clusterApiPaths.ca}?format=json`, {
       proxy: false,
       keepalive: false,
       signal: AbortSignal.timeout(answerMsMax),
-      tls: { ca, serverName: serverItself.servername, checkServerIdentity: serverItself.checkServerIdentity },
+      tls: {
+        ca,
+        serverName: serverOnlyTlsOptions.servername,
+        checkServerIdentity: serverOnlyTlsOptions.checkServerIdentity,
+      },
     });
-    return (await readJsonAnswer(publicCasSchema, response, address)).server;
+    return (await readJsonResponse(publicCasSchema, response, address)).server;
   } catch {
     return undefined;
   }

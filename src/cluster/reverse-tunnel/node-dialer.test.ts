@@ -5,7 +5,7 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { errorMessage, sleep, streamPair } from "#lib/base/index.ts";
 import { DirectPaths } from "./direct-paths.ts";
 import { NodeDialer } from "./node-dialer.ts";
-import { DialError, type Endpoint, type Route } from "./protocol.ts";
+import { DialError, type Endpoint, type DialRoute } from "./protocol.ts";
 
 const internal = "192.168.1.1";
 const external = "203.0.113.9";
@@ -54,7 +54,7 @@ function dialerWith(...ways: readonly string[]) {
     tunnels: { idOf: () => (working.has("tunnel") ? 1 : undefined), dial: () => take("tunnel") },
     servers: () => new Map([["other", { state: "open", connections: 1, relay: () => take("relay") } as const]]),
   });
-  const wayOf = async (found: Promise<Route>) =>
+  const wayOf = async (found: Promise<DialRoute>) =>
     (
       await Promise.all([
         found.then(({ address, socketPath }) => socketPath ?? address, errorMessage),

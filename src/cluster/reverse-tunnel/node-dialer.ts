@@ -2,13 +2,13 @@
  * Chooses how to connect to another node. In order of preference: directly, through the node's tunnel to this server,
  * or relayed through another server.
  */
-import { internalAddressOf, kubeletOf, kubeletPortDefault } from "#api/index.ts";
+import { internalAddressOf, kubeletEndpointOf, kubeletPortDefault } from "#api/index.ts";
 import { serverPathsOf } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { type ByteStream, type Clock, errorMessage, isIp, joinHostPort, within } from "#lib/base/index.ts";
+import { type ByteStream, type Clock, errorMessage, isIp, joinHostPort, raceTimeout } from "#lib/base/index.ts";
 import type { DirectPaths, KubeletAddresses } from "./direct-paths.ts";
 import type { LocalSockets } from "./local-sockets.ts";
-import { DialError, type Endpoint, type Route } from "./protocol.ts";
+import { DialError, type Endpoint, type DialRoute } from "./protocol.ts";
 import type { TunnelClient } from "./tunnel-client.ts";
 import type { TunnelServer } from "./tunnel-server.ts";
 
@@ -35,7 +35,7 @@ export class NodeDialer {
   }
 
   /** Returns the current route to the node's kubelet. Rejects with DialError. */
-  async toKubelet(node: Node): Promise<Route> {
+  async toKubelet(node: Node): Promise<DialRoute> {
     const { nodeName, direct, sockets, tunnels } = this.#options;
     const kubelet = kubeletAddressesOf(node);
     const { addresses, port } = kubelet;
@@ -60,7 +60,7 @@ export class NodeDialer {
    * Returns the current route to a port of the node or one of its pods. Within a site, that is `target` itself. Between
    * sites, the tunnel is preferred because the pod network needs UDP. Rejects with DialError.
    */
-  async toPort(node: Node, target: Endpoint): Promise<Route> {
+  async toPort(node: Node, target: Endpoint): Promise<DialRoute> {
     const { nodeName, sockets, connect } = this.#options;
     const name = node.metadata.name!;
     const paths = serverPathsOf(node);
@@ -100,7 +100,7 @@ export class NodeDialer {
 
   #directAddress(kubelet: KubeletAddresses): Promise<string | undefined> {
     const { clock, direct } = this.#options;
-    return within(clock, patienceMs, { result: direct.find(kubelet), late: undefined });
+    return raceTimeout(clock, patienceMs, { result: direct.find(kubelet), late: undefined });
   }
 
   async #throughTunnels(nodeName: string, target?: Endpoint): Promise<ByteStream> {
@@ -138,7 +138,7 @@ export class NodeDialer {
 }
 
 function kubeletAddressesOf(node: Node): KubeletAddresses {
-  const kubelet = kubeletOf(node, { defaultPort: kubeletPortDefault });
+  const kubelet = kubeletEndpointOf(node, { defaultPort: kubeletPortDefault });
   if (kubelet === undefined) throw new DialError("it has no address yet");
   const { nodeName, address: internal, port } = kubelet;
   const external = node.status!.addresses!.filter(({ type, address }) => type === "ExternalIP" && isIp(address));

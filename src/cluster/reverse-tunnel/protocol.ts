@@ -36,7 +36,7 @@ const endpointSchema = v.object({
 export type Endpoint = Infer<typeof endpointSchema>;
 
 /** How to connect to an endpoint right now. */
-export interface Route extends Endpoint {
+export interface DialRoute extends Endpoint {
   /** If set, connect to this Unix socket instead. It leads to the endpoint through a tunnel. */
   readonly socketPath?: string | undefined;
 }
@@ -49,7 +49,7 @@ const helloSchema = v.object({
   /** The server's Raft peer port. Present if the node is a member too, or may become one. */
   peerPort: v.optional(v.number()),
 });
-export type Hello = Infer<typeof helloSchema>;
+export type HelloMessage = Infer<typeof helloSchema>;
 
 /** The server asks for a connection to `target`, a port of the node or one of its pods. Defaults to the kubelet. */
 const dialSchema = v.object({
@@ -57,17 +57,17 @@ const dialSchema = v.object({
   id: v.string(),
   target: v.optional(endpointSchema),
 });
-export type Dial = Infer<typeof dialSchema>;
+export type DialMessage = Infer<typeof dialSchema>;
 
 /** The node asks the server to test whether it can be reached directly. */
-export const measureSchema = v.object({
+export const reachabilityRequestSchema = v.object({
   type: v.literal("measure"),
   kubelet: endpointSchema,
   externalAddresses: v.pipe(v.array(ipSchema), v.maxLength(2)),
   /** A worker that may become a server replies with `nonce` to every connection on its peer port. */
   peer: v.optional(v.object({ ...endpointSchema.entries, nonce: v.string() })),
 });
-export type Measure = Infer<typeof measureSchema>;
+export type ReachabilityRequest = Infer<typeof reachabilityRequestSchema>;
 
 const measuredSchema = v.object({
   type: v.literal("measured"),
@@ -75,7 +75,7 @@ const measuredSchema = v.object({
   reachableAddress: v.optional(v.string()),
   reachesPeerPort: v.boolean(),
 });
-export type Measured = Infer<typeof measuredSchema>;
+export type ReachabilityResponse = Infer<typeof measuredSchema>;
 
 export const serverMessageSchema = v.variant("type", [helloSchema, dialSchema, measuredSchema]);
 export type ServerMessage = Infer<typeof serverMessageSchema>;

@@ -69,7 +69,7 @@ const contexts = new Cache<string, SecureContext>({
 type ServerName = Pick<ConnectionOptions, "servername" | "checkServerIdentity">;
 
 /** TLS options that connect only to a real server, never through a worker's forwarder. */
-export const serverItself = {
+export const serverOnlyTlsOptions = {
   servername: serverOnlyName,
   checkServerIdentity: (_name, certificate) => checkServerIdentity("kubernetes", certificate),
 } satisfies ServerName;
@@ -96,11 +96,13 @@ const succeeds = (connecting: Promise<Socket>): Promise<boolean> =>
     () => false,
   );
 
-export const accepts = (endpoint: Endpoint): Promise<boolean> => succeeds(connectTcp(endpoint));
+export const acceptsTcp = (endpoint: Endpoint): Promise<boolean> => succeeds(connectTcp(endpoint));
 
 /** Returns whether the endpoint presents a certificate for this name that is signed by `ca`. */
-export const provesName = (endpoint: Endpoint, { name, ca }: { readonly name: string; readonly ca: string }) =>
-  succeeds(connectTls(endpoint, { servername: name }, { ca }));
+export const presentsCertificateFor = (
+  endpoint: Endpoint,
+  { name, ca }: { readonly name: string; readonly ca: string },
+) => succeeds(connectTls(endpoint, { servername: name }, { ca }));
 
 /** Replies with `nonce` to every connection. Rejects if the port is in use. */
 export async function serveNonce({ address, port }: Endpoint, nonce: string): Promise<Disposable> {
@@ -130,8 +132,8 @@ export interface UpgradedConnection {
 }
 
 /** The server responded without upgrading the connection. */
-export class UpgradeRefusal extends Error {
-  override readonly name = "UpgradeRefusal";
+export class UpgradeRejectedError extends Error {
+  override readonly name = "UpgradeRejectedError";
   readonly status: number;
 
   constructor(status: number, message: string) {
@@ -140,9 +142,9 @@ export class UpgradeRefusal extends Error {
   }
 }
 
-/** Opens a tunnel connection to a server's API. Rejects with UpgradeRefusal or a socket error. */
-export async function upgradeAt(server: Endpoint, path: string, tls: ClientTls): Promise<UpgradedConnection> {
-  const socket = await connectTls(server, serverItself, tls, upgradeMsMax);
+/** Opens a tunnel connection to a server's API. Rejects with UpgradeRejectedError or a socket error. */
+export async function dialTunnel(server: Endpoint, path: string, tls: ClientTls): Promise<UpgradedConnection> {
+  const socket = await connectTls(server, serverOnlyTlsOptions, tls, upgradeMsMax);
   const head = formatHead(`GET ${path} HTTP/1.1`, [
     ["host", joinHostPort(server.address, server.port)],
     ["connection", "Upgrade"],
@@ -159,5 +161,5 @@ async function askForUpgrade(socket: Socket, head: string): Promise<ByteStream> 
   const length = Math.min(Number(response.headers.get("content-length")), refusalBytesMax);
   const body = await createByteReader(stream.readable).read(length);
   const status = (await new Response(body).json().catch(() => null)) as { readonly message?: string } | null;
-  throw new UpgradeRefusal(response.status, status?.message ?? `the server returned ${response.status}`);
+  throw new UpgradeRejectedError(response.status, status?.message ?? `the server returned ${response.status}`);
 }

@@ -19,24 +19,24 @@ import {
   exactBackoffMs,
   joinStreams,
   repeat,
-  within,
+  raceTimeout,
   type World,
 } from "#lib/base/index.ts";
-import { clusterPaths } from "#store/cluster/index.ts";
+import { clusterApiPaths } from "#store/cluster/index.ts";
 import {
   ControlChannel,
-  type Dial,
+  type DialMessage,
   DialError,
   type Endpoint,
-  type Hello,
-  type Measure,
-  type Measured,
+  type HelloMessage,
+  type ReachabilityRequest,
+  type ReachabilityResponse,
   type ServerMessage,
   serverMessageSchema,
 } from "./protocol.ts";
-import { type UpgradedConnection, UpgradeRefusal } from "./sockets.ts";
+import { type UpgradedConnection, UpgradeRejectedError } from "./sockets.ts";
 
-export interface TunnelPace {
+export interface TunnelTimings {
   readonly pingMs: number;
   /** Maximum backoff between measurements. `retryMsMax` is the same for connection attempts. */
   readonly measureMsMax: number;
@@ -47,7 +47,7 @@ export interface TunnelClientOptions {
   readonly world: Pick<World, "clock" | "log" | "random">;
   readonly nodeName: string;
   readonly serverName: string;
-  readonly pace: TunnelPace;
+  readonly pace: TunnelTimings;
   /** Returns the address at which to try the server now. */
   readonly locate: () => Promise<Endpoint>;
   readonly upgrade: (server: Endpoint, path: string) => Promise<UpgradedConnection>;
@@ -55,15 +55,15 @@ export interface TunnelClientOptions {
   readonly connectLocally: (target: Endpoint | undefined) => Promise<ByteStream>;
   readonly accepts: (endpoint: Endpoint) => Promise<boolean>;
   /** Returns what the server should probe, or undefined while the kubelet is not running. */
-  readonly describeNode: (hello: Hello) => Promise<Measure | undefined>;
+  readonly describeNode: (hello: HelloMessage) => Promise<ReachabilityRequest | undefined>;
   /** Called when connections to the server opened before this monotonic time are probably dead. */
   readonly onLost: (lastAliveMs: number) => void;
 }
 
 interface Control {
   readonly endpoint: Endpoint;
-  readonly hello: Hello;
-  readonly channel: ControlChannel<ServerMessage, Measure>;
+  readonly hello: HelloMessage;
+  readonly channel: ControlChannel<ServerMessage, ReachabilityRequest>;
   readonly isAcknowledged: () => boolean;
 }
 
@@ -110,7 +110,7 @@ export class TunnelClient {
   }
 
   /** The current connection's hello message. */
-  get hello(): Hello | undefined {
+  get hello(): HelloMessage | undefined {
     return this.#control?.hello;
   }
 
@@ -122,7 +122,7 @@ export class TunnelClient {
     const query = target ? `?address=${target.address}&port=${target.port}` : "";
     if (this.#control === undefined) throw new DialError(`this node has no tunnel to ${serverName}`);
     try {
-      return (await upgrade(this.#control.endpoint, `${clusterPaths.tunnelRelay}/${nodeName}${query}`)).stream;
+      return (await upgrade(this.#control.endpoint, `${clusterApiPaths.tunnelRelay}/${nodeName}${query}`)).stream;
     } catch (error) {
       throw new DialError(`${serverName} does not reach it either: ${errorMessage(error)}`);
     }
@@ -166,7 +166,7 @@ export class TunnelClient {
     } catch (error) {
       this.failure = errorMessage(error);
       world.log.debug("failed to open a tunnel to a server", { server: serverName, error });
-      const isRefused = error instanceof UpgradeRefusal && [401, 403, 404].includes(error.status);
+      const isRefused = error instanceof UpgradeRejectedError && [401, 403, 404].includes(error.status);
       this.#retries.postpone(world.clock.monotonicMs() + (isRefused ? refusedRetryMs : 0));
     } finally {
       this.#isConnecting = false;
@@ -177,11 +177,11 @@ export class TunnelClient {
     const { world, nodeName, serverName, locate, upgrade, onLost } = this.#options;
     const endpoint = await locate();
     if (this.#isStopped || this.state === "open") return;
-    const path = `${clusterPaths.tunnel}?node=${nodeName}&server=${serverName}`;
+    const path = `${clusterApiPaths.tunnel}?node=${nodeName}&server=${serverName}`;
     const { stream, isAcknowledged } = await upgrade(endpoint, path);
     const channel: Control["channel"] = new ControlChannel(stream, serverMessageSchema);
     const messages = channel.messages();
-    const first = await within(world.clock, helloMsMax, { result: messages.next(), late: undefined });
+    const first = await raceTimeout(world.clock, helloMsMax, { result: messages.next(), late: undefined });
     if (first?.value?.type !== "hello" || this.#isStopped) {
       channel.close();
       throw new Error("the server did not send its hello message");
@@ -211,9 +211,9 @@ export class TunnelClient {
   }
 
   /** A failure is also reported to the server, through a stream request that carries the error. */
-  async #dialBack({ endpoint }: Control, { id, target }: Dial): Promise<void> {
+  async #dialBack({ endpoint }: Control, { id, target }: DialMessage): Promise<void> {
     const { nodeName, upgrade, connectLocally } = this.#options;
-    const path = `${clusterPaths.tunnelStreams}/${id}?node=${nodeName}`;
+    const path = `${clusterApiPaths.tunnelStreams}/${id}?node=${nodeName}`;
     const stop = new AbortController();
     using stack = new DisposableStack();
     stack.defer(() => void this.#streams.delete(stop));
@@ -234,7 +234,10 @@ export class TunnelClient {
     await joinStreams(local, stream, stop.signal);
   }
 
-  async #takeMeasurement({ endpoint, hello }: Control, { reachableAddress, reachesPeerPort }: Measured): Promise<void> {
+  async #takeMeasurement(
+    { endpoint, hello }: Control,
+    { reachableAddress, reachesPeerPort }: ReachabilityResponse,
+  ): Promise<void> {
     const { server, observedAddress, peerPort } = hello;
     const { address, port } = endpoint;
     const canPeer =

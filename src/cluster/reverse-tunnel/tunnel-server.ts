@@ -1,30 +1,30 @@
 /** The server's end of all nodes' reverse tunnels. protocol.ts shows the exchange. */
-import { type ByteStream, type Cancel, sleep, within, type World } from "#lib/base/index.ts";
-import type { ProbeAnswer } from "#store/cluster/index.ts";
+import { type ByteStream, type Cancel, sleep, raceTimeout, type World } from "#lib/base/index.ts";
+import type { TcpProbeResult } from "#store/cluster/index.ts";
 import {
   ControlChannel,
   DialError,
   type Endpoint,
-  type Hello,
-  type Measure,
-  type Measured,
-  measureSchema,
+  type HelloMessage,
+  type ReachabilityRequest,
+  type ReachabilityResponse,
+  reachabilityRequestSchema,
   type ServerMessage,
 } from "./protocol.ts";
 
 export interface ControlConnection {
   readonly nodeName: string;
   readonly stream: ByteStream;
-  readonly hello: Hello;
+  readonly hello: HelloMessage;
   /** Returns whether the node's machine has acknowledged all that was written. */
   readonly isAcknowledged: () => boolean;
   /** A rejection closes the connection. */
-  readonly measure: (request: Measure) => Promise<Measured>;
+  readonly measure: (request: ReachabilityRequest) => Promise<ReachabilityResponse>;
 }
 
 interface Tunnel {
   readonly id: number;
-  readonly channel: ControlChannel<Measure, ServerMessage>;
+  readonly channel: ControlChannel<ReachabilityRequest, ServerMessage>;
   readonly isAcknowledged: () => boolean;
   /** Pending dials by stream ID. */
   readonly dials: Map<string, (answer: ByteStream | DialError) => void>;
@@ -66,7 +66,7 @@ export class TunnelServer {
   /** Serves a control connection until it closes, replacing the node's previous one. Never rejects. */
   async serve({ nodeName, stream, hello, isAcknowledged, measure }: ControlConnection): Promise<void> {
     const { clock, log } = this.#world;
-    const channel: Tunnel["channel"] = new ControlChannel(stream, measureSchema);
+    const channel: Tunnel["channel"] = new ControlChannel(stream, reachabilityRequestSchema);
     const tunnel: Tunnel = { id: ++this.#lastId, channel, isAcknowledged, dials: new Map(), isSilent: false };
     this.#forget(nodeName);
     this.#tunnels.set(nodeName, tunnel);
@@ -76,7 +76,7 @@ export class TunnelServer {
       channel.close();
     };
     let isMeasuring = false;
-    const answer = async (request: Measure): Promise<void> => {
+    const answer = async (request: ReachabilityRequest): Promise<void> => {
       isMeasuring = true;
       channel.send(await measure(request));
       await sleep(clock, measurePauseMs);
@@ -115,7 +115,7 @@ export class TunnelServer {
     const id = random.uuid();
     const result = new Promise<ByteStream | DialError>((resolve) => tunnel.dials.set(id, resolve));
     tunnel.channel.send({ type: "dial", id, target });
-    const answer = await within(clock, dialMsMax, { result, late });
+    const answer = await raceTimeout(clock, dialMsMax, { result, late });
     tunnel.dials.delete(id);
     if (answer instanceof DialError) throw answer;
     return answer;
@@ -133,7 +133,7 @@ export class TunnelServer {
    * Returns the result that connecting to the kubelet would give. The node's kernel acknowledges pings even while its
    * agent is paused, and closes the connection when the agent exits.
    */
-  async probe(nodeName: string): Promise<ProbeAnswer> {
+  async probe(nodeName: string): Promise<TcpProbeResult> {
     const tunnel = this.#tunnels.get(nodeName);
     if (tunnel === undefined) return this.#closed.has(nodeName) ? "refused" : "none";
     tunnel.channel.ping();

@@ -2,13 +2,17 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { type ByteStream, streamPair } from "#lib/base/index.ts";
-import { DialError, type Endpoint, type Measure } from "./protocol.ts";
+import { DialError, type Endpoint, type ReachabilityRequest } from "./protocol.ts";
 import { TunnelClient } from "./tunnel-client.ts";
 import { TunnelServer } from "./tunnel-server.ts";
 
 const endpoint = { address: "203.0.113.1", port: 6443 };
 const hello = { type: "hello", server: "s", observedAddress: "203.0.113.9", peerPort: 2380 } as const;
-const request: Measure = { type: "measure", kubelet: { address: "192.168.1.1", port: 10250 }, externalAddresses: [] };
+const request: ReachabilityRequest = {
+  type: "measure",
+  kubelet: { address: "192.168.1.1", port: 10250 },
+  externalAddresses: [],
+};
 const measured = { type: "measured", reachesPeerPort: false } as const;
 
 const saying = (text: string): ByteStream => ({ readable: new Response(text).body!, writable: new WritableStream() });
@@ -93,8 +97,8 @@ async function stolenNode() {
   const world = createFakeWorld();
   const server = new TunnelServer(world);
   const [own, stream] = streamPair();
-  const requests: Measure[] = [];
-  const measure = async (each: Measure) => {
+  const requests: ReachabilityRequest[] = [];
+  const measure = async (each: ReachabilityRequest) => {
     requests.push(each);
     return measured;
   };

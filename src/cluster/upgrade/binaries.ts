@@ -4,17 +4,17 @@ import { appendFile, chmod, copyFile, open, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import * as v from "valibot";
 import { kubernetesRelease } from "#api/index.ts";
-import { errorMessage, formatConflicts, formats } from "#lib/base/index.ts";
+import { errorMessage, findFormatConflicts, formatVersions } from "#lib/base/index.ts";
 import { makeDirectorySync, renameDurablySync, runProgram, syncFile } from "#lib/base/io.ts";
 import { decodeJson, dictionary, type Infer } from "#lib/base/schema/index.ts";
 import { type Binary, ChecksumError } from "./records.ts";
 
 /** Chunk size, which stays below the request body limit. */
-export const pieceBytes = 2 * 1024 * 1024;
+export const binaryChunkBytes = 2 * 1024 * 1024;
 
 export async function sha256OfFile(path: string): Promise<string> {
   const hasher = new Bun.CryptoHasher("sha256");
-  const buffer = new Uint8Array(pieceBytes);
+  const buffer = new Uint8Array(binaryChunkBytes);
   await using file = await open(path);
   for (;;) {
     const { bytesRead } = await file.read(buffer);
@@ -23,9 +23,9 @@ export async function sha256OfFile(path: string): Promise<string> {
   }
 }
 
-export const readPiece = (path: string, offset: number): Promise<Uint8Array<ArrayBuffer>> =>
+export const readBinaryChunk = (path: string, offset: number): Promise<Uint8Array<ArrayBuffer>> =>
   Bun.file(path)
-    .slice(offset, offset + pieceBytes)
+    .slice(offset, offset + binaryChunkBytes)
     .bytes();
 
 /**
@@ -35,7 +35,7 @@ export const receivedBytes = (path: string): number =>
   statSync(existsSync(path) ? path : `${path}.part`, { throwIfNoEntry: false })?.size ?? 0;
 
 /** Appends a chunk. After the last one, if the checksum is wrong, it discards the file and throws ChecksumError. */
-export async function receivePiece(path: string, piece: Uint8Array, binary: Omit<Binary, "architecture">) {
+export async function receiveBinaryChunk(path: string, piece: Uint8Array, binary: Omit<Binary, "architecture">) {
   const partial = `${path}.part`;
   makeDirectorySync(dirname(path));
   await appendFile(partial, piece, { mode: 0o600 });
@@ -81,7 +81,7 @@ const binaryVersionSchema = v.object({
 export type ProgramVersion = Infer<typeof binaryVersionSchema>;
 
 /** Runs the binary to get its version. Rejects with the reason if it cannot take over from this one. */
-export async function examineProgram(path: string): Promise<ProgramVersion> {
+export async function inspectBinary(path: string): Promise<ProgramVersion> {
   const version = await askVersion(path).catch((error: unknown) => {
     throw new Error(`the new binary does not run here: ${errorMessage(error)}`, { cause: error });
   });
@@ -101,6 +101,6 @@ export function versionIncompatibility({ kubernetes, formats: next }: ProgramVer
   if (Math.abs(Number(kubernetes.split(".")[1]) - kubernetesRelease.minor) > 1) {
     return `Kubernetes ${kubernetes} is more than one minor version away; ${advice}`;
   }
-  const conflicts = formatConflicts({ old: formats, next });
+  const conflicts = findFormatConflicts({ old: formatVersions, next });
   return conflicts.length === 0 ? undefined : `${conflicts.join(", and ")}; ${advice}`;
 }

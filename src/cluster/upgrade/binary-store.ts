@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { KeyedLock } from "#lib/base/index.ts";
 import { makeDirectorySync, renameDurablySync } from "#lib/base/io.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
-import { readPiece, receivedBytes, receivePiece } from "./binaries.ts";
+import { readBinaryChunk, receivedBytes, receiveBinaryChunk } from "./binaries.ts";
 import type { Binary } from "./records.ts";
 import { uploadFolder } from "./state.ts";
 
@@ -27,7 +27,7 @@ export class BinaryStore {
   upload(binary: Omit<Binary, "architecture">, offset: number, piece: Uint8Array): Promise<number> {
     const path = this.#uploadPath(binary.sha256);
     return this.#uploading.run(path, async () => {
-      if (!existsSync(path) && offset === receivedBytes(path)) await receivePiece(path, piece, binary);
+      if (!existsSync(path) && offset === receivedBytes(path)) await receiveBinaryChunk(path, piece, binary);
       return receivedBytes(path);
     });
   }
@@ -51,7 +51,7 @@ export class BinaryStore {
   /** Reads one chunk of a binary of the upgrade `id`. Returns undefined if this server lacks the binary. */
   async read(id: string, sha256: string, offset: number): Promise<Uint8Array<ArrayBuffer> | undefined> {
     const path = join(this.#folder, id, sha256);
-    return existsSync(path) ? readPiece(path, offset) : undefined;
+    return existsSync(path) ? readBinaryChunk(path, offset) : undefined;
   }
 
   #uploadPath(sha256: string): string {

@@ -1,15 +1,15 @@
 export { type ObservedNode, observeNodes } from "./nodes.ts";
-export { leadUpgrades, OnDemand, watchUpgrade } from "./on-demand.ts";
-export { inUpgradeOrder, namesOf, instructionFor, rollBack } from "./plan.ts";
+export { leadUpgrades, OnDemandTask, watchUpgrade } from "./on-demand.ts";
+export { inUpgradeOrder, formatNodeNames, upgradeInstructionFor, rollBackUpgrade } from "./plan.ts";
 export {
   type Binary,
   ChecksumError,
-  isUnderWay,
-  type NodeReport,
-  nodeReportSchema,
+  isUpgradeInProgress,
+  type NodeUpgradeReport,
+  nodeUpgradeReportSchema,
   readUpgrade,
   replaceUpgrade,
-  reportRange,
+  upgradeReportRange,
   type Upgrade,
   type UpgradeRequest,
 } from "./records.ts";

@@ -5,7 +5,7 @@ import { type MemberInfo, readMemberInfos } from "#cluster/membership/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import type { UpgradeNode } from "./plan.ts";
-import { readReports, type Upgrade } from "./records.ts";
+import { readUpgradeReports, type Upgrade } from "./records.ts";
 
 export interface ObservedNode extends UpgradeNode {
   /** Both are absent for a node without a kubelet. */
@@ -25,7 +25,7 @@ const behindMax = 1_000;
 
 export async function observeNodes(sources: NodeSources, upgrade?: Upgrade): Promise<readonly ObservedNode[]> {
   // Read the reports before the nodes' health, so that the health is never older than a report.
-  const reports = upgrade && (await readReports(sources.storage, upgrade.id));
+  const reports = upgrade && (await readUpgradeReports(sources.storage, upgrade.id));
   const members = await readMemberInfos(sources.storage, sources.member);
   const { items } = await sources.client.list(resourceReferences.nodes, {});
   const nodes = new Map(items.map((node) => [node.metadata.name, node]));

@@ -1,12 +1,12 @@
 /** Starts upgrade work only while an upgrade is in progress, so that no timer runs otherwise. */
 import type { Cancel, World } from "#lib/base/index.ts";
 import type { Storage, WatchHandle } from "#store/mvcc/index.ts";
-import { isUnderWay, readUpgrade, upgradeKey } from "./records.ts";
-import { rollOut, type RolloutOptions } from "./rollout.ts";
+import { isUpgradeInProgress, readUpgrade, upgradeKey } from "./records.ts";
+import { rollOutUpgrade, type RolloutOptions } from "./rollout.ts";
 
 /** Rolls out each upgrade on the leader. Returns a function that stops it. */
 export function leadUpgrades(options: RolloutOptions): Cancel {
-  const work = new OnDemand(options.world, (signal) => rollOut(options, signal));
+  const work = new OnDemandTask(options.world, (signal) => rollOutUpgrade(options, signal));
   const cancel = watchUpgrade(options.world, options.storage, () => work.start());
   return () => {
     cancel();
@@ -27,7 +27,7 @@ export function watchUpgrade({ clock }: WatchWorld, storage: Storage, onUnderWay
     if (!isStopped) cancelRetry = clock.after(retryMs, open);
   };
   const check = (): void =>
-    void readUpgrade(storage, true).then(({ upgrade }) => isUnderWay(upgrade) && onUnderWay(), retry);
+    void readUpgrade(storage, true).then(({ upgrade }) => isUpgradeInProgress(upgrade) && onUnderWay(), retry);
   const open = (): void => {
     watch?.cancel();
     watch = storage.watch({ key: upgradeKey }, { onEvents: check, onClosed: retry });
@@ -42,7 +42,7 @@ export function watchUpgrade({ clock }: WatchWorld, storage: Storage, onUnderWay
 }
 
 /** Runs `work` with no overlap. Calling `start` during a run schedules one more run. */
-export class OnDemand {
+export class OnDemandTask {
   readonly #world: WatchWorld;
   readonly #work: (signal: AbortSignal) => Promise<void>;
   readonly #abort = new AbortController();

@@ -1,16 +1,16 @@
 import { describe, expect, test } from "bun:test";
 import { mulberry32 } from "#lib/base/index.ts";
 import {
-  namesOf,
-  noticeMs,
-  instructionFor,
-  waitMsMax,
-  planNode,
-  rollBack,
+  formatNodeNames,
+  instructionGraceMs,
+  upgradeInstructionFor,
+  upgradeStallMsMax,
+  planNodeUpgrade,
+  rollBackUpgrade,
   type UpgradeNode,
   UpgradePlanner,
 } from "./plan.ts";
-import { isUnderWay, type NodeReport, type Side, type Upgrade } from "./records.ts";
+import { isUpgradeInProgress, type NodeUpgradeReport, type BinarySlot, type Upgrade } from "./records.ts";
 
 const begun: Upgrade = {
   id: "1",
@@ -23,7 +23,7 @@ const begun: Upgrade = {
   phase: "preparing",
   message: "",
 };
-const prepared: NodeReport = {
+const prepared: NodeUpgradeReport = {
   id: "1",
   version: "",
   runningBinary: "old",
@@ -36,16 +36,16 @@ interface ModelNode {
   readonly name: string;
   readonly role: UpgradeNode["role"];
   /** `state` holds what the node would report now. */
-  state: NodeReport;
+  state: NodeUpgradeReport;
   /** `report` holds what it has reported last. */
-  report?: NodeReport;
+  report?: NodeUpgradeReport;
   /** Rounds until it runs again. */
   downFor: number;
   /** The binary that exits on startup. */
-  crashes?: Side;
+  crashes?: BinarySlot;
 }
 
-/** A cluster in rounds of a second. Nodes do what `planNode` says, and a restart takes two rounds. */
+/** A cluster in rounds of a second. Nodes do what `planNodeUpgrade` says, and a restart takes two rounds. */
 class Model {
   upgrade = begun;
   planner = new UpgradePlanner();
@@ -62,7 +62,7 @@ class Model {
   sides = (): string => this.nodes.map(({ state }) => state.runningBinary + (state.onProbation ? "?" : "")).join(" ");
 
   runUntil(isDone: () => boolean = () => false): this {
-    for (let rounds = 0; isUnderWay(this.upgrade) && !isDone(); rounds++) {
+    for (let rounds = 0; isUpgradeInProgress(this.upgrade) && !isDone(); rounds++) {
       if (rounds > 5000) throw new Error(`the upgrade does not end: ${this.upgrade.message}`);
       this.round();
     }
@@ -83,14 +83,14 @@ class Model {
 
   #act(node: ModelNode): void {
     node.report = node.state;
-    const instruction = instructionFor(this.upgrade, node.name, this.nodes.length);
+    const instruction = upgradeInstructionFor(this.upgrade, node.name, this.nodes.length);
     if (instruction === undefined) return;
     const { desiredBinary } = instruction;
     if (desiredBinary !== node.state.desiredBinary) {
       node.state = { ...node.state, desiredBinary, problem: undefined };
       return;
     }
-    const action = planNode(instruction, node.state);
+    const action = planNodeUpgrade(instruction, node.state);
     if (action === "wait") return;
     if (action === "prepare") {
       node.state = { ...node.state, isPrepared: true };
@@ -135,7 +135,7 @@ describe("an upgrade", () => {
     silent.node("w").downFor = Infinity;
     expect(full.runUntil().upgrade.message).toBe("w: the disk is full; no node was changed");
     expect(silent.runUntil().upgrade.message).toStartWith("no response from w ");
-    expect(silent.nowMs).toBeGreaterThan(noticeMs);
+    expect(silent.nowMs).toBeGreaterThan(instructionGraceMs);
     expect([...full.events, ...silent.events]).toEqual([]);
   });
 
@@ -160,7 +160,7 @@ describe("an upgrade", () => {
       phase: "failed",
       message: "w is not ready; the new binary is not on c, a, w",
     });
-    expect(model.nowMs).toBeGreaterThan(waitMsMax);
+    expect(model.nowMs).toBeGreaterThan(upgradeStallMsMax);
   });
 
   test("is rolled back on the other nodes if a worker never comes back", () => {
@@ -189,9 +189,10 @@ describe("an upgrade", () => {
       const random = mulberry32(seed);
       const model = new Model();
       for (const node of model.nodes) if (random() < 0.1) node.crashes = "new";
-      while (isUnderWay(model.upgrade)) {
+      while (isUpgradeInProgress(model.upgrade)) {
         if (random() < 0.02) model.planner = new UpgradePlanner();
-        if (random() < 0.005 && model.upgrade.phase === "upgrading") model.upgrade = rollBack(model.upgrade, "abort");
+        if (random() < 0.005 && model.upgrade.phase === "upgrading")
+          model.upgrade = rollBackUpgrade(model.upgrade, "abort");
         model.round(() => random() < 0.6);
         const busy = model.nodes.filter(({ downFor, state }) => downFor > 0 || state.onProbation);
         if (busy.length > 1) throw new Error(`seed ${seed}: two nodes at once after ${model.events.join(", ")}`);
@@ -205,7 +206,7 @@ describe("an upgrade", () => {
 });
 
 describe("the upgrade state machine", () => {
-  const node = (name: string, report?: Partial<NodeReport>, more: Partial<UpgradeNode> = {}): UpgradeNode => ({
+  const node = (name: string, report?: Partial<NodeUpgradeReport>, more: Partial<UpgradeNode> = {}): UpgradeNode => ({
     name,
     role: "worker",
     report: report && { ...prepared, ...report },
@@ -224,14 +225,14 @@ describe("the upgrade state machine", () => {
       "waits for a silent node",
       {},
       [node("a"), copying, node("c", {})],
-      noticeMs,
+      instructionGraceMs,
       { message: "copying the new binary to a, b" },
     ],
     [
       "gives up on a silent node",
       {},
       [node("a"), copying],
-      noticeMs + 1,
+      instructionGraceMs + 1,
       {
         phase: "failed",
         message: "no response from a (stopped, too old, or started with --disable upgrade); no node was changed",
@@ -249,7 +250,7 @@ describe("the upgrade state machine", () => {
       "waits for a node that joined later",
       upgrading,
       [node("a")],
-      waitMsMax,
+      upgradeStallMsMax,
       { message: "waiting: a does not have the new binary yet" },
     ],
     [
@@ -273,7 +274,7 @@ describe("the upgrade state machine", () => {
       0,
       { phase: "succeeded", step: undefined, message: "all nodes run the new binary, except a, b" },
     ],
-    ["waits for a restart", trying, [node("a")], 50_000 + noticeMs, {}],
+    ["waits for a restart", trying, [node("a")], 50_000 + instructionGraceMs, {}],
     ["waits for the settle time", trying, [onProbation], 9_999, { message: "a has the new binary on probation" }],
     [
       "installs nothing in an unhealthy cluster",
@@ -312,28 +313,32 @@ describe("the upgrade state machine", () => {
   ] as const)("while %s, a late download on another node leads to %s", (phase, expected) => {
     const planner = new UpgradePlanner();
     planner.next({ ...begun, phase }, [copying, node("c")], 0);
-    expect(planner.next({ ...begun, phase }, [copying, node("c", {})], waitMsMax + 1).phase).toBe(expected);
+    expect(planner.next({ ...begun, phase }, [copying, node("c", {})], upgradeStallMsMax + 1).phase).toBe(expected);
   });
 
   test("after an abort during preparation is a failure", () => {
-    expect(rollBack(begun, "aborted")).toEqual({ ...begun, phase: "failed", message: "aborted; no node was changed" });
+    expect(rollBackUpgrade(begun, "aborted")).toEqual({
+      ...begun,
+      phase: "failed",
+      message: "aborted; no node was changed",
+    });
   });
 });
 
 test("waiting nodes poll less often in large clusters, and skipped nodes get no instruction", () => {
   const upgrade: Upgrade = { ...begun, without: ["c"], step: { node: "a", action: "try" } };
   const delays = (name: string) =>
-    [1, 100, 10_000].map((count) => instructionFor(upgrade, name, count)?.pollIntervalMs);
+    [1, 100, 10_000].map((count) => upgradeInstructionFor(upgrade, name, count)?.pollIntervalMs);
   expect(delays("a")).toEqual([250, 250, 250]);
   expect(delays("b")).toEqual([250, 500, 20_000]);
-  expect(instructionFor(upgrade, "c", 1)).toBeUndefined();
+  expect(upgradeInstructionFor(upgrade, "c", 1)).toBeUndefined();
 });
 
 test("a node does not prepare during a rollback", () => {
-  const instruction = instructionFor({ ...begun, phase: "rollingBack" }, "a", 1)!;
-  expect(planNode(instruction, { ...prepared, isPrepared: false })).toBe("wait");
+  const instruction = upgradeInstructionFor({ ...begun, phase: "rollingBack" }, "a", 1)!;
+  expect(planNodeUpgrade(instruction, { ...prepared, isPrepared: false })).toBe("wait");
 });
 
 test("a message names at most three nodes", () => {
-  expect(namesOf(["a", "b", "c", "d", "e"].map((name) => ({ name })))).toBe("a, b, c and 2 more");
+  expect(formatNodeNames(["a", "b", "c", "d", "e"].map((name) => ({ name })))).toBe("a, b, c and 2 more");
 });

@@ -1,18 +1,24 @@
 /** Decides an upgrade's next step. rollout.ts supplies the node states and the time, and stores the result. */
-import { type NodeReport, type Instruction, type Side, type Upgrade, wantedSide } from "./records.ts";
+import {
+  type NodeUpgradeReport,
+  type UpgradeInstruction,
+  type BinarySlot,
+  type Upgrade,
+  desiredBinarySlot,
+} from "./records.ts";
 
 export interface UpgradeNode {
   readonly name: string;
   readonly role: "leader" | "server" | "worker";
   /** A phrase that follows the node name, such as "is not ready". Absent if the node is healthy. */
   readonly unhealthyReason?: string | undefined;
-  readonly report?: NodeReport | undefined;
+  readonly report?: NodeUpgradeReport | undefined;
 }
 
 /** An upgrade that makes no progress for this long fails, so that it does not resume days later. */
-export const waitMsMax = 10 * 60_000;
+export const upgradeStallMsMax = 10 * 60_000;
 /** Time allowed for a node to notice an instruction and stop. */
-export const noticeMs = 60_000;
+export const instructionGraceMs = 60_000;
 
 export class UpgradePlanner {
   readonly #progress = new Stopwatch();
@@ -55,11 +61,11 @@ function planPreparation(upgrade: Upgrade, nodes: readonly UpgradeNode[], waited
   const waiting = nodes.filter(({ report }) => !report?.isPrepared);
   if (waiting.length === 0) return { ...upgrade, phase: "upgrading", message: "all nodes have the new binary" };
   const silent = waiting.filter(({ report }) => report === undefined);
-  if (silent.length > 0 && waitedMs > noticeMs) {
-    return fail(`no response from ${namesOf(silent)} (stopped, too old, or started with --disable upgrade)`);
+  if (silent.length > 0 && waitedMs > instructionGraceMs) {
+    return fail(`no response from ${formatNodeNames(silent)} (stopped, too old, or started with --disable upgrade)`);
   }
-  if (waitedMs > waitMsMax) return fail(`the new binary did not reach ${namesOf(waiting)}`);
-  return { ...upgrade, message: `copying the new binary to ${namesOf(waiting)}` };
+  if (waitedMs > upgradeStallMsMax) return fail(`the new binary did not reach ${formatNodeNames(waiting)}`);
+  return { ...upgrade, message: `copying the new binary to ${formatNodeNames(waiting)}` };
 }
 
 interface Waiting {
@@ -74,7 +80,7 @@ function planNextNode(
   nodes: readonly UpgradeNode[],
   { unhealthyReason, waitedMs }: Waiting,
 ): Upgrade {
-  const side = wantedSide(upgrade);
+  const side = desiredBinarySlot(upgrade);
   // A node without a report joined after the upgrade began, and does not have the new binary.
   const left = nodes.filter(({ report }) => (report === undefined ? side === "new" : !runs(report, side)));
   const [next] = left;
@@ -89,8 +95,8 @@ function planNextNode(
       message: `${next.name} is starting the ${side} binary`,
     };
   }
-  if (waitedMs <= waitMsMax) return { ...upgrade, message: `waiting: ${blocker}` };
-  return { ...upgrade, phase: "failed", message: `${blocker}; the ${side} binary is not on ${namesOf(left)}` };
+  if (waitedMs <= upgradeStallMsMax) return { ...upgrade, message: `waiting: ${blocker}` };
+  return { ...upgrade, phase: "failed", message: `${blocker}; the ${side} binary is not on ${formatNodeNames(left)}` };
 }
 
 function planStep(
@@ -98,7 +104,7 @@ function planStep(
   { name, report }: UpgradeNode,
   { unhealthyReason, waitedMs, healthyMs }: Waiting & { readonly healthyMs: number },
 ): Upgrade {
-  const side = wantedSide(upgrade);
+  const side = desiredBinarySlot(upgrade);
   // Use the report only if the node has already seen this instruction. With an older report, the node may be starting
   // the other binary right now.
   if (report?.desiredBinary === side) {
@@ -107,7 +113,7 @@ function planStep(
       return { ...upgrade, step: undefined, message: `${name} runs the ${side} binary` };
     }
   }
-  if (waitedMs > probationMsOf(upgrade) + noticeMs)
+  if (waitedMs > probationMsOf(upgrade) + instructionGraceMs)
     return giveUp(upgrade, name, "the node did not come back in time (--timeout allows more)");
   if (upgrade.step?.action === "keep" || !report?.onProbation || !runs(report, side)) return upgrade;
   if (unhealthyReason !== undefined)
@@ -117,7 +123,7 @@ function planStep(
 }
 
 function giveUp(upgrade: Upgrade, name: string, why: string): Upgrade {
-  if (upgrade.phase === "upgrading") return rollBack(upgrade, `${name}: ${why}`);
+  if (upgrade.phase === "upgrading") return rollBackUpgrade(upgrade, `${name}: ${why}`);
   return { ...upgrade, step: undefined, lost: [...(upgrade.lost ?? []), name], message: `${name}: ${why}` };
 }
 
@@ -125,7 +131,7 @@ function giveUp(upgrade: Upgrade, name: string, why: string): Upgrade {
  * Starts a rollback. If a node was in the middle of restarting, no other node restarts until that node confirms that it
  * runs the old binary.
  */
-export function rollBack(upgrade: Upgrade, cause: string): Upgrade {
+export function rollBackUpgrade(upgrade: Upgrade, cause: string): Upgrade {
   if (upgrade.phase === "preparing") return { ...upgrade, phase: "failed", message: `${cause}; no node was changed` };
   const step = upgrade.step && ({ node: upgrade.step.node, action: "try" } as const);
   return { ...upgrade, phase: "rollingBack", step, cause, message: `rolling back: ${cause}` };
@@ -141,12 +147,12 @@ function finish(upgrade: Upgrade): Upgrade {
   return { ...upgrade, phase: lost.length === 0 ? "rolledBack" : "failed", message };
 }
 
-const runs = (report: NodeReport, side: Side): boolean =>
+const runs = (report: NodeUpgradeReport, side: BinarySlot): boolean =>
   report.runningBinary === side || report.runningBinary === "both";
 
 const probationMsOf = ({ timeoutMs, minHealthyMs }: Upgrade): number => timeoutMs + minHealthyMs;
 
-export function namesOf(nodes: readonly { readonly name: string }[]): string {
+export function formatNodeNames(nodes: readonly { readonly name: string }[]): string {
   const first = nodes.slice(0, 3).map(({ name }) => name);
   return first.join(", ") + (nodes.length > first.length ? ` and ${nodes.length - first.length} more` : "");
 }
@@ -155,15 +161,19 @@ export function namesOf(nodes: readonly { readonly name: string }[]): string {
  * Returns undefined for an excluded node. In large clusters, nodes poll less often, for a total of about 200 requests
  * per second.
  */
-export function instructionFor(upgrade: Upgrade, name: string, nodeCount: number): Instruction | undefined {
+export function upgradeInstructionFor(
+  upgrade: Upgrade,
+  name: string,
+  nodeCount: number,
+): UpgradeInstruction | undefined {
   const { id, binaries, step, without } = upgrade;
   if (without.includes(name)) return undefined;
   const action = step?.node === name ? step.action : "wait";
-  const pollIntervalMs = action === "wait" ? Math.min(Math.max(250, nodeCount * 5), noticeMs / 3) : 250;
+  const pollIntervalMs = action === "wait" ? Math.min(Math.max(250, nodeCount * 5), instructionGraceMs / 3) : 250;
   return {
     id,
     binaries,
-    desiredBinary: wantedSide(upgrade),
+    desiredBinary: desiredBinarySlot(upgrade),
     action,
     probationTimeoutMs: probationMsOf(upgrade),
     pollIntervalMs,
@@ -171,10 +181,13 @@ export function instructionFor(upgrade: Upgrade, name: string, nodeCount: number
 }
 
 /** `keep` and `reject` end a probation. */
-export type NodeAction = "wait" | "prepare" | "try" | "keep" | "reject";
+export type NodeUpgradeAction = "wait" | "prepare" | "try" | "keep" | "reject";
 
 /** Returns the action that a node takes for an instruction, given its current state in `report`. */
-export function planNode({ desiredBinary, action }: Instruction, report: NodeReport): NodeAction {
+export function planNodeUpgrade(
+  { desiredBinary, action }: UpgradeInstruction,
+  report: NodeUpgradeReport,
+): NodeUpgradeAction {
   if (report.onProbation) {
     if (action === "wait" || !runs(report, desiredBinary)) return "reject";
     return action === "keep" ? "keep" : "wait";

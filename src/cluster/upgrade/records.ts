@@ -6,7 +6,7 @@ import type { Storage } from "#store/mvcc/index.ts";
 
 export const upgradeKey = "/kubun/upgrade/current";
 /** Node reports, keyed by node name. */
-export const reportRange = { key: "/kubun/upgrade/nodes/", rangeEnd: "/kubun/upgrade/nodes0" } as const;
+export const upgradeReportRange = { key: "/kubun/upgrade/nodes/", rangeEnd: "/kubun/upgrade/nodes0" } as const;
 
 const binarySchema = v.object({
   /** Go's name for the architecture: `amd64` or `arm64`. */
@@ -18,8 +18,8 @@ const binarySchema = v.object({
 export type Binary = Infer<typeof binarySchema>;
 
 /** Which binary: the one that a node ran when the upgrade began, or the one being installed. */
-export const sideSchema = v.picklist(["old", "new"]);
-export type Side = Infer<typeof sideSchema>;
+export const binarySlotSchema = v.picklist(["old", "new"]);
+export type BinarySlot = Infer<typeof binarySlotSchema>;
 
 const upgradeRequestSchema = v.object({
   binaries: v.array(binarySchema),
@@ -42,7 +42,7 @@ export type UpgradeRequest = Infer<typeof upgradeRequestSchema>;
  *         └─────────────┴─────────┴────────► failed
  */
 const phaseSchema = v.picklist(["preparing", "upgrading", "rollingBack", "succeeded", "rolledBack", "failed"]);
-export type Phase = Infer<typeof phaseSchema>;
+export type UpgradePhase = Infer<typeof phaseSchema>;
 
 const upgradeSchema = v.object({
   ...upgradeRequestSchema.entries,
@@ -65,7 +65,7 @@ const upgradeSchema = v.object({
 });
 export type Upgrade = Infer<typeof upgradeSchema>;
 
-export const nodeReportSchema = v.object({
+export const nodeUpgradeReportSchema = v.object({
   id: v.string(),
   /** The running binary's version, for display only. */
   version: v.string(),
@@ -76,29 +76,29 @@ export const nodeReportSchema = v.object({
   /** Whether the node has the new binary and has verified that it can run it. */
   isPrepared: v.boolean(),
   /** Echoes `desiredBinary` from the last instruction that the node has seen. */
-  desiredBinary: sideSchema,
+  desiredBinary: binarySlotSchema,
   /** Why the node cannot prepare, or cannot run the wanted binary. */
   problem: v.optional(v.string()),
 });
-export type NodeReport = Infer<typeof nodeReportSchema>;
+export type NodeUpgradeReport = Infer<typeof nodeUpgradeReportSchema>;
 
 /** What a node is told to do while an upgrade is in progress. */
-export const instructionSchema = v.object({
+export const upgradeInstructionSchema = v.object({
   id: v.string(),
   binaries: v.array(binarySchema),
-  desiredBinary: sideSchema,
+  desiredBinary: binarySlotSchema,
   action: v.picklist(["wait", "try", "keep"]),
   /** Probation timeout, after which the binary is stopped. */
   probationTimeoutMs: v.number(),
   /** Delay before the node polls again. */
   pollIntervalMs: v.number(),
 });
-export type Instruction = Infer<typeof instructionSchema>;
+export type UpgradeInstruction = Infer<typeof upgradeInstructionSchema>;
 
-export const isUnderWay = (upgrade: Upgrade | undefined): upgrade is Upgrade =>
+export const isUpgradeInProgress = (upgrade: Upgrade | undefined): upgrade is Upgrade =>
   upgrade !== undefined && ["preparing", "upgrading", "rollingBack"].includes(upgrade.phase);
 
-export const wantedSide = ({ phase }: Upgrade): Side => (phase === "rollingBack" ? "old" : "new");
+export const desiredBinarySlot = ({ phase }: Upgrade): BinarySlot => (phase === "rollingBack" ? "old" : "new");
 
 export interface StoredUpgrade {
   /** The latest upgrade, which may have finished. Undefined if there has never been one. */
@@ -122,9 +122,14 @@ export const replaceUpgrade = ({ modRevision }: StoredUpgrade, next: Upgrade) =>
   }) as const;
 
 /** Returns the reports for the upgrade `id` by node name. */
-export async function readReports(storage: Storage, id: string): Promise<ReadonlyMap<string, NodeReport>> {
-  const { kvs } = await storage.range(reportRange);
-  const all = kvs.map((kv) => [kv.key.slice(reportRange.key.length), decodeRecord(nodeReportSchema, kv)] as const);
+export async function readUpgradeReports(
+  storage: Storage,
+  id: string,
+): Promise<ReadonlyMap<string, NodeUpgradeReport>> {
+  const { kvs } = await storage.range(upgradeReportRange);
+  const all = kvs.map(
+    (kv) => [kv.key.slice(upgradeReportRange.key.length), decodeRecord(nodeUpgradeReportSchema, kv)] as const,
+  );
   return new Map(all.filter(([, report]) => report.id === id));
 }
 

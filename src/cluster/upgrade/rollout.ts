@@ -3,7 +3,7 @@ import { sleep, type World } from "#lib/base/index.ts";
 import { type LeaderKey, txnAsLeader } from "#store/mvcc/index.ts";
 import { type NodeSources, observeNodes } from "./nodes.ts";
 import { UpgradePlanner } from "./plan.ts";
-import { isUnderWay, readUpgrade, replaceUpgrade } from "./records.ts";
+import { isUpgradeInProgress, readUpgrade, replaceUpgrade } from "./records.ts";
 
 export interface RolloutOptions extends NodeSources {
   readonly world: Pick<World, "clock" | "log">;
@@ -13,7 +13,7 @@ export interface RolloutOptions extends NodeSources {
 const pauseMsMin = 200;
 
 /** Runs until no upgrade is in progress or `signal` aborts. */
-export async function rollOut(options: RolloutOptions, signal: AbortSignal): Promise<void> {
+export async function rollOutUpgrade(options: RolloutOptions, signal: AbortSignal): Promise<void> {
   const { world, storage, leaderKey } = options;
   const planner = new UpgradePlanner();
   let pauseMs = pauseMsMin;
@@ -21,7 +21,7 @@ export async function rollOut(options: RolloutOptions, signal: AbortSignal): Pro
     try {
       const stored = await readUpgrade(storage);
       const { upgrade } = stored;
-      if (!isUnderWay(upgrade)) return;
+      if (!isUpgradeInProgress(upgrade)) return;
       const nodes = await observeNodes(options, upgrade);
       // Each round lists all Nodes.
       pauseMs = Math.max(pauseMsMin, nodes.length);

@@ -2,10 +2,10 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
-import { formats } from "#lib/base/index.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { decodeVersionedJson, type Infer } from "#lib/base/schema/index.ts";
-import { type Side, sideSchema } from "./records.ts";
+import { type BinarySlot, binarySlotSchema } from "./records.ts";
 
 const upgradeStateSchema = v.object({
   id: v.string(),
@@ -20,7 +20,7 @@ const upgradeStateSchema = v.object({
    */
   problems: v.object({ old: v.optional(v.string()), new: v.optional(v.string()) }),
   /** The most recent probation. `path` is next to `binaryPath`. */
-  probation: v.optional(v.object({ side: sideSchema, path: v.string(), timeMs: v.number() })),
+  probation: v.optional(v.object({ side: binarySlotSchema, path: v.string(), timeMs: v.number() })),
 });
 export type UpgradeState = Infer<typeof upgradeStateSchema>;
 
@@ -29,22 +29,22 @@ const stateFileSchema = v.object({ ...upgradeStateSchema.entries, format: v.numb
 /** Uploaded binaries wait in this directory. When their upgrade starts, they move to a directory named after its ID. */
 export const uploadFolder = (folder: string): string => join(folder, "uploads");
 
-export const statePath = (folder: string): string => join(folder, "state.json");
+export const upgradeStatePath = (folder: string): string => join(folder, "state.json");
 
-export const hasState = (folder: string): boolean => existsSync(statePath(folder));
+export const hasUpgradeState = (folder: string): boolean => existsSync(upgradeStatePath(folder));
 
-export function readState(folder: string): UpgradeState | undefined {
-  const path = statePath(folder);
+export function readUpgradeState(folder: string): UpgradeState | undefined {
+  const path = upgradeStatePath(folder);
   if (!existsSync(path)) return undefined;
   const { format: _format, ...state } = decodeVersionedJson("upgradeState", stateFileSchema, readFileSync(path), path);
   return state;
 }
 
-export function writeState(folder: string, state: UpgradeState): void {
-  replaceFileSync(statePath(folder), JSON.stringify({ format: formats.upgradeState.writes, ...state }));
+export function writeUpgradeState(folder: string, state: UpgradeState): void {
+  replaceFileSync(upgradeStatePath(folder), JSON.stringify({ format: formatVersions.upgradeState.writes, ...state }));
 }
 
-export const withProblem = (state: UpgradeState, side: Side, problem: string): UpgradeState => ({
+export const withUpgradeProblem = (state: UpgradeState, side: BinarySlot, problem: string): UpgradeState => ({
   ...state,
   problems: { ...state.problems, [side]: problem },
 });

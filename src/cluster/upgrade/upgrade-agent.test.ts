@@ -13,19 +13,19 @@ import { join } from "node:path";
 import { type Client, createClient } from "#api/client/index.ts";
 import { kubernetesRelease } from "#api/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { type Clock, formats } from "#lib/base/index.ts";
+import { type Clock, formatVersions } from "#lib/base/index.ts";
 import { sha256Hex } from "#lib/pki/index.ts";
 import { statusResponse } from "#test/support/status-response.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 import { architectureOfFile, copyProgram } from "./binaries.ts";
-import type { Instruction, NodeReport } from "./records.ts";
-import { hasState, readState, type UpgradeState, writeState } from "./state.ts";
+import type { UpgradeInstruction, NodeUpgradeReport } from "./records.ts";
+import { hasUpgradeState, readUpgradeState, type UpgradeState, writeUpgradeState } from "./state.ts";
 import { type RunningBinary, UpgradeAgent, type UpgradeAgentOptions } from "./upgrade-agent.ts";
 
 /** Shell scripts stand in for binaries. */
 const printing = (output: string) => `#!/bin/sh\n[ "$*" = "version -o json" ] && echo '${output}'\n`;
 const release = (minor: number) =>
-  printing(JSON.stringify({ kubun: "2", kubernetes: `v1.${minor}.0`, commit: "", formats }, null, 1));
+  printing(JSON.stringify({ kubun: "2", kubernetes: `v1.${minor}.0`, commit: "", formats: formatVersions }, null, 1));
 const programs = { old: "old binary", new: release(kubernetesRelease.minor + 1), arm: "arm64 binary" };
 const sha256 = { old: sha256Hex(programs.old), new: sha256Hex(programs.new) };
 const binaryOf = (text: string, architecture = "amd64") => ({
@@ -36,7 +36,7 @@ const binaryOf = (text: string, architecture = "amd64") => ({
 
 const id = "11111111-1111-4111-8111-111111111111";
 const nextId = "22222222-2222-4222-8222-222222222222";
-const instruction: Instruction = {
+const instruction: UpgradeInstruction = {
   id,
   binaries: [binaryOf(programs.arm, "arm64"), binaryOf(programs.new)],
   desiredBinary: "new",
@@ -44,7 +44,7 @@ const instruction: Instruction = {
   probationTimeoutMs: 9_000,
   pollIntervalMs: 700,
 };
-const prepared: NodeReport = {
+const prepared: NodeUpgradeReport = {
   id,
   version: "v1",
   runningBinary: "old",
@@ -82,11 +82,11 @@ function createNode(side: "old" | "new" = "old", running: Partial<RunningBinary>
 
   /** Runs an agent until it returns or pauses. Without `order`, no upgrade is in progress. */
   async function run(
-    order: Partial<Instruction> | undefined,
+    order: Partial<UpgradeInstruction> | undefined,
     options: Partial<UpgradeAgentOptions> = {},
     abort = new AbortController(),
   ) {
-    const reports: (NodeReport | undefined)[] = [];
+    const reports: (NodeUpgradeReport | undefined)[] = [];
     const events: string[] = [];
     const after: Clock["after"] = (ms, callback) => {
       if (ms > 0 || reports.length > 10) {
@@ -98,7 +98,7 @@ function createNode(side: "old" | "new" = "old", running: Partial<RunningBinary>
     };
     const client = clientOf(async (request) => {
       expect([request.method, new URL(request.url).pathname]).toEqual(["POST", "/kubun/v1/upgrade/reports"]);
-      reports.push(((await request.json()) as { report?: NodeReport }).report);
+      reports.push(((await request.json()) as { report?: NodeUpgradeReport }).report);
       return Response.json({ order: order && { ...instruction, ...order } });
     });
     const defaults: UpgradeAgentOptions = {
@@ -115,7 +115,7 @@ function createNode(side: "old" | "new" = "old", running: Partial<RunningBinary>
     await new UpgradeAgent({ ...defaults, ...options }, abort.signal).run();
     return { events, reports, report: reports.at(-1) };
   }
-  const save = (fields: Partial<UpgradeState> = {}) => writeState(paths.upgrade, { ...state, ...fields });
+  const save = (fields: Partial<UpgradeState> = {}) => writeUpgradeState(paths.upgrade, { ...state, ...fields });
   return {
     world,
     root,
@@ -133,7 +133,7 @@ describe("preparing", () => {
     const { events, reports } = await run({}, { failedSubprocess: () => "kubelet" });
     expect(events).toEqual(["pause 700"]);
     expect(reports).toEqual([undefined, { ...prepared, isPrepared: false }, prepared]);
-    expect([hasState(paths.upgrade), readState(paths.upgrade)]).toEqual([true, state]);
+    expect([hasUpgradeState(paths.upgrade), readUpgradeState(paths.upgrade)]).toEqual([true, state]);
     expect(readdirSync(join(paths.upgrade, id))).toEqual([sha256.new]);
     expect(statSync(join(paths.upgrade, id, sha256.new)).mode & 0o777).toBe(0o600);
     expect([paths.binaryPath, staged.new].map(read)).toEqual([programs.old, programs.new]);
@@ -173,7 +173,7 @@ describe("preparing", () => {
     );
     expect((await run({}, { servers: () => empty })).events).toEqual(["pause 250"]);
     expect(asked).toEqual(["c", "d", "a", "b"]);
-    expect(readState(paths.upgrade)).toEqual({ ...state, isPrepared: false });
+    expect(readUpgradeState(paths.upgrade)).toEqual({ ...state, isPrepared: false });
     expect((await run({}, { servers: () => [serverWith(programs.new), ...empty] })).report).toEqual(prepared);
   });
 
@@ -196,7 +196,7 @@ describe("preparing", () => {
     );
     expect(events).toEqual(["pause 700"]);
     expect(report).toEqual({ ...prepared, isPrepared: false, problem: expect.stringContaining(problem) });
-    expect(readState(paths.upgrade)?.problems).toEqual({ new: report!.problem });
+    expect(readUpgradeState(paths.upgrade)?.problems).toEqual({ new: report!.problem });
   });
 
   test("a download with the wrong checksum is discarded", async () => {
@@ -212,7 +212,7 @@ describe("starting a probation", () => {
     const { run, paths, state, staged } = createNode();
     const problem = "the node was stopped while the new binary was on probation";
     expect((await run({ action: "try" })).events).toEqual(["probation"]);
-    expect(readState(paths.upgrade)).toEqual({
+    expect(readUpgradeState(paths.upgrade)).toEqual({
       ...state,
       problems: { new: problem },
       probation: { side: "new", path: staged.new, timeMs: 9_000 },
@@ -239,7 +239,7 @@ describe("starting a probation", () => {
       return Response.json({ order: { ...instruction, action: "try" } });
     });
     expect((await run({}, { client }, abort)).events).toEqual([]);
-    expect(readState(paths.upgrade)).toEqual(state);
+    expect(readUpgradeState(paths.upgrade)).toEqual(state);
   });
 
   test("in a rollback, acknowledges the instruction before it tries the previous binary", async () => {
@@ -252,7 +252,7 @@ describe("starting a probation", () => {
       { ...prepared, runningBinary: "new", desiredBinary: "old" },
     ]);
     expect([events, read(staged.old)]).toEqual([["probation"], programs.old]);
-    expect(readState(paths.upgrade)).toMatchObject({
+    expect(readUpgradeState(paths.upgrade)).toMatchObject({
       probation: { side: "old", path: staged.old },
       problems: { new: "recorded in advance" },
     });
@@ -260,7 +260,7 @@ describe("starting a probation", () => {
 });
 
 describe("a binary on probation", () => {
-  test.each<[string, Partial<Instruction> | undefined, string]>([
+  test.each<[string, Partial<UpgradeInstruction> | undefined, string]>([
     ["waits for the leader's decision", { action: "try" }, "pause 700"],
     ["is proven when the leader keeps it", { action: "keep" }, "proven"],
     ["is rejected when the leader has moved on", { action: "wait" }, "rejected"],
@@ -274,7 +274,7 @@ describe("a binary on probation", () => {
     const { events, reports } = await run(order);
     expect(events).toEqual([event]);
     expect(reports[0]).toEqual({ ...prepared, runningBinary: "new", onProbation: true });
-    expect(readState(paths.upgrade)).toEqual(state);
+    expect(readUpgradeState(paths.upgrade)).toEqual(state);
   });
 
   test("is rejected if a subprocess has exited", async () => {

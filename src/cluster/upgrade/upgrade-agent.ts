@@ -5,21 +5,27 @@ import { dirname, join } from "node:path";
 import * as v from "valibot";
 import type { Client } from "#api/client/index.ts";
 import { errorMessage, sleep, type World } from "#lib/base/index.ts";
-import { readJsonAnswer } from "#lib/base/schema/index.ts";
+import { readJsonResponse } from "#lib/base/schema/index.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
-import { clusterPaths } from "#store/cluster/index.ts";
+import { clusterApiPaths } from "#store/cluster/index.ts";
 import { renameDurablySync, syncDirectory } from "#lib/base/io.ts";
-import { copyProgram, examineProgram, receivedBytes, receivePiece, sha256OfFile } from "./binaries.ts";
-import { planNode } from "./plan.ts";
+import { copyProgram, inspectBinary, receivedBytes, receiveBinaryChunk, sha256OfFile } from "./binaries.ts";
+import { planNodeUpgrade } from "./plan.ts";
 import {
   type Binary,
   ChecksumError,
-  type Instruction,
-  instructionSchema,
-  type NodeReport,
-  type Side,
+  type UpgradeInstruction,
+  upgradeInstructionSchema,
+  type NodeUpgradeReport,
+  type BinarySlot,
 } from "./records.ts";
-import { readState, statePath, type UpgradeState, withProblem, writeState } from "./state.ts";
+import {
+  readUpgradeState,
+  upgradeStatePath,
+  type UpgradeState,
+  withUpgradeProblem,
+  writeUpgradeState,
+} from "./state.ts";
 
 /** A probation ends as `proven`, after which the binary is installed, or as `rejected`. */
 export type ProbationResult = "proven" | "rejected";
@@ -76,7 +82,7 @@ export class UpgradeAgent {
   readonly #paths: Required<UpgradeAgentOptions["paths"]>;
   readonly #folder: string;
   #state: UpgradeState | undefined;
-  #desiredBinary: Side = "new";
+  #desiredBinary: BinarySlot = "new";
   #runningSha256 = "";
 
   constructor(options: UpgradeAgentOptions, signal: AbortSignal) {
@@ -84,7 +90,7 @@ export class UpgradeAgent {
     this.#signal = signal;
     this.#paths = { binaryPath: process.execPath, runningProgram: "/proc/self/exe", ...options.paths };
     this.#folder = options.paths.upgrade;
-    this.#state = readState(this.#folder);
+    this.#state = readUpgradeState(this.#folder);
   }
 
   /** Runs until no upgrade is in progress, the node stops, or the signal aborts. */
@@ -131,8 +137,8 @@ export class UpgradeAgent {
     return this.#carryOut(instruction, this.#state);
   }
 
-  async #carryOut(instruction: Instruction, state: UpgradeState): Promise<number | undefined> {
-    const action = planNode(instruction, this.#report(state));
+  async #carryOut(instruction: UpgradeInstruction, state: UpgradeState): Promise<number | undefined> {
+    const action = planNodeUpgrade(instruction, this.#report(state));
     if (action === "wait") return instruction.pollIntervalMs;
     if (action === "keep") return this.#stop("proven");
     if (action === "reject") return this.#stop("rejected");
@@ -142,20 +148,21 @@ export class UpgradeAgent {
       this.#save({ ...state, isPrepared: true });
     } catch (error) {
       // Update the state in memory first, because the problem may be a full disk.
-      this.#state = withProblem(state, instruction.desiredBinary, errorMessage(error));
+      this.#state = withUpgradeProblem(state, instruction.desiredBinary, errorMessage(error));
       this.#save(this.#state);
     }
     return 0;
   }
 
-  async #fetchInstruction(): Promise<Instruction | undefined> {
+  async #fetchInstruction(): Promise<UpgradeInstruction | undefined> {
     const body = JSON.stringify({ report: this.#state && this.#report(this.#state) });
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(requestMsMax)]);
-    const response = await this.#options.client.raw(clusterPaths.upgradeReports, { method: "POST", body, signal });
-    return (await readJsonAnswer(v.object({ order: v.optional(instructionSchema) }), response, "the server")).order;
+    const response = await this.#options.client.raw(clusterApiPaths.upgradeReports, { method: "POST", body, signal });
+    return (await readJsonResponse(v.object({ order: v.optional(upgradeInstructionSchema) }), response, "the server"))
+      .order;
   }
 
-  #report({ id, sha256, isPrepared, problems }: UpgradeState): NodeReport {
+  #report({ id, sha256, isPrepared, problems }: UpgradeState): NodeUpgradeReport {
     const runningBinary = this.#runningSha256 === sha256.old ? "old" : "new";
     const isCurrent = isPrepared && sha256.old === sha256.new;
     const desiredBinary = this.#desiredBinary;
@@ -171,7 +178,7 @@ export class UpgradeAgent {
     };
   }
 
-  #begin({ id, binaries }: Instruction): void {
+  #begin({ id, binaries }: UpgradeInstruction): void {
     const { architecture } = this.#options.running;
     const old = this.#runningSha256;
     const sha256 = { old, new: binaries.find((binary) => binary.architecture === architecture)?.sha256 ?? old };
@@ -179,7 +186,7 @@ export class UpgradeAgent {
   }
 
   /** Does everything that can fail while the node is still running. Returns false if no server has the binary yet. */
-  async #prepare({ id, binaries }: Instruction, state: UpgradeState): Promise<boolean> {
+  async #prepare({ id, binaries }: UpgradeInstruction, state: UpgradeState): Promise<boolean> {
     const { architecture, isCompiled } = this.#options.running;
     const own = binaries.find((binary) => binary.architecture === architecture);
     if (own === undefined) throw new Error(`there is no binary for its architecture, ${architecture}`);
@@ -190,7 +197,7 @@ export class UpgradeAgent {
       if (!(await this.#fetch(binary, join(this.#folder, id, binary.sha256)))) return false;
     }
     if (isCurrent) return true;
-    await examineProgram(await this.#stage(state, "new"));
+    await inspectBinary(await this.#stage(state, "new"));
     await this.#keepRunningProgram(state);
     return true;
   }
@@ -203,7 +210,7 @@ export class UpgradeAgent {
       while (!existsSync(path)) {
         const piece = await this.#fetchPiece(server, binary, receivedBytes(path));
         if (piece === undefined || piece.length === 0) break;
-        await receivePiece(path, piece, binary);
+        await receiveBinaryChunk(path, piece, binary);
       }
     }
     return existsSync(path);
@@ -214,13 +221,13 @@ export class UpgradeAgent {
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(pieceMsMax)]);
     const init = { signal, headers: { "Accept-Encoding": "identity" } };
     return server
-      .raw(`${clusterPaths.upgradeBinaries}/${sha256}?offset=${offset}`, init)
+      .raw(`${clusterApiPaths.upgradeBinaries}/${sha256}?offset=${offset}`, init)
       .then((response) => response.bytes())
       .catch(() => undefined);
   }
 
   /** Copies a binary next to the installed one, so that a single rename can install it. Returns its path. */
-  async #stage(state: UpgradeState, side: Side): Promise<string> {
+  async #stage(state: UpgradeState, side: BinarySlot): Promise<string> {
     const path = this.#stagedPath(state, side);
     const sha256 = state.sha256[side];
     const source = side === "old" ? this.#paths.previousProgram : join(this.#folder, state.id, sha256);
@@ -230,7 +237,7 @@ export class UpgradeAgent {
   }
 
   /** Includes the node name, because several nodes on one machine may run the same file. */
-  #stagedPath({ binaryPath }: UpgradeState, side: Side): string {
+  #stagedPath({ binaryPath }: UpgradeState, side: BinarySlot): string {
     return `${binaryPath}.${side}-on-${this.#options.nodeName}`;
   }
 
@@ -259,13 +266,13 @@ export class UpgradeAgent {
   }
 
   async #beginProbation(
-    { desiredBinary: side, probationTimeoutMs }: Instruction,
+    { desiredBinary: side, probationTimeoutMs }: UpgradeInstruction,
     state: UpgradeState,
   ): Promise<undefined> {
     const probation = { side, path: await this.#stage(state, side), timeMs: probationTimeoutMs };
     if (this.#signal.aborted) return undefined;
     this.#save({
-      ...withProblem(state, side, `the node was stopped while the ${side} binary was on probation`),
+      ...withUpgradeProblem(state, side, `the node was stopped while the ${side} binary was on probation`),
       probation,
     });
     return this.#stop("probation");
@@ -277,12 +284,12 @@ export class UpgradeAgent {
     if (state) this.#restorePreviousProgram(state);
     const staged = state ? [this.#stagedPath(state, "old"), this.#stagedPath(state, "new")] : [];
     const own = names.filter(isUpgradeId).map((name) => join(this.#folder, name));
-    for (const path of [...staged, ...own, statePath(this.#folder)]) removeTreeDurablySync(path);
+    for (const path of [...staged, ...own, upgradeStatePath(this.#folder)]) removeTreeDurablySync(path);
     this.#state = undefined;
   }
 
   #save(state: UpgradeState): void {
-    writeState(this.#folder, state);
+    writeUpgradeState(this.#folder, state);
     this.#state = state;
   }
 

@@ -7,7 +7,7 @@ import { encodeRecord } from "#store/cluster/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 import { CredentialRegistry } from "./credential-registry.ts";
-import { type CredentialOrigin, credentialPrefix, recordsMax, statusOf } from "./records.ts";
+import { type CredentialOrigin, credentialPrefix, credentialRecordsMax, credentialStatusOf } from "./records.ts";
 
 async function newCa(nowMs: number) {
   const { certificate, key } = await createCa({ commonName: "ca", nowMs, validDays: 9 });
@@ -41,7 +41,7 @@ async function start() {
 test("limits the credentials of one requester, until their CA is replaced", async () => {
   const { world, storage, pki, registry, issue } = await start();
   const first = await issue();
-  for (let index = 1; index < recordsMax.perRequester; index++) {
+  for (let index = 1; index < credentialRecordsMax.perRequester; index++) {
     const value = encodeRecord({ ...first, digest: String(index) });
     await storage.txn({
       compare: [],
@@ -53,7 +53,7 @@ test("limits the credentials of one requester, until their CA is replaced", asyn
   await issue({ issuedBy: "other" });
   await issue({ source: "kubeconfig" });
   pki.ca = await newCa(world.clock.now());
-  expect(statusOf(first, registry.validity())).toBe("invalid");
+  expect(credentialStatusOf(first, registry.validity())).toBe("invalid");
   expect([await issue()]).toEqual([...(await registry.list())]);
 });
 

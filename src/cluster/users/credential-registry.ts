@@ -8,26 +8,26 @@ import {
   describeCertificate,
   fingerprintOf,
   identifyCertificate,
-  issuedByMs,
+  latestIssueTimeMs,
   type Revocation,
   revocationSchema,
   splitPem,
-  subjectOf,
+  certificateSubjectOf,
 } from "#lib/pki/index.ts";
 import type { RevocationList } from "#lib/pki/io.ts";
 import { decodeRecord, encodeRecord } from "#store/cluster/index.ts";
 import type { Compare, KeyValue, Op, Storage, StorageEvent } from "#store/mvcc/index.ts";
-import { followPrefix, rangeOf } from "./follow-prefix.ts";
+import { listAndWatchPrefix, prefixRangeOf } from "./follow-prefix.ts";
 import {
   type CredentialOrigin,
   credentialPrefix,
   type CredentialRecord,
   credentialRecordSchema,
-  obsoleteRecords,
-  recordOf,
-  recordsMax,
+  obsoleteCredentials,
+  credentialRecordOf,
+  credentialRecordsMax,
   revocationPrefix,
-  type Validity,
+  type CredentialValidity,
 } from "./records.ts";
 
 export interface CredentialRegistryOptions {
@@ -45,7 +45,7 @@ interface Certificate {
 
 /** A credential's last use is written at most this often. */
 const usePeriodMs = 3_600_000;
-export const retryMs = 10_000;
+export const credentialRetryMs = 10_000;
 /** etcd accepts 128 operations per transaction by default. */
 const opsMax = 100;
 
@@ -88,8 +88,8 @@ export class CredentialRegistry {
         else this.#records.delete(digest);
       }
     };
-    this.#stack.defer(await followPrefix(this.#options, revocationPrefix, onRevocations));
-    this.#stack.defer(await followPrefix(this.#options, credentialPrefix, onRecords));
+    this.#stack.defer(await listAndWatchPrefix(this.#options, revocationPrefix, onRevocations));
+    this.#stack.defer(await listAndWatchPrefix(this.#options, credentialPrefix, onRecords));
   }
 
   stop(): void {
@@ -107,7 +107,7 @@ export class CredentialRegistry {
     return [...this.#records.values()];
   }
 
-  validity(): Validity {
+  validity(): CredentialValidity {
     const { world, pki, revocations } = this.#options;
     return { nowMs: world.clock.now(), issuers: new Set(splitPem(pki.ca.trusted).map(fingerprintOf)), revocations };
   }
@@ -126,9 +126,12 @@ export class CredentialRegistry {
     if (this.isRevoked(digest)) return true;
     if (revokedUsers.size === 0 || this.#records.has(digest)) return false;
     const { name, issuedMs } = this.#unrecorded.getOrInsertComputed(certificate, () => ({
-      name: subjectOf(pem).name,
+      name: certificateSubjectOf(pem).name,
       // Workers share names such as system:kube-proxy, and are revoked through their node records.
-      issuedMs: this.#hasIssued(pem) && !subjectOf(pem).name.startsWith("system:") ? issuedByMs(pem) : Infinity,
+      issuedMs:
+        this.#hasIssued(pem) && !certificateSubjectOf(pem).name.startsWith("system:")
+          ? latestIssueTimeMs(pem)
+          : Infinity,
     }));
     return issuedMs <= (revokedUsers.get(name) ?? -Infinity);
   }
@@ -151,7 +154,7 @@ export class CredentialRegistry {
   noteUse(certificate: Certificate, nowMs: number): void {
     const { digest } = certificate;
     if (Math.abs(nowMs - (this.#records.get(digest)?.lastUsedMs ?? 0)) < usePeriodMs) return;
-    if (Math.abs(nowMs - (this.#attempts.get(digest) ?? 0)) < retryMs) return;
+    if (Math.abs(nowMs - (this.#attempts.get(digest) ?? 0)) < credentialRetryMs) return;
     this.#attempts.set(digest, nowMs);
     void this.#recordUse(certificate, nowMs);
   }
@@ -160,10 +163,14 @@ export class CredentialRegistry {
     const { world, storage, pki } = this.#options;
     const key = credentialPrefix + digest;
     try {
-      const discovered = recordOf(pem, pki.ca.trusted, { source: "discovered", issuedBy: "", createdMs: nowMs });
+      const discovered = credentialRecordOf(pem, pki.ca.trusted, {
+        source: "discovered",
+        issuedBy: "",
+        createdMs: nowMs,
+      });
       if (!this.#hasIssued(pem)) return;
       const [kv] = (await storage.range({ key })).kvs;
-      if (kv === undefined && this.#records.size >= recordsMax.total) return;
+      if (kv === undefined && this.#records.size >= credentialRecordsMax.total) return;
       const record = { ...(kv ? decodeRecord(credentialRecordSchema, kv) : discovered), lastUsedMs: nowMs };
       const isUnchanged: Compare = { key, target: "modRevision", result: "=", value: kv?.modRevision ?? 0 };
       await storage.txn({ compare: [isUnchanged], success: [put(key, record)], failure: [] });
@@ -188,10 +195,10 @@ export class CredentialRegistry {
    */
   async record(certificate: string, origin: CredentialOrigin, requester?: string): Promise<CredentialRecord> {
     const { storage, pki } = this.#options;
-    const described = recordOf(certificate, pki.ca.trusted, origin);
+    const described = credentialRecordOf(certificate, pki.ca.trusted, origin);
     const known = this.#records.get(described.digest);
     if (known !== undefined && known.source !== "discovered") return known;
-    const obsolete = new Set(obsoleteRecords(this.records, this.validity()));
+    const obsolete = new Set(obsoleteCredentials(this.records, this.validity()));
     await this.#write([...obsolete].map(({ digest }) => ({ type: "delete", key: credentialPrefix + digest })));
     checkLimits(
       origin,
@@ -239,7 +246,7 @@ export class CredentialRegistry {
       this.#reconcileFailure = failed && errorMessage(failed.reason);
       if (failed === undefined) return;
       if (!this.#stack.disposed)
-        this.#cancelRetry = this.#options.world.clock.after(retryMs, () => this.reconcileSoon());
+        this.#cancelRetry = this.#options.world.clock.after(credentialRetryMs, () => this.reconcileSoon());
       throw failed.reason;
     });
   }
@@ -274,7 +281,7 @@ export class CredentialRegistry {
   }
 
   async #read(prefix: string): Promise<readonly KeyValue[]> {
-    return (await this.#options.storage.range(rangeOf(prefix))).kvs;
+    return (await this.#options.storage.range(prefixRangeOf(prefix))).kvs;
   }
 
   async #write(ops: readonly Op[]): Promise<void> {
@@ -297,7 +304,7 @@ const put = (key: string, record: object): Op => ({ type: "put", key, value: enc
 /** Root on a server is exempt, so that a full list cannot lock out the administrator. */
 function checkLimits({ source, issuedBy }: CredentialOrigin, records: readonly CredentialRecord[]): void {
   if (source === "server" || source === "kubeconfig") return;
-  const { total, perRequester } = recordsMax;
+  const { total, perRequester } = credentialRecordsMax;
   if (records.length < total && records.filter((each) => each.issuedBy === issuedBy).length < perRequester) return;
   throw forbidden(
     { group: "", resource: "users" },

@@ -2,7 +2,7 @@ import type { Cancel, World } from "#lib/base/index.ts";
 import type { Storage, StorageEvent } from "#store/mvcc/index.ts";
 
 /** `prefix` ends with a slash. */
-export const rangeOf = (prefix: string) => ({ key: prefix, rangeEnd: `${prefix.slice(0, -1)}0` });
+export const prefixRangeOf = (prefix: string) => ({ key: prefix, rangeEnd: `${prefix.slice(0, -1)}0` });
 
 const retryMs = 500;
 
@@ -12,7 +12,7 @@ const retryMs = 500;
  *
  * @param onEvents receives a list as `put` events, with `isList` set
  */
-export async function followPrefix(
+export async function listAndWatchPrefix(
   { world, storage }: { readonly world: Pick<World, "clock" | "log">; readonly storage: Storage },
   prefix: string,
   onEvents: (events: readonly StorageEvent[], isList: boolean) => void,
@@ -33,14 +33,14 @@ export async function followPrefix(
     }
   };
   const listAndWatch = async (): Promise<void> => {
-    const { kvs, revision } = await storage.range({ ...rangeOf(prefix), serializable: true });
+    const { kvs, revision } = await storage.range({ ...prefixRangeOf(prefix), serializable: true });
     if (isStopped) return;
     onEvents(
       kvs.map((kv) => ({ type: "put", kv })),
       true,
     );
     const watch = storage.watch(
-      { ...rangeOf(prefix), startRevision: revision + 1 },
+      { ...prefixRangeOf(prefix), startRevision: revision + 1 },
       { onEvents: deliver, onClosed: retry },
     );
     cancel = () => watch.cancel();

@@ -5,7 +5,7 @@
 import {
   type Client,
   createInformer,
-  ifAbsent,
+  ignoreAlreadyExists,
   resourceReferences,
   type ResourceReference,
 } from "#api/client/index.ts";
@@ -14,56 +14,56 @@ import { type BoundRole, type UserRole, userRoles } from "#api/kubun/index.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
 import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import { sha256Hex } from "#lib/pki/index.ts";
-import { type CredentialRegistry, retryMs } from "./credential-registry.ts";
+import { type CredentialRegistry, credentialRetryMs } from "./credential-registry.ts";
 
 /** A RoleBinding or a ClusterRoleBinding. */
-export type Binding = Pick<RoleBinding, "metadata" | "roleRef" | "subjects">;
+export type RbacBinding = Pick<RoleBinding, "metadata" | "roleRef" | "subjects">;
 
 const grantLabel = "kubun.dev/user-grant";
 const apiGroup = "rbac.authorization.k8s.io";
 const { roleBindings, clusterRoleBindings } = resourceReferences;
-const resources: readonly ResourceReference<Binding>[] = [clusterRoleBindings, roleBindings];
+const resources: readonly ResourceReference<RbacBinding>[] = [clusterRoleBindings, roleBindings];
 
-const resourceOf = ({ metadata }: Binding): ResourceReference<Binding> =>
+const resourceOf = ({ metadata }: RbacBinding): ResourceReference<RbacBinding> =>
   metadata.namespace ? roleBindings : clusterRoleBindings;
-const nameOf = ({ metadata: { name = "", namespace } }: Binding) => ({ name, ...(namespace && { namespace }) });
+const nameOf = ({ metadata: { name = "", namespace } }: RbacBinding) => ({ name, ...(namespace && { namespace }) });
 const bindingName = (user: string, role: UserRole): string => `kubun:user:${user}:${role}`;
 
 /** The digest covers the binding's location, so that a tenant who copies a label cannot get its original revoked. */
-export function grantOf({ metadata: { namespace = "", name, labels } }: Binding): string | undefined {
+export function grantDigestOf({ metadata: { namespace = "", name, labels } }: RbacBinding): string | undefined {
   const label = labels?.[grantLabel];
   return label === undefined ? undefined : sha256Hex(`${namespace}/${name}/${label}`);
 }
 
 /** Also true without the label, which a user with the `admin` role can remove. */
-export const isGrantTo = (user: string, { metadata }: Binding): boolean =>
+export const isGrantTo = (user: string, { metadata }: RbacBinding): boolean =>
   userRoles.some((role) => metadata.name === bindingName(user, role));
 
-export const appliesTo = (
+export const bindingAppliesTo = (
   user: { readonly name: string; readonly groups: readonly string[] },
-  { subjects = [] }: Binding,
+  { subjects = [] }: RbacBinding,
 ): boolean =>
   subjects.some(
     ({ kind, name }) => (kind === "User" && name === user.name) || (kind === "Group" && user.groups.includes(name)),
   );
 
 /** Reports whether a binding other than the default ones applies to anonymous requests, or to every credential. */
-export function isPublicBinding(binding: Binding): boolean {
+export function isPublicBinding(binding: RbacBinding): boolean {
   const { namespace, labels } = binding.metadata;
   // A tenant can copy the label.
   const isDefault =
     (!namespace || namespace === "kube-public") && labels?.["kubernetes.io/bootstrapping"] !== undefined;
   const anyone = { name: "system:anonymous", groups: ["system:unauthenticated", "system:authenticated"] };
-  return !isDefault && appliesTo(anyone, binding);
+  return !isDefault && bindingAppliesTo(anyone, binding);
 }
 
-export const boundRoleOf = ({ metadata, roleRef }: Binding): BoundRole => ({
+export const boundRoleOf = ({ metadata, roleRef }: RbacBinding): BoundRole => ({
   role: roleRef.name,
   namespace: metadata.namespace ?? "",
   binding: metadata.name!,
 });
 
-export async function listBindings(client: Client): Promise<readonly Binding[]> {
+export async function listBindings(client: Client): Promise<readonly RbacBinding[]> {
   return (await Promise.all(resources.map((resource) => client.list(resource)))).flatMap(({ items }) => items);
 }
 
@@ -76,21 +76,22 @@ export async function createGrant(
     namespace,
     label,
   }: { readonly name: string; readonly role: UserRole; readonly namespace: string | undefined; readonly label: string },
-): Promise<Binding> {
-  const wanted: Binding = {
+): Promise<RbacBinding> {
+  const wanted: RbacBinding = {
     metadata: { name: bindingName(name, role), ...(namespace && { namespace }), labels: { [grantLabel]: label } },
     roleRef: { apiGroup, kind: "ClusterRole", name: role },
     subjects: [{ apiGroup, kind: "User", name }],
   };
   const resource = resourceOf(wanted);
-  const binding = (await ifAbsent(client.create(resource, wanted))) ?? (await client.get(resource, nameOf(wanted)));
+  const binding =
+    (await ignoreAlreadyExists(client.create(resource, wanted))) ?? (await client.get(resource, nameOf(wanted)));
   const { roleRef } = binding;
-  if (roleRef.kind === "ClusterRole" && roleRef.name === role && appliesTo({ name, groups: [] }, binding))
+  if (roleRef.kind === "ClusterRole" && roleRef.name === role && bindingAppliesTo({ name, groups: [] }, binding))
     return binding;
   throw alreadyExists({ group: apiGroup, resource: resource.plural }, bindingName(name, role));
 }
 
-export async function removeGrant(client: Client, binding: Binding): Promise<void> {
+export async function removeGrant(client: Client, binding: RbacBinding): Promise<void> {
   const uid = binding.metadata.uid!;
   const resource = resourceOf(binding);
   const name = nameOf(binding);
@@ -107,15 +108,15 @@ export async function removeGrant(client: Client, binding: Binding): Promise<voi
 }
 
 /** A label begins with the time of the user's last revocation, which the user could not know in advance. */
-export const labelPrefix = (registry: CredentialRegistry, user: string): string =>
+export const grantLabelPrefix = (registry: CredentialRegistry, user: string): string =>
   `${registry.revocations.revokedUsers.get(user) ?? 0}.`;
 
 /** A binding whose label was removed or replaced counts as revoked if its user ever was. */
-export function isRevokedGrant(registry: CredentialRegistry, binding: Binding): boolean {
-  if (registry.isRevoked(grantOf(binding) ?? "")) return true;
+export function isRevokedGrant(registry: CredentialRegistry, binding: RbacBinding): boolean {
+  if (registry.isRevoked(grantDigestOf(binding) ?? "")) return true;
   const user = /^kubun:user:(.+):[a-z-]+$/.exec(binding.metadata.name!)?.[1];
   if (user === undefined || !isGrantTo(user, binding) || !registry.revocations.revokedUsers.has(user)) return false;
-  return !binding.metadata.labels?.[grantLabel]?.startsWith(labelPrefix(registry, user));
+  return !binding.metadata.labels?.[grantLabel]?.startsWith(grantLabelPrefix(registry, user));
 }
 
 /**
@@ -128,7 +129,7 @@ export function removeRevokedGrants(world: World, client: Client, registry: Cred
   let cancelRetry: Cancel | undefined;
   let isStopped = false;
 
-  async function remove(binding: Binding): Promise<void> {
+  async function remove(binding: RbacBinding): Promise<void> {
     const uid = binding.metadata.uid!;
     if (pending.has(uid) || !isRevokedGrant(registry, binding)) return;
     pending.add(uid);
@@ -142,7 +143,7 @@ export function removeRevokedGrants(world: World, client: Client, registry: Cred
       registry.grantFailures.delete(uid);
     } catch (error) {
       registry.grantFailures.set(uid, errorMessage(error));
-      if (!isStopped) cancelRetry ??= world.clock.after(retryMs, removeAll);
+      if (!isStopped) cancelRetry ??= world.clock.after(credentialRetryMs, removeAll);
     }
     pending.delete(uid);
   }

@@ -1,17 +1,23 @@
 export { CredentialRegistry } from "./credential-registry.ts";
-export { followPrefix } from "./follow-prefix.ts";
+export { listAndWatchPrefix } from "./follow-prefix.ts";
 export {
-  appliesTo,
-  type Binding,
+  bindingAppliesTo,
+  type RbacBinding,
   boundRoleOf,
   createGrant,
-  grantOf,
+  grantDigestOf,
   isGrantTo,
   isPublicBinding,
   isRevokedGrant,
-  labelPrefix,
+  grantLabelPrefix,
   listBindings,
   removeGrant,
   removeRevokedGrants,
 } from "./grants.ts";
-export { type CredentialRecord, descendantsOf, expiringRecords, statusOf, type Validity } from "./records.ts";
+export {
+  type CredentialRecord,
+  derivedCredentialsOf,
+  expiringCredentials,
+  credentialStatusOf,
+  type CredentialValidity,
+} from "./records.ts";

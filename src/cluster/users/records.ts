@@ -2,7 +2,7 @@
 import * as v from "valibot";
 import { credentialSources, type UserCredential } from "#api/kubun/index.ts";
 import type { Infer } from "#lib/base/schema/index.ts";
-import { describeCertificate, identifyCertificate, subjectOf } from "#lib/pki/index.ts";
+import { describeCertificate, identifyCertificate, certificateSubjectOf } from "#lib/pki/index.ts";
 
 /** Both prefixes are followed by a digest. */
 export const credentialPrefix = "/kubun/credentials/";
@@ -31,9 +31,9 @@ export type CredentialOrigin = Pick<CredentialRecord, "source" | "issuedBy" | "c
 const subjectMax = { length: 256, groups: 16 };
 
 /** `certificate` and `trusted`, the list of CAs, are in PEM. */
-export function recordOf(certificate: string, trusted: string, origin: CredentialOrigin): CredentialRecord {
+export function credentialRecordOf(certificate: string, trusted: string, origin: CredentialOrigin): CredentialRecord {
   const { issuer, notAfterMs } = describeCertificate(certificate, trusted);
-  const { name, groups } = subjectOf(certificate);
+  const { name, groups } = certificateSubjectOf(certificate);
   return {
     ...identifyCertificate(certificate),
     name: name.slice(0, subjectMax.length),
@@ -44,16 +44,16 @@ export function recordOf(certificate: string, trusted: string, origin: Credentia
   };
 }
 
-export interface Validity {
+export interface CredentialValidity {
   readonly nowMs: number;
   /** Fingerprints of the trusted CAs. */
   readonly issuers: ReadonlySet<string>;
   readonly revocations: { has(digest: string): boolean };
 }
 
-export function statusOf(
+export function credentialStatusOf(
   record: CredentialRecord,
-  { nowMs, issuers, revocations }: Validity,
+  { nowMs, issuers, revocations }: CredentialValidity,
 ): UserCredential["status"] {
   if (revocations.has(record.digest)) return "revoked";
   if (nowMs > record.notAfterMs) return "expired";
@@ -63,11 +63,11 @@ export function statusOf(
 const dayMs = 86_400_000;
 
 /** Limits on unexpired credentials. The second keeps one requester from using up the first. */
-export const recordsMax = { total: 10_000, perRequester: 2_000 };
+export const credentialRecordsMax = { total: 10_000, perRequester: 2_000 };
 
 /** Returns the records to delete: a week after they expire, or in a long list as soon as they can never work again. */
-export function obsoleteRecords(records: readonly CredentialRecord[], { nowMs, issuers }: Validity) {
-  const isCrowded = records.length >= recordsMax.perRequester;
+export function obsoleteCredentials(records: readonly CredentialRecord[], { nowMs, issuers }: CredentialValidity) {
+  const isCrowded = records.length >= credentialRecordsMax.perRequester;
   return records.filter(({ notAfterMs, issuer }) =>
     isCrowded ? nowMs > notAfterMs || !issuers.has(issuer) : nowMs > notAfterMs + 7 * dayMs,
   );
@@ -77,9 +77,12 @@ export function obsoleteRecords(records: readonly CredentialRecord[], { nowMs, i
  * Returns the credentials that are in use and in the last third of their lifetime, at most 30 days before they expire. A
  * credential is in use if it was used in the last 30 days, and its user has not been given a replacement since.
  */
-export function expiringRecords(records: readonly CredentialRecord[], validity: Validity): readonly CredentialRecord[] {
+export function expiringCredentials(
+  records: readonly CredentialRecord[],
+  validity: CredentialValidity,
+): readonly CredentialRecord[] {
   const { nowMs } = validity;
-  const active = records.filter((record) => statusOf(record, validity) === "active");
+  const active = records.filter((record) => credentialStatusOf(record, validity) === "active");
   return active.filter(({ name, createdMs, notAfterMs, lastUsedMs = -Infinity }) => {
     const isDue = notAfterMs - nowMs < Math.min(30 * dayMs, (notAfterMs - createdMs) / 3);
     const replaces = (other: CredentialRecord) =>
@@ -89,7 +92,7 @@ export function expiringRecords(records: readonly CredentialRecord[], validity: 
 }
 
 /** Returns the credentials that this user requested, those that their users requested, and so on. */
-export function descendantsOf(name: string, records: readonly CredentialRecord[]): readonly CredentialRecord[] {
+export function derivedCredentialsOf(name: string, records: readonly CredentialRecord[]): readonly CredentialRecord[] {
   const requested = records.filter(({ source }) => source === "user-add" || source === "csr");
   const byRequester = Map.groupBy(requested, ({ issuedBy }) => issuedBy);
   const names = new Set([name]);

@@ -82,7 +82,7 @@ export interface KindControllerParts<T extends KubeObject> {
   /** Additional watches that enqueue keys. */
   readonly watches?: readonly Watch[];
   /** Per-key controller state, which is cleared when the object is deleted. */
-  readonly memories?: readonly KeyMemory[];
+  readonly memories?: readonly PerKeyState[];
   /** Called for an existing object once all `memories` have caught up. */
   reconcile(object: T, key: string): Promise<ReconcileResult>;
   /** Called instead of `reconcile` when the object no longer exists. */
@@ -91,7 +91,7 @@ export interface KindControllerParts<T extends KubeObject> {
   stop?(): void;
 }
 
-export interface KeyMemory {
+export interface PerKeyState {
   forget(key: string): void;
   /**
    * Returns false until the informers reflect the controller's writes for this key. Reconciling earlier would repeat
@@ -101,7 +101,7 @@ export interface KeyMemory {
 }
 
 /** Requeue delay while the informers catch up. The informer event usually enqueues the key sooner. */
-export const catchUpMs = 100;
+export const staleCacheRequeueMs = 100;
 
 export function defineController<T extends KubeObject, More = unknown>(
   definition: KindController<T, More>,
@@ -124,7 +124,7 @@ export function defineController<T extends KubeObject, More = unknown>(
             return undefined;
           }
           const isCaughtUp = memories.every((each) => each.isCaughtUp?.(key) ?? true);
-          return isCaughtUp ? reconcile(object, key) : { requeueAfterMs: catchUpMs };
+          return isCaughtUp ? reconcile(object, key) : { requeueAfterMs: staleCacheRequeueMs };
         },
       };
     },
@@ -196,7 +196,7 @@ export type ChooseNodeForVolumes = (move: {
 export interface LoadBalancerOptions extends ReservedPorts {
   /** Networks that no address pool may overlap. Maps each name to comma-separated CIDRs. */
   readonly networks: ReadonlyMap<string, string>;
-  /** See `BalancerFacts`. */
+  /** See `LoadBalancerInput`. */
   readonly hasForeignProxy?: boolean;
   readonly apiAddress?: string | undefined;
 }
@@ -206,9 +206,9 @@ export interface LoadBalancerOptions extends ReservedPorts {
  * again if a better response arrives, and with `none` if no server could reach the node. The promise resolves after the
  * last call.
  */
-export type ProbeNodes = (targets: readonly ProbeTarget[], onAnswer: OnProbeAnswer) => Promise<void>;
+export type ProbeNodes = (targets: readonly ProbeTarget[], onAnswer: OnNodeProbeResult) => Promise<void>;
 
-export type OnProbeAnswer = (node: string, answer: ProbeAnswer) => void;
+export type OnNodeProbeResult = (node: string, answer: NodeProbeResult) => void;
 
 export interface ProbeTarget {
   readonly name: string;
@@ -222,7 +222,7 @@ export interface ProbeTarget {
 }
 
 /** How the node's kernel responded to a TCP connection attempt. `none` means a timeout or no route. */
-export type ProbeAnswer = "accepted" | "refused" | "none";
+export type NodeProbeResult = "accepted" | "refused" | "none";
 
 /** Signs certificates with the CA that belongs to the signer name. */
 export interface CertificateSigner {

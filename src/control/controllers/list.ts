@@ -65,4 +65,4 @@ export {
   snapshotController,
   snapshotSourceController,
 } from "./volumesnapshot/controller.ts";
-export { snapshotDefinitionsController } from "./volumesnapshot/definitions.ts";
+export { snapshotCrdController } from "./volumesnapshot/definitions.ts";

@@ -1,6 +1,6 @@
 /** What a feature needs to write a controller. Unlike `index.ts`, it does not load the core controllers. */
 export {
-  catchUpMs,
+  staleCacheRequeueMs,
   type ChooseNodeForVolumes,
   type ControllerContext,
   type ControllerDescriptor,
@@ -12,7 +12,14 @@ export {
   watch,
   watchChanges,
 } from "./controller.ts";
-export { addressesOf, concernsAddresses, isEligible } from "./load-balancer/node-addresses.ts";
+export { preferredNodeAddresses, affectsLoadBalancers, isLoadBalancerNode } from "./load-balancer/node-addresses.ts";
 export { removeFromNode } from "./local-volumes/node-disks.ts";
-export { keepPlaceholders, placeholderPermission } from "./shared/placeholders.ts";
-export { createIfAbsent, deleteObject, ifFound, unlessChanged, writeAll, writeStatus } from "./shared/writes.ts";
+export { ensurePlaceholderCrds, placeholderPermission } from "./shared/placeholders.ts";
+export {
+  createIfAbsent,
+  deleteObject,
+  ifFound,
+  ignoreConflictOrNotFound,
+  writeAll,
+  writeStatus,
+} from "./shared/writes.ts";

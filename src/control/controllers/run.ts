@@ -8,7 +8,7 @@ import {
   type WorkQueueStats,
 } from "#api/client/index.ts";
 import { informerIdentity } from "#api/kubun/index.ts";
-import { assert, type KeepRunning, type Running, type World } from "#lib/base/index.ts";
+import { assert, type KeepRunning, type Stoppable, type World } from "#lib/base/index.ts";
 import type { ControllerDescriptor, ControllerOptions } from "./controller.ts";
 import { createServedKinds } from "./shared/served-kinds.ts";
 
@@ -46,7 +46,7 @@ export function runControllers<More>(start: StartControllersOptions<More>): Cont
    */
   const nextTurn = () => (lastTurn = lastTurn.then(() => new Promise((resolve) => void world.clock.after(0, resolve))));
   const current = new Map<string, ReturnType<typeof runController>>();
-  const kept: Promise<Running>[] = [];
+  const kept: Promise<Stoppable>[] = [];
   let isStopped = false;
   const setUps = start.controllers.map(async (descriptor) => {
     await nextTurn();

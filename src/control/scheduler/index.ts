@@ -12,10 +12,10 @@ export {
   type PlannedPods,
   type PodExplanation,
 } from "./explain/explain.ts";
-export type { Profile } from "./configuration/profile.ts";
-export { followSnapshot, takeSnapshot } from "./explain/take-snapshot.ts";
+export type { SchedulerProfile } from "./configuration/profile.ts";
+export { watchSchedulerSnapshot, takeSnapshot } from "./explain/take-snapshot.ts";
 export { placeReplacements } from "./explain/replacements.ts";
 export { planVolumeMove } from "./explain/volume-move.ts";
-export { WhatIf } from "./explain/what-if.ts";
-export { withStorage } from "./explain/planned-storage.ts";
+export { SchedulingSimulator } from "./explain/what-if.ts";
+export { withPlannedStorage } from "./explain/planned-storage.ts";
 export { SchedulerMetrics } from "./metrics.ts";

@@ -6,7 +6,7 @@ import { createInformerSet, resourceReferences, type Client } from "#api/client/
 import { resourceClaimKeys } from "#api/index.ts";
 import { assert, type Backoff, type World } from "#lib/base/index.ts";
 import { defaultProfile } from "./configuration/default-profile.ts";
-import type { Profile } from "./configuration/profile.ts";
+import type { SchedulerProfile } from "./configuration/profile.ts";
 import { BindingCycle } from "./cycle/binding-cycle.ts";
 import type { SchedulerContext, SchedulerCounts } from "./cycle/context.ts";
 import { FailureHandler } from "./cycle/failure-handler.ts";
@@ -19,18 +19,18 @@ import { ProfileEngines } from "./engine/profile-engines.ts";
 import { ExtenderClients, type CallExtender, type Extender } from "./extenders/extender-clients.ts";
 import { ExtenderCycle } from "./extenders/extender-cycle.ts";
 import { GangCycle } from "./gangs/gang-cycle.ts";
-import { membershipOf, type PodGroupLister } from "./gangs/pod-groups.ts";
-import { plugins } from "./plugins/index.ts";
+import { podGroupKeysOf, type PodGroupLister } from "./gangs/pod-groups.ts";
+import { schedulerPlugins } from "./plugins/index.ts";
 import { EventHandlers } from "./queue/event-handlers.ts";
 import { SchedulingQueue } from "./queue/scheduling-queue.ts";
 import { ClusterState } from "./state/cluster-state.ts";
-import { followListers } from "./state/listers.ts";
+import { createListers } from "./state/listers.ts";
 import { VolumeBinder } from "./storage/volume-binder.ts";
 import { SchedulerMetrics } from "./metrics.ts";
 
 export interface SchedulerOptions {
   /** Pods select a profile with `spec.schedulerName`. Pods that match none are ignored. */
-  readonly profiles?: readonly Profile[];
+  readonly profiles?: readonly SchedulerProfile[];
   readonly extenders?: readonly Extender[];
   /** Delay after a failed attempt. */
   readonly backoff?: Backoff;
@@ -69,7 +69,7 @@ export function startScheduler(start: {
   const cluster = new ClusterState();
   const index = new ClusterIndex();
   cluster.observe(index);
-  const queue = new SchedulingQueue(plugins, backoff);
+  const queue = new SchedulingQueue(schedulerPlugins, backoff);
   metrics.queue = queue;
   const loop = new SchedulingLoop({ clock, queue, writesMax });
   const onEvents: SchedulerContext["onEvents"] = (events) => {
@@ -85,7 +85,7 @@ export function startScheduler(start: {
   const fieldSelector = "status.phase!=Succeeded,status.phase!=Failed";
   const pods = informers.informer(resourceReferences.pods, { fieldSelector });
   pods.addIndex("resourceClaim", resourceClaimKeys);
-  pods.addIndex("group", membershipOf);
+  pods.addIndex("group", podGroupKeysOf);
   const podGroups = informers.informer(resourceReferences.podGroups);
   podGroups.subscribe(() => onEvents([{ type: "podGroup" }]));
   const groups: PodGroupLister = {
@@ -93,7 +93,7 @@ export function startScheduler(start: {
     members: (key) => pods.byIndex("group", key),
     isPlaced: ({ metadata, spec }) => Boolean(spec?.nodeName) || cluster.isAssumed(metadata.uid!),
   };
-  const listers = followListers(informers, {
+  const listers = createListers(informers, {
     onLabels: () => index.forgetMatches(),
     onBudgets: () => engines.forgetBudgets(),
   });
@@ -106,7 +106,7 @@ export function startScheduler(start: {
     onDevices: () => onEvents([{ type: "devices" }]),
     onClaim: (key) => pods.byIndex("resourceClaim", key).forEach((pod) => handlers.retry(pod)),
   });
-  const snapshot = { ...listers, storage: volumes.lister, devices: devices.lister, cluster, plugins };
+  const snapshot = { ...listers, storage: volumes.lister, devices: devices.lister, cluster, plugins: schedulerPlugins };
   const engines = new ProfileEngines(profiles, snapshot, index);
 
   const reporter = new StatusReporter({ client, world, schedulers: engines.names });

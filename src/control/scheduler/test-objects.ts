@@ -3,14 +3,14 @@ import type { Node, NodeSpec, Pod, PodSpec } from "#api/types/core.v1.ts";
 import { ClusterState } from "./state/cluster-state.ts";
 import { ClusterIndex } from "./engine/index/cluster-index.ts";
 import type { DeviceLister } from "./devices/claims.ts";
-import { Engine } from "./engine/engine.ts";
-import { plugins as standardPlugins } from "./plugins/index.ts";
+import { SchedulingEngine } from "./engine/engine.ts";
+import { schedulerPlugins as standardPlugins } from "./plugins/index.ts";
 import type { Listers, Snapshot } from "./plugins/plugin.ts";
 import type { StorageLister } from "./storage/claims.ts";
 import { defaultProfile } from "./configuration/default-profile.ts";
-import type { Profile } from "./configuration/profile.ts";
+import type { SchedulerProfile } from "./configuration/profile.ts";
 
-export interface NodeFacts {
+export interface TestNodeOptions {
   readonly labels?: Record<string, string>;
   readonly cpu?: string;
   readonly memory?: string;
@@ -20,7 +20,7 @@ export interface NodeFacts {
   readonly images?: readonly string[];
 }
 
-export function testNode(name: string, facts: NodeFacts = {}): Node {
+export function testNode(name: string, facts: TestNodeOptions = {}): Node {
   const { labels = {}, cpu = "4", memory = "8Gi", pods = "110", extended = {}, spec = {}, images = [] } = facts;
   return {
     metadata: { name, uid: `node-${name}`, labels: { "kubernetes.io/hostname": name, ...labels } },
@@ -32,7 +32,7 @@ export function testNode(name: string, facts: NodeFacts = {}): Node {
   };
 }
 
-export interface PodFacts {
+export interface SchedulerTestPodOptions {
   readonly requests?: Record<string, string>;
   readonly labels?: Record<string, string>;
   readonly namespace?: string;
@@ -42,7 +42,7 @@ export interface PodFacts {
   readonly image?: string;
 }
 
-export function testPod(name: string, facts: PodFacts = {}): Pod {
+export function testPod(name: string, facts: SchedulerTestPodOptions = {}): Pod {
   const { requests = {}, labels = {}, namespace = "default", spec = {}, on, port, image = "img:1" } = facts;
   const ports = port ? [{ containerPort: port, hostPort: port }] : [];
   return {
@@ -77,12 +77,12 @@ export const noDevices: DeviceLister = {
 export interface TestState {
   readonly cluster: ClusterState;
   readonly snapshot: Snapshot;
-  readonly engine: Engine;
+  readonly engine: SchedulingEngine;
   readonly index: ClusterIndex;
 }
 
 export interface TestStateOptions {
-  readonly profile?: Profile;
+  readonly profile?: SchedulerProfile;
   readonly plugins?: Snapshot["plugins"];
   readonly listers?: Partial<Listers>;
 }
@@ -108,5 +108,5 @@ export function testState(
   };
   for (const each of nodes) cluster.putNode(each);
   for (const each of pods) cluster.putPod(each);
-  return { cluster, snapshot, index, engine: new Engine(snapshot, index) };
+  return { cluster, snapshot, index, engine: new SchedulingEngine(snapshot, index) };
 }

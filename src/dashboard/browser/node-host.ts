@@ -4,13 +4,13 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { PodExplanation } from "#control/scheduler/index.ts";
 import type { PlacementResponse, PlacementRequest } from "./object/placement-worker.ts";
 import { SocketError, token } from "./state/api.ts";
-import type { Host, SocketOptions } from "./state/host.ts";
+import type { DashboardHost, SocketOptions } from "./state/host.ts";
 import { t } from "./state/preferences.ts";
 
 /** Defined by scripts/dashboard.ts. */
 declare const PLACEMENT_WORKER: string;
 
-export const nodeHost: Host = {
+export const nodeHost: DashboardHost = {
   // Responses must not be cached on disk, and a redirect must not leak the token.
   fetch: (path, init) => fetch(path, { ...init, cache: "no-store", redirect: "error" }),
   runSocket,

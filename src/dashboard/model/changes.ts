@@ -5,7 +5,7 @@ import type { ControllerRevision, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { sortedBy } from "./filter.ts";
-import { hasEnded } from "./summaries.ts";
+import { isPodCompleted } from "./summaries.ts";
 
 export interface Patch {
   readonly type: PatchType;
@@ -92,7 +92,7 @@ export function manualJob({ metadata, spec }: CronJob): Job {
 
 /** Returns the pods that a drain evicts, and as `lost` those among them that no controller will recreate. */
 export function drainPlan(pods: readonly Pod[]): { readonly evicted: readonly Pod[]; readonly lost: readonly Pod[] } {
-  const stays = (pod: Pod) => controllerOf(pod)?.kind === "DaemonSet" || isMirrorPod(pod) || hasEnded(pod);
+  const stays = (pod: Pod) => controllerOf(pod)?.kind === "DaemonSet" || isMirrorPod(pod) || isPodCompleted(pod);
   const evicted = pods.filter((pod) => !stays(pod) && !pod.metadata.deletionTimestamp);
   return { evicted, lost: evicted.filter((pod) => !controllerOf(pod)) };
 }
@@ -101,7 +101,7 @@ export function drainPlan(pods: readonly Pod[]): { readonly evicted: readonly Po
  * Returns the object without server-managed metadata, for editors and diffs. `apiVersion` and `kind` come first, as in
  * a manifest.
  */
-export function withoutBookkeeping(object: KubeObject, status: "with status" | "without status"): KubeObject {
+export function withoutServerMetadata(object: KubeObject, status: "with status" | "without status"): KubeObject {
   const { apiVersion, kind, metadata, status: state, ...rest } = object as KubeObject & { status?: unknown };
   const { managedFields: _fields, resourceVersion: _version, generation: _generation, ...kept } = metadata;
   const annotations = shownAnnotations(object);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { requiredSourcesOf } from "#api/index.ts";
 import type { PodSpec } from "#api/types/core.v1.ts";
-import { mountsOf, variableOf } from "./containers.ts";
+import { mountsOf, envVarSummaryOf } from "./containers.ts";
 
 test.each([
   ["DB_PASSWORD", "x", true],
@@ -10,7 +10,7 @@ test.each([
   ["DATABASE_URL", "postgres://db/shop", false],
   ["LOG_LEVEL", "debug", false],
 ])("%s=%s is hidden: %p", (name, value, isSensitive) => {
-  expect(variableOf({ name, value })).toEqual({ name, value, isSensitive });
+  expect(envVarSummaryOf({ name, value })).toEqual({ name, value, isSensitive });
 });
 
 const spec: PodSpec = {

@@ -2,7 +2,7 @@
 import { type PodSource, sourceOfVariable, sourceOfVolume } from "#api/index.ts";
 import type { Container, EnvVar, PodSpec, Volume } from "#api/types/core.v1.ts";
 
-export interface Variable {
+export interface EnvVarSummary {
   readonly name: string;
   /** A literal value, or the path of a pod field. Absent if the value is in `source`. */
   readonly value?: string;
@@ -15,7 +15,7 @@ const sensitiveName = /pass|pwd|secret|token|key|credential|auth|private|salt|ds
 /** A URL with user information, a connection string with a password, or a PEM block. */
 const sensitiveValue = /:\/\/[^/\s]*@|(password|pwd|token|secret|key)=|-----BEGIN/i;
 
-export function variableOf(variable: EnvVar): Variable {
+export function envVarSummaryOf(variable: EnvVar): EnvVarSummary {
   const { name, value = "", valueFrom } = variable;
   const { fieldRef, resourceFieldRef } = valueFrom ?? {};
   const source = sourceOfVariable(variable);

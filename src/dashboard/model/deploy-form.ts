@@ -4,7 +4,7 @@ import type { Application } from "#api/application/index.ts";
 export type FormError = "hostWithoutPort" | "variableWithoutValue" | "noName";
 
 /** Turns `ghcr.io/acme/Web_Shop:1` into `web-shop`. Returns an empty string if no valid name remains. */
-export function nameOfImage(image: string): string {
+export function appNameFromImage(image: string): string {
   const last = image.trim().split("@")[0]!.split("/").at(-1)!.split(":")[0]!;
   return last
     .toLowerCase()
@@ -15,9 +15,11 @@ export function nameOfImage(image: string): string {
 }
 
 /** Without a host, an application with a port is served at `NAME.localhost`, as with `agent deploy`. */
-export function applicationOf(fields: Readonly<Record<string, string>>): Application | { readonly error: FormError } {
+export function applicationFromForm(
+  fields: Readonly<Record<string, string>>,
+): Application | { readonly error: FormError } {
   const field = (key: string) => fields[key]?.trim() ?? "";
-  const name = field("name") || nameOfImage(field("image"));
+  const name = field("name") || appNameFromImage(field("image"));
   const port = field("port");
   const volume = field("volume");
   const host = field("host")

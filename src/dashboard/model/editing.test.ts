@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import { parseManifests, toYaml } from "./manifests.ts";
-import { cursorAt, KindSchema, type Schemas, typeAt } from "./schema.ts";
-import { changesOf, restorable } from "./versions.ts";
+import { yamlCursorAt, KindSchema, type Schemas, typeMetaAt } from "./schema.ts";
+import { versionChangesOf, restoreRequestBody } from "./versions.ts";
 
-describe("cursorAt", () => {
+describe("yamlCursorAt", () => {
   test.each([
     ["sp", { path: [], word: "sp" }],
     ["metadata:\n  name: a\nspec:\n  rep", { path: ["spec"], word: "rep" }],
@@ -21,12 +21,12 @@ describe("cursorAt", () => {
     ["spec:\n  containers:\n  - name: a\n\n  # note\n  vol", { path: ["spec"], word: "vol" }],
     ["spec:\n  a: 1\n---\n  x", { path: [], word: "x" }],
     ['a: "some text', undefined],
-  ])("locates the cursor in %j", (before, cursor) => expect(cursorAt(before)).toEqual(cursor));
+  ])("locates the cursor in %j", (before, cursor) => expect(yamlCursorAt(before)).toEqual(cursor));
 });
 
-test("typeAt reads the document around the cursor", () => {
+test("typeMetaAt reads the document around the cursor", () => {
   const text = "kind: Pod\napiVersion: v1\n---\napiVersion: apps/v1\nspec:\n  kind: no\nkind: Deployment";
-  expect([typeAt(text, 0), typeAt(text, 50)]).toEqual([
+  expect([typeMetaAt(text, 0), typeMetaAt(text, 50)]).toEqual([
     { kind: "Pod", apiVersion: "v1" },
     { kind: "Deployment", apiVersion: "apps/v1" },
   ]);
@@ -99,7 +99,7 @@ describe("versions", () => {
 
   test("status changes are listed only on request", () => {
     const listed = (hasStatus: boolean) =>
-      changesOf(versions, hasStatus).map(({ revision, fields }) => `${revision} ${fields}`);
+      versionChangesOf(versions, hasStatus).map(({ revision, fields }) => `${revision} ${fields}`);
     expect(listed(false)).toEqual(["4 ", "2 spec.replicas", "1 "]);
     expect(listed(true)).toContain("3 status.ready");
   });
@@ -108,8 +108,8 @@ describe("versions", () => {
     const old = {
       metadata: { name: "a", uid: "old", labels: { v: "1" }, finalizers: ["gone"], deletionTimestamp: "2026" },
     };
-    expect(restorable(old, undefined)).toEqual({ metadata: { name: "a", labels: { v: "1" } } });
-    expect(restorable(old, { metadata: { uid: "new", resourceVersion: "9" } }).metadata).toEqual({
+    expect(restoreRequestBody(old, undefined)).toEqual({ metadata: { name: "a", labels: { v: "1" } } });
+    expect(restoreRequestBody(old, { metadata: { uid: "new", resourceVersion: "9" } }).metadata).toEqual({
       name: "a",
       labels: { v: "1" },
       uid: "new",

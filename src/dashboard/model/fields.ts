@@ -10,7 +10,7 @@ const textLengthMax = 300;
  * Returns pairs such as `["spec.ports[0].port", "80"]`. Omits the type, metadata and conditions, which every page shows
  * elsewhere.
  */
-export function fieldsOf(
+export function flattenObjectFields(
   { apiVersion: _version, kind: _kind, metadata: _metadata, ...rest }: KubeObject,
   count: number,
 ): readonly FieldValue[] {

@@ -4,7 +4,7 @@
  * Returns a case-insensitive matcher that requires all words in `filter`, and rejects words prefixed with `!`.
  * Searchable texts include labels as `key=value`.
  */
-export function matcherOf(filter: string): (lowerCaseText: string) => boolean {
+export function filterMatcherOf(filter: string): (lowerCaseText: string) => boolean {
   const words = filter.toLowerCase().split(/\s+/);
   const wanted = words.filter((word) => word !== "" && !word.startsWith("!"));
   const unwanted = words.filter((word) => word.length > 1 && word.startsWith("!")).map((word) => word.slice(1));
@@ -27,7 +27,7 @@ export function sortedBy<T>(rows: readonly T[], valueOf: (row: T) => SortValue, 
 }
 
 /** Memoizes by object identity, which is safe because list objects are immutable. */
-export function perObject<T extends object, R>(compute: (object: T) => R): (object: T) => R {
+export function memoizeByIdentity<T extends object, R>(compute: (object: T) => R): (object: T) => R {
   const results = new WeakMap<T, R>();
   return (object) => {
     if (!results.has(object)) results.set(object, compute(object));

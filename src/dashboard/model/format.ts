@@ -2,7 +2,7 @@
 import { tryParseQuantity } from "#api/index.ts";
 
 /** Parses a quantity to cores or bytes. Returns 0 if it is missing or invalid. */
-export const amountOf = (quantity: string | number | undefined): number =>
+export const quantityToNumber = (quantity: string | number | undefined): number =>
   Number(tryParseQuantity(quantity ?? 0)?.nanos ?? 0) / 1e9;
 
 /** Returns a string such as `250m` or `1.5`. */

@@ -1,16 +1,16 @@
 import { expect, test } from "bun:test";
 import { forbidden, type KubeList, type KubeObject } from "#api/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { type ListEvent, type ListState, LiveList, publishPeriodMs, type Query } from "./live-list.ts";
+import { type ListEvent, type ListState, LiveList, publishPeriodMs, type ListQueryParams } from "./live-list.ts";
 
 const object = (name: string, resourceVersion = "1"): KubeObject => ({ metadata: { name, resourceVersion } });
 
 /** Creates a list whose server and clock are controlled by the test. */
 function setUp({ isPast = false } = {}) {
   const world = createFakeWorld();
-  const lists: (PromiseWithResolvers<KubeList> & { query: Query })[] = [];
+  const lists: (PromiseWithResolvers<KubeList> & { query: ListQueryParams })[] = [];
   const watches: (PromiseWithResolvers<void> & {
-    query: Query;
+    query: ListQueryParams;
     signal: AbortSignal;
     send: (event: ListEvent<KubeObject>) => void;
   })[] = [];

@@ -21,12 +21,12 @@ export interface ListEvent<T> {
   readonly object: T | Status;
 }
 
-export type Query = Readonly<Record<string, string>>;
+export type ListQueryParams = Readonly<Record<string, string>>;
 
 export interface ListSource<T extends KubeObject> {
-  list(query: Query, signal: AbortSignal): Promise<KubeList<T>>;
+  list(query: ListQueryParams, signal: AbortSignal): Promise<KubeList<T>>;
   /** Resolves when the server closes the watch, and rejects if it cannot be opened. Absent for historical lists. */
-  watch?(query: Query, signal: AbortSignal, onEvent: (event: ListEvent<T>) => void): Promise<void>;
+  watch?(query: ListQueryParams, signal: AbortSignal, onEvent: (event: ListEvent<T>) => void): Promise<void>;
 }
 
 /** Enough to fill a screen, and small enough to load quickly. */
@@ -85,14 +85,14 @@ export class LiveList<T extends KubeObject> {
         ));
       if (!hasWatched) this.#resourceVersion = undefined;
       failures = hasWatched ? 0 : failures + 1;
-      await sleep(this.#clock, isRefusal(this.#error) ? 60_000 : backoffMs(backoff, failures, this.#random));
+      await sleep(this.#clock, isNonRetryableError(this.#error) ? 60_000 : backoffMs(backoff, failures, this.#random));
     }
   }
 
   #fail(error: unknown): void {
     this.#error = error;
     // Clear the items, so that the user stops seeing data after losing permission.
-    if (isRefusal(error)) this.#objects = new Map();
+    if (isNonRetryableError(error)) this.#objects = new Map();
     this.#changed();
   }
 
@@ -100,7 +100,7 @@ export class LiveList<T extends KubeObject> {
   async #list(): Promise<void> {
     const objects = new Map<string, T>();
     if (!this.#isComplete) this.#objects = objects;
-    let query: Query = { limit: String(firstPageSize) };
+    let query: ListQueryParams = { limit: String(firstPageSize) };
     for (;;) {
       const { items, metadata } = await this.#source.list(query, this.#stopped.signal);
       for (const item of items) objects.set(keyOf(item), slim(item));
@@ -154,7 +154,8 @@ export class LiveList<T extends KubeObject> {
 }
 
 /** Returns true for errors that a retry would not fix. */
-export const isRefusal = (error: unknown): boolean => error instanceof ApiError && [400, 403, 404].includes(error.code);
+export const isNonRetryableError = (error: unknown): boolean =>
+  error instanceof ApiError && [400, 403, 404].includes(error.code);
 
 /** Drops managedFields, which make up half of a typical object and are never shown in lists. */
 function slim<T extends KubeObject>(object: T): T {

@@ -39,7 +39,7 @@ export interface LogLine {
   readonly text: string;
 }
 
-export const linesMax = 20_000;
+export const logViewerLinesMax = 20_000;
 const lineLengthMax = 8_192;
 const escapeSequences = /\x1b\[[0-?]*[ -/]*[@-~]|\r/g;
 
@@ -84,13 +84,15 @@ export class LogReader {
   }
 }
 
-/** Keeps the newest `linesMax` lines. Lines with the same timestamp keep their order. */
-export function withLines(lines: readonly LogLine[], added: readonly LogLine[]): readonly LogLine[] {
-  return [...lines, ...added].sort((a, b) => (a.time === b.time ? 0 : a.time < b.time ? -1 : 1)).slice(-linesMax);
+/** Keeps the newest `logViewerLinesMax` lines. Lines with the same timestamp keep their order. */
+export function mergeLogLines(lines: readonly LogLine[], added: readonly LogLine[]): readonly LogLine[] {
+  return [...lines, ...added]
+    .sort((a, b) => (a.time === b.time ? 0 : a.time < b.time ? -1 : 1))
+    .slice(-logViewerLinesMax);
 }
 
 /** Splits `text` so that the parts at odd indexes are filter matches. */
-export function highlighted(text: string, filter: string): readonly string[] {
+export function splitByMatches(text: string, filter: string): readonly string[] {
   const words = filter.split(/\s+/).filter((word) => word !== "" && !word.startsWith("!"));
   if (words.length === 0) return [text];
   return text.split(new RegExp(`(${words.map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")).join("|")})`, "i"));

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { warningsIn } from "#api/index.ts";
+import { parseWarningHeader } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { problemDefinitions } from "#cmd/agent/problems.ts";
@@ -8,19 +8,19 @@ import { korean } from "#cmd/dashboard/korean.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import { preferredLanguage } from "../languages/index.ts";
 import { drainPlan } from "./changes.ts";
-import { applicationOf, nameOfImage } from "./deploy-form.ts";
-import { fieldsOf } from "./fields.ts";
-import { matcherOf, sortedBy } from "./filter.ts";
+import { applicationFromForm, appNameFromImage } from "./deploy-form.ts";
+import { flattenObjectFields } from "./fields.ts";
+import { filterMatcherOf, sortedBy } from "./filter.ts";
 import { formatCores } from "./format.ts";
-import { highlighted, linesMax, LogReader, withLines } from "./log-lines.ts";
-import { known } from "./resources.ts";
+import { splitByMatches, logViewerLinesMax, LogReader, mergeLogLines } from "./log-lines.ts";
+import { wellKnownResources } from "./resources.ts";
 import { formatRoute, parseRoute } from "./routes.ts";
-import { bestMatches, parseCommand } from "./search.ts";
+import { bestMatches, parsePaletteQuery } from "./search.ts";
 import { workloadSummary } from "./summaries.ts";
 import { sumOfSeries } from "./usage.ts";
 
 test("the known resources match the API", () => {
-  for (const resource of Object.values(known))
+  for (const resource of Object.values(wellKnownResources))
     expect(Object.values<object>(resourceReferences)).toContainEqual(resource);
 });
 
@@ -62,16 +62,18 @@ describe("logs", () => {
 
   test("lines are merged by time, and the oldest are dropped", () => {
     const line = (time: string) => ({ time, source: "", text: "" });
-    const merged = withLines(Array(linesMax - 1).fill(line("2")), [line("3"), line("1")]);
-    expect([merged.length, merged[0]!.time, merged.at(-1)!.time]).toEqual([linesMax, "2", "3"]);
+    const merged = mergeLogLines(Array(logViewerLinesMax - 1).fill(line("2")), [line("3"), line("1")]);
+    expect([merged.length, merged[0]!.time, merged.at(-1)!.time]).toEqual([logViewerLinesMax, "2", "3"]);
   });
 
   test("a filter is not a regular expression", () =>
-    expect(highlighted("GET /a(b).", "A( !get")).toEqual(["GET /", "a(", "b)."]));
+    expect(splitByMatches("GET /a(b).", "A( !get")).toEqual(["GET /", "a(", "b)."]));
 });
 
 test("a filter matches rows with all included words and no excluded word", () => {
-  expect(["web running", "web pending", "db pending"].filter(matcherOf(" WEB !running !"))).toEqual(["web pending"]);
+  expect(["web running", "web pending", "db pending"].filter(filterMatcherOf(" WEB !running !"))).toEqual([
+    "web pending",
+  ]);
 });
 
 test("rows without a value come last in both directions", () => {
@@ -85,7 +87,7 @@ test("rows without a value come last in both directions", () => {
 test("the search ranks exact names first, and recognizes verbs", () => {
   const all = ["my-web", "web-1", "web", "db"].map((title) => ({ title, keywords: "Pod" }));
   expect(bestMatches(all, "pod web", 9).map(({ title }) => title)).toEqual(["web", "web-1", "my-web"]);
-  expect(["logs web", "logs", "constructor x"].map(parseCommand)).toEqual([
+  expect(["logs web", "logs", "constructor x"].map(parsePaletteQuery)).toEqual([
     { tab: "logs", query: "web" },
     { query: "logs" },
     { query: "constructor x" },
@@ -128,14 +130,14 @@ test("any object can be flattened to a list of fields", () => {
     rules: [{ apiGroups: ["", "apps"] }],
     status: { conditions: [{}], on: false, more: 1 },
   };
-  expect(fieldsOf(object, 2)).toEqual([
+  expect(flattenObjectFields(object, 2)).toEqual([
     ["rules[0].apiGroups", '"", apps'],
     ["status.on", "false"],
   ]);
 });
 
 test("server warnings are read from the Warning header", () => {
-  expect(warningsIn(String.raw`299 - "violates \"restricted\", twice", 299 - "b"`)).toEqual([
+  expect(parseWarningHeader(String.raw`299 - "violates \"restricted\", twice", 299 - "b"`)).toEqual([
     'violates "restricted", twice',
     "b",
   ]);
@@ -154,18 +156,18 @@ test("quantities are formatted compactly", () => {
 });
 
 test("the form derives the name and host, and reports missing fields", () => {
-  expect(["localhost:5000/acme/Web_Shop:1", "nginx@sha256:00", "9:1"].map(nameOfImage)).toEqual([
+  expect(["localhost:5000/acme/Web_Shop:1", "nginx@sha256:00", "9:1"].map(appNameFromImage)).toEqual([
     "web-shop",
     "nginx",
     "",
   ]);
-  expect(applicationOf({ image: "shop:1", port: "80", variables: "A=b=c\n" })).toMatchObject({
+  expect(applicationFromForm({ image: "shop:1", port: "80", variables: "A=b=c\n" })).toMatchObject({
     name: "shop",
     hosts: ["shop.localhost"],
     env: new Map([["A", "b=c"]]),
   });
-  expect(applicationOf({ image: "shop", host: "a.test" })).toEqual({ error: "hostWithoutPort" });
-  expect(applicationOf({ image: "shop", variables: "A" })).toEqual({ error: "variableWithoutValue" });
+  expect(applicationFromForm({ image: "shop", host: "a.test" })).toEqual({ error: "hostWithoutPort" });
+  expect(applicationFromForm({ image: "shop", variables: "A" })).toEqual({ error: "variableWithoutValue" });
 });
 
 describe("languages", () => {

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { Ingress, NetworkPolicySpec } from "#api/types/networking.v1.ts";
-import { reachOf } from "./reachability.ts";
-import { arrange, boxesOf, podGroups } from "./topology.ts";
+import { podReachabilityOf } from "./reachability.ts";
+import { layOutTopology, topologyNodesOf, podGroups } from "./topology.ts";
 
 function pod(app: string, namespace = "shop", name = app): Pod {
   return {
@@ -12,7 +12,7 @@ function pod(app: string, namespace = "shop", name = app): Pod {
   };
 }
 
-describe("reachOf", () => {
+describe("podReachabilityOf", () => {
   const app = (name: string) => ({ matchLabels: { app: name } });
   const into = (...ingress: NonNullable<NetworkPolicySpec["ingress"]>) => ({
     podSelector: app("db"),
@@ -62,7 +62,7 @@ describe("reachOf", () => {
   ])("computes the reachable ports with %s", (_, specs, namespace, ports) => {
     const policies = specs.map((spec) => ({ metadata: { namespace: "shop" }, spec: spec as NetworkPolicySpec }));
     const context = { policies, labelsOfNamespace: (team: string) => ({ team }) };
-    expect(reachOf({ from: pod("web", namespace), to: pod("db") }, context).ports).toEqual(ports);
+    expect(podReachabilityOf({ from: pod("web", namespace), to: pod("db") }, context).ports).toEqual(ports);
   });
 });
 
@@ -80,24 +80,26 @@ describe("the topology diagram", () => {
     metadata: { name: "shop", namespace: "shop" },
     spec: { rules: [{ host: "shop.test", http: { paths } }] },
   } as Ingress;
-  const boxes = boxesOf({
+  const boxes = topologyNodesOf({
     ingresses: [ingress],
     services: [service("empty", "none"), service("web", "web")],
     groups: podGroups([pod("web"), pod("web", "other"), pod("unselected")]),
   });
 
   test("connected boxes are adjacent, and dead ends are red", () => {
-    expect(arrange(boxes, () => true).map(({ title, column, row, tone }) => [title, column, row, tone])).toEqual([
-      ["shop.test", 0, 0.5, "good"],
-      ["web", 1, 0, "good"],
-      ["gone", 1, 1, "bad"],
-      ["web", 2, 0.5, "good"],
-      ["empty", 1, 2, "bad"],
-    ]);
+    expect(layOutTopology(boxes, () => true).map(({ title, column, row, tone }) => [title, column, row, tone])).toEqual(
+      [
+        ["shop.test", 0, 0.5, "good"],
+        ["web", 1, 0, "good"],
+        ["gone", 1, 1, "bad"],
+        ["web", 2, 0.5, "good"],
+        ["empty", 1, 2, "bad"],
+      ],
+    );
   });
 
   test("a filter keeps the whole path of each match", () => {
-    expect(arrange(boxes, ({ title }) => title === "gone").map(({ title }) => title)).toEqual([
+    expect(layOutTopology(boxes, ({ title }) => title === "gone").map(({ title }) => title)).toEqual([
       "shop.test",
       "web",
       "gone",

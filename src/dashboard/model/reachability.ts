@@ -10,7 +10,7 @@ export interface PolicyContext {
   readonly labelsOfNamespace: (name: string) => Labels;
 }
 
-export interface Reach {
+export interface PodReachability {
   /** `all`, or the open ports, such as `5432` and `53/UDP`. An empty list means that no connection is allowed. */
   readonly ports: "all" | readonly string[];
   /** The policies that select the source for egress or the target for ingress. */
@@ -30,7 +30,10 @@ const everything: readonly PortRange[] = ["TCP", "UDP", "SCTP"].map((protocol) =
   last: lastPort,
 }));
 
-export function reachOf({ from, to }: { readonly from: Pod; readonly to: Pod }, context: PolicyContext): Reach {
+export function podReachabilityOf(
+  { from, to }: { readonly from: Pod; readonly to: Pod },
+  context: PolicyContext,
+): PodReachability {
   const egress = allowed("Egress", { own: from, peer: to, target: to }, context);
   const ingress = allowed("Ingress", { own: to, peer: from, target: to }, context);
   const both = merged(egress.ranges.flatMap((a) => ingress.ranges.flatMap((b) => overlap(a, b))));

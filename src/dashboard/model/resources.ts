@@ -13,7 +13,7 @@ function v1<T extends KubeObject>(group: string, kind: string, plural: string, n
 }
 
 /** Duplicates `resourceReferences`, because importing that would add all kind definitions to the initial bundle. */
-export const known = {
+export const wellKnownResources = {
   pods: v1<Pod>("", "Pod", "pods"),
   nodes: v1<Node>("", "Node", "nodes", false),
   namespaces: v1<Namespace>("", "Namespace", "namespaces", false),

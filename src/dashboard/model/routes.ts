@@ -1,6 +1,6 @@
 /** The dashboard's URLs. Everything that a page shows is determined by its URL, so links can be shared. */
 
-export const base = "/ui/";
+export const dashboardBasePath = "/ui/";
 
 export const pageNames = ["workloads", "network", "dns", "members", "kinds", "deploy", "create"] as const;
 export type PageName = "overview" | (typeof pageNames)[number];
@@ -30,14 +30,14 @@ export type PageRef =
   { readonly page: PageName } | FeaturePageRef | { readonly page: "list"; readonly resource: string } | ObjectPageRef;
 
 /** The selection that is preserved from page to page. */
-export interface Scope {
+export interface NavigationScope {
   /** An empty string selects all namespaces. */
   readonly namespace: string;
   /** RFC 3339, or empty for the present. */
   readonly at: string;
 }
 
-export interface Route extends Scope {
+export interface Route extends NavigationScope {
   /** Undefined if the URL matches no page. */
   readonly pageRef: PageRef | undefined;
   readonly filter: string;
@@ -47,7 +47,7 @@ export function parseRoute({ pathname, searchParams }: URL): Route {
   const namespace = searchParams.get("namespace") ?? "";
   const atMs = Date.parse(searchParams.get("at") ?? "");
   return {
-    pageRef: pageRefOf(pathname.slice(base.length).split("/").filter(Boolean), searchParams.get("tab")),
+    pageRef: pageRefOf(pathname.slice(dashboardBasePath.length).split("/").filter(Boolean), searchParams.get("tab")),
     namespace: isNamespace(namespace) ? namespace : "",
     at: Number.isNaN(atMs) ? "" : new Date(atMs).toISOString(),
     filter: searchParams.get("filter") ?? "",
@@ -85,7 +85,7 @@ function decode(segment: string): string | undefined {
 export function formatRoute({ pageRef, namespace, at, filter }: Route): string {
   const tab = pageRef && "tab" in pageRef && pageRef.tab !== "summary" ? pageRef.tab : undefined;
   const entries = Object.entries({ tab, namespace, at, filter }).filter(([, value]) => value) as [string, string][];
-  const path = base + segmentsOf(pageRef).map(encodeURIComponent).join("/");
+  const path = dashboardBasePath + segmentsOf(pageRef).map(encodeURIComponent).join("/");
   return entries.length === 0 ? path : `${path}?${new URLSearchParams(entries)}`;
 }
 

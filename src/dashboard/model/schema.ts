@@ -23,9 +23,9 @@ export interface Schema {
 export type Schemas = Readonly<Record<string, Schema>>;
 
 /** Field names and list indexes. */
-export type Path = readonly (string | number)[];
+export type SchemaFieldPath = readonly (string | number)[];
 
-export type SchemaViolation = { readonly path: Path } & (
+export type SchemaViolation = { readonly path: SchemaFieldPath } & (
   | { readonly type: "unknownField" }
   | { readonly type: "missingField"; readonly field: string }
   | { readonly type: "wrongType"; readonly expected: string }
@@ -44,7 +44,7 @@ export class KindSchema {
   }
 
   /** Returns undefined if the schema does not cover the path. */
-  at(path: Path): Schema | undefined {
+  at(path: SchemaFieldPath): Schema | undefined {
     return path.reduce((schema, step) => schema && this.#child(schema, step), this.#root);
   }
 
@@ -60,7 +60,7 @@ export class KindSchema {
     return name === undefined ? child : { ...this.#schemas[name], ...child };
   }
 
-  *#check(value: unknown, schema: Schema, path: Path): Iterable<SchemaViolation> {
+  *#check(value: unknown, schema: Schema, path: SchemaFieldPath): Iterable<SchemaViolation> {
     if (value === null || value === undefined) return;
     if (schema.type && !hasType(value, schema.type)) return yield { type: "wrongType", path, expected: schema.type };
     if (schema.enum && typeof value !== "object" && !schema.enum.includes(value)) {
@@ -91,9 +91,9 @@ function hasType(value: unknown, type: string): boolean {
   return type === "object" ? isJsonObject(value) : typeof value === type;
 }
 
-export interface Cursor {
+export interface YamlCursor {
   /** Path of the mapping that contains the cursor. All indexes are 0. */
-  readonly path: Path;
+  readonly path: SchemaFieldPath;
   /** Set if the cursor is in this field's value. */
   readonly field?: string;
   /** The partial word typed so far. */
@@ -103,7 +103,7 @@ export interface Cursor {
 /**
  * `before` is the text up to the cursor. Only indentation is used, because YAML rarely parses while it is being typed.
  */
-export function cursorAt(before: string): Cursor | undefined {
+export function yamlCursorAt(before: string): YamlCursor | undefined {
   const lines = before
     .split(/^---.*\n/m)
     .at(-1)!
@@ -133,7 +133,7 @@ export function cursorAt(before: string): Cursor | undefined {
 }
 
 /** Returns the `apiVersion` and `kind` of the document around `offset`. */
-export function typeAt(text: string, offset: number): { readonly apiVersion?: string; readonly kind?: string } {
+export function typeMetaAt(text: string, offset: number): { readonly apiVersion?: string; readonly kind?: string } {
   const document = text.slice(0, offset).split(/^---/m).at(-1)! + text.slice(offset).split(/^---/m)[0]!;
   const valueOf = (field: string) => new RegExp(`^${field}: +["']?([\\w./-]+)`, "m").exec(document)?.[1];
   return { apiVersion: valueOf("apiVersion"), kind: valueOf("kind") };

@@ -1,5 +1,5 @@
 /** Ranks results in the command palette. */
-import { matcherOf, sortedBy } from "./filter.ts";
+import { filterMatcherOf, sortedBy } from "./filter.ts";
 import type { TabName } from "./routes.ts";
 
 export interface Searchable {
@@ -10,7 +10,7 @@ export interface Searchable {
 
 /** Ranks exact title matches first, then prefix matches, then substring matches, then the rest. The sort is stable. */
 export function bestMatches<T extends Searchable>(all: readonly T[], query: string, count: number): readonly T[] {
-  const matches = matcherOf(query);
+  const matches = filterMatcherOf(query);
   const words = query.toLowerCase().split(/\s+/).filter(Boolean);
   const rank = ({ title }: T) => {
     const lower = title.toLowerCase();
@@ -33,7 +33,7 @@ const verbs = new Map<string, TabName>([
 ]);
 
 /** Parses an optional verb: `logs web` opens the Logs tab of a match for `web`. The verbs match the CLI. */
-export function parseCommand(text: string): { readonly query: string; readonly tab?: TabName } {
+export function parsePaletteQuery(text: string): { readonly query: string; readonly tab?: TabName } {
   const [, verb = "", query = ""] = /^\s*(\w+)\s+(.*)$/.exec(text) ?? [];
   const tab = verbs.get(verb.toLowerCase());
   return tab ? { tab, query } : { query: text };

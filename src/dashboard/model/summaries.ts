@@ -3,12 +3,12 @@ import { controllerOf, isConditionTrue, type KubeObject, labelPairs, parseTime, 
 import type { DaemonSet, Deployment, StatefulSet } from "#api/types/apps.v1.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { Event, Node, Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
-import { perObject } from "./filter.ts";
+import { memoizeByIdentity } from "./filter.ts";
 
 /** A status color. `busy` means in progress, and `idle` means not meant to be running. */
 export type Tone = "good" | "busy" | "bad" | "idle";
 
-export const podState = perObject((pod: Pod) => {
+export const podState = memoizeByIdentity((pod: Pod) => {
   const summary = podSummary(pod);
   const tone = podTone(summary.status, isConditionTrue(pod.status?.conditions, "Ready"));
   return { ...summary, tone, text: searchText(pod, summary.status, pod.spec?.nodeName, pod.status?.podIP) };
@@ -108,7 +108,7 @@ function ofServer(kind: string, workload: Workload): Progress {
   return { state: ready < want ? "degraded" : "ready", pods };
 }
 
-export function templateOf(workload: Workload): PodTemplateSpec | undefined {
+export function workloadPodTemplate(workload: Workload): PodTemplateSpec | undefined {
   return (workload as CronJob).spec?.jobTemplate?.spec?.template ?? (workload as Deployment).spec?.template;
 }
 
@@ -130,9 +130,9 @@ export function workloadOfPod(pod: Pod): { readonly kind: string; readonly name:
     : { kind: "Pod", name: pod.metadata.name! };
 }
 
-export const hasEnded = ({ status }: Pod): boolean => status?.phase === "Succeeded" || status?.phase === "Failed";
+export const isPodCompleted = ({ status }: Pod): boolean => status?.phase === "Succeeded" || status?.phase === "Failed";
 
-export const lastSeenMs = perObject(
+export const lastSeenMs = memoizeByIdentity(
   ({ series, lastTimestamp, eventTime, metadata }: Event): number =>
     parseTime(series?.lastObservedTime ?? lastTimestamp ?? eventTime ?? metadata.creationTimestamp) ?? 0,
 );

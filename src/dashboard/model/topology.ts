@@ -3,7 +3,7 @@ import { keyOf, labelPairs, selectorFromLabels, selectorMatches } from "#api/ind
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { sortedBy } from "./filter.ts";
-import { hasEnded, podState, type Tone, workloadOfPod } from "./summaries.ts";
+import { isPodCompleted, podState, type Tone, workloadOfPod } from "./summaries.ts";
 
 export interface PodGroup {
   readonly id: string;
@@ -18,7 +18,7 @@ export interface PodGroup {
 export function podGroups(pods: readonly Pod[]): readonly PodGroup[] {
   const groups = new Map<string, PodGroup & { pods: Pod[] }>();
   for (const pod of pods) {
-    if (hasEnded(pod)) continue;
+    if (isPodCompleted(pod)) continue;
     const { kind, name } = workloadOfPod(pod);
     const namespace = pod.metadata.namespace ?? "";
     const id = `${namespace}/${name}/${kind}`;
@@ -28,7 +28,7 @@ export function podGroups(pods: readonly Pod[]): readonly PodGroup[] {
   return sortedBy([...groups.values()], ({ id }) => id);
 }
 
-export interface Box {
+export interface TopologyNode {
   readonly id: string;
   /** Column 0 has hosts, column 1 Services, and column 2 workloads. */
   readonly column: 0 | 1 | 2;
@@ -47,7 +47,7 @@ export interface NetworkObjects {
   readonly groups: readonly PodGroup[];
 }
 
-export function boxesOf({ ingresses, services, groups }: NetworkObjects): readonly Box[] {
+export function topologyNodesOf({ ingresses, services, groups }: NetworkObjects): readonly TopologyNode[] {
   const byLabel = Map.groupBy(
     groups.flatMap((group) => labelsOf(group).map((pair) => ({ key: `${group.namespace} ${pair}`, group }))),
     ({ key }) => key,
@@ -72,7 +72,7 @@ export interface IngressRoute {
   readonly port: string;
 }
 
-export function routesOf({ spec }: Ingress): readonly IngressRoute[] {
+export function ingressRoutesOf({ spec }: Ingress): readonly IngressRoute[] {
   const rules = (spec?.rules ?? []).flatMap(({ host = "*", http }) =>
     (http?.paths ?? []).map(({ path = "/", backend }) => ({ host, path, backend })),
   );
@@ -82,9 +82,9 @@ export function routesOf({ spec }: Ingress): readonly IngressRoute[] {
   );
 }
 
-function hostBoxes(ingress: Ingress): readonly Box[] {
+function hostBoxes(ingress: Ingress): readonly TopologyNode[] {
   const { namespace = "", name = "" } = ingress.metadata;
-  return [...Map.groupBy(routesOf(ingress), ({ host }) => host)].map(([host, routes]) => ({
+  return [...Map.groupBy(ingressRoutesOf(ingress), ({ host }) => host)].map(([host, routes]) => ({
     id: `${namespace}/${name}/Ingress/${host}`,
     column: 0,
     object: { kind: "Ingress", namespace, name },
@@ -95,7 +95,7 @@ function hostBoxes(ingress: Ingress): readonly Box[] {
   }));
 }
 
-function serviceBox(service: Service, candidates: readonly PodGroup[]): Box {
+function serviceBox(service: Service, candidates: readonly PodGroup[]): TopologyNode {
   const { namespace = "", name = "" } = service.metadata;
   const selector = selectorFromLabels(service.spec?.selector);
   const isSelected = (pod: Pod) => selectorMatches(selector, pod.metadata.labels);
@@ -112,20 +112,20 @@ function serviceBox(service: Service, candidates: readonly PodGroup[]): Box {
   };
 }
 
-function missingBox(id: string): Box {
+function missingBox(id: string): TopologyNode {
   const [namespace = "", name = ""] = id.split("/");
   const object = { kind: "Service", namespace, name };
   return { id, column: 1, object, title: name, note: undefined, tone: "bad", targets: [] };
 }
 
-function groupBox({ id, kind, namespace, name, pods }: PodGroup): Box {
+function groupBox({ id, kind, namespace, name, pods }: PodGroup): TopologyNode {
   const ready = pods.filter((pod) => podState(pod).tone === "good").length;
   const tone = ready === pods.length ? "good" : ready === 0 ? "bad" : "busy";
   const note = `${kind} ${ready}/${pods.length}`;
   return { id, column: 2, object: { kind, namespace, name }, title: name, note, tone, targets: [] };
 }
 
-export interface PlacedBox extends Box {
+export interface PlacedTopologyNode extends TopologyNode {
   readonly row: number;
 }
 
@@ -133,14 +133,17 @@ export interface PlacedBox extends Box {
  * Lays out connected boxes side by side, starting with those that have a host. A connected component is kept only if
  * `isWanted` accepts one of its boxes.
  */
-export function arrange(boxes: readonly Box[], isWanted: (box: Box) => boolean): readonly PlacedBox[] {
+export function layOutTopology(
+  boxes: readonly TopologyNode[],
+  isWanted: (box: TopologyNode) => boolean,
+): readonly PlacedTopologyNode[] {
   const byId = new Map(boxes.map((box) => [box.id, box]));
   const sources = Map.groupBy(
     boxes.flatMap((box) => box.targets.map((target) => ({ target, box }))),
     ({ target }) => target,
   );
-  const placed = [] as PlacedBox[];
-  const seen = new Set<Box>();
+  const placed = [] as PlacedTopologyNode[];
+  const seen = new Set<TopologyNode>();
   let firstRow = 0;
   for (const start of boxes) {
     if (seen.has(start)) continue;

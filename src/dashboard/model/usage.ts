@@ -2,18 +2,18 @@
 import { aggregateRequests, keyOf, parseTime } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { NodeMetrics, PodMetrics } from "#api/types/metrics.v1beta1.ts";
-import { perObject } from "./filter.ts";
-import { amountOf } from "./format.ts";
+import { memoizeByIdentity } from "./filter.ts";
+import { quantityToNumber } from "./format.ts";
 
-export interface Amounts {
+export interface CpuAndMemory {
   readonly cores: number;
   readonly bytes: number;
 }
 
 /** The format of the kubelet's `/stats/history`. */
-export type Point = readonly [timeMs: number, cores: number, bytes: number];
+export type UsageDataPoint = readonly [timeMs: number, cores: number, bytes: number];
 
-export function sumOf(all: Iterable<Amounts | undefined>): Amounts {
+export function sumCpuAndMemory(all: Iterable<CpuAndMemory | undefined>): CpuAndMemory {
   let cores = 0;
   let bytes = 0;
   for (const each of all) {
@@ -23,30 +23,30 @@ export function sumOf(all: Iterable<Amounts | undefined>): Amounts {
   return { cores, bytes };
 }
 
-export function amountsOf(list: Readonly<Record<string, string | number>> | undefined): Amounts {
-  return { cores: amountOf(list?.["cpu"]), bytes: amountOf(list?.["memory"]) };
+export function cpuAndMemoryOf(list: Readonly<Record<string, string | number>> | undefined): CpuAndMemory {
+  return { cores: quantityToNumber(list?.["cpu"]), bytes: quantityToNumber(list?.["memory"]) };
 }
 
-export const allocatableOf = (node: Node): Amounts => amountsOf(node.status?.allocatable);
+export const allocatableOf = (node: Node): CpuAndMemory => cpuAndMemoryOf(node.status?.allocatable);
 
-export const requestsOf = perObject((pod: Pod): Amounts => {
+export const requestsOf = memoizeByIdentity((pod: Pod): CpuAndMemory => {
   const requests = aggregateRequests(pod.spec!);
   const amount = (name: string) => Number(requests.get(name)?.nanos ?? 0) / 1e9;
   return { cores: amount("cpu"), bytes: amount("memory") };
 });
 
-export interface Measurement extends Amounts {
+export interface TimedUsage extends CpuAndMemory {
   readonly timeMs: number;
 }
 
 /** Keyed by `namespace/name`, or by node name. */
-export function measurementsOf(items: readonly (NodeMetrics | PodMetrics)[]): ReadonlyMap<string, Measurement> {
+export function usageFromMetrics(items: readonly (NodeMetrics | PodMetrics)[]): ReadonlyMap<string, TimedUsage> {
   return new Map(
     items.map((each) => {
       const parts = "containers" in each ? each.containers : [each];
       return [
         keyOf(each),
-        { ...sumOf(parts.map(({ usage }) => amountsOf(usage))), timeMs: parseTime(each.timestamp) ?? 0 },
+        { ...sumCpuAndMemory(parts.map(({ usage }) => cpuAndMemoryOf(usage))), timeMs: parseTime(each.timestamp) ?? 0 },
       ];
     }),
   );
@@ -58,13 +58,13 @@ const minuteMs = 60_000;
  * Sums series that have one point per minute, each at a different second. To avoid dips, a point is carried forward for
  * up to 90 seconds, and a series' first point is carried back by up to a minute.
  */
-export function sumOfSeries(all: readonly (readonly Point[])[]): readonly Point[] {
+export function sumOfSeries(all: readonly (readonly UsageDataPoint[])[]): readonly UsageDataPoint[] {
   const series = all.filter((points) => points.length > 0);
   if (series.length <= 1) return series[0] ?? [];
   const firstMs = Math.min(...series.map((each) => each[0]![0]));
   const lastMs = Math.max(...series.map((each) => each.at(-1)![0]));
   const next = series.map(() => 0);
-  const sums: Point[] = [];
+  const sums: UsageDataPoint[] = [];
   for (
     let timeMs = lastMs - Math.floor((lastMs - firstMs) / minuteMs) * minuteMs;
     timeMs <= lastMs;
@@ -77,14 +77,17 @@ export function sumOfSeries(all: readonly (readonly Point[])[]): readonly Point[
         ? [{ cores: point[1], bytes: point[2] }]
         : [];
     });
-    const { cores, bytes } = sumOf(current);
+    const { cores, bytes } = sumCpuAndMemory(current);
     if (current.length > 0) sums.push([timeMs, cores, bytes]);
   }
   return sums;
 }
 
 /** Returns the history followed by the points that the page collected itself. */
-export function continued(history: readonly Point[], own: readonly Point[]): readonly Point[] {
+export function extendUsageHistory(
+  history: readonly UsageDataPoint[],
+  own: readonly UsageDataPoint[],
+): readonly UsageDataPoint[] {
   const firstOwnMs = own[0]?.[0] ?? Infinity;
   return [...history.filter(([timeMs]) => timeMs < firstOwnMs), ...own];
 }

@@ -1,24 +1,24 @@
 /** The history of one object (docs/guides/object-history.md). */
 import type { KubeObject } from "#api/index.ts";
 import { equalJson, getKey, isJsonObject } from "#lib/base/index.ts";
-import { withoutBookkeeping } from "./changes.ts";
+import { withoutServerMetadata } from "./changes.ts";
 
 /** An item of `?history=true`. A deletion has no object. */
-export interface Version {
+export interface HistoryItem {
   readonly revision: string;
   readonly time: string;
   readonly object?: KubeObject;
 }
 
-export interface Change extends Version {
+export interface VersionChange extends HistoryItem {
   readonly before: KubeObject | undefined;
   /** The changed fields, up to two levels deep, such as `spec.replicas`. */
   readonly fields: readonly string[];
 }
 
 /** Returns changes newest first, like `versions`. Omits versions in which none of the compared fields changed. */
-export function changesOf(versions: readonly Version[], hasStatus: boolean): readonly Change[] {
-  const compared = (object: KubeObject) => withoutBookkeeping(object, hasStatus ? "with status" : "without status");
+export function versionChangesOf(versions: readonly HistoryItem[], hasStatus: boolean): readonly VersionChange[] {
+  const compared = (object: KubeObject) => withoutServerMetadata(object, hasStatus ? "with status" : "without status");
   return versions.flatMap((version, at) => {
     const before = versions[at + 1]?.object;
     const after = version.object;
@@ -39,12 +39,12 @@ function differences(a: unknown, b: unknown, depth: number, path = ""): readonly
  * Returns the request body that restores an earlier version: an update of `present`, or a create if the object was
  * deleted.
  */
-export function restorable(wanted: KubeObject, present: KubeObject | undefined): KubeObject {
+export function restoreRequestBody(wanted: KubeObject, present: KubeObject | undefined): KubeObject {
   const { name, namespace, labels, annotations } = wanted.metadata;
   // Use the current owners and finalizers, not those of the earlier version. If an earlier owner has been deleted, the
   // recreated object would be garbage collected immediately.
   return {
-    ...withoutBookkeeping(wanted, "without status"),
+    ...withoutServerMetadata(wanted, "without status"),
     metadata: { ...present?.metadata, name, namespace, labels, annotations },
   };
 }

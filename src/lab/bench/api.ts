@@ -1,10 +1,10 @@
 /** Benchmarks in-process API requests against a durable store, which measures their cost without the network. */
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { type ControlPlaneOptions, startControlPlane } from "./control-plane.ts";
-import { quantile, significant } from "./figures.ts";
+import { quantile, roundToSignificant } from "./figures.ts";
 import { inParallel } from "./in-parallel.ts";
 
-export interface ApiOptions extends ControlPlaneOptions {
+export interface ApiBenchOptions extends ControlPlaneOptions {
   /** Number of pods created beforehand. */
   readonly objects: number;
   /** Number of concurrent requests. List requests always run sequentially. */
@@ -14,12 +14,12 @@ export interface ApiOptions extends ControlPlaneOptions {
 }
 
 /** Results by name. Names include the unit, as in `patchP99Ms`. */
-export type ApiFigures = Readonly<Record<string, number>>;
+export type ApiBenchResults = Readonly<Record<string, number>>;
 
 const { configMaps, pods, serviceAccounts } = resourceReferences;
 const namespace = "default";
 
-export async function runApi(options: ApiOptions): Promise<ApiFigures> {
+export async function runApiBench(options: ApiBenchOptions): Promise<ApiBenchResults> {
   const { objects, concurrency, onProgress } = options;
   const plane = await startControlPlane(options);
   try {
@@ -63,11 +63,11 @@ function operations(client: Client, objects: number): Readonly<Record<string, Op
 }
 
 async function measure(
-  { world: { clock }, secondsEach }: ApiOptions,
+  { world: { clock }, secondsEach }: ApiBenchOptions,
   name: string,
   parallel: number,
   once: Operation["once"],
-): Promise<ApiFigures> {
+): Promise<ApiBenchResults> {
   const latenciesMs: number[] = [];
   const startMs = clock.monotonicMs();
   let serial = 0;
@@ -81,9 +81,9 @@ async function measure(
   await Promise.all(Array.from({ length: parallel }, work));
   const seconds = (clock.monotonicMs() - startMs) / 1_000;
   return {
-    [`${name}PerSecond`]: significant(latenciesMs.length / seconds),
-    [`${name}P50Ms`]: significant(quantile(latenciesMs, 0.5)),
-    [`${name}P99Ms`]: significant(quantile(latenciesMs, 0.99)),
+    [`${name}PerSecond`]: roundToSignificant(latenciesMs.length / seconds),
+    [`${name}P50Ms`]: roundToSignificant(quantile(latenciesMs, 0.5)),
+    [`${name}P99Ms`]: roundToSignificant(quantile(latenciesMs, 0.99)),
   };
 }
 

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { type Client, createClient } from "#api/client/index.ts";
 import { createLocalClient } from "#api/client/io.ts";
 import { resources } from "#api/index.ts";
-import { administrator, controllerUser, systemUser } from "#api/kubun/index.ts";
-import { type ApiServer, createApiServer, type Limits, type UserInfo } from "#apiserver/index.ts";
+import { systemAdminUser, controllerUser, systemUser } from "#api/kubun/index.ts";
+import { type ApiServer, createApiServer, type ApiServerLimits, type UserInfo } from "#apiserver/index.ts";
 import type { ControlPlaneComposition } from "#app/index.ts";
 import type { Controllers } from "#control/controllers/index.ts";
 import { type Scheduler, startScheduler } from "#control/scheduler/index.ts";
@@ -34,7 +34,7 @@ export interface ControlPlaneOptions {
   readonly members: 1 | 3;
   /** Whether to batch concurrent writes into one request. */
   readonly batches: boolean;
-  readonly limits?: Partial<Limits>;
+  readonly limits?: Partial<ApiServerLimits>;
 }
 
 export interface ControlPlane {
@@ -53,7 +53,7 @@ export interface ControlPlane {
   close(): Promise<void>;
 }
 
-const kubelets: UserInfo = { ...administrator, username: "system:kubelets" };
+const kubelets: UserInfo = { ...systemAdminUser, username: "system:kubelets" };
 
 /** Large enough for 65,536 nodes with 254 pods each. */
 const clusterCidr = "10.0.0.0/8";
@@ -82,7 +82,7 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<C
     return part;
   }
 
-  const client = clientAs(administrator);
+  const client = clientAs(systemAdminUser);
   return {
     client,
     clientAs,

@@ -11,7 +11,7 @@ export function quantile(values: readonly number[], q: number): number {
  * Counts the timestamps in each interval after `fromMs`. The last, partial interval is dropped unless it is the only
  * one.
  */
-export function perInterval(momentsMs: readonly number[], fromMs: number, intervalMs = 1_000): readonly number[] {
+export function countPerInterval(momentsMs: readonly number[], fromMs: number, intervalMs = 1_000): readonly number[] {
   const counts: number[] = [];
   for (const moment of momentsMs) {
     const at = Math.max(0, Math.floor((moment - fromMs) / intervalMs));
@@ -24,4 +24,4 @@ export function perInterval(momentsMs: readonly number[], fromMs: number, interv
 export const round = (value: number, digits = 1): number => Number(value.toFixed(digits));
 
 /** Rounds to three significant digits. */
-export const significant = (value: number): number => Number(value.toPrecision(3));
+export const roundToSignificant = (value: number): number => Number(value.toPrecision(3));

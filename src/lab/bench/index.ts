@@ -1,9 +1,9 @@
-export { type ApiFigures, runApi } from "./api.ts";
+export { type ApiBenchResults, runApiBench } from "./api.ts";
 export { barChart, lineCharts } from "./chart.ts";
-export { type MillionFigures, runMillion } from "./million.ts";
-export { type ReconcileFigures, runReconcile } from "./reconcile.ts";
+export { type MillionPodsResults, runMillionPodsBench } from "./million.ts";
+export { type ReconcileBenchResults, runReconcileBench } from "./reconcile.ts";
 export * from "./report.ts";
-export { runScheduler, type SchedulerFigures } from "./scheduler/run.ts";
-export { runStore } from "./store.ts";
-export type { Size, Workload } from "./scheduler/workload.ts";
-export { workloads } from "./scheduler/workloads.ts";
+export { runSchedulerBench, type SchedulerBenchResults } from "./scheduler/run.ts";
+export { runStoreBench } from "./store.ts";
+export type { WorkloadSize, SchedulerWorkload } from "./scheduler/workload.ts";
+export { schedulerWorkloads } from "./scheduler/workloads.ts";

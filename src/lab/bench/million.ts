@@ -7,33 +7,33 @@ import type { KubeObject } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PodSpec } from "#api/types/core.v1.ts";
 import { sleep, type World } from "#lib/base/index.ts";
-import { livesWithFailures, type PodFailures } from "#lab/hollow/index.ts";
+import { podLifecyclesWithFailures, type PodFailures } from "#lab/hollow/index.ts";
 import { createApplication, namespace } from "./application.ts";
-import { runsBetween, type Rates } from "./calls.ts";
+import { reconcileRatesBetween, type CallRates } from "./calls.ts";
 import { type ControlPlaneOptions, startControlPlane } from "./control-plane.ts";
-import { rssMegabytes, watchUsage } from "./usage.ts";
+import { rssMegabytes, trackProcessUsage } from "./usage.ts";
 import { quantile, round } from "./figures.ts";
 import { inParallel } from "./in-parallel.ts";
 import { NodeUsage } from "./invariants.ts";
 
-export interface MillionOptions extends ControlPlaneOptions {
+export interface MillionPodsOptions extends ControlPlaneOptions {
   readonly nodes: number;
   readonly deployments: number;
   readonly pods: number;
   /** Whether each Deployment gets a Service and a PodDisruptionBudget. */
   readonly services: boolean;
   readonly podFailures: Omit<PodFailures, "unready">;
-  readonly onProgress: (sample: MillionSample) => void;
+  readonly onProgress: (sample: MillionPodsSample) => void;
 }
 
-export interface MillionSample {
+export interface MillionPodsSample {
   readonly seconds: number;
   readonly running: number;
   readonly podsPerSecond: number;
   readonly rssMegabytes: number;
 }
 
-export interface MillionFigures {
+export interface MillionPodsResults {
   readonly nodes: number;
   readonly deployments: number;
   readonly pods: number;
@@ -51,9 +51,9 @@ export interface MillionFigures {
   readonly furtherPodBoundP50Ms: number;
   readonly furtherPodBoundP99Ms: number;
   readonly requestsPerPod: number;
-  readonly callsPerPod: Rates;
+  readonly callsPerPod: CallRates;
   /** Reconciles by controller. */
-  readonly runsPerPod: Rates;
+  readonly runsPerPod: CallRates;
   /** Number of Event objects at the end. */
   readonly events: number;
   /**
@@ -64,7 +64,7 @@ export interface MillionFigures {
   readonly revisionsRetained: number;
   /** Pods recreated because their node's heartbeats were late. */
   readonly replacedPods: number;
-  readonly samples: readonly MillionSample[];
+  readonly samples: readonly MillionPodsSample[];
   readonly violations: readonly string[];
 }
 
@@ -78,19 +78,19 @@ const furtherNamespace = "further";
 const furtherPods = 200;
 const furtherPauseMs = 20;
 
-export async function runMillion(options: MillionOptions): Promise<MillionFigures> {
+export async function runMillionPodsBench(options: MillionPodsOptions): Promise<MillionPodsResults> {
   const { world, nodes, deployments, pods, members, batches, services } = options;
   const plane = await startControlPlane(options);
   try {
     const controllers = await plane.startControllers();
     await plane.startScheduler();
-    const lifeOf = livesWithFailures({ ...options.podFailures, unready: 0 });
+    const lifeOf = podLifecyclesWithFailures({ ...options.podFailures, unready: 0 });
     const hollow = await plane.startHollowNodes({ nodes: nodesFor(options), heartbeatMs, lifeOf });
     await serviceAccountCreated(world, plane.client);
 
     plane.calls.take(1);
     const before = { ms: world.clock.monotonicMs(), requests: plane.requests(), runs: controllers.stats() };
-    const usage = watchUsage(world.clock);
+    const usage = trackProcessUsage(world.clock);
     const ready = countReady(world, plane.client);
     const sampler = sample(options, { running: () => hollow.stats.started, ready: ready.count });
     await inParallel(deployments, createdAtOnce, (index) => {
@@ -122,7 +122,7 @@ export async function runMillion(options: MillionOptions): Promise<MillionFigure
       peakRssMegabytes: round(peakRssMegabytes, 0),
       requestsPerPod: round(requests / pods, 3),
       callsPerPod: plane.calls.take(pods),
-      runsPerPod: runsBetween(before.runs, controllers.stats(), pods),
+      runsPerPod: reconcileRatesBetween(before.runs, controllers.stats(), pods),
       events: await countOf(plane.client, resourceReferences.events),
       revisions: store.revision,
       revisionsRetained: store.revision - store.compactRevision,
@@ -170,7 +170,7 @@ async function bindOneByOne(world: World, client: Client, count: number): Promis
 }
 
 /** The nodes can run a quarter more pods than needed, so that free nodes are easy to find for the last pods. */
-function nodesFor({ nodes, pods }: MillionOptions) {
+function nodesFor({ nodes, pods }: MillionPodsOptions) {
   const podsMax = Math.max(110, Math.ceil((pods / nodes) * 1.25));
   const resources = { cpu: "32", memory: "256Gi", pods: String(podsMax) };
   return Array.from({ length: nodes }, (_, index) => ({ name: `node-${index}`, resources }));
@@ -215,8 +215,8 @@ interface Counts {
 }
 
 /** Takes one sample a second until all pods are ready. */
-async function sample({ world, pods, onProgress }: MillionOptions, counts: Counts): Promise<MillionSample[]> {
-  const samples: MillionSample[] = [];
+async function sample({ world, pods, onProgress }: MillionPodsOptions, counts: Counts): Promise<MillionPodsSample[]> {
+  const samples: MillionPodsSample[] = [];
   const startMs = world.clock.monotonicMs();
   let last = { ms: startMs, running: 0 };
   while (counts.ready() < pods) {
@@ -238,7 +238,7 @@ async function countOf(client: Client, resource: ResourceReference<KubeObject>):
   return items.length + (metadata.remainingItemCount ?? 0);
 }
 
-function tenths(samples: readonly MillionSample[], pods: number): readonly number[] {
+function tenths(samples: readonly MillionPodsSample[], pods: number): readonly number[] {
   const reached = (share: number) => samples.find(({ running }) => running >= pods * share)?.seconds ?? 0;
   return Array.from({ length: 10 }, (_, tenth) => {
     const seconds = reached((tenth + 1) / 10) - (tenth === 0 ? 0 : reached(tenth / 10));

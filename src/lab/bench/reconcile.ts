@@ -10,15 +10,15 @@ import { controllerOf, keyOf, type KubeObject } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod, PodSpec } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
-import { type HollowNodes, livesWithFailures, type PodFailures } from "#lab/hollow/index.ts";
+import { type HollowNodes, podLifecyclesWithFailures, type PodFailures } from "#lab/hollow/index.ts";
 import { createApplication, namespace } from "./application.ts";
-import { runsBetween, type Rates } from "./calls.ts";
+import { reconcileRatesBetween, type CallRates } from "./calls.ts";
 import { type ControlPlaneOptions, startControlPlane } from "./control-plane.ts";
-import { watchUsage } from "./usage.ts";
+import { trackProcessUsage } from "./usage.ts";
 import { quantile, round } from "./figures.ts";
 import { inParallel } from "./in-parallel.ts";
 
-export interface ReconcileOptions extends ControlPlaneOptions {
+export interface ReconcileBenchOptions extends ControlPlaneOptions {
   readonly nodes: number;
   /** Number of Deployments changed concurrently in each step. The largest is also used for the rollout step. */
   readonly deployments: readonly number[];
@@ -32,7 +32,7 @@ export interface ReconcileOptions extends ControlPlaneOptions {
 }
 
 /** Results by name. Names include the unit, as in `change100SettledP99Ms`. */
-export type ReconcileFigures = Readonly<Record<string, number | Rates>>;
+export type ReconcileBenchResults = Readonly<Record<string, number | CallRates>>;
 
 const {
   deployments: deploymentResource,
@@ -42,21 +42,21 @@ const {
 } = resourceReferences;
 const writesAtOnce = 200;
 
-export async function runReconcile(options: ReconcileOptions): Promise<ReconcileFigures> {
+export async function runReconcileBench(options: ReconcileBenchOptions): Promise<ReconcileBenchResults> {
   const { world, nodes, deployments, replicas, idleSeconds, onProgress } = options;
   const plane = await startControlPlane(options);
   const informers = createInformerSet({ client: plane.client, world });
-  const figures: Record<string, number | Rates> = { nodes, replicas, members: options.members };
+  const figures: Record<string, number | CallRates> = { nodes, replicas, members: options.members };
 
   /** Runs a step and records its CPU time, API calls and reconciles, divided by `count`. */
   async function step<T>(name: string, count: number, thing: string, work: () => Promise<T>): Promise<T> {
-    const usage = watchUsage(world.clock);
+    const usage = trackProcessUsage(world.clock);
     const before = controllers.stats();
     plane.calls.take(1);
     const result = await work();
     figures[`${name}CpuMicrosecondsPer${thing}`] = round(usage.stop().cpuMicroseconds / count, 0);
     figures[`${name}CallsPer${thing}`] = plane.calls.take(count);
-    figures[`${name}RunsPer${thing}`] = runsBetween(before, controllers.stats(), count);
+    figures[`${name}RunsPer${thing}`] = reconcileRatesBetween(before, controllers.stats(), count);
     return result;
   }
 
@@ -66,7 +66,7 @@ export async function runReconcile(options: ReconcileOptions): Promise<Reconcile
     const podsPerNode = String(Math.ceil(((replicas + 4 * Math.max(...deployments)) / nodes) * 2));
     const resources = { cpu: "64", memory: "256Gi", pods: podsPerNode };
     const names = Array.from({ length: nodes }, (_, index) => `node-${index}`);
-    const lifeOf = livesWithFailures({ ...options.podFailures, unready: 0 });
+    const lifeOf = podLifecyclesWithFailures({ ...options.podFailures, unready: 0 });
     const hollow = await plane.startHollowNodes({ nodes: names.map((name) => ({ name, resources })), lifeOf });
     const cluster = new ObservedCluster(options, plane.client, informers);
     await informers.synced();
@@ -118,7 +118,11 @@ class ObservedCluster {
   readonly #pods: Informer<Pod>;
   readonly #nodes: Informer<Node>;
 
-  constructor({ world, services }: ReconcileOptions, client: Client, informers: ReturnType<typeof createInformerSet>) {
+  constructor(
+    { world, services }: ReconcileBenchOptions,
+    client: Client,
+    informers: ReturnType<typeof createInformerSet>,
+  ) {
     this.#world = world;
     this.#isServed = services;
     this.#client = client;

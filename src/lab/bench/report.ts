@@ -1,7 +1,7 @@
 /** Formats the results of `agent bench` as text for users who want to size a machine. Pure. */
 import { lookupTable } from "#lib/base/index.ts";
-import type { MillionFigures } from "./million.ts";
-import type { SchedulerFigures } from "./scheduler/run.ts";
+import type { MillionPodsResults } from "./million.ts";
+import type { SchedulerBenchResults } from "./scheduler/run.ts";
 
 export interface ReportRow {
   readonly what: string;
@@ -10,7 +10,7 @@ export interface ReportRow {
   readonly unit: string;
 }
 
-export interface Report {
+export interface BenchReport {
   readonly rows: readonly ReportRow[];
   /** Sentences that explain the terms in the rows. */
   readonly legend: readonly string[];
@@ -40,7 +40,7 @@ function rowsOf(figures: Figures, phrases: readonly Phrase[]): readonly ReportRo
   });
 }
 
-export function reportStore(figures: Figures): Report {
+export function storeBenchReport(figures: Figures): BenchReport {
   const writers = (number: string) => (number === "1" ? "one client" : `${count(number)} clients`);
   return {
     rows: rowsOf(figures, [
@@ -54,7 +54,7 @@ export function reportStore(figures: Figures): Report {
   };
 }
 
-export function reportApi(figures: Figures): Report {
+export function apiBenchReport(figures: Figures): BenchReport {
   const requests: Readonly<Record<string, string>> = {
     get: "reading a pod",
     create: "creating a ConfigMap",
@@ -75,7 +75,7 @@ export function reportApi(figures: Figures): Report {
   };
 }
 
-export function reportReconcile(figures: Figures): Report {
+export function reconcileBenchReport(figures: Figures): BenchReport {
   const deployments = (number: string) => (number === "1" ? "one Deployment" : `${count(number)} Deployments at once`);
   const replicas = count(figures["replicas"]);
   const idlePercent = Number(figures["idleCpuMicrosecondsPerMinute"]) / 600_000;
@@ -97,7 +97,7 @@ export function reportReconcile(figures: Figures): Report {
   };
 }
 
-export function reportScheduler(all: readonly SchedulerFigures[]): Report {
+export function schedulerBenchReport(all: readonly SchedulerBenchResults[]): BenchReport {
   const rows = all.flatMap((each) => [
     ...rowsOf({ ...each }, [
       [
@@ -123,7 +123,7 @@ export function reportScheduler(all: readonly SchedulerFigures[]): Report {
   };
 }
 
-export function reportMillion(figures: MillionFigures): Report {
+export function millionPodsReport(figures: MillionPodsResults): BenchReport {
   const { pods, nodes, seconds, peakRssMegabytes, podsPerSecondByTenth } = figures;
   const rows = rowsOf({ ...figures }, [
     [/^seconds$/, () => `starting ${count(pods)} pods`, "s"],

@@ -6,7 +6,7 @@ import { closeSync, fdatasync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { World } from "#lib/base/index.ts";
 import { createFileDisk, type Member, openMember } from "#store/member/index.ts";
-import { quantile, significant } from "./figures.ts";
+import { quantile, roundToSignificant } from "./figures.ts";
 
 /** Results by name. Names include the unit, as in `put64WritersPerSecond`. */
 type Figures = Readonly<Record<string, number>>;
@@ -16,11 +16,11 @@ const keyCount = 100_000;
 const secondsPerRun = 3;
 const writers = [1, 64, 1000] as const;
 
-export async function runStore(world: World, root: string): Promise<Figures> {
+export async function runStoreBench(world: World, root: string): Promise<Figures> {
   const figures: Record<string, number> = { fdatasyncP50Ms: await measureDisk(root) };
   const emptyStart = performance.now();
   const empty = await open(world, join(root, "empty"));
-  figures["openEmptyMs"] = significant(performance.now() - emptyStart);
+  figures["openEmptyMs"] = roundToSignificant(performance.now() - emptyStart);
   await empty.close();
   for (const count of writers) Object.assign(figures, await measureWrites(world, root, count));
   Object.assign(figures, await measureReopen(world, join(root, "reopen")));
@@ -51,7 +51,7 @@ async function measureDisk(root: string): Promise<number> {
     latencies.push(performance.now() - start);
   }
   closeSync(fd);
-  return significant(quantile(latencies, 0.5));
+  return roundToSignificant(quantile(latencies, 0.5));
 }
 
 async function measureWrites(world: World, root: string, count: number): Promise<Figures> {
@@ -74,9 +74,9 @@ async function measureWrites(world: World, root: string, count: number): Promise
   await member.close();
   return {
     [`put${count}WritersPerSecond`]: Math.round((latencies.length / elapsedMs) * 1_000),
-    [`put${count}WritersP50Ms`]: significant(quantile(latencies, 0.5)),
-    [`put${count}WritersP99Ms`]: significant(quantile(latencies, 0.99)),
-    [`put${count}WritersCpuMicroseconds`]: significant((user + system) / latencies.length),
+    [`put${count}WritersP50Ms`]: roundToSignificant(quantile(latencies, 0.5)),
+    [`put${count}WritersP99Ms`]: roundToSignificant(quantile(latencies, 0.99)),
+    [`put${count}WritersCpuMicroseconds`]: roundToSignificant((user + system) / latencies.length),
   };
 }
 
@@ -88,7 +88,7 @@ async function measureReopen(world: World, directory: string): Promise<Figures> 
   await member.close();
   const start = performance.now();
   member = await open(world, directory);
-  const reopenMs = significant(performance.now() - start);
+  const reopenMs = roundToSignificant(performance.now() - start);
   const keys = member.status().keyCount;
   await member.close();
   return { reopenKeys: keys, reopenMs };

@@ -1,7 +1,7 @@
 /** Measures this process's CPU time and memory. */
 import type { Clock } from "#lib/base/index.ts";
 
-export interface Usage {
+export interface ProcessResourceUsage {
   /** User and system time of all threads. */
   readonly cpuMicroseconds: number;
   readonly peakRssMegabytes: number;
@@ -14,7 +14,7 @@ export function rssMegabytes(): number {
   return process.memoryUsage.rss() / 2 ** 20;
 }
 
-export function watchUsage(clock: Clock): { stop(): Usage } {
+export function trackProcessUsage(clock: Clock): { stop(): ProcessResourceUsage } {
   const before = process.cpuUsage();
   let peakRssMegabytes = 0;
   let cancel = () => {};

@@ -19,7 +19,7 @@ import { killProcessesOf, stopProcessesOf } from "./machine-processes.ts";
 import type { Machine, SegmentMachine } from "./segment.ts";
 import { programMsMax, runProgramSync, searchPath } from "./programs.ts";
 import { LoopDisk } from "./loop-disk.ts";
-import { boot } from "./boot.ts";
+import { createBootNamespace } from "./boot.ts";
 
 export interface AgentOptions<Host extends Machine> {
   readonly world: Pick<World, "clock" | "random" | "log">;
@@ -138,7 +138,7 @@ export class Agent<Host extends Machine = SegmentMachine> {
   }
 
   async #onMachine(command: readonly string[]): Promise<string[]> {
-    const enterBoot = this.disk === undefined ? [] : await (this.#boot ??= boot(this.machine));
+    const enterBoot = this.disk === undefined ? [] : await (this.#boot ??= createBootNamespace(this.machine));
     return [...this.machine.inside([...enterBoot, ...command])];
   }
 
@@ -307,7 +307,7 @@ export class Agent<Host extends Machine = SegmentMachine> {
 }
 
 /** Starts a new cluster on the first agent, and joins the others to it. */
-export async function startAll([first, ...others]: readonly Agent[]): Promise<void> {
+export async function startAgentCluster([first, ...others]: readonly Agent[]): Promise<void> {
   await first!.start();
   const token = await first!.createToken();
   for (const agent of others) await agent.start({ peer: first!.machine.address, token });

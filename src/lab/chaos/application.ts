@@ -6,19 +6,19 @@ import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "#lib/base/index.ts";
 import { type Agent, selfImage } from "./agent.ts";
-import { type ApiRequest, requestsOf } from "./api-request.ts";
+import { type ApiRequest, adminRequesterOf } from "./api-request.ts";
 import {
-  echo,
-  type Outcome,
-  outcomeOf,
-  type PodOutcomes,
+  requestEcho,
+  type ChaosRequestResult,
+  catchRequestError,
+  type PodRequestResults,
   podPort,
   requestMsMax,
   serviceAddresses,
   volumePath,
 } from "./requests.ts";
 
-export type RequestKind = keyof PodOutcomes | "Ingress" | "node port";
+export type RequestKind = keyof PodRequestResults | "Ingress" | "node port";
 
 export interface RequestCounts {
   sent: number;
@@ -31,7 +31,7 @@ export interface ReadyPod {
   readonly address: string;
 }
 
-export interface Pods {
+export interface PodReadinessSummary {
   readonly ready: readonly ReadyPod[];
   /** The Deployment `web` has fewer ready pods than replicas. */
   readonly lacksReplicas: boolean;
@@ -48,7 +48,7 @@ interface PodLine {
 const replicas = 3;
 const nodePort = 30080;
 
-export class Application {
+export class ChaosApplication {
   readonly requests: Partial<Record<RequestKind, RequestCounts>> = {};
   /** Whether the volume's write counter has ever gone backwards. */
   hasLostWrites = false;
@@ -61,7 +61,7 @@ export class Application {
   constructor(agents: readonly Agent[], directory: string) {
     this.#agents = agents;
     this.#directory = directory;
-    this.#request = requestsOf(agents[0]!);
+    this.#request = adminRequesterOf(agents[0]!);
   }
 
   /** The cluster must have the image of this program. The volume is created on `volumeNode`. */
@@ -82,7 +82,7 @@ export class Application {
   }
 
   /** Rejects if the server at `address` does not answer. */
-  async pods(address: string): Promise<Pods> {
+  async pods(address: string): Promise<PodReadinessSummary> {
     const response = await this.#request(address, "/api/v1/namespaces/default/pods", { method: "GET" });
     if (!response.ok) throw new Error(`failed to list pods: HTTP ${response.status}`);
     const { items } = (await response.json()) as { readonly items: readonly PodLine[] };
@@ -99,13 +99,13 @@ export class Application {
     const writesBefore = this.#writes;
     const [inside, ingress, port] = await Promise.all([
       this.#askClient(name),
-      outcomeOf(echo(machine.address)),
-      outcomeOf(echo(`${machine.address}:${nodePort}`)),
+      catchRequestError(requestEcho(machine.address)),
+      catchRequestError(requestEcho(`${machine.address}:${nodePort}`)),
     ]);
     const { writes } = inside.volume;
     if (writes !== undefined && writes <= writesBefore) this.hasLostWrites = true;
     this.#writes = Math.max(this.#writes, writes ?? 0);
-    const outcomes: Record<RequestKind, Outcome> = { ...inside, Ingress: ingress, "node port": port };
+    const outcomes: Record<RequestKind, ChaosRequestResult> = { ...inside, Ingress: ingress, "node port": port };
     return Object.entries(outcomes).flatMap(([kind, { error }]) => {
       const counts = (this.requests[kind as RequestKind] ??= { sent: 0, failed: 0 });
       counts.sent++;
@@ -115,10 +115,10 @@ export class Application {
     });
   }
 
-  async #askClient(node: string): Promise<PodOutcomes> {
+  async #askClient(node: string): Promise<PodRequestResults> {
     try {
       const init = { unix: join(this.#directory, node), signal: AbortSignal.timeout(requestMsMax + 2_000) };
-      return (await (await fetch("http://client/", { ...init, proxy: false })).json()) as PodOutcomes;
+      return (await (await fetch("http://client/", { ...init, proxy: false })).json()) as PodRequestResults;
     } catch (error) {
       const outcome = { error: `the pod does not answer: ${errorMessage(error)}` };
       return { DNS: outcome, Service: outcome, volume: outcome };
@@ -137,29 +137,29 @@ function objectsOf({
   const ports = [{ port: 80, targetPort: podPort }];
   const spread = { maxSkew: 1, topologyKey: hostname, whenUnsatisfiable: "ScheduleAnyway" };
   return [
-    object("v1", "Service", "web", {
+    buildManifest("v1", "Service", "web", {
       type: "NodePort",
       clusterIP: serviceAddresses.web,
       selector: { app: "web" },
       ports: [{ ...ports[0], nodePort }],
     }),
-    object("v1", "Service", "data", { clusterIP: serviceAddresses.data, selector: { app: "data" }, ports }),
-    object("networking.k8s.io/v1", "Ingress", "web", {
+    buildManifest("v1", "Service", "data", { clusterIP: serviceAddresses.data, selector: { app: "data" }, ports }),
+    buildManifest("networking.k8s.io/v1", "Ingress", "web", {
       defaultBackend: { service: { name: "web", port: { number: 80 } } },
     }),
     volumeClaim,
-    object("apps/v1", "Deployment", "web", {
+    buildManifest("apps/v1", "Deployment", "web", {
       replicas,
-      ...podsOf("web", {
+      ...chaosWorkloadSpec("web", {
         container: { readinessProbe },
         pod: { topologySpreadConstraints: [{ ...spread, labelSelector: { matchLabels: { app: "web" } } }] },
       }),
     }),
-    object(
+    buildManifest(
       "apps/v1",
       "Deployment",
       "data",
-      podsOf("data", {
+      chaosWorkloadSpec("data", {
         container: { readinessProbe, volumeMounts: [{ name: "data", mountPath: volumePath }] },
         pod: {
           nodeSelector: { [hostname]: volumeNode },
@@ -167,11 +167,11 @@ function objectsOf({
         },
       }),
     ),
-    object(
+    buildManifest(
       "apps/v1",
       "DaemonSet",
       "client",
-      podsOf("client", {
+      chaosWorkloadSpec("client", {
         container: {
           args: ["chaos-pod", "/sockets/$(NODE)"],
           env: [{ name: "NODE", valueFrom: { fieldRef: { fieldPath: "spec.nodeName" } } }],
@@ -183,7 +183,7 @@ function objectsOf({
   ];
 }
 
-export const object = (apiVersion: string, kind: string, name: string, spec: object) => ({
+export const buildManifest = (apiVersion: string, kind: string, name: string, spec: object) => ({
   apiVersion,
   kind,
   metadata: { name },
@@ -192,12 +192,15 @@ export const object = (apiVersion: string, kind: string, name: string, spec: obj
 
 export const readinessProbe = { httpGet: { path: "/", port: podPort }, periodSeconds: 2, timeoutSeconds: 2 };
 
-export const volumeClaim = object("v1", "PersistentVolumeClaim", "data", {
+export const volumeClaim = buildManifest("v1", "PersistentVolumeClaim", "data", {
   accessModes: ["ReadWriteOnce"],
   resources: { requests: { storage: "10Mi" } },
 });
 
-export function podsOf(app: string, { container, pod }: { readonly container: object; readonly pod: object }): object {
+export function chaosWorkloadSpec(
+  app: string,
+  { container, pod }: { readonly container: object; readonly pod: object },
+): object {
   const containers = [
     { name: app, image: selfImage, imagePullPolicy: "IfNotPresent", args: ["chaos-pod"], ...container },
   ];

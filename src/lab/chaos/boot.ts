@@ -13,7 +13,7 @@ const script = `
   exec cat`;
 
 /** Returns the command prefix that runs a command in the new namespace. */
-export async function boot(machine: Machine): Promise<readonly string[]> {
+export async function createBootNamespace(machine: Machine): Promise<readonly string[]> {
   // `cat` holds the namespace, and exits when this process closes its input.
   const holder = Bun.spawn(
     [...machine.inside(["unshare", "--mount", "--propagation", "private", "sh", "-ec", script])],

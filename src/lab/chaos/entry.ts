@@ -3,10 +3,10 @@ import { Resolver } from "node:dns/promises";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { replaceFileSync } from "#lib/base/io.ts";
 import {
-  echo,
-  type Outcome,
-  outcomeOf,
-  type PodOutcomes,
+  requestEcho,
+  type ChaosRequestResult,
+  catchRequestError,
+  type PodRequestResults,
   podPort,
   post,
   requestMsMax,
@@ -37,14 +37,16 @@ function countWrite(): number {
   return writes;
 }
 
-async function makeRequests(): Promise<PodOutcomes> {
+async function makeRequests(): Promise<PodRequestResults> {
   const write = post(`http://${serviceAddresses.data}/write`).then((text) => ({ writes: Number(text) }));
-  const [name, service, volume] = await Promise.all([lookUp(), echo(serviceAddresses.web), write].map(outcomeOf));
+  const [name, service, volume] = await Promise.all(
+    [lookUp(), requestEcho(serviceAddresses.web), write].map(catchRequestError),
+  );
   return { DNS: name!, Service: service!, volume: volume! };
 }
 
 /** A new resolver has no cache. */
-async function lookUp(): Promise<Outcome> {
+async function lookUp(): Promise<ChaosRequestResult> {
   const [found] = await new Resolver({ timeout: requestMsMax, tries: 1 }).resolve4("web.default.svc.cluster.local");
   return found === serviceAddresses.web ? {} : { error: `the answer is ${found}` };
 }

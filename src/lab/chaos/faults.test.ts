@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { SeededRandom } from "#lab/sim/index.ts";
-import { chooseFaults, faults, scheduleOf } from "./faults.ts";
+import { chooseFaults, faults, faultScheduleOf } from "./faults.ts";
 
 const namesOf = (seed: number) =>
-  scheduleOf(faults, new SeededRandom(seed))
+  faultScheduleOf(faults, new SeededRandom(seed))
     .take(faults.length)
     .map(({ name }) => name)
     .toArray();

@@ -6,7 +6,7 @@ import { nodeFaults } from "./node-faults.ts";
 
 export const faults: readonly Fault[] = [...nodeFaults, ...hostFaults];
 
-export interface Circumstances {
+export interface FaultSelectionOptions {
   /** Names of the faults to use, or empty for all. */
   readonly only: readonly string[];
   readonly nodes: number;
@@ -15,17 +15,17 @@ export interface Circumstances {
   readonly hasLoopDevices?: boolean;
 }
 
-export interface LeftOut {
+export interface SkippedFault {
   readonly name: string;
   readonly why: string;
 }
 
-export function chooseFaults({ only, nodes, hasProgram, hasLoopDevices = true }: Circumstances): {
+export function chooseFaults({ only, nodes, hasProgram, hasLoopDevices = true }: FaultSelectionOptions): {
   readonly chosen: readonly Fault[];
-  readonly leftOut: readonly LeftOut[];
+  readonly leftOut: readonly SkippedFault[];
 } {
   const chosen: Fault[] = [];
-  const leftOut: LeftOut[] = [];
+  const leftOut: SkippedFault[] = [];
   for (const fault of faults) {
     const { name, needs, nodesMin = 1 } = fault;
     if (only.length > 0 && !only.includes(name)) continue;
@@ -39,7 +39,7 @@ export function chooseFaults({ only, nodes, hasProgram, hasLoopDevices = true }:
 }
 
 /** Yields every fault once, in a random order, and then begins again. So a run that is long enough misses none. */
-export function* scheduleOf(chosen: readonly Fault[], random: SeededRandom): Generator<Fault> {
+export function* faultScheduleOf(chosen: readonly Fault[], random: SeededRandom): Generator<Fault> {
   while (chosen.length > 0) {
     const rest = [...chosen];
     while (rest.length > 0) yield rest.splice(random.integer(rest.length), 1)[0]!;

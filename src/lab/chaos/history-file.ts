@@ -6,10 +6,10 @@ import {
   checkWatch,
   type Operation,
   StoreModel,
-  Violation,
+  InvariantViolation,
   type WatchRecord,
 } from "#lab/sim/index.ts";
-import { ownPrefix } from "./store-clients.ts";
+import { chaosKeyPrefix } from "./store-clients.ts";
 
 interface HistoryFile {
   /** The list begins with revision 2. */
@@ -37,16 +37,16 @@ export function checkHistory(bytes: Uint8Array): readonly string[] {
   const { revisions, operations, watches } = format.unpack(bytes);
   const model = new StoreModel();
   for (const [i, { atMs, events }] of revisions.entries()) model.applied("the file", i + 2, events, atMs);
-  return violationsOf(operations, watches, model);
+  return historyViolationsOf(operations, watches, model);
 }
 
-export function violationsOf(
+export function historyViolationsOf(
   operations: readonly Operation[],
   watches: readonly WatchRecord[],
   model: StoreModel,
 ): readonly string[] {
   const checks = [
-    () => checkOperations(operations, model, (key) => key.startsWith(ownPrefix)),
+    () => checkOperations(operations, model, (key) => key.startsWith(chaosKeyPrefix)),
     ...watches.map((watch) => () => checkWatch(watch, model)),
   ];
   return checks.flatMap((check) => {
@@ -54,7 +54,7 @@ export function violationsOf(
       check();
       return [];
     } catch (error) {
-      if (!(error instanceof Violation)) throw error;
+      if (!(error instanceof InvariantViolation)) throw error;
       return [error.message];
     }
   });

@@ -1,12 +1,12 @@
-export { Agent, startAll } from "./agent.ts";
+export { Agent, startAgentCluster } from "./agent.ts";
 export { faults } from "./faults.ts";
 export { checkHistory } from "./history-file.ts";
-export { operations } from "./maintenance/operations.ts";
+export { maintenanceOperations } from "./maintenance/operations.ts";
 export { type MaintenanceReport, runMaintenance, type StepReport } from "./maintenance/run.ts";
 export type { StatusLine } from "./observer.ts";
-export { runPartFaults } from "./part-faults.ts";
-export type { PartFaultsReport } from "./part-faults.ts";
+export { runComponentFaults } from "./part-faults.ts";
+export type { ComponentFaultsReport } from "./part-faults.ts";
 export { runChaos } from "./run.ts";
 export type { ChaosOptions, ChaosReport, FaultReport } from "./run.ts";
-export { gatewayAddress, Segment } from "./segment.ts";
-export { formatClock, formatSeconds } from "./status-accuracy.ts";
+export { gatewayAddress, NetworkSegment } from "./segment.ts";
+export { formatMinutesSeconds, formatSeconds } from "./status-accuracy.ts";

@@ -2,7 +2,7 @@
 import { dirname } from "node:path";
 import { readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { sleep, type World } from "#lib/base/index.ts";
-import { identifyProcess, isAlive, signalProcess } from "#lib/linux/io.ts";
+import { identifyProcess, isProcessAlive, signalProcess } from "#lib/linux/io.ts";
 import { signals } from "#lib/linux/index.ts";
 import type { SegmentMachine } from "./segment.ts";
 
@@ -26,7 +26,7 @@ export async function killProcessesOf({ clock }: Pick<World, "clock">, host: Pro
     do {
       for (const path of freezers) thaw(path);
       await sleep(clock, 20);
-    } while (processes.some(isAlive));
+    } while (processes.some(isProcessAlive));
   }
 }
 

@@ -1,9 +1,15 @@
 /** Continuously exercises the application, polls `agent status` on every node, and records the timeline. */
 import { linesOf, repeat, sleep, type World } from "#lib/base/index.ts";
 import type { Agent } from "./agent.ts";
-import type { Application, Pods } from "./application.ts";
+import type { ChaosApplication, PodReadinessSummary } from "./application.ts";
 import { outageGapMs } from "./status-accuracy.ts";
-import { addStatus, type FailedRound, type FaultSpan, type StatusSpan, type Timeline } from "./timeline.ts";
+import {
+  recordStatusSample,
+  type FailedRound,
+  type FaultSpan,
+  type StatusSpan,
+  type ChaosTimeline,
+} from "./timeline.ts";
 
 /** The parts of an `agent status` result that a run needs. */
 export interface StatusLine {
@@ -14,10 +20,10 @@ export interface StatusLine {
   readonly readyNodes: number;
 }
 
-export interface ObserverOptions {
+export interface ChaosMonitorOptions {
   readonly world: Pick<World, "clock">;
   readonly agents: readonly Agent[];
-  readonly application: Application;
+  readonly application: ChaosApplication;
   /** Returns a command that prints a StatusLine as a line of JSON every few seconds. */
   readonly statusCommand: (dataDirectory: string) => readonly string[];
 }
@@ -31,12 +37,12 @@ const roundMs = 1_000;
 const podsMs = 2_000;
 const lineLengthMax = 10_000;
 
-export class Observer implements Disposable {
+export class ChaosMonitor implements Disposable {
   readonly faults: FaultSpan[] = [];
   leaderChanges = 0;
   /** The node under fault. Pods are listed through another agent. */
   victim: Agent | undefined;
-  readonly #options: ObserverOptions;
+  readonly #options: ChaosMonitorOptions;
   readonly #stack = new DisposableStack();
   readonly #failedRounds: FailedRound[] = [];
   readonly #statuses: StatusSpan[] = [];
@@ -45,12 +51,12 @@ export class Observer implements Disposable {
   readonly #openRounds = new Set<{ readonly atMs: number }>();
   readonly #statusProcesses = new Map<Agent, Bun.Subprocess>();
   #lastFailure: Seen<string> = { atMs: -Infinity, value: "" };
-  #lastPods: Seen<Pods> | undefined;
+  #lastPods: Seen<PodReadinessSummary> | undefined;
   #leader: string | undefined;
   /** Nothing is recorded before `begin`. */
   #originMs: number | undefined;
 
-  constructor(options: ObserverOptions) {
+  constructor(options: ChaosMonitorOptions) {
     this.#options = options;
     const { clock } = options.world;
     this.#stack.defer(repeat(clock, roundMs, () => void this.#tryRound()));
@@ -72,7 +78,7 @@ export class Observer implements Disposable {
     return this.#timeOf(this.#clockMs())!;
   }
 
-  get timeline(): Timeline {
+  get timeline(): ChaosTimeline {
     const seen = { failedRounds: this.#failedRounds, statuses: this.#statuses, podsMissingMs: this.#podsMissingMs };
     return { endMs: this.nowMs(), faults: this.faults, ...seen };
   }
@@ -81,7 +87,7 @@ export class Observer implements Disposable {
     return this.#options.agents.find(({ name }) => name === this.#leader);
   }
 
-  get pods(): Pods["ready"] {
+  get pods(): PodReadinessSummary["ready"] {
     return this.#lastPods?.value.ready ?? [];
   }
 
@@ -163,7 +169,7 @@ export class Observer implements Disposable {
   #note(agent: Agent, status: StatusLine): void {
     this.#lastStatuses.set(agent, { atMs: this.#clockMs(), value: status });
     if (this.#originMs !== undefined)
-      addStatus(this.#statuses, { node: agent.name, atMs: this.nowMs(), problem: status.problem });
+      recordStatusSample(this.#statuses, { node: agent.name, atMs: this.nowMs(), problem: status.problem });
     // A server that is cut off may still name the former leader.
     if (status.leader === undefined || status.leader === this.#leader || agent === this.victim) return;
     if (this.#leader !== undefined) this.leaderChanges++;

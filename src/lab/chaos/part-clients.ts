@@ -2,25 +2,25 @@
 import { Resolver } from "node:dns/promises";
 import { sleep, type World } from "#lib/base/index.ts";
 import { type Agent, dnsAddress } from "./agent.ts";
-import { type ApiRequestInit, requestsOf } from "./api-request.ts";
+import { type ApiRequestInit, adminRequesterOf } from "./api-request.ts";
 import type { Machine } from "./segment.ts";
 
 /**
  * The component that a client depends on. `pods` means only what works without the agent, such as containers and
  * firewall rules.
  */
-export type PartName = "api" | "kubelet" | "services" | "controllers" | "scheduler" | "pods";
+export type FaultDomain = "api" | "kubelet" | "services" | "controllers" | "scheduler" | "pods";
 
-export interface Answer {
+export interface ComponentProbeResult {
   readonly startedMs: number;
   readonly tookMs: number;
   /** Absent on success. */
   readonly error?: string;
 }
 
-export interface PartClient {
+export interface ComponentProbe {
   readonly name: string;
-  readonly part: PartName;
+  readonly part: FaultDomain;
   readonly ask: () => Promise<void>;
 }
 
@@ -31,8 +31,8 @@ const configMaps = "/api/v1/namespaces/default/configmaps";
 const deployment = "/apis/apps/v1/namespaces/default/deployments/web";
 
 /** `serviceAddress` is the cluster IP of the `web` Service. */
-export function partClients(agent: Agent<Machine>, serviceAddress: string): readonly PartClient[] {
-  const request = requestsOf(agent);
+export function componentProbes(agent: Agent<Machine>, serviceAddress: string): readonly ComponentProbe[] {
+  const request = adminRequesterOf(agent);
   const call = async (path: string, init: ApiRequestInit = { method: "GET" }): Promise<Response> => {
     const response = await request(agent.machine.address, path, init);
     if (!response.ok) throw new Error(`${init.method} ${path}: ${response.status} ${await response.text()}`);
@@ -119,10 +119,10 @@ async function until(isDone: () => Promise<boolean>): Promise<void> {
 /** Repeats one client's request until `signal` aborts. */
 export async function repeatRequests(
   { clock }: Pick<World, "clock">,
-  { ask }: PartClient,
+  { ask }: ComponentProbe,
   signal: AbortSignal,
-): Promise<readonly Answer[]> {
-  const answers: Answer[] = [];
+): Promise<readonly ComponentProbeResult[]> {
+  const answers: ComponentProbeResult[] = [];
   while (!signal.aborted) {
     const startedMs = clock.monotonicMs();
     const error = await ask().then(

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { judge } from "./part-faults.ts";
+import { checkFaultIsolation } from "./part-faults.ts";
 
 const clients = [
   { name: "DNS", part: "services" },
@@ -11,7 +11,7 @@ const good = Array.from({ length: 30 }, (_, i) => ({ startedMs: i * 100, tookMs:
 const failed = { startedMs: 990, tookMs: 50, error: "refused" };
 
 test("clients may notice faults of their own component", () => {
-  const { clients: reports, violations, faults } = judge(clients, [good, [...good, failed]], inflicted);
+  const { clients: reports, violations, faults } = checkFaultIsolation(clients, [good, [...good, failed]], inflicted);
   expect(violations).toEqual([]);
   expect(faults).toEqual({ "kill kubelet": 1 });
   expect(reports).toMatchObject([{ longestMsDuringOthers: 10 }, { requests: 31, ownErrors: 1 }]);
@@ -20,7 +20,7 @@ test("clients may notice faults of their own component", () => {
 test("clients must not notice faults of other components, and errors without a fault count as well", () => {
   const later = { ...failed, startedMs: 2_500 };
   expect(
-    judge(
+    checkFaultIsolation(
       clients,
       [
         [...good, failed],
@@ -29,5 +29,7 @@ test("clients must not notice faults of other components, and errors without a f
       inflicted,
     ).violations,
   ).toEqual(["DNS, during kill kubelet: refused", "logs, during no fault: refused"]);
-  expect(judge(clients, [[], good], inflicted).violations).toEqual(["DNS: only 0 answers, which proves nothing"]);
+  expect(checkFaultIsolation(clients, [[], good], inflicted).violations).toEqual([
+    "DNS: only 0 answers, which proves nothing",
+  ]);
 });

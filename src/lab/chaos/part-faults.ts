@@ -10,11 +10,17 @@ import { sleep, type World } from "#lib/base/index.ts";
 import { RouteSocket } from "#lib/netlink/index.ts";
 import { SeededRandom } from "#lab/sim/index.ts";
 import { Agent, selfImage } from "./agent.ts";
-import { type Answer, type PartClient, partClients, type PartName, repeatRequests } from "./part-clients.ts";
+import {
+  type ComponentProbeResult,
+  type ComponentProbe,
+  componentProbes,
+  type FaultDomain,
+  repeatRequests,
+} from "./part-clients.ts";
 import { programMsMax } from "./programs.ts";
 import type { Machine } from "./segment.ts";
 
-export interface PartFaultsOptions {
+export interface ComponentFaultsOptions {
   readonly forMs: number;
   /** Time between the starts of consecutive faults. */
   readonly everyMs: number;
@@ -33,7 +39,7 @@ export interface AgentControl {
   buildSelfImage(dataDirectory: string): Promise<unknown>;
 }
 
-export interface PartFaultsReport {
+export interface ComponentFaultsReport {
   readonly seed: number;
   readonly seconds: number;
   readonly faults: Readonly<Record<string, number>>;
@@ -52,7 +58,7 @@ interface ClientReport {
 
 interface Fault {
   readonly name: string;
-  readonly part: PartName;
+  readonly part: FaultDomain;
   readonly inflict: (context: FaultContext) => Promise<void>;
 }
 
@@ -92,7 +98,7 @@ const stop = (part: "kubelet" | "services"): Fault => ({
   },
 });
 
-const fail = (name: string, part: PartName): Fault => ({
+const fail = (name: string, part: FaultDomain): Fault => ({
   name: `error in ${name}`,
   part,
   inflict: ({ control, dataDirectory }) => control.injectError(dataDirectory, name),
@@ -108,7 +114,7 @@ const faults: readonly Fault[] = [
   fail("controller endpointslice-controller", "pods"),
 ];
 
-export async function runPartFaults(options: PartFaultsOptions): Promise<PartFaultsReport> {
+export async function runComponentFaults(options: ComponentFaultsOptions): Promise<ComponentFaultsReport> {
   const { seed, forMs, everyMs, command, control, onProgress } = options;
   const world = createSystemWorld({ level: "error" });
   const directory = mkdtempSync(join(tmpdir(), "kubun-parts-"));
@@ -119,13 +125,13 @@ export async function runPartFaults(options: PartFaultsOptions): Promise<PartFau
     onProgress("starting an agent and a Deployment");
     await agent.start();
     await control.buildSelfImage(agent.dataDirectory);
-    const clients = partClients(agent, await startWeb(agent, directory));
+    const clients = componentProbes(agent, await startWeb(agent, directory));
     const over = new AbortController();
     const answers = clients.map((client) => repeatRequests(world, client, over.signal));
 
     const random = new SeededRandom(seed);
     const startedMs = world.clock.monotonicMs();
-    const inflicted: Inflicted[] = [];
+    const inflicted: InjectedFault[] = [];
     while (world.clock.monotonicMs() - startedMs < forMs) {
       const beginMs = world.clock.monotonicMs();
       const fault = random.pick(faults);
@@ -137,7 +143,7 @@ export async function runPartFaults(options: PartFaultsOptions): Promise<PartFau
     over.abort();
     const seconds = Math.round((world.clock.monotonicMs() - startedMs) / 1000);
     const told = await Promise.all(answers);
-    return { seed, seconds, ...judge(clients, told, inflicted) };
+    return { seed, seconds, ...checkFaultIsolation(clients, told, inflicted) };
   } finally {
     await agent.signal("SIGTERM");
     Bun.spawnSync([...command, "reset", "--yes", "--data-dir", agent.dataDirectory], { timeout: programMsMax });
@@ -145,24 +151,25 @@ export async function runPartFaults(options: PartFaultsOptions): Promise<PartFau
   }
 }
 
-export interface Inflicted {
+export interface InjectedFault {
   readonly fault: Pick<Fault, "name" | "part">;
   readonly beginMs: number;
   readonly endMs: number;
 }
 
 /** Reports each error as a violation, unless the client's own component was failing at the time. */
-export function judge(
-  clients: readonly Pick<PartClient, "name" | "part">[],
-  answers: readonly (readonly Answer[])[],
-  inflicted: readonly Inflicted[],
-): Pick<PartFaultsReport, "faults" | "clients" | "violations"> {
+export function checkFaultIsolation(
+  clients: readonly Pick<ComponentProbe, "name" | "part">[],
+  answers: readonly (readonly ComponentProbeResult[])[],
+  inflicted: readonly InjectedFault[],
+): Pick<ComponentFaultsReport, "faults" | "clients" | "violations"> {
   const violations: string[] = [];
   const reports = clients.map(({ name, part }, i): ClientReport => {
     const own = answers[i]!;
-    const faultsDuring = ({ startedMs, tookMs }: Answer): readonly Inflicted[] =>
+    const faultsDuring = ({ startedMs, tookMs }: ComponentProbeResult): readonly InjectedFault[] =>
       inflicted.filter(({ beginMs, endMs }) => startedMs < endMs && startedMs + tookMs > beginMs);
-    const isOwn = (answer: Answer): boolean => faultsDuring(answer).some(({ fault }) => fault.part === part);
+    const isOwn = (answer: ComponentProbeResult): boolean =>
+      faultsDuring(answer).some(({ fault }) => fault.part === part);
     const others = own.filter((answer) => !isOwn(answer));
     for (const answer of others) {
       if (answer.error === undefined) continue;

@@ -9,7 +9,7 @@ export const requestMsMax = 4_000;
 /** Large enough for several full-size packets in each direction. */
 const body = "kubun ".repeat(1000);
 
-export interface Outcome {
+export interface ChaosRequestResult {
   /** Absent on success. */
   readonly error?: string;
   /** The total write count returned by a volume write. */
@@ -17,13 +17,13 @@ export interface Outcome {
 }
 
 /** The client pod of a node makes these requests. */
-export type PodOutcomes = Readonly<Record<"DNS" | "Service" | "volume", Outcome>>;
+export type PodRequestResults = Readonly<Record<"DNS" | "Service" | "volume", ChaosRequestResult>>;
 
-export const outcomeOf = (request: Promise<Outcome>): Promise<Outcome> =>
+export const catchRequestError = (request: Promise<ChaosRequestResult>): Promise<ChaosRequestResult> =>
   request.catch((error: unknown) => ({ error: errorMessage(error) }));
 
 /** `host` may have a port. */
-export async function echo(host: string): Promise<Outcome> {
+export async function requestEcho(host: string): Promise<ChaosRequestResult> {
   return (await post(`http://${host}/echo`)) === body ? {} : { error: "the response is corrupt" };
 }
 

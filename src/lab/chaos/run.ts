@@ -6,26 +6,26 @@ import { existsSync, mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SeededRandom, StoreModel } from "#lab/sim/index.ts";
-import { errorMessage, sleep, untilAborted, within, type World } from "#lib/base/index.ts";
+import { errorMessage, sleep, untilAborted, raceTimeout, type World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
-import { Agent, startAll } from "./agent.ts";
+import { Agent, startAgentCluster } from "./agent.ts";
 import { ApiClients } from "./api-clients.ts";
-import { Application } from "./application.ts";
+import { ChaosApplication } from "./application.ts";
 import type { Fault } from "./fault.ts";
-import { chooseFaults, type LeftOut, scheduleOf } from "./faults.ts";
-import { packHistory, violationsOf } from "./history-file.ts";
-import { Observer, type ObserverOptions } from "./observer.ts";
+import { chooseFaults, type SkippedFault, faultScheduleOf } from "./faults.ts";
+import { packHistory, historyViolationsOf } from "./history-file.ts";
+import { ChaosMonitor, type ChaosMonitorOptions } from "./observer.ts";
 import { hasProgram } from "./programs.ts";
-import { Segment } from "./segment.ts";
+import { NetworkSegment } from "./segment.ts";
 import {
-  type Effect,
-  effectOf,
-  formatClock,
+  type FaultImpact,
+  faultImpactOf,
+  formatMinutesSeconds,
   formatSeconds,
-  graceMs,
-  judgeStatus,
-  silenceMsMax,
+  falseAlarmGraceMs,
+  evaluateStatusAccuracy,
+  undetectedOutageMsMax,
 } from "./status-accuracy.ts";
 import { StoreClients } from "./store-clients.ts";
 import type { FaultSpan } from "./timeline.ts";
@@ -39,7 +39,7 @@ export interface ChaosOptions {
   readonly only: readonly string[];
   /** The command that runs this binary. */
   readonly command: readonly string[];
-  readonly statusCommand: ObserverOptions["statusCommand"];
+  readonly statusCommand: ChaosMonitorOptions["statusCommand"];
   /** Builds this binary's image on the node with the given data directory. */
   readonly buildSelfImage: (dataDirectory: string) => Promise<unknown>;
   /** Where to save the history. Not saved if absent. */
@@ -58,9 +58,9 @@ export interface ChaosReport {
   readonly startedAt: string;
   readonly seconds: number;
   readonly faults: readonly FaultReport[];
-  readonly leftOut: readonly LeftOut[];
+  readonly leftOut: readonly SkippedFault[];
   readonly leaderChanges: number;
-  readonly requests: Application["requests"];
+  readonly requests: ChaosApplication["requests"];
   readonly store: {
     readonly operations: number;
     readonly acknowledgedWrites: number;
@@ -76,7 +76,7 @@ export interface ChaosReport {
   readonly violations: readonly string[];
 }
 
-export type FaultReport = FaultSpan & Effect;
+export type FaultReport = FaultSpan & FaultImpact;
 
 interface Check {
   readonly name: string;
@@ -100,7 +100,7 @@ const quiet = { firstMs: 10_000, everyFaults: 8, laterMs: 30_000 };
  * By default, a fault lasts long enough to reveal a silent failure, which is an outage that `agent status` does not
  * report.
  */
-const faultMs = silenceMsMax + 15_000;
+const faultMs = undetectedOutageMsMax + 15_000;
 const smallDiskMegabytes = 192;
 
 /** Rejects if no fault is possible, or if the cluster and its application do not start. */
@@ -118,7 +118,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const world = createSystemWorld({ level: "error" });
   const directory = mkdtempSync(join(tmpdir(), "kubun-chaos-"));
   if (logDirectory) mkdirSync(logDirectory, { recursive: true });
-  using segment = new Segment(nodes);
+  using segment = new NetworkSegment(nodes);
   const hasOwnDisk = chosen.some(({ needsOwnDisk }) => needsOwnDisk);
   const agents = segment.machines.map((machine) => {
     const logFile = join(logDirectory ?? directory, `${machine.name}.log`);
@@ -129,12 +129,12 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   try {
     agents.at(-1)!.limitDisk(smallDiskMegabytes);
     onProgress(`starting ${nodes} agents`);
-    await startAll(agents);
+    await startAgentCluster(agents);
     onProgress("starting the application");
     await options.buildSelfImage(agents[0]!.dataDirectory);
-    const application = new Application(agents, join(directory, "application"));
+    const application = new ChaosApplication(agents, join(directory, "application"));
     await application.deploy(agents.at(-1)!.name);
-    using observer = new Observer({ world, agents, application, statusCommand });
+    using observer = new ChaosMonitor({ world, agents, application, statusCommand });
     return { ...(await new Run({ ...options, world, agents, application, observer }).carryOut(chosen)), leftOut };
   } finally {
     onProgress("cleaning up");
@@ -146,8 +146,8 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
 interface RunOptions extends ChaosOptions {
   readonly world: World;
   readonly agents: readonly Agent[];
-  readonly application: Application;
-  readonly observer: Observer;
+  readonly application: ChaosApplication;
+  readonly observer: ChaosMonitor;
 }
 
 class Run {
@@ -180,12 +180,12 @@ class Run {
       this.#api.start(apiClients, random.fork("api"));
       await this.#wait(quiet.firstMs);
       let count = 0;
-      for (const fault of scheduleOf(chosen, random.fork("schedule"))) {
+      for (const fault of faultScheduleOf(chosen, random.fork("schedule"))) {
         // Each fault has its own random stream, so that it cannot change later faults.
         if (signal.aborted || !(await this.#suffer(fault, random.fork(`fault ${count++}`)))) break;
         if (count % quiet.everyFaults === 0 && observer.nowMs() < forMs) {
           this.#say("no fault for a while: the status must report no problem");
-          await this.#wait(graceMs + quiet.laterMs);
+          await this.#wait(falseAlarmGraceMs + quiet.laterMs);
         }
         // One slow fault can fill a short run, which would then prove little.
         if (observer.nowMs() >= forMs && count >= 2) break;
@@ -222,10 +222,10 @@ class Run {
     const span = this.#record({ name: fault.name, what: fault.what, ...(node && { node }), fromMs });
     defect ??= await this.#recovery(recoverWithinMs);
     observer.victim = undefined;
-    this.#say(`  ${describeEffect(effectOf(span, observer.timeline))}`);
+    this.#say(`  ${describeEffect(faultImpactOf(span, observer.timeline))}`);
     for (const agent of agents) agent.trimLog();
     if (defect === undefined) return true;
-    this.#unrecovered.push(`no recovery from ${title} at ${formatClock(fromMs)}: ${defect}`);
+    this.#unrecovered.push(`no recovery from ${title} at ${formatMinutesSeconds(fromMs)}: ${defect}`);
     this.#say(`  no recovery: ${defect}`);
     return this.#rebootAll();
   }
@@ -264,7 +264,7 @@ class Run {
 
   /**
    * Waits until the cluster is healthy and no node reports a problem. Returns what is still broken after `withinMs`. A
-   * reported problem in an otherwise healthy cluster does not count as broken here, because `judgeStatus` checks for
+   * reported problem in an otherwise healthy cluster does not count as broken here, because `evaluateStatusAccuracy` checks for
    * such false alarms later.
    */
   async #recovery(withinMs: number): Promise<string | undefined> {
@@ -277,7 +277,7 @@ class Run {
       const defect = observer.defect(sinceMs);
       if (defect !== undefined && nowMs - sinceMs > withinMs) return defect;
       if (defect !== undefined) brokenMs = nowMs;
-      else if (observer.alarm() === undefined || nowMs - brokenMs > graceMs + quiet.firstMs) return undefined;
+      else if (observer.alarm() === undefined || nowMs - brokenMs > falseAlarmGraceMs + quiet.firstMs) return undefined;
     }
   }
 
@@ -289,14 +289,14 @@ class Run {
     const api = this.#api;
     const stopped = Promise.all([store.stop(), api.stop()]).then(() => []);
     const late = ["the watches did not receive all acknowledged writes in time"];
-    const unwatched = await within(world.clock, recoverWithinMs, { result: stopped, late });
+    const unwatched = await raceTimeout(world.clock, recoverWithinMs, { result: stopped, late });
     const { operations, watches, acknowledgedWrites } = store;
-    const { silentFailures, falseAlarms, quietMs } = judgeStatus(timeline);
+    const { silentFailures, falseAlarms, quietMs } = evaluateStatusAccuracy(timeline);
     const check = (name: string, what: string, violations: readonly string[]): Check => ({ name, what, violations });
     const checks = [
       check(
         "no silent failure",
-        `no node says "No problems" for ${formatSeconds(silenceMsMax)} while requests fail`,
+        `no node says "No problems" for ${formatSeconds(undetectedOutageMsMax)} while requests fail`,
         silentFailures,
       ),
       check(
@@ -316,7 +316,7 @@ class Run {
       ),
       check("store", "reads and writes are linearizable, and watches miss and repeat nothing", [
         ...unwatched,
-        ...violationsOf(operations, watches, this.#model),
+        ...historyViolationsOf(operations, watches, this.#model),
         ...(acknowledgedWrites < operationsMin ? [`only ${acknowledgedWrites} writes: the run proves nothing`] : []),
       ]),
       check(
@@ -332,7 +332,7 @@ class Run {
       nodes,
       startedAt,
       seconds: Math.round(timeline.endMs / 1000),
-      faults: timeline.faults.map((fault) => ({ ...fault, ...effectOf(fault, timeline) })),
+      faults: timeline.faults.map((fault) => ({ ...fault, ...faultImpactOf(fault, timeline) })),
       leaderChanges: observer.leaderChanges,
       requests: structuredClone(application.requests),
       store: {
@@ -363,11 +363,11 @@ class Run {
 
   #say(words: string): void {
     const { observer, forMs, onProgress } = this.#options;
-    onProgress(`${formatClock(observer.nowMs())} of ${formatClock(forMs)}  ${words}`);
+    onProgress(`${formatMinutesSeconds(observer.nowMs())} of ${formatMinutesSeconds(forMs)}  ${words}`);
   }
 }
 
-function describeEffect({ failedRequests, brokenMs, podsBackAfterMs, reported }: Effect): string {
+function describeEffect({ failedRequests, brokenMs, podsBackAfterMs, reported }: FaultImpact): string {
   return [
     failedRequests === 0 ? "no request failed" : `${failedRequests} requests failed within ${formatSeconds(brokenMs)}`,
     ...(podsBackAfterMs === undefined ? [] : [`the pods were back after ${formatSeconds(podsBackAfterMs)}`]),

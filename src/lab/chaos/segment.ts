@@ -3,7 +3,7 @@
  * process, because nothing has a name outside of it.
  */
 import { closeSync, openSync, writeFileSync } from "node:fs";
-import { anyAddress, familyOf, ipBytes, type IpFamily } from "#lib/base/index.ts";
+import { anyAddress, ipFamilyOf, ipBytes, type IpFamily } from "#lib/base/index.ts";
 import { inNetworkNamespace, unshareNetworkNamespace } from "#lib/linux/io.ts";
 import { nft, NftBatch, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 
@@ -38,11 +38,11 @@ const gatewayNumber = 254;
 const secondAddressOffset = 100;
 const addressOf = (family: IpFamily, network: number, number: number): string =>
   family === "IPv4" ? `192.168.${network}.${number}` : `2001:db8:${network}::${number}`;
-const withPrefix = (address: string): string => `${address}/${familyOf(address) === "IPv4" ? 24 : 64}`;
+const withPrefix = (address: string): string => `${address}/${ipFamilyOf(address) === "IPv4" ? 24 : 64}`;
 /** The bridge's address, at which the machines reach this process. */
 export const gatewayAddress = addressOf("IPv4", networks.near, gatewayNumber);
 /** Returns the name of the machine's veth on the bridge side. */
-export const deviceOf = (number: number): string => `chaos${number}`;
+export const bridgeVethName = (number: number): string => `chaos${number}`;
 
 interface SegmentOptions {
   readonly behindRouter?: number;
@@ -55,7 +55,7 @@ interface SegmentOptions {
   readonly families?: readonly IpFamily[];
 }
 
-export class Segment implements Disposable {
+export class NetworkSegment implements Disposable {
   readonly machines: readonly SegmentMachine[];
   readonly #families: readonly IpFamily[];
   readonly #site: SegmentOptions["site"];
@@ -100,7 +100,7 @@ export class Segment implements Disposable {
     using route = this.#routeAtBridge();
     // Delete the devices now. The kernel would remove them with their namespaces, but asynchronously, and a new segment
     // may need their names before then.
-    for (const name of [bridge, ...this.machines.map(({ number }) => deviceOf(number))]) {
+    for (const name of [bridge, ...this.machines.map(({ number }) => bridgeVethName(number))]) {
       const link = route.link(name);
       if (link !== undefined) route.deleteLink(link.index);
     }
@@ -111,7 +111,7 @@ export class Segment implements Disposable {
   #add(bridgeIndex: number | undefined, number: number): SegmentMachine {
     const network = bridgeIndex === undefined ? networks.far : (this.#site?.network ?? networks.near);
     const families = this.#families;
-    const device = deviceOf(number);
+    const device = bridgeVethName(number);
     let host = number;
     const addresses = (): readonly string[] => families.map((family) => addressOf(family, network, host));
     const namespace = (): number => this.#namespaces.get(number)!;
@@ -124,7 +124,7 @@ export class Segment implements Disposable {
       route.setUp(route.link("lo")!.index);
       route.setUp(interfaceIndex);
       for (const address of addresses()) {
-        const family = familyOf(address);
+        const family = ipFamilyOf(address);
         route.addAddress({ interfaceIndex, address: withPrefix(address) });
         route.setRoute({ destination: `${anyAddress[family]}/0`, gateway: addressOf(family, network, gatewayNumber) });
       }
@@ -172,7 +172,7 @@ export class Segment implements Disposable {
   /** Replaces the namespace of a machine and its wire. */
   #wire(bridgeIndex: number | undefined, number: number): void {
     using route = this.#routeAtBridge();
-    const device = deviceOf(number);
+    const device = bridgeVethName(number);
     const former = this.#namespaces.get(number);
     if (former !== undefined) {
       route.deleteLink(route.link(device)!.index);

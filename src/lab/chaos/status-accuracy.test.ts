@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { effectOf, judgeStatus } from "./status-accuracy.ts";
-import { addStatus, type StatusSpan, type Timeline } from "./timeline.ts";
+import { faultImpactOf, evaluateStatusAccuracy } from "./status-accuracy.ts";
+import { recordStatusSample, type StatusSpan, type ChaosTimeline } from "./timeline.ts";
 
 type Seconds = readonly [from: number, to: number];
 
@@ -15,13 +15,17 @@ interface Story {
 }
 
 /** Two nodes are asked each second for five minutes. */
-function timelineOf({ faults = [], broken = [], failsEvery = 1, alarms = {}, off = [] }: Story): Timeline {
+function timelineOf({ faults = [], broken = [], failsEvery = 1, alarms = {}, off = [] }: Story): ChaosTimeline {
   const seconds = Array.from({ length: 301 }, (_, i) => i);
   const isIn = (spans: readonly Seconds[], at: number) => spans.some(([from, to]) => at >= from && at <= to);
   const statuses: StatusSpan[] = [];
   for (const at of seconds) {
     for (const node of isIn(off, at) ? ["m1"] : ["m1", "m2"]) {
-      addStatus(statuses, { node, atMs: at * 1000, problem: isIn(alarms[node] ?? [], at) ? "no DNS" : undefined });
+      recordStatusSample(statuses, {
+        node,
+        atMs: at * 1000,
+        problem: isIn(alarms[node] ?? [], at) ? "no DNS" : undefined,
+      });
     }
   }
   return {
@@ -48,7 +52,7 @@ describe("a silent failure", () => {
   const outage = { faults: [[10, 70]], broken: [[10, 70]] } as const;
 
   test("names the fault, the request and each node that said nothing", () => {
-    expect(judgeStatus(timelineOf({ ...outage, alarms: { m2: [[20, 75]] } })).silentFailures).toEqual([
+    expect(evaluateStatusAccuracy(timelineOf({ ...outage, alarms: { m2: [[20, 75]] } })).silentFailures).toEqual([
       'silent failure at 0:10, after "firewall" on m2: the application was broken for 60 s ' +
         '(DNS from the pod on m2: timeout), and the status was "No problems" on m1 for 60 s',
     ]);
@@ -74,13 +78,13 @@ describe("a silent failure", () => {
     ["a problem that flickers", 1, { ...outage, alarms: both([30, 31], [50, 51]) }],
     ["a node that is off", 0, { ...outage, alarms: { m1: [[15, 75]] }, off: [[10, 70]] }],
   ])("given %s, is counted %d times", (_, count, story) => {
-    expect(judgeStatus(timelineOf(story)).silentFailures).toHaveLength(count);
+    expect(evaluateStatusAccuracy(timelineOf(story)).silentFailures).toHaveLength(count);
   });
 });
 
 describe("a false alarm", () => {
   test("names the time, the nodes and the problem", () => {
-    expect(judgeStatus(timelineOf({ faults: [[10, 20]], alarms: both([15, 200]) })).falseAlarms).toEqual([
+    expect(evaluateStatusAccuracy(timelineOf({ faults: [[10, 20]], alarms: both([15, 200]) })).falseAlarms).toEqual([
       'false alarm at 1:20, after "firewall" on m2: nothing was wrong, and the status on m1, m2 said: no DNS',
     ]);
   });
@@ -104,11 +108,11 @@ describe("a false alarm", () => {
       },
     ],
   ])("given %s, is counted %d times", (_, count, story) => {
-    expect(judgeStatus(timelineOf(story)).falseAlarms).toHaveLength(count);
+    expect(evaluateStatusAccuracy(timelineOf(story)).falseAlarms).toHaveLength(count);
   });
 
   test("is only possible in the quiet time", () => {
-    const { quietMs } = judgeStatus(timelineOf({ faults: [[10, 20]], broken: [[12, 40]] }));
+    const { quietMs } = evaluateStatusAccuracy(timelineOf({ faults: [[10, 20]], broken: [[12, 40]] }));
     expect(Math.round(quietMs / 1000)).toBe(10 + 200);
   });
 });
@@ -123,7 +127,7 @@ test("the effect of a fault ends with the next fault", () => {
     alarms: { m2: [[14, 22]] },
   } as const;
   const timeline = { ...timelineOf(story), podsMissingMs: [15_000, 22_000] };
-  expect(timeline.faults.map((fault) => effectOf(fault, timeline))).toEqual([
+  expect(timeline.faults.map((fault) => faultImpactOf(fault, timeline))).toEqual([
     {
       failedRequests: 10,
       brokenMs: 4000,

@@ -1,10 +1,10 @@
 /** Checks that `agent status` reported the application's health accurately. The functions are pure (decision 0105). */
-import type { FaultSpan, Span, StatusSpan, Timeline } from "./timeline.ts";
+import type { FaultSpan, TimeSpan, StatusSpan, ChaosTimeline } from "./timeline.ts";
 
 /** Reporting "No problems" for this long during one outage counts as a silent failure. */
-export const silenceMsMax = 30_000;
+export const undetectedOutageMsMax = 30_000;
 /** How long a problem may still be reported after a fault or an outage ends. */
-export const graceMs = 60_000;
+export const falseAlarmGraceMs = 60_000;
 /**
  * Failures at most this far apart belong to one outage. The intermittent failures from a single bad endpoint among
  * healthy endpoints therefore also count as an outage.
@@ -19,7 +19,7 @@ export interface StatusAccuracy {
 }
 
 /** The impact of one fault, measured until the next fault starts. */
-export interface Effect {
+export interface FaultImpact {
   readonly failedRequests: number;
   readonly brokenMs: number;
   /** Time from the start of the fault until all replicas were ready again. Absent if no pod was ever missing. */
@@ -28,11 +28,11 @@ export interface Effect {
   readonly reported?: { readonly afterMs: number; readonly node: string; readonly problem: string };
 }
 
-interface Outage extends Span {
+interface Outage extends TimeSpan {
   readonly error: string;
 }
 
-export function judgeStatus(timeline: Timeline): StatusAccuracy {
+export function evaluateStatusAccuracy(timeline: ChaosTimeline): StatusAccuracy {
   const outages = outagesOf(timeline);
   const quiet = quietSpans(timeline, outages);
   return {
@@ -42,7 +42,7 @@ export function judgeStatus(timeline: Timeline): StatusAccuracy {
   };
 }
 
-export function effectOf({ fromMs }: FaultSpan, timeline: Timeline): Effect {
+export function faultImpactOf({ fromMs }: FaultSpan, timeline: ChaosTimeline): FaultImpact {
   const nextMs = timeline.faults.find((each) => each.fromMs > fromMs)?.fromMs ?? Infinity;
   const isInside = (atMs: number): boolean => atMs >= fromMs && atMs < nextMs;
   const failedRounds = timeline.failedRounds.filter(({ atMs }) => isInside(atMs));
@@ -56,7 +56,7 @@ export function effectOf({ fromMs }: FaultSpan, timeline: Timeline): Effect {
   };
 }
 
-function outagesOf({ failedRounds }: Pick<Timeline, "failedRounds">): readonly Outage[] {
+function outagesOf({ failedRounds }: Pick<ChaosTimeline, "failedRounds">): readonly Outage[] {
   const outages: Outage[] = [];
   // A round that waits for a timeout is recorded after later ones.
   for (const { atMs, error } of failedRounds.toSorted((a, b) => a.atMs - b.atMs)) {
@@ -72,10 +72,10 @@ function outagesOf({ failedRounds }: Pick<Timeline, "failedRounds">): readonly O
  * Checks each node separately, because a user runs `agent status` on only one node. The spans in which a node reported
  * "No problems" are summed, so a problem that is reported only intermittently does not pass.
  */
-function silentFailureIn(outage: Outage, timeline: Timeline): readonly string[] {
+function silentFailureIn(outage: Outage, timeline: ChaosTimeline): readonly string[] {
   const silent = timeline.statuses.filter(({ problem }) => problem === undefined).flatMap((each) => cut(each, outage));
   const nodes = [...Map.groupBy(silent, ({ node }) => node)]
-    .filter(([, spans]) => totalMs(spans) >= silenceMsMax)
+    .filter(([, spans]) => totalMs(spans) >= undetectedOutageMsMax)
     .map(([node, spans]) => `on ${node} for ${formatSeconds(totalMs(spans))}`);
   if (nodes.length === 0) return [];
   return [
@@ -85,17 +85,17 @@ function silentFailureIn(outage: Outage, timeline: Timeline): readonly string[] 
 }
 
 /** Returns the spans with no fault, outage or grace period. */
-function quietSpans({ faults, endMs }: Timeline, outages: readonly Outage[]): readonly Span[] {
-  const quiet: Span[] = [];
+function quietSpans({ faults, endMs }: ChaosTimeline, outages: readonly Outage[]): readonly TimeSpan[] {
+  const quiet: TimeSpan[] = [];
   let fromMs = 0;
   for (const trouble of [...faults, ...outages].sort((a, b) => a.fromMs - b.fromMs)) {
     if (trouble.fromMs > fromMs) quiet.push({ fromMs, toMs: trouble.fromMs - 1 });
-    fromMs = Math.max(fromMs, trouble.toMs + graceMs);
+    fromMs = Math.max(fromMs, trouble.toMs + falseAlarmGraceMs);
   }
   return fromMs < endMs ? [...quiet, { fromMs, toMs: endMs }] : quiet;
 }
 
-function falseAlarmIn(quiet: Span, timeline: Timeline): readonly string[] {
+function falseAlarmIn(quiet: TimeSpan, timeline: ChaosTimeline): readonly string[] {
   const alarms = timeline.statuses.filter(({ problem }) => problem !== undefined).flatMap((each) => cut(each, quiet));
   const [first] = alarms;
   if (first === undefined) return [];
@@ -106,23 +106,23 @@ function falseAlarmIn(quiet: Span, timeline: Timeline): readonly string[] {
 }
 
 /** Clips `status` to `span`. Returns an empty list if they do not overlap. */
-function cut(status: StatusSpan, span: Span): readonly StatusSpan[] {
+function cut(status: StatusSpan, span: TimeSpan): readonly StatusSpan[] {
   const part = { fromMs: Math.max(status.fromMs, span.fromMs), toMs: Math.min(status.toMs, span.toMs) };
   return part.fromMs <= part.toMs ? [{ ...status, ...part }] : [];
 }
 
-function placeOf(atMs: number, { faults }: Timeline): string {
+function placeOf(atMs: number, { faults }: ChaosTimeline): string {
   const fault = faults.findLast(({ fromMs }) => fromMs <= atMs);
-  if (fault === undefined) return `at ${formatClock(atMs)}, before any fault`;
-  return `at ${formatClock(atMs)}, after "${fault.name}" on ${fault.node ?? "all nodes"}`;
+  if (fault === undefined) return `at ${formatMinutesSeconds(atMs)}, before any fault`;
+  return `at ${formatMinutesSeconds(atMs)}, after "${fault.name}" on ${fault.node ?? "all nodes"}`;
 }
 
-const totalMs = (spans: readonly Span[]): number => spans.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
+const totalMs = (spans: readonly TimeSpan[]): number => spans.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
 
 export const formatSeconds = (ms: number): string => `${Math.round(ms / 1000)} s`;
 
 /** Returns minutes and seconds, such as `75:03`. */
-export function formatClock(ms: number): string {
+export function formatMinutesSeconds(ms: number): string {
   const seconds = Math.floor(ms / 1000);
   return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
 }

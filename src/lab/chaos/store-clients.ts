@@ -3,10 +3,17 @@ import { errorMessage, sleep, type World } from "#lib/base/index.ts";
 import type { EtcdStorage } from "#store/etcd/index.ts";
 import { StorageError } from "#store/mvcc/index.ts";
 import type { Compare, StorageEvent } from "#store/mvcc/index.ts";
-import type { Answer, Asked, StoreModel, Operation, WatchRecord, SeededRandom } from "#lab/sim/index.ts";
+import type {
+  OperationResponse,
+  OperationRequest,
+  StoreModel,
+  Operation,
+  WatchRecord,
+  SeededRandom,
+} from "#lab/sim/index.ts";
 import type { Agent } from "./agent.ts";
 
-export const ownPrefix = "/chaos/";
+export const chaosKeyPrefix = "/chaos/";
 const ownEnd = "/chaos0";
 const keys = 8;
 /** Timeout per request. */
@@ -14,7 +21,7 @@ const timeoutMs = 8_000;
 const pauseMs = 200;
 const burstLength = 3;
 /** Errors that guarantee that the write was not applied. */
-const refusals: ReadonlySet<string> = new Set(["NotLeader", "ProposalDropped", "NoSpace", "TooLarge"]);
+const refusals: ReadonlySet<string> = new Set(["NotLeader", "ProposalDropped", "NoSpace", "ArchiveTooLargeError"]);
 
 export class StoreClients {
   readonly operations: Operation[] = [];
@@ -106,8 +113,8 @@ export class StoreClients {
   async #ask(
     client: string,
     { agent, storage }: { readonly agent: Agent; readonly storage: EtcdStorage },
-    asked: Asked,
-  ): Promise<Answer> {
+    asked: OperationRequest,
+  ): Promise<OperationResponse> {
     const { clock } = this.#world;
     const operation: Operation = {
       client,
@@ -139,8 +146,8 @@ export class StoreClients {
     this.#lastAcknowledgedMs = nowMs;
   }
 
-  #invent(client: string, random: SeededRandom): Asked {
-    const key = `${ownPrefix}k${random.integer(keys)}`;
+  #invent(client: string, random: SeededRandom): OperationRequest {
+    const key = `${chaosKeyPrefix}k${random.integer(keys)}`;
     const value = new TextEncoder().encode(`${client} ${++this.#values}`);
     const put = { type: "put", key, value, prevKv: true } as const;
     const what = random.float();
@@ -153,7 +160,7 @@ export class StoreClients {
       return { type: "txn", request: { compare: [this.#guess(key, random)], success: [put], failure } };
     }
     if (what < 0.85) return { type: "range", request: { key } };
-    return { type: "range", request: { key: ownPrefix, rangeEnd: ownEnd, serializable: what > 0.95 } };
+    return { type: "range", request: { key: chaosKeyPrefix, rangeEnd: ownEnd, serializable: what > 0.95 } };
   }
 
   /** Returns a comparison, usually against the revision of the key's last acknowledged write. */
@@ -234,7 +241,7 @@ export class StoreClients {
 
 /** Replaces the values of the cluster's own keys with hashes, which are enough to compare servers. */
 function condense(event: StorageEvent): StorageEvent {
-  if (event.kv.key.startsWith(ownPrefix)) return event;
+  if (event.kv.key.startsWith(chaosKeyPrefix)) return event;
   const value = new Uint8Array(BigUint64Array.of(Bun.hash.wyhash(event.kv.value)).buffer);
   return { ...event, kv: { ...event.kv, value } };
 }

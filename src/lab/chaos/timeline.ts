@@ -4,13 +4,13 @@
  */
 
 /** A time interval, inclusive at both ends. */
-export interface Span {
+export interface TimeSpan {
   readonly fromMs: number;
   readonly toMs: number;
 }
 
 /** The span ends when the fault is reverted. */
-export interface FaultSpan extends Span {
+export interface FaultSpan extends TimeSpan {
   readonly name: string;
   readonly what: string;
   /** Absent if the fault affected all nodes. */
@@ -27,13 +27,13 @@ export interface FailedRound {
 }
 
 /** A span during which `agent status` on one node reported the same result. */
-export interface StatusSpan extends Span {
+export interface StatusSpan extends TimeSpan {
   readonly node: string;
   /** Absent if the node reported "No problems". */
   readonly problem?: string | undefined;
 }
 
-export interface Timeline {
+export interface ChaosTimeline {
   readonly endMs: number;
   readonly faults: readonly FaultSpan[];
   readonly failedRounds: readonly FailedRound[];
@@ -46,7 +46,7 @@ export interface Timeline {
 const answerGapMsMax = 20_000;
 
 /** Records a sample of `agent status`. Extends the node's last span if the result is unchanged. */
-export function addStatus(
+export function recordStatusSample(
   statuses: StatusSpan[],
   { node, atMs, problem }: Pick<StatusSpan, "node" | "problem"> & { readonly atMs: number },
 ): void {

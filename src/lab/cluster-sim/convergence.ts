@@ -59,7 +59,7 @@ export async function checkConverged(
 const restMs = 2_000;
 
 /** Returns true if nothing is written for a while. Detects two writers that keep undoing each other's changes. */
-export async function checkAtRest(cluster: Cluster): Promise<true> {
+export async function checkQuiescent(cluster: Cluster): Promise<true> {
   const committedIndex = () => Math.max(...cluster.nodes.map(({ raft }) => raft?.committedIndex ?? 0));
   const before = committedIndex();
   await cluster.clock.advance(restMs);

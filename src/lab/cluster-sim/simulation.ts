@@ -9,12 +9,12 @@ import {
   type SimulationComposition,
   startClusterOn,
 } from "#lab/library/index.ts";
-import { type NetworkProfile, SeededRandom, type Simulator, Violation } from "#lab/sim/index.ts";
+import { type NetworkProfile, SeededRandom, type Simulator, InvariantViolation } from "#lab/sim/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { checkAtRest, checkConverged } from "./convergence.ts";
+import { checkQuiescent, checkConverged } from "./convergence.ts";
 import { chooseFault, type Fault } from "./faults.ts";
-import { Watcher } from "./watcher.ts";
-import { Witness } from "./witness.ts";
+import { WatchChecker } from "./watcher.ts";
+import { ContainerChecker } from "./witness.ts";
 import { fixturesOf, manifestOf, type DesiredState, type Workload, workloads } from "./workloads.ts";
 
 const startTime = new Date(Date.UTC(2026, 0, 1));
@@ -35,7 +35,7 @@ export async function simulateCluster(
     counts[what] = (counts[what] ?? 0) + 1;
     trace?.(nowMs(), `${what}: ${detail}`);
   };
-  const witness = new Witness(random.fork("containers"), note);
+  const witness = new ContainerChecker(random.fork("containers"), note);
   const servers = random.pick([1, 3, 3, 3]);
   await using cluster = await startClusterOn(
     platform,
@@ -74,13 +74,13 @@ const raftProfileOf = (random: SeededRandom): NetworkProfile => ({
 
 /** Converts a `waitFor` timeout, whose cause is the check's last error, to a Violation. Rethrows component errors. */
 const asViolation = (rule: string) => (error: Error) => {
-  throw error.cause ? new Violation(`${rule}: ${errorMessage(error.cause)}`) : error;
+  throw error.cause ? new InvariantViolation(`${rule}: ${errorMessage(error.cause)}`) : error;
 };
 
 interface RunOptions {
   readonly cluster: Cluster;
   readonly random: SeededRandom;
-  readonly witness: Witness;
+  readonly witness: ContainerChecker;
   readonly note: (what: string, detail: string) => void;
 }
 
@@ -92,12 +92,12 @@ class Run {
   /** ConfigMaps whose creation the API server acknowledged. */
   readonly #acknowledged: string[] = [];
   readonly #faults = new Set<Fault>();
-  readonly #watcher: Watcher;
+  readonly #watcher: WatchChecker;
   #openRequests = 0;
 
   constructor(options: RunOptions) {
     this.#options = options;
-    this.#watcher = new Watcher(options.cluster);
+    this.#watcher = new WatchChecker(options.cluster);
   }
 
   /** Creates the workloads. In some runs, their first pods and volumes are still being created at the first fault. */
@@ -139,11 +139,11 @@ class Run {
     const isOver = () => witness.violation ?? checkConverged(cluster, this.#desiredStates, witness.running);
     await cluster.waitFor<unknown>(isOver, convergence).catch(asViolation("the cluster does not converge"));
     this.#checkSafety();
-    await cluster.waitFor(() => checkAtRest(cluster), rest).catch(asViolation("the cluster does not come to rest"));
+    await cluster.waitFor(() => checkQuiescent(cluster), rest).catch(asViolation("the cluster does not come to rest"));
     this.#checkSafety();
     const { items } = await cluster.waitFor(() => cluster.client.list(resources.configMaps, { namespace: "default" }));
     const lost = this.#acknowledged.find((name) => !items.some(({ metadata }) => metadata.name === name));
-    if (lost !== undefined) throw new Violation(`the acknowledged ConfigMap ${lost} is lost`);
+    if (lost !== undefined) throw new InvariantViolation(`the acknowledged ConfigMap ${lost} is lost`);
   }
 
   async #applyDesiredStates(): Promise<void> {
@@ -153,7 +153,7 @@ class Run {
 
   #checkSafety(): void {
     const violation = this.#options.witness.violation ?? this.#watcher.violation;
-    if (violation !== undefined) throw new Violation(violation);
+    if (violation !== undefined) throw new InvariantViolation(violation);
   }
 
   /**

@@ -2,7 +2,7 @@
 import { isReason } from "#api/index.ts";
 import { type Cluster, resources } from "#lab/library/index.ts";
 
-export class Watcher {
+export class WatchChecker {
   violation: string | undefined;
   readonly #cluster: Cluster;
   /** Revision of the last event, or undefined if a list is needed first. */

@@ -6,7 +6,7 @@ import type { Container, Image } from "#lab/library/index.ts";
 import type { SeededRandom } from "#lab/sim/index.ts";
 import { mountPath, port, type Workload } from "./workloads.ts";
 
-export class Witness {
+export class ContainerChecker {
   readonly running = new Set<Container>();
   violation: string | undefined;
   readonly #random: SeededRandom;

@@ -6,10 +6,24 @@
 import { formatTime, isReason, keyOf } from "#api/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import type { Logger, World } from "#lib/base/index.ts";
-import { type Client, createInformer, ifAbsent, resourceReferences, type RunningInformer } from "#api/client/index.ts";
+import {
+  type Client,
+  createInformer,
+  ignoreAlreadyExists,
+  resourceReferences,
+  type RunningInformer,
+} from "#api/client/index.ts";
 import { heartbeatPeriodMs, type HollowNode, leaseNamespace, leaseObject, nodeObject, readyCondition } from "./node.ts";
-import { delayOf, finishedStatus, nextStep, podAddress, type PodLife, runningStatus, type Step } from "./pod.ts";
-import { Wheel } from "./wheel.ts";
+import {
+  transitionDelayMs,
+  finishedStatus,
+  nextPodTransition,
+  podAddress,
+  type HollowPodLifecycle,
+  runningStatus,
+  type PodTransition,
+} from "./pod.ts";
+import { TimingWheel } from "./wheel.ts";
 
 export interface HollowOptions {
   readonly world: World;
@@ -25,9 +39,9 @@ export interface HollowOptions {
   readonly heartbeatMs?: number;
   /**
    * Returns a pod's timing and exit code. Called before each lifecycle step. By default, pods start immediately and run
-   * until they are deleted. See `livesWithFailures`.
+   * until they are deleted. See `podLifecyclesWithFailures`.
    */
-  readonly lifeOf?: (pod: Pod) => PodLife;
+  readonly lifeOf?: (pod: Pod) => HollowPodLifecycle;
 }
 
 export interface HollowNodes {
@@ -74,8 +88,8 @@ interface DuePod {
   readonly type: "pod";
   readonly node: NodeState;
   readonly pod: Pod;
-  readonly step: Step;
-  readonly life: PodLife;
+  readonly step: PodTransition;
+  readonly life: HollowPodLifecycle;
 }
 
 const tickMs = 10;
@@ -85,7 +99,7 @@ const statusPeriodMs = 5 * 60_000;
 const retryMs = 1_000;
 /** Maximum number of concurrent registrations. */
 const registrationsMax = 500;
-const immediate: PodLife = { startMs: 0, stopMs: 0 };
+const immediate: HollowPodLifecycle = { startMs: 0, stopMs: 0 };
 const { nodes: nodeResource, leases: leaseResource, pods: podResource } = resourceReferences;
 
 export function startHollowNodes(options: HollowOptions): HollowNodes {
@@ -103,8 +117,8 @@ class HollowKubelets implements HollowNodes {
   /** The pending step of each pod, by UID. */
   readonly #waiting = new Map<string, DuePod>();
   readonly #writes = new Set<Promise<void>>();
-  readonly #steps: Wheel<Due>;
-  readonly #reports: Wheel<Due>;
+  readonly #steps: TimingWheel<Due>;
+  readonly #reports: TimingWheel<Due>;
   #addressCount = 0;
   #isStopped = false;
 
@@ -114,8 +128,8 @@ class HollowKubelets implements HollowNodes {
     this.#log = world.log.with({ component: "hollow-nodes" });
     this.#periodMs = heartbeatMs;
     const onDue = (items: readonly Due[]) => items.forEach((due) => this.#act(due));
-    this.#steps = new Wheel({ clock: world.clock, tickMs, onDue });
-    this.#reports = new Wheel({ clock: world.clock, tickMs: reportTickMs, onDue });
+    this.#steps = new TimingWheel({ clock: world.clock, tickMs, onDue });
+    this.#reports = new TimingWheel({ clock: world.clock, tickMs: reportTickMs, onDue });
     this.#pods = createInformer({ client, world, resource: podResource, fieldSelector: "spec.nodeName!=" });
     this.#pods.subscribe(({ type, object }) => {
       if (type === "deleted") this.#waiting.delete(object.metadata.uid!);
@@ -185,7 +199,7 @@ class HollowKubelets implements HollowNodes {
   /** Returns the UID of the node, even if it already exists. */
   async #createNode(node: HollowNode): Promise<string> {
     const { client, world } = this.#options;
-    const created = await ifAbsent(client.create(nodeResource, nodeObject(node, world.clock.now())));
+    const created = await ignoreAlreadyExists(client.create(nodeResource, nodeObject(node, world.clock.now())));
     return (created ?? (await client.get(nodeResource, { name: node.name }))).metadata.uid!;
   }
 
@@ -217,12 +231,12 @@ class HollowKubelets implements HollowNodes {
     const node = this.#nodes.get(pod.spec?.nodeName ?? "");
     if (node === undefined || node.isLost) return;
     const life = this.#options.lifeOf?.(pod) ?? immediate;
-    const step = nextStep(pod, life);
+    const step = nextPodTransition(pod, life);
     const uid = pod.metadata.uid!;
     if (step === undefined || this.#waiting.get(uid)?.step === step) return;
     const due: DuePod = { type: "pod", node, pod, step, life };
     this.#waiting.set(uid, due);
-    const delayMs = delayOf(step, pod, life);
+    const delayMs = transitionDelayMs(step, pod, life);
     if (delayMs > 0) this.#steps.add(due, delayMs);
     else this.#act(due);
   }

@@ -3,15 +3,22 @@ import { isConditionTrue } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { heartbeatPeriodMs } from "./node.ts";
-import { livesWithFailures } from "./pod-failures.ts";
-import { delayOf, finishedStatus, nextStep, podAddress, type PodLife, runningStatus } from "./pod.ts";
-import { Wheel } from "./wheel.ts";
+import { podLifecyclesWithFailures } from "./pod-failures.ts";
+import {
+  transitionDelayMs,
+  finishedStatus,
+  nextPodTransition,
+  podAddress,
+  type HollowPodLifecycle,
+  runningStatus,
+} from "./pod.ts";
+import { TimingWheel } from "./wheel.ts";
 
 describe("timing wheel", () => {
   test("delivers the items of each tick together, using one timer", async () => {
     const world = createFakeWorld();
     const seen: [number, readonly string[]][] = [];
-    const wheel = new Wheel<string>({
+    const wheel = new TimingWheel<string>({
       clock: world.clock,
       tickMs: 10,
       onDue: (items) => void seen.push([world.clock.monotonicMs(), items]),
@@ -36,7 +43,7 @@ describe("timing wheel", () => {
   test("an item added by a callback is delivered when it is due", async () => {
     const world = createFakeWorld();
     let beats = 0;
-    const wheel: Wheel<string> = new Wheel({
+    const wheel: TimingWheel<string> = new TimingWheel({
       clock: world.clock,
       tickMs: 10,
       onDue: (items) =>
@@ -71,18 +78,18 @@ describe("the next step of a pod", () => {
     ["running, with an end", pod("Running"), { ...life, runMs: 5 }, "finish"],
     ["finished", pod("Failed"), { ...life, runMs: 5 }, undefined],
     ["deleted", pod("Running", {}, { deletionTimestamp: "2026-01-01T00:00:00Z" }), life, "stop"],
-  ] as const)("is computed for: %s", (_, given, itsLife, step) => expect(nextStep(given, itsLife)).toBe(step));
+  ] as const)("is computed for: %s", (_, given, itsLife, step) => expect(nextPodTransition(given, itsLife)).toBe(step));
 });
 
 describe("pod lifecycle", () => {
   /** Lists up to `stepsMax` kubelet steps, each with its time and the resulting pod status. */
-  function lived(life: PodLife, restartPolicy: string, stepsMax = 7): readonly string[] {
+  function lived(life: HollowPodLifecycle, restartPolicy: string, stepsMax = 7): readonly string[] {
     const spec = { restartPolicy, containers: [{ name: "c", image: "i" }] };
     let pod = { metadata: { uid: "u" }, spec, status: { phase: "Pending" } } as Pod;
     let nowMs = 0;
     const seen: string[] = [];
-    for (let step = nextStep(pod, life); step && seen.length < stepsMax; step = nextStep(pod, life)) {
-      const delayMs = delayOf(step, pod, life);
+    for (let step = nextPodTransition(pod, life); step && seen.length < stepsMax; step = nextPodTransition(pod, life)) {
+      const delayMs = transitionDelayMs(step, pod, life);
       if (!Number.isFinite(delayMs)) break;
       nowMs += delayMs;
       const isReady = step === "ready" || !life.readyMs;
@@ -122,11 +129,11 @@ describe("pod lifecycle", () => {
 });
 
 test("failures affect about the configured fraction of pods, and always the same pods", () => {
-  const lifeOf = livesWithFailures({ startMs: 50, crashing: 0.2, unready: 0.1 });
+  const lifeOf = podLifecyclesWithFailures({ startMs: 50, crashing: 0.2, unready: 0.1 });
   const pods = Array.from({ length: 5_000 }, (_, index) => ({ metadata: { uid: `pod-${index}` } }) as Pod);
   const lives = pods.map(lifeOf);
   expect(pods.map(lifeOf)).toEqual(lives);
-  const share = (of: (life: PodLife) => boolean) => lives.filter(of).length / lives.length;
+  const share = (of: (life: HollowPodLifecycle) => boolean) => lives.filter(of).length / lives.length;
   expect(share(({ runMs }) => runMs !== undefined)).toBeCloseTo(0.2, 1);
   expect(share(({ readyMs }) => readyMs === Number.POSITIVE_INFINITY)).toBeCloseTo(0.1, 1);
   expect(share(({ startMs }) => startMs < 50)).toBeCloseTo(0.5, 1);

@@ -3,7 +3,7 @@
  * caller gets the same result.
  */
 import type { Pod } from "#api/types/core.v1.ts";
-import type { PodLife } from "./pod.ts";
+import type { HollowPodLifecycle } from "./pod.ts";
 
 export interface PodFailures {
   /** Average time from binding to running. No pod takes more than twice as long. */
@@ -19,8 +19,12 @@ const crashMs = 100;
 /** Shorter than the kubelet's backoff, so that benchmarks finish quickly. */
 const restartMs = 1_000;
 
-export function livesWithFailures({ startMs, crashing, unready }: PodFailures): (pod: Pod) => PodLife {
-  const immediate: PodLife = { startMs: 0, stopMs: 0 };
+export function podLifecyclesWithFailures({
+  startMs,
+  crashing,
+  unready,
+}: PodFailures): (pod: Pod) => HollowPodLifecycle {
+  const immediate: HollowPodLifecycle = { startMs: 0, stopMs: 0 };
   if (startMs === 0 && crashing === 0 && unready === 0) return () => immediate;
   return ({ metadata: { uid = "" }, status }) => {
     const life = { startMs: 2 * startMs * chanceOf(uid, "start"), restartMs, stopMs: 0 };

@@ -4,7 +4,7 @@ import type { ContainerState, ContainerStatus, Pod, PodCondition, PodStatus } fr
 import { exactBackoffMs } from "#lib/base/index.ts";
 
 /** How long each phase of a simulated pod takes, and how its containers exit. */
-export interface PodLife {
+export interface HollowPodLifecycle {
   /** Time from binding until the pod is running. */
   readonly startMs: number;
   /** Time from start until the pod is ready. Defaults to 0. Infinity means never. */
@@ -20,9 +20,12 @@ export interface PodLife {
 }
 
 /** The kubelet's next action for a pod. */
-export type Step = "start" | "ready" | "finish" | "restart" | "stop";
+export type PodTransition = "start" | "ready" | "finish" | "restart" | "stop";
 
-export function nextStep({ metadata, spec, status }: Pod, life: PodLife): Step | undefined {
+export function nextPodTransition(
+  { metadata, spec, status }: Pod,
+  life: HollowPodLifecycle,
+): PodTransition | undefined {
   if (metadata.deletionTimestamp !== undefined) return "stop";
   if (status?.phase === "Succeeded" || status?.phase === "Failed") return undefined;
   if (status?.phase !== "Running") return "start";
@@ -34,7 +37,7 @@ export function nextStep({ metadata, spec, status }: Pod, life: PodLife): Step |
 
 const restartBackoff = { initialMs: 10_000, maxMs: 300_000 };
 
-export function delayOf(step: Step, { status }: Pod, life: PodLife): number {
+export function transitionDelayMs(step: PodTransition, { status }: Pod, life: HollowPodLifecycle): number {
   const { startMs, readyMs = 0, runMs = 0, stopMs } = life;
   switch (step) {
     case "start":

@@ -4,7 +4,7 @@
  */
 import { type Cancel, type Clock, Heap } from "#lib/base/index.ts";
 
-export class Wheel<T> {
+export class TimingWheel<T> {
   readonly #clock: Clock;
   readonly #tickMs: number;
   readonly #onDue: (items: readonly T[]) => void;

@@ -7,7 +7,7 @@ import type { DrivenTimeline } from "./driven-timeline.ts";
 
 const running = new Set<DrivenTimeline>();
 
-export function ageCachesWith(timeline: DrivenTimeline): void {
+export function scheduleCacheExpiry(timeline: DrivenTimeline): void {
   const expire = (): void => {
     const [oldest] = running;
     if (oldest === timeline) expireCaches();

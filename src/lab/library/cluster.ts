@@ -1,21 +1,21 @@
 /** Implements the library's `Cluster`: simulated machines, the clock that drives them, and clients. */
 import { type Client, createClient, resourceReferences } from "#api/client/index.ts";
 import { isConditionTrue } from "#api/index.ts";
-import { administrator } from "#api/kubun/index.ts";
+import { systemAdminUser } from "#api/kubun/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
 import { type NetworkProfile, SeededRandom } from "#lab/sim/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { applyManifests } from "./apply.ts";
-import { ageCachesWith } from "./cache-ageing.ts";
+import { scheduleCacheExpiry } from "./cache-ageing.ts";
 import { DrivenTimeline } from "./driven-timeline.ts";
 import { millisecondsOf } from "./duration.ts";
 import type { Machine } from "./machine/machine.ts";
 import { observeRequests } from "./machine/messages.ts";
 import { NetworkError } from "./machine/network.ts";
 import { portOfUrl } from "./machine/routing.ts";
-import { reaches, settings } from "./machine/surroundings.ts";
+import { canReachPeer, simulatedNetworkSettings } from "./machine/surroundings.ts";
 import { Machines, type MachinesOptions } from "./machines.ts";
-import { checkNodeOptions, nodesOf } from "./options.ts";
+import { checkNodeOptions, resolveNodeOptions } from "./options.ts";
 import type { Platform } from "./platform.ts";
 import { openSocket } from "./socket.ts";
 import type { Cluster, ClusterClock, ClusterOptions, Duration, Fetch, NodeOptions } from "./types.ts";
@@ -28,7 +28,7 @@ export async function startClusterOn(
   options: ClusterOptions,
   raftProfile?: NetworkProfile,
 ): Promise<Cluster> {
-  const nodes = nodesOf(options);
+  const nodes = resolveNodeOptions(options);
   const cluster = new SimulatedCluster(platform, options, {
     composition,
     credentials: await platform.createCredentials(),
@@ -91,7 +91,7 @@ class SimulatedCluster implements Cluster {
         else platform.warn(message);
       },
     });
-    ageCachesWith(timeline);
+    scheduleCacheExpiry(timeline);
     timeline.ended.addEventListener("abort", () => this.#machines.all.forEach((machine) => machine.kill()));
   }
 
@@ -125,12 +125,12 @@ class SimulatedCluster implements Cluster {
   /** Always builds a new Request, so the response is JSON and never an object shared with cluster components. */
   readonly fetch: Fetch = async (input, init) => {
     const request = new Request((input instanceof Request ? input : new URL(input, apiUrl)) as unknown as string, init);
-    return this.#send(request, request.headers.has("authorization") ? undefined : administrator);
+    return this.#send(request, request.headers.has("authorization") ? undefined : systemAdminUser);
   };
 
   readonly openSocket: Cluster["openSocket"] = async (path, options) => {
     this.#timeline.ended.throwIfAborted();
-    const upgrade = (request: Request) => this.#machines.network.upgradeAtApi(request, administrator);
+    const upgrade = (request: Request) => this.#machines.network.upgradeAtApi(request, systemAdminUser);
     return openSocket(upgrade, new URL(path, apiUrl).href, options);
   };
 
@@ -139,10 +139,10 @@ class SimulatedCluster implements Cluster {
     const request = new Request(input as string, init);
     const url = new URL(request.url);
     const named = this.nodes.find((each) => each.name === url.hostname || each.address === url.hostname);
-    const reachable = this.nodes.filter((each) => each.routing && reaches(undefined, each));
+    const reachable = this.nodes.filter((each) => each.routing && canReachPeer(undefined, each));
     const { routing, address } = reachable.find((each) => each === named) ?? reachable[0] ?? {};
     if (routing === undefined || address === undefined) throw new NetworkError("no node of the cluster can be reached");
-    const searches = ["default.svc.", "svc.", ""].map((prefix) => prefix + settings.clusterDomain);
+    const searches = ["default.svc.", "svc.", ""].map((prefix) => prefix + simulatedNetworkSettings.clusterDomain);
     return routing.connect(
       address,
       routing.resolve(url.hostname, searches) ?? named?.address ?? address,

@@ -2,11 +2,11 @@
 import { type NetworkProfile, SimNetwork } from "#lab/sim/index.ts";
 import { Machine } from "./machine/machine.ts";
 import { Network } from "./machine/network.ts";
-import type { Surroundings } from "./machine/surroundings.ts";
+import type { SimulationContext } from "./machine/surroundings.ts";
 import type { NodeOptions } from "./types.ts";
 import type { SimulationComposition } from "./machine/composition.ts";
 
-export interface MachinesOptions extends Omit<Surroundings, "machines" | "raftNetwork"> {
+export interface MachinesOptions extends Omit<SimulationContext, "machines" | "raftNetwork"> {
   readonly composition: SimulationComposition;
   /** By default, Raft messages have no latency and are never lost, so writes succeed while the clock is paused. */
   readonly raftProfile?: NetworkProfile;
@@ -27,7 +27,7 @@ const machinesMax = 256;
 export class Machines {
   readonly all: Machine[] = [];
   readonly network: Network;
-  readonly #surroundings: Surroundings;
+  readonly #surroundings: SimulationContext;
   readonly #composition: SimulationComposition;
 
   constructor({ composition, raftProfile: profile = flawless, ...options }: MachinesOptions) {

@@ -16,7 +16,7 @@ const clusterKeys: readonly (keyof ClusterOptions)[] = [
 const nodeKeys: readonly (keyof NodeOptions)[] = ["name", "labels", "cpus", "memoryBytes"];
 
 /** Returns the settings of each node. Throws a TypeError or a RangeError. */
-export function nodesOf(options: ClusterOptions): readonly NodeOptions[] {
+export function resolveNodeOptions(options: ClusterOptions): readonly NodeOptions[] {
   refuseUnknownKeys(options, clusterKeys);
   checkImages(options);
   const { servers = 1, nodes = servers, startTime } = options;

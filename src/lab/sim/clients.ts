@@ -3,18 +3,18 @@ import type { Member } from "#store/member/index.ts";
 import { StorageError } from "#store/mvcc/index.ts";
 import type { Compare, Op, RangeRequest, TxnRequest, WatchRequest } from "#store/mvcc/index.ts";
 import type { LeaseRecord } from "./checkers/leases.ts";
-import type { Answer, Asked, Operation } from "./checkers/operations.ts";
+import type { OperationResponse, OperationRequest, Operation } from "./checkers/operations.ts";
 import type { WatchRecord } from "./checkers/watches.ts";
 import type { Cluster, CallOutcome } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
-import type { Profile } from "./profile.ts";
+import type { SimProfile } from "./profile.ts";
 import type { SeededRandom } from "./random.ts";
 import type { Timeline } from "./timeline.ts";
 
 export interface ClientOptions {
   readonly timeline: Timeline;
   readonly random: SeededRandom;
-  readonly profile: Profile;
+  readonly profile: SimProfile;
   readonly cluster: Cluster;
 }
 
@@ -29,14 +29,14 @@ const harmless: ReadonlySet<string> = new Set([
   "FutureRevision",
   "LeaseNotFound",
   "KeyNotFound",
-  "TooLarge",
+  "ArchiveTooLargeError",
   "NoSpace",
   "NotLeader",
   "ProposalDropped",
   "Closed",
 ]);
 
-export class Clients {
+export class SimClients {
   readonly operations: Operation[] = [];
   readonly watches: WatchRecord[] = [];
   readonly leases: LeaseRecord[] = [];
@@ -92,7 +92,7 @@ export class Clients {
     }
   }
 
-  async #ask(client: string, machine: Machine, asked: Asked): Promise<Answer> {
+  async #ask(client: string, machine: Machine, asked: OperationRequest): Promise<OperationResponse> {
     const { timeline, cluster } = this.#options;
     const operation: Operation = {
       client,
@@ -112,10 +112,10 @@ export class Clients {
     return answer;
   }
 
-  #invent(name: string, machine: Machine, random: SeededRandom): Asked {
+  #invent(name: string, machine: Machine, random: SeededRandom): OperationRequest {
     const dice = random.float();
     const key = this.#key(random);
-    const txn = (request: Partial<TxnRequest>): Asked => ({
+    const txn = (request: Partial<TxnRequest>): OperationRequest => ({
       type: "txn",
       request: { compare: [], success: [], failure: [], ...request },
     });
@@ -326,7 +326,7 @@ function shape(random: SeededRandom): Partial<RangeRequest> {
   return dice < 0.3 ? { keysOnly: true } : {};
 }
 
-type NoAnswer = Extract<Answer, { readonly type: "refused" | "unknown" }>;
+type NoAnswer = Extract<OperationResponse, { readonly type: "refused" | "unknown" }>;
 
 function toAnswer<T, Type extends "txn" | "range">(
   type: Type,

@@ -3,7 +3,7 @@ import { MembershipError } from "#store/member/index.ts";
 import type { Member, MemberOrigin } from "#store/member/index.ts";
 import type { Configuration, MemberId, Membership } from "#store/raft/index.ts";
 import { StorageError } from "#store/mvcc/index.ts";
-import { Violation } from "./checkers/violation.ts";
+import { InvariantViolation } from "./checkers/violation.ts";
 import { Machine } from "./machine.ts";
 import type { MachineOptions } from "./machine.ts";
 
@@ -80,7 +80,9 @@ export class Cluster {
       const cancel = timeline.after(timeoutMs, () => {
         resolve({ type: "lost", why: "no answer in time" });
         if (mustAnswer)
-          timeline.fail(new Violation(`m${machine.id} has not answered for ${timeoutMs} ms: ${String(action)}`));
+          timeline.fail(
+            new InvariantViolation(`m${machine.id} has not answered for ${timeoutMs} ms: ${String(action)}`),
+          );
       });
       const finish = (outcome: CallOutcome<T>): void => {
         cancel();

@@ -3,13 +3,13 @@
  * its disk is lost or damaged, it stays down and a new machine replaces it.
  */
 import { AssertionError } from "#lib/base/index.ts";
-import { DamageError, DiskError, FaultyDisk, LocalConsensus, openMember } from "#store/member/index.ts";
+import { CorruptionError, DiskError, FaultyDisk, LocalConsensus, openMember } from "#store/member/index.ts";
 import type {
   CommittedEntry,
   ConsensusStart,
   DiskOperation,
-  Fault,
-  FoundLog,
+  DiskFault,
+  RecoveredLog,
   ConsensusHostEvents,
   Member,
   MemberOrigin,
@@ -19,15 +19,15 @@ import type { MemberId } from "#store/raft/index.ts";
 import type { StorageError, StorageEvent } from "#store/mvcc/index.ts";
 import type { SimNetwork } from "./network.ts";
 import { SimProcess } from "./process.ts";
-import type { Profile } from "./profile.ts";
+import type { SimProfile } from "./profile.ts";
 import type { SeededRandom } from "./random.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** Receives everything the simulation observes about members, other than client responses. */
-export interface Observer {
+export interface MemberObserver {
   onStarted(machine: Machine): void;
   /** Reports the state that a process recovered from its disk. */
-  onFound(machine: Machine, found: Found): void;
+  onFound(machine: Machine, found: RecoveredRaftState): void;
   onCommitted(machine: Machine, entries: readonly CommittedEntry[]): void;
   /** A snapshot replaced the state. */
   onInstalled(machine: Machine, index: number): void;
@@ -45,7 +45,7 @@ export interface Observer {
   trace(text: string): void;
 }
 
-export interface Found {
+export interface RecoveredRaftState {
   readonly term: number;
   /** Index of the last log entry, or the snapshot's index if there is no log. */
   readonly lastIndex: number;
@@ -56,9 +56,9 @@ export interface MachineOptions {
   readonly origin: MemberOrigin;
   readonly timeline: Timeline;
   readonly random: SeededRandom;
-  readonly profile: Profile;
+  readonly profile: SimProfile;
   readonly network: SimNetwork;
-  readonly observer: Observer;
+  readonly observer: MemberObserver;
 }
 
 export type MachineState = "down" | "opening" | "up" | "lost" | "removed";
@@ -313,14 +313,14 @@ export class Machine {
   #failedToOpen(error: unknown): void {
     const { timeline, observer, id } = this.#options;
     const isExcused =
-      (error instanceof DamageError && this.#hasFlippedBit) ||
+      (error instanceof CorruptionError && this.#hasFlippedBit) ||
       (error instanceof DiskError && (error.type === "NoSpace" || this.#hasDiskFailed));
     if (!isExcused) {
       timeline.fail(new Error(`m${id} does not start`, { cause: error }));
       return;
     }
     this.crash(`it does not start: ${String(error)}`);
-    if (error instanceof DamageError) {
+    if (error instanceof CorruptionError) {
       this.#state = "lost";
       observer.trace(`m${id} is damaged: ${error.message}`);
     } else {
@@ -358,7 +358,7 @@ export class Machine {
     return this.#process?.sleep(delay) ?? Promise.resolve();
   }
 
-  #diskFault(random: SeededRandom): Fault | undefined {
+  #diskFault(random: SeededRandom): DiskFault | undefined {
     if (this.#isCalm) return undefined;
     const { failChance, crashChance } = this.#options.profile.disk;
     if (random.chance(failChance)) {
@@ -378,7 +378,7 @@ export class Machine {
 }
 
 interface ConsensusObserver {
-  readonly onFound: (found: Found) => void;
+  readonly onFound: (found: RecoveredRaftState) => void;
   readonly onCommitted: (entries: readonly CommittedEntry[]) => void;
   readonly onInstalled: (index: number) => void;
   readonly onLeader: (isLeader: boolean, term: number) => void;
@@ -395,7 +395,7 @@ class WatchedConsensus extends LocalConsensus {
     this.#observer = observer;
   }
 
-  override async open(): Promise<FoundLog | undefined> {
+  override async open(): Promise<RecoveredLog | undefined> {
     const found = await super.open();
     this.#lastIndex = found?.lastIndex ?? 0;
     return found;

@@ -7,20 +7,20 @@ import {
   LeaderTaskRunner,
   MembershipReconciler,
   type NodeRecord,
-  putNode,
-  readNodes,
+  putNodeRecord,
+  readNodeRecords,
   RoleChangeError,
   RoleChanger,
   TermElection,
 } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
-import { demand, Violation } from "./checkers/violation.ts";
+import { assertInvariant, InvariantViolation } from "./checkers/violation.ts";
 import { type CallOutcome, Cluster } from "./cluster.ts";
-import type { Machine, Observer } from "./machine.ts";
+import type { Machine, MemberObserver } from "./machine.ts";
 import { SimNetwork } from "./network.ts";
-import { profileOf } from "./profile.ts";
+import { randomSimProfile } from "./profile.ts";
 import { SeededRandom } from "./random.ts";
-import type { Report, SimulationOptions } from "./simulation.ts";
+import type { SimulationReport, SimulationOptions } from "./simulation.ts";
 import { Timeline } from "./timeline.ts";
 
 interface Command {
@@ -56,7 +56,7 @@ export class MembershipSimulation {
     const random = (this.#random = new SeededRandom(seed));
     const timeline = (this.#timeline = new Timeline(settle));
     this.#trace = (text) => trace?.(timeline.nowMs, text);
-    const drawn = profileOf(random.fork("profile"));
+    const drawn = randomSimProfile(random.fork("profile"));
     // Links and disks are slow but reliable, so that a command on a healthy cluster has no excuse to fail.
     const profile = {
       ...drawn,
@@ -77,7 +77,7 @@ export class MembershipSimulation {
   }
 
   /** Throws Violation, or the error that aborted the run. */
-  run(): Report {
+  run(): SimulationReport {
     const timeline = this.#timeline;
     this.#join(this.#cluster.add({ isFounder: true }));
     for (let more = this.#random.integer(serversMax); more > 0; more--) this.#join(this.#cluster.add());
@@ -97,7 +97,7 @@ export class MembershipSimulation {
 
   #join(machine: Machine): void {
     this.#note("join", `m${machine.id}`);
-    this.#askLeader(({ storage }) => putNode(storage, recordOf(machine)));
+    this.#askLeader(({ storage }) => putNodeRecord(storage, recordOf(machine)));
     this.#servers.add(machine);
     this.#checkHealed();
   }
@@ -123,7 +123,7 @@ export class MembershipSimulation {
     if (hasQuorum) this.#write();
     this.#checkHealed();
     if (outcomes.every((outcome) => outcome === "refused"))
-      demand(equalJson(this.#records(), before), () => "a refused command changed the records");
+      assertInvariant(equalJson(this.#records(), before), () => "a refused command changed the records");
     const isUndisturbed = !isDegraded && !isInterrupted && commands.length === 1;
     for (const [index, command] of commands.entries()) {
       const outcome = outcomes[index]!;
@@ -183,11 +183,11 @@ export class MembershipSimulation {
       ({ memberId, requestedRole }) => memberId === target.id || requestedRole === "learner",
     );
     if (outcome === "refused" && verb !== "promote" && isNeeded) return;
-    demand(outcome === "succeeded", () => `${verb} m${target.id} was ${outcome} on a healthy cluster`);
+    assertInvariant(outcome === "succeeded", () => `${verb} m${target.id} was ${outcome} on a healthy cluster`);
     const { voters, learners } = this.#cluster.configuration!;
     const role = voters.flat().includes(target.id) ? "voter" : learners.includes(target.id) ? "learner" : "non-member";
     const promised = { promote: "voter", demote: "learner", remove: "non-member" }[verb];
-    demand(role === promised, () => `${verb} m${target.id} succeeded, but it is a ${role}`);
+    assertInvariant(role === promised, () => `${verb} m${target.id} succeeded, but it is a ${role}`);
   }
 
   /** Starts all servers, and checks that the members come to match the records and have all acknowledged writes. */
@@ -223,7 +223,7 @@ export class MembershipSimulation {
     const { count } = this.#askLeader(({ storage }) =>
       storage.range({ key: "/rows/", rangeEnd: "/rows0", countOnly: true }),
     );
-    demand(
+    assertInvariant(
       count === this.#acknowledgedWrites,
       () => `${count} of ${this.#acknowledgedWrites} acknowledged writes exist`,
     );
@@ -241,7 +241,7 @@ export class MembershipSimulation {
   }
 
   #records(): readonly NodeRecord[] {
-    return this.#askLeader(({ storage }) => readNodes(storage));
+    return this.#askLeader(({ storage }) => readNodeRecords(storage));
   }
 
   #askLeader<T>(request: (member: Member) => Promise<T>): T {
@@ -250,7 +250,7 @@ export class MembershipSimulation {
       const outcome: CallOutcome<T> | undefined = leader && this.#wait(this.#cluster.call(leader, settleMs, request));
       if (outcome?.type === "done") return outcome.value;
     }
-    throw new Violation("the store has lost its quorum");
+    throw new InvariantViolation("the store has lost its quorum");
   }
 
   /** Advances the simulated time until `promise` resolves. */
@@ -266,7 +266,7 @@ export class MembershipSimulation {
 
   #waitUntil(failure: string, isDone: () => boolean): void {
     for (const endMs = this.#timeline.nowMs + settleMs; !isDone(); this.#pass(pollMs))
-      demand(this.#timeline.nowMs < endMs, () => `${failure}: ${JSON.stringify(this.#cluster.configuration)}`);
+      assertInvariant(this.#timeline.nowMs < endMs, () => `${failure}: ${JSON.stringify(this.#cluster.configuration)}`);
   }
 
   #pass(ms: number): void {
@@ -326,7 +326,7 @@ const recordOf = ({ id }: Machine): NodeRecord => ({
 const ignore = (): void => undefined;
 
 /** The store's own simulation checks Raft's invariants. */
-const indifferentObserver: Omit<Observer, "onStarted" | "trace"> = {
+const indifferentObserver: Omit<MemberObserver, "onStarted" | "trace"> = {
   onFound: ignore,
   onCommitted: ignore,
   onInstalled: ignore,

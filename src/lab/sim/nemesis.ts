@@ -4,14 +4,14 @@ import type { MemberId, Membership } from "#store/raft/index.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
 import type { SimNetwork } from "./network.ts";
-import type { Profile } from "./profile.ts";
+import type { SimProfile } from "./profile.ts";
 import type { SeededRandom } from "./random.ts";
 import type { Timeline } from "./timeline.ts";
 
 export interface NemesisOptions {
   readonly timeline: Timeline;
   readonly random: SeededRandom;
-  readonly profile: Profile;
+  readonly profile: SimProfile;
   readonly cluster: Cluster;
   readonly network: SimNetwork;
   readonly trace: (text: string) => void;

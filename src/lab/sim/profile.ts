@@ -50,7 +50,7 @@ export interface FaultProfile {
   readonly transferEverySeconds: number;
 }
 
-export interface Profile {
+export interface SimProfile {
   readonly size: number;
   /** How long faults are injected, in simulated seconds. */
   readonly seconds: number;
@@ -77,7 +77,7 @@ export interface Profile {
   readonly recoveryTicks: number;
 }
 
-export function profileOf(random: SeededRandom, seconds?: number): Profile {
+export function randomSimProfile(random: SeededRandom, seconds?: number): SimProfile {
   const profile = honestProfile(random, seconds);
   const own = random.fork("forget");
   return profile.size > 1 && own.chance(0.3) ? forgetful(profile, own) : profile;
@@ -87,7 +87,7 @@ export function profileOf(random: SeededRandom, seconds?: number): Profile {
  * Makes disks lose synced writes, one disk at a time. The cluster must lose no data, whatever other faults occur. That
  * requires all other voters to return, and a recovering member to wait for them indefinitely.
  */
-function forgetful(profile: Profile, random: SeededRandom): Profile {
+function forgetful(profile: SimProfile, random: SeededRandom): SimProfile {
   const { faults } = profile;
   return {
     ...profile,
@@ -105,7 +105,7 @@ function forgetful(profile: Profile, random: SeededRandom): Profile {
   };
 }
 
-function honestProfile(random: SeededRandom, seconds?: number): Profile {
+function honestProfile(random: SeededRandom, seconds?: number): SimProfile {
   const size = random.pick([1, 3, 3, 3, 5]);
   // Disable each kind of fault in some runs, because one kind can mask bugs that another would reveal.
   const every = (from: number, to: number): number => (random.chance(0.35) ? 0 : random.between(from, to));

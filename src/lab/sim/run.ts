@@ -3,7 +3,7 @@
  * `--worker` and writes one line of JSON per seed.
  */
 import { type Clock, linesOf } from "#lib/base/index.ts";
-import type { Report, SimulationOptions } from "./simulation.ts";
+import type { SimulationReport, SimulationOptions } from "./simulation.ts";
 
 export interface SimulationRun {
   /** Runs only this seed, with a trace. */
@@ -24,7 +24,7 @@ export type Simulator = (
   options: Pick<SimulationOptions, "seed" | "seconds" | "trace" | "traceMessages">,
 ) => Outcome | Promise<Outcome>;
 
-type Outcome = Pick<Report, "simulatedMs" | "counts">;
+type Outcome = Pick<SimulationReport, "simulatedMs" | "counts">;
 
 export interface RunEnvironment {
   readonly simulate: Simulator;

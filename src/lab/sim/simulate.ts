@@ -2,12 +2,12 @@
 import { drainMicrotasks } from "bun:jsc";
 import { MembershipSimulation } from "./membership.ts";
 import { Simulation } from "./simulation.ts";
-import type { Report, SimulationOptions } from "./simulation.ts";
+import type { SimulationReport, SimulationOptions } from "./simulation.ts";
 
-export function simulate(options: Omit<SimulationOptions, "settle">): Report {
+export function simulate(options: Omit<SimulationOptions, "settle">): SimulationReport {
   return new Simulation({ ...options, settle: drainMicrotasks }).run();
 }
 
-export function simulateMembership(options: Pick<SimulationOptions, "seed" | "trace">): Report {
+export function simulateMembership(options: Pick<SimulationOptions, "seed" | "trace">): SimulationReport {
   return new MembershipSimulation({ ...options, settle: drainMicrotasks }).run();
 }

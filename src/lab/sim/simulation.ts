@@ -10,16 +10,16 @@ import { checkLeases } from "./checkers/leases.ts";
 import { StoreModel } from "./checkers/store-model.ts";
 import { checkOperations } from "./checkers/operations.ts";
 import { RaftChecker } from "./checkers/raft.ts";
-import { isSameKeyValue, isSameList, show } from "./checkers/equality.ts";
-import { demand } from "./checkers/violation.ts";
+import { isSameKeyValue, isSameList, formatForDebug } from "./checkers/equality.ts";
+import { assertInvariant } from "./checkers/violation.ts";
 import { checkWatch } from "./checkers/watches.ts";
-import { Clients } from "./clients.ts";
+import { SimClients } from "./clients.ts";
 import { Cluster } from "./cluster.ts";
-import type { Machine, Observer } from "./machine.ts";
+import type { Machine, MemberObserver } from "./machine.ts";
 import { Nemesis } from "./nemesis.ts";
 import { SimNetwork } from "./network.ts";
-import { profileOf } from "./profile.ts";
-import type { Profile } from "./profile.ts";
+import { randomSimProfile } from "./profile.ts";
+import type { SimProfile } from "./profile.ts";
 import { SeededRandom } from "./random.ts";
 import { Timeline } from "./timeline.ts";
 
@@ -30,13 +30,13 @@ export interface SimulationOptions {
   /** How long faults are injected. Derived from the seed if absent. */
   readonly seconds?: number;
   /** Changes the profile that the seed chose. */
-  readonly adjust?: (profile: Profile) => Profile;
+  readonly adjust?: (profile: SimProfile) => SimProfile;
   readonly trace?: (atMs: number, text: string) => void;
   readonly traceMessages?: boolean;
 }
 
 /** Event counts. They show that a run was not vacuous, and whether two runs were identical. */
-export interface Report {
+export interface SimulationReport {
   readonly seed: number;
   readonly size: number;
   readonly simulatedMs: number;
@@ -58,11 +58,11 @@ const restartMs = { from: 50, to: 4_000 };
 export class Simulation {
   readonly #options: SimulationOptions;
   readonly #timeline: Timeline;
-  readonly #profile: Profile;
+  readonly #profile: SimProfile;
   readonly #random: SeededRandom;
   readonly #network: SimNetwork;
   readonly #cluster: Cluster;
-  readonly #clients: Clients;
+  readonly #clients: SimClients;
   readonly #nemesis: Nemesis;
   readonly #raft = new RaftChecker();
   readonly #model = new StoreModel();
@@ -75,7 +75,7 @@ export class Simulation {
     this.#options = options;
     const random = (this.#random = new SeededRandom(options.seed));
     const timeline = (this.#timeline = new Timeline(options.settle));
-    const drawn = profileOf(random.fork("profile"), options.seconds);
+    const drawn = randomSimProfile(random.fork("profile"), options.seconds);
     const profile = (this.#profile = options.adjust?.(drawn) ?? drawn);
     const trace = (text: string): void => options.trace?.(timeline.nowMs, text);
     const network = (this.#network = new SimNetwork({
@@ -85,18 +85,19 @@ export class Simulation {
       onSend: (from, to, message) => {
         this.#raft.says(from, to, message);
         if (isVote(message)) timeline.after(0, () => this.#cluster.machines.get(from)!.voteSent());
-        if (options.traceMessages && message?.type === "raft") trace(`m${from} → m${to} ${show(message.message)}`);
+        if (options.traceMessages && message?.type === "raft")
+          trace(`m${from} → m${to} ${formatForDebug(message.message)}`);
       },
     }));
     const observer = this.#observer(trace);
     const cluster = (this.#cluster = new Cluster({ timeline, random, profile, network, observer }));
-    this.#clients = new Clients({ timeline, random: random.fork("clients"), profile, cluster });
+    this.#clients = new SimClients({ timeline, random: random.fork("clients"), profile, cluster });
     this.#nemesis = new Nemesis({ timeline, random: random.fork("nemesis"), profile, cluster, network, trace });
   }
 
   /** Throws Violation, or the error that aborted the run. */
-  run(): Report {
-    this.#options.trace?.(0, show(this.#profile));
+  run(): SimulationReport {
+    this.#options.trace?.(0, formatForDebug(this.#profile));
     this.#cluster.start();
     this.#clients.start();
     this.#nemesis.start();
@@ -114,7 +115,7 @@ export class Simulation {
     return this.#report();
   }
 
-  #observer(trace: (text: string) => void): Observer {
+  #observer(trace: (text: string) => void): MemberObserver {
     return {
       onStarted: () => this.#count("starts"),
       onFound: (machine, found) => this.#guard(() => this.#raft.finds(machine.id, found)),
@@ -157,10 +158,13 @@ export class Simulation {
     const byRevision = Map.groupBy(events, ({ kv }) => kv.modRevision);
     let next = byRevision.keys().next().value ?? upTo + 1;
     for (const [revision, of] of byRevision) {
-      demand(revision === next++, () => `m${machine.id}: revision ${revision} is not delivered in order`);
+      assertInvariant(revision === next++, () => `m${machine.id}: revision ${revision} is not delivered in order`);
       this.#model.applied(`m${machine.id}`, revision, of, this.#timeline.nowMs);
     }
-    demand(next === upTo + 1, () => `m${machine.id}: revisions up to ${upTo} were announced, but not delivered`);
+    assertInvariant(
+      next === upTo + 1,
+      () => `m${machine.id}: revisions up to ${upTo} were announced, but not delivered`,
+    );
   }
 
   #ended(machine: Machine, why: string): void {
@@ -221,7 +225,10 @@ export class Simulation {
       };
       void serve();
       this.#await(`m${machine.id} answers nothing`, convergenceMs, () => isServed !== undefined);
-      demand(isServed === true, () => `m${machine.id} serves nothing, although it is healed: ${this.#describe()}`);
+      assertInvariant(
+        isServed === true,
+        () => `m${machine.id} serves nothing, although it is healed: ${this.#describe()}`,
+      );
     }
     const hasLease = ({ member }: Machine): boolean => [...leaseKeys(this.#model)].length > 0 && member !== undefined;
     this.#await("leases do not run out", lapseMs, () => !this.#core().some(hasLease) && this.#isAtRest());
@@ -243,7 +250,7 @@ export class Simulation {
   #await(what: string, forMs: number, isSo: () => boolean): void {
     const untilMs = this.#timeline.nowMs + forMs;
     while (!isSo() && this.#timeline.nowMs < untilMs) this.#timeline.run(this.#timeline.nowMs + pollIntervalMs);
-    demand(isSo(), () => `${what}: ${this.#describe()}`);
+    assertInvariant(isSo(), () => `${what}: ${this.#describe()}`);
   }
 
   #describe(): string {
@@ -272,16 +279,16 @@ export class Simulation {
     for (const { id, member } of core) {
       void member!.storage.range(everything).then(({ kvs, revision }) => {
         const isSame = revision === last && isSameList(kvs, expected.kvs, isSameKeyValue);
-        said.push(isSame ? "" : `m${id} has ${show(kvs)} at ${revision}, not ${show(expected)}`);
+        said.push(isSame ? "" : `m${id} has ${formatForDebug(kvs)} at ${revision}, not ${formatForDebug(expected)}`);
       });
     }
     this.#options.settle();
-    demand(said.length === core.length, () => "a member does not answer a serializable read at once");
-    for (const text of said) demand(text === "", () => text);
+    assertInvariant(said.length === core.length, () => "a member does not answer a serializable read at once");
+    for (const text of said) assertInvariant(text === "", () => text);
     const digests = new Set(core.map(({ member }) => member!.status().stateDigest));
-    demand(digests.size === 1, () => `the states of members add up to ${[...digests].join(" and ")}`);
+    assertInvariant(digests.size === 1, () => `the states of members add up to ${[...digests].join(" and ")}`);
     const compacted = new Set(core.map(({ member }) => member!.status().compactRevision));
-    demand(compacted.size === 1, () => `members are compacted differently: ${[...compacted].join(", ")}`);
+    assertInvariant(compacted.size === 1, () => `members are compacted differently: ${[...compacted].join(", ")}`);
   }
 
   #check(): void {
@@ -301,7 +308,7 @@ export class Simulation {
     this.#counts.set(what, (this.#counts.get(what) ?? 0) + by);
   }
 
-  #report(): Report {
+  #report(): SimulationReport {
     const { operations, watches, leases } = this.#clients;
     const { sent, lost, doubled, blocked, streams, brokenStreams } = this.#network.counts;
     const told = watches.reduce((sum, watch) => sum + watch.told.length, 0);

@@ -6,7 +6,7 @@
  * and upgrades can be rolled back. The first release learns to read the new version and raises `readsMax`. The second
  * starts to write it and raises `writes`. Compatibility starts with release 0.1.0 (decision 0168).
  */
-export const formats = {
+export const formatVersions = {
   // On disk.
   dataDirectory: only(2),
   raftLog: only(1),
@@ -53,8 +53,8 @@ export class UnreadableFormatError extends Error {
  * @param version the version recorded in the data; unversioned data counts as version 1
  * @throws UnreadableFormatError if this binary cannot read that version
  */
-export function checkFormat(format: keyof typeof formats, what: string, version = 1): void {
-  const { readsMin, readsMax } = formats[format];
+export function checkFormat(format: keyof typeof formatVersions, what: string, version = 1): void {
+  const { readsMin, readsMax } = formatVersions[format];
   if (readsMin <= version && version <= readsMax) return;
   const writer = version > readsMax ? "a newer" : "an older";
   const readable = readsMin === readsMax ? readsMax : `${readsMin} to ${readsMax}`;
@@ -64,7 +64,13 @@ export function checkFormat(format: keyof typeof formats, what: string, version 
 }
 
 /** Returns a message for each format that one binary writes in a version that the other cannot read. */
-export function formatConflicts({ old, next }: { readonly old: FormatTable; readonly next: FormatTable }): string[] {
+export function findFormatConflicts({
+  old,
+  next,
+}: {
+  readonly old: FormatTable;
+  readonly next: FormatTable;
+}): string[] {
   const reads = (reader: FormatVersions, { writes }: FormatVersions): boolean =>
     reader.readsMin <= writes && writes <= reader.readsMax;
   return Object.entries(old).flatMap(([name, before]) => {

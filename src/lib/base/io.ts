@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { IdleCollections, checkIntervalMs } from "./os/idle-collections.ts";
+import { IdleGcPolicy, idleGcIntervalMs } from "./os/idle-collections.ts";
 import { escapeControls } from "./encoding/escape-controls.ts";
 import { createTextLogger, type LogLevel } from "./text-logger.ts";
 import { type Clock, type Random, timerMsMax, type World } from "./world.ts";
@@ -55,7 +55,7 @@ export function startThread(entry: `src/${string}.ts`): Worker {
 }
 
 /** Returns a function that reports the fraction of one core that this process has used since the previous call. */
-export function meterBusyShare(): () => number {
+export function createCpuUsageMeter(): () => number {
   let before = { usage: process.cpuUsage(), atMs: performance.now() };
   return () => {
     const { user, system } = process.cpuUsage(before.usage);
@@ -69,12 +69,12 @@ export function meterBusyShare(): () => number {
 export function collectGarbageWhenIdle(): void {
   // A static import would prevent Node and Deno from loading this file.
   const { heapSize } = process.getBuiltinModule("bun:jsc") as typeof import("bun:jsc");
-  const collections = new IdleCollections();
-  const busyShare = meterBusyShare();
+  const collections = new IdleGcPolicy();
+  const busyShare = createCpuUsageMeter();
   setInterval(() => {
     const usage = { processBytes: process.memoryUsage.rss(), heapBytes: heapSize(), busyShare: busyShare() };
     if (collections.isDue(usage)) Bun.gc(true);
-  }, checkIntervalMs).unref();
+  }, idleGcIntervalMs).unref();
 }
 
 const compiledRoot = process.platform === "win32" ? "B:/~BUN/root/" : "/$bunfs/root/";
@@ -83,7 +83,7 @@ const compiledRoot = process.platform === "win32" ? "B:/~BUN/root/" : "/$bunfs/r
  * Returns the path of a directory that the build embeds in the binary, or of its counterpart under `dist` when running
  * from source. Throws if the binary lacks it.
  */
-export function builtPath(name: string): string {
+export function embeddedAssetPath(name: string): string {
   if (!Bun.main.startsWith(compiledRoot)) return `${import.meta.dir}/../../../dist/${name}`;
   // Bun keeps the full path in an AOT-compiled binary, and only the last component in a bytecode binary.
   const path = [`${compiledRoot}dist/${name}`, compiledRoot + name].find((each) => existsSync(each));

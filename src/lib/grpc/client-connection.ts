@@ -3,9 +3,9 @@
  * fails, `RpcError.isUnsent` is true if the server cannot have seen it.
  */
 import { errorCodes, type Header, Http2Connection, type Http2Limits } from "#lib/http/index.ts";
-import { framed, isOneMessage, MessageBuffer, messageHeadBytes } from "./message-buffer.ts";
-import type { Init, MessageType } from "./proto.ts";
-import { codeOf, decodeMessage, RpcError } from "./status.ts";
+import { writeMessagePrefix, isOneMessage, MessageBuffer, messagePrefixBytes } from "./message-buffer.ts";
+import type { MessageInit, MessageType } from "./proto.ts";
+import { grpcCodeOf, decodeGrpcMessage, RpcError } from "./status.ts";
 
 export interface ClientConnectionOptions {
   readonly authority: string;
@@ -36,7 +36,7 @@ export interface CallEvents<Response> {
 }
 
 export interface ClientCall<Request> {
-  send(message: Init<Request>): void;
+  send(message: MessageInit<Request>): void;
   /** Half-closes the call: the client sends no more messages. */
   end(): void;
   /** Cancels the call. No further events follow. Idempotent. */
@@ -146,12 +146,12 @@ export class ClientConnection {
   /** Sends one request and expects one response. The returned function cancels the call. */
   unary<Request, Response>(
     method: ClientMethod<Request, Response>,
-    request: Init<Request>,
+    request: MessageInit<Request>,
     onDone: (error: RpcError | undefined, response: Response | undefined) => void,
   ): () => void {
     let response: Response | undefined;
     // Encode first, so that an encoding error starts no call. The message and end of stream are sent in one frame.
-    const bytes = framed(method.request.encode(request, messageHeadBytes));
+    const bytes = writeMessagePrefix(method.request.encode(request, messagePrefixBytes));
     const call = this.#add(method, {
       onMessage: (message) => (response = message),
       onEnd: (error) => {
@@ -169,7 +169,7 @@ export class ClientConnection {
 
   #send(call: Call, message: unknown): void {
     if (call.isOver || call.hasEnded) return;
-    const bytes = framed(call.method.request.encode(message as never, messageHeadBytes));
+    const bytes = writeMessagePrefix(call.method.request.encode(message as never, messagePrefixBytes));
     call.unsent.push(bytes);
     this.#flush(call);
   }
@@ -245,7 +245,7 @@ export class ClientConnection {
     if (call === undefined) return;
     try {
       if (call.buffer === undefined && isOneMessage(bytes)) {
-        call.events.onMessage(call.method.response.decode(bytes.subarray(messageHeadBytes)));
+        call.events.onMessage(call.method.response.decode(bytes.subarray(messagePrefixBytes)));
       } else {
         call.buffer ??= new MessageBuffer(this.#options.messageBytesMax ?? messageBytesMaxDefault);
         call.buffer.push(bytes, (message) => {
@@ -297,7 +297,7 @@ function statusOf(trailers: readonly Header[]): RpcError | undefined {
   const status = valueOf(trailers, "grpc-status");
   if (status === "0") return undefined;
   if (status === undefined) return new RpcError("Internal", "the server ended a call without a status");
-  return new RpcError(codeOf(Number(status)), decodeMessage(valueOf(trailers, "grpc-message") ?? ""));
+  return new RpcError(grpcCodeOf(Number(status)), decodeGrpcMessage(valueOf(trailers, "grpc-message") ?? ""));
 }
 
 function resetError(code: number): RpcError {

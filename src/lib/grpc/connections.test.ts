@@ -6,14 +6,14 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { ClientConnection } from "./client-connection.ts";
 import type { ClientMethod } from "./client-connection.ts";
 import { connectGrpc } from "./sockets/connect.ts";
-import { framed } from "./message-buffer.ts";
-import { stream, unary } from "./method.ts";
-import type { Method, ServerCall } from "./method.ts";
+import { writeMessagePrefix } from "./message-buffer.ts";
+import { streamMethod, unaryMethod } from "./method.ts";
+import type { GrpcMethod, ServerCall } from "./method.ts";
 import { listenGrpc } from "./sockets/listen.ts";
 import { bytes, int, message } from "./proto.ts";
 import type { MessageOf } from "./proto.ts";
 import { ServerConnection } from "./server-connection.ts";
-import { codes, RpcError } from "./status.ts";
+import { grpcCodes, RpcError } from "./status.ts";
 
 const Number_ = message({ value: int(1), padding: bytes(2) });
 type Number_ = MessageOf<typeof Number_>;
@@ -28,14 +28,18 @@ interface Release {
   readonly resolve: () => void;
 }
 
-function createMethods(): { readonly methods: Map<string, Method>; readonly held: Release[]; readonly seen: string[] } {
+function createMethods(): {
+  readonly methods: Map<string, GrpcMethod>;
+  readonly held: Release[];
+  readonly seen: string[];
+} {
   const held: Release[] = [];
   const seen: string[] = [];
-  const methods = new Map<string, Method>([
-    [double.path, unary(Number_, Number_, ({ value, padding }) => ({ value: value * 2, padding }))],
+  const methods = new Map<string, GrpcMethod>([
+    [double.path, unaryMethod(Number_, Number_, ({ value, padding }) => ({ value: value * 2, padding }))],
     [
       fail.path,
-      unary(Number_, Number_, async ({ value }) => {
+      unaryMethod(Number_, Number_, async ({ value }) => {
         if (value === 0) throw new Error("a bug");
         throw new RpcError("OutOfRange", `über ${value}%`);
       }),
@@ -43,7 +47,7 @@ function createMethods(): { readonly methods: Map<string, Method>; readonly held
     [
       // Blocks on each message until released, then responds with the running sum.
       sum.path,
-      stream(Number_, Number_, (call) => {
+      streamMethod(Number_, Number_, (call) => {
         let total = 0;
         return {
           onMessage: async ({ value }) => {
@@ -63,7 +67,7 @@ function createMethods(): { readonly methods: Map<string, Method>; readonly held
     [
       // Sends the requested number of responses, as fast as the client reads them.
       flood.path,
-      stream(Number_, Number_, (call: ServerCall<Number_>) => {
+      streamMethod(Number_, Number_, (call: ServerCall<Number_>) => {
         let left = 0;
         const pump = (): void => {
           for (; left > 0 && call.queuedBytes === 0; left--)
@@ -274,7 +278,7 @@ describe("client and server", () => {
 
   test("rapid resets cannot start more handlers than the stream limit", async () => {
     let running = 0;
-    const never = unary(Number_, Number_, () => {
+    const never = unaryMethod(Number_, Number_, () => {
       running++;
       return new Promise(() => {});
     });
@@ -327,8 +331,8 @@ describe("grpc-js", () => {
         );
       });
     expect(await ask(double.path, { value: 21 })).toMatchObject({ value: 42 });
-    expect(await ask(fail.path, { value: 7 })).toMatchObject({ code: codes.OutOfRange, details: "über 7%" });
-    expect(await ask(absent.path, {})).toMatchObject({ code: codes.Unimplemented });
+    expect(await ask(fail.path, { value: 7 })).toMatchObject({ code: grpcCodes.OutOfRange, details: "über 7%" });
+    expect(await ask(absent.path, {})).toMatchObject({ code: grpcCodes.Unimplemented });
     const padding = new Uint8Array(5_000_000).fill(9);
     expect(await ask(double.path, { value: 1, padding })).toEqual({ value: 2, padding });
     const call = client.makeBidiStreamRequest(sum.path, identity, identity);
@@ -359,7 +363,8 @@ describe("grpc-js", () => {
           const { value, padding } = Number_.decode(call.request);
           done(null, encode({ value: value * 2, padding }));
         },
-        fail: (_: unknown, done: grpc.sendUnaryData<Buffer>) => done({ code: codes.OutOfRange, details: "über 7%" }),
+        fail: (_: unknown, done: grpc.sendUnaryData<Buffer>) =>
+          done({ code: grpcCodes.OutOfRange, details: "über 7%" }),
         sum: (call: grpc.ServerDuplexStream<Buffer, Buffer>) => {
           let total = 0;
           call.on("data", (data: Buffer) => call.write(encode({ value: (total += Number_.decode(data).value) })));
@@ -410,5 +415,5 @@ test("reassembles a message split into chunks of any size", () => {
   server.sent(answer.length);
   for (const byte of answer) client.receive(Uint8Array.of(byte));
   expect(answers).toEqual([10]);
-  expect(framed(Number_.encode({ value: 1 }, 5))).toEqual(Uint8Array.of(0, 0, 0, 0, 2, 8, 1));
+  expect(writeMessagePrefix(Number_.encode({ value: 1 }, 5))).toEqual(Uint8Array.of(0, 0, 0, 0, 2, 8, 1));
 });

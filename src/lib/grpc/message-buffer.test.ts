@@ -1,19 +1,19 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { concatBytes } from "#lib/base/index.ts";
-import { piecesOf, splits } from "#test/support/splits.ts";
-import { framed, MessageBuffer, messageHeadBytes } from "./message-buffer.ts";
+import { splitIntoChunks, arbitraryChunkSizes } from "#test/support/splits.ts";
+import { writeMessagePrefix, MessageBuffer, messagePrefixBytes } from "./message-buffer.ts";
 
 test("any chunking yields the same messages", () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 8 });
   fc.assert(
-    fc.property(messages, splits, (sent, sizes) => {
+    fc.property(messages, arbitraryChunkSizes, (sent, sizes) => {
       const bytes = concatBytes(
-        sent.map((message) => framed(concatBytes([new Uint8Array(messageHeadBytes), message]))),
+        sent.map((message) => writeMessagePrefix(concatBytes([new Uint8Array(messagePrefixBytes), message]))),
       );
       const buffer = new MessageBuffer(1_000);
       const received: Uint8Array[] = [];
-      for (const piece of piecesOf(bytes, sizes)) {
+      for (const piece of splitIntoChunks(bytes, sizes)) {
         buffer.push(piece, (message) => received.push(new Uint8Array(message)));
         piece.fill(0);
       }

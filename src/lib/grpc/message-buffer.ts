@@ -3,7 +3,7 @@ import { concatBytes } from "#lib/base/index.ts";
 import { uint32At } from "#lib/http/index.ts";
 import { RpcError } from "./status.ts";
 
-export const messageHeadBytes = 5;
+export const messagePrefixBytes = 5;
 
 export class MessageBuffer {
   readonly #sizeMax: number;
@@ -32,7 +32,7 @@ export class MessageBuffer {
         const message = concatBytes(this.#parts);
         this.#parts = [];
         this.#length = 0;
-        onMessage(message.subarray(messageHeadBytes));
+        onMessage(message.subarray(messagePrefixBytes));
       } else if (at === chunk.length) {
         return;
       } else {
@@ -42,10 +42,10 @@ export class MessageBuffer {
         at += part.length;
       }
     }
-    while (chunk.length - at >= messageHeadBytes) {
-      const end = at + messageHeadBytes + this.#messageLength(chunk, at);
+    while (chunk.length - at >= messagePrefixBytes) {
+      const end = at + messagePrefixBytes + this.#messageLength(chunk, at);
       if (end > chunk.length) break;
-      onMessage(chunk.subarray(at + messageHeadBytes, end));
+      onMessage(chunk.subarray(at + messagePrefixBytes, end));
       at = end;
     }
     if (at === chunk.length) return;
@@ -57,9 +57,9 @@ export class MessageBuffer {
    * Returns the size of the partial message including its prefix, or the prefix size if the prefix is still incomplete.
    */
   #needed(): number {
-    if (this.#length < messageHeadBytes) return messageHeadBytes;
-    if (this.#parts[0]!.length < messageHeadBytes) this.#parts = [concatBytes(this.#parts)];
-    return messageHeadBytes + this.#messageLength(this.#parts[0]!, 0);
+    if (this.#length < messagePrefixBytes) return messagePrefixBytes;
+    if (this.#parts[0]!.length < messagePrefixBytes) this.#parts = [concatBytes(this.#parts)];
+    return messagePrefixBytes + this.#messageLength(this.#parts[0]!, 0);
   }
 
   #messageLength(bytes: Uint8Array, at: number): number {
@@ -74,15 +74,17 @@ export class MessageBuffer {
 
 /** Checks whether the bytes are exactly one uncompressed message, as most are. */
 export function isOneMessage(bytes: Uint8Array): boolean {
-  return bytes.length >= messageHeadBytes && bytes[0] === 0 && uint32At(bytes, 1) === bytes.length - messageHeadBytes;
+  return (
+    bytes.length >= messagePrefixBytes && bytes[0] === 0 && uint32At(bytes, 1) === bytes.length - messagePrefixBytes
+  );
 }
 
 /**
  * Fills in the prefix of a message that was encoded with headroom for it. `moreBytes` counts message bytes that are
  * sent separately.
  */
-export function framed(message: Uint8Array, moreBytes = 0): Uint8Array {
-  const length = message.length - messageHeadBytes + moreBytes;
+export function writeMessagePrefix(message: Uint8Array, moreBytes = 0): Uint8Array {
+  const length = message.length - messagePrefixBytes + moreBytes;
   message[1] = length >>> 24;
   message[2] = length >>> 16;
   message[3] = length >>> 8;

@@ -1,8 +1,8 @@
 /** A gRPC server method: request and response types, and a handler. */
-import type { Init, MessageType } from "./proto.ts";
+import type { MessageInit, MessageType } from "./proto.ts";
 import type { RpcError } from "./status.ts";
 
-export type Method = UnaryMethod | StreamMethod;
+export type GrpcMethod = UnaryMethod | StreamMethod;
 
 export interface UnaryMethod {
   readonly type: "unary";
@@ -22,7 +22,7 @@ export interface StreamMethod {
 
 export interface ServerCall<Response> {
   /** Does nothing once the call has ended. */
-  send(message: Init<Response>): void;
+  send(message: MessageInit<Response>): void;
   /** Sends one message that is encoded in two parts. `shared` can be part of many messages and must not change. */
   sendEncoded(own: Uint8Array, shared: Uint8Array): void;
   /** Ends the call after any queued messages. Idempotent. */
@@ -42,15 +42,15 @@ export interface StreamHandler<Request> {
   onClosed(): void;
 }
 
-export function unary<Request, Response>(
+export function unaryMethod<Request, Response>(
   request: MessageType<Request>,
   response: MessageType<Response>,
-  handle: (request: Request) => Init<Response> | Promise<Init<Response>>,
+  handle: (request: Request) => MessageInit<Response> | Promise<MessageInit<Response>>,
 ): UnaryMethod {
   return { type: "unary", request, response, handle } as unknown as UnaryMethod;
 }
 
-export function stream<Request, Response>(
+export function streamMethod<Request, Response>(
   request: MessageType<Request>,
   response: MessageType<Response>,
   open: (call: ServerCall<Response>) => StreamHandler<Request>,

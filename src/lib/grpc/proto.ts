@@ -10,7 +10,7 @@
  */
 import { LENGTH, ProtoError, VARINT, WireReader, WireWriter } from "#lib/protobuf/index.ts";
 
-export interface Field<T> {
+export interface ProtoField<T> {
   readonly number: number;
   readonly kind: "int" | "id" | "bool" | "string" | "bytes" | "key" | "message";
   readonly isRepeated: boolean;
@@ -24,67 +24,77 @@ export interface MessageType<T> {
   /** Throws ProtoError. The result shares no memory with `bytes`. */
   decode(bytes: Uint8Array): T;
   /** Returns a fresh array, with `headroomBytes` zero bytes in front of the message. */
-  encode(value: Init<T>, headroomBytes?: number): Uint8Array;
+  encode(value: MessageInit<T>, headroomBytes?: number): Uint8Array;
 }
 
 export type MessageOf<M> = M extends MessageType<infer T> ? T : never;
 
 /** A message to send, in which every field is optional. */
-export type Init<T> = T extends Uint8Array | string | number | bigint | boolean
+export type MessageInit<T> = T extends Uint8Array | string | number | bigint | boolean
   ? T
   : T extends readonly (infer Item)[]
-    ? readonly Init<Item>[]
-    : { readonly [Name in keyof T]?: Init<T[Name]> | undefined };
+    ? readonly MessageInit<Item>[]
+    : { readonly [Name in keyof T]?: MessageInit<T[Name]> | undefined };
 
 const noBytes = new Uint8Array(0);
 const noItems: readonly never[] = Object.freeze([]);
 /** Maximum nesting depth. Messages can be recursive: etcd transactions contain transactions. */
 const depthMax = 64;
 
-export const int = (number: number): Field<number> => ({ number, kind: "int", isRepeated: false, initial: 0 });
-export const ints = (number: number): Field<readonly number[]> => ({
+export const int = (number: number): ProtoField<number> => ({ number, kind: "int", isRepeated: false, initial: 0 });
+export const ints = (number: number): ProtoField<readonly number[]> => ({
   number,
   kind: "int",
   isRepeated: true,
   initial: noItems,
 });
-export const id = (number: number): Field<bigint> => ({ number, kind: "id", isRepeated: false, initial: 0n });
-export const bool = (number: number): Field<boolean> => ({ number, kind: "bool", isRepeated: false, initial: false });
-export const string = (number: number): Field<string> => ({ number, kind: "string", isRepeated: false, initial: "" });
-export const strings = (number: number): Field<readonly string[]> => ({
+export const id = (number: number): ProtoField<bigint> => ({ number, kind: "id", isRepeated: false, initial: 0n });
+export const bool = (number: number): ProtoField<boolean> => ({
+  number,
+  kind: "bool",
+  isRepeated: false,
+  initial: false,
+});
+export const string = (number: number): ProtoField<string> => ({
+  number,
+  kind: "string",
+  isRepeated: false,
+  initial: "",
+});
+export const strings = (number: number): ProtoField<readonly string[]> => ({
   number,
   kind: "string",
   isRepeated: true,
   initial: noItems,
 });
-export const bytes = (number: number): Field<Uint8Array> => ({
+export const bytes = (number: number): ProtoField<Uint8Array> => ({
   number,
   kind: "bytes",
   isRepeated: false,
   initial: noBytes,
 });
-export const byteArrays = (number: number): Field<readonly Uint8Array[]> => ({
+export const byteArrays = (number: number): ProtoField<readonly Uint8Array[]> => ({
   ...bytes(number),
   isRepeated: true,
   initial: noItems,
 });
 /** A bytes field decoded as a binary string, one character per byte, like store keys. */
-export const key = (number: number): Field<string> => ({ number, kind: "key", isRepeated: false, initial: "" });
-export const keys = (number: number): Field<readonly string[]> => ({
+export const key = (number: number): ProtoField<string> => ({ number, kind: "key", isRepeated: false, initial: "" });
+export const keys = (number: number): ProtoField<readonly string[]> => ({
   number,
   kind: "key",
   isRepeated: true,
   initial: noItems,
 });
 /** A message field, undefined when absent. Also used for oneof members. */
-export const nested = <T>(number: number, type: () => MessageType<T>): Field<T | undefined> => ({
+export const nested = <T>(number: number, type: () => MessageType<T>): ProtoField<T | undefined> => ({
   number,
   kind: "message",
   isRepeated: false,
   initial: undefined,
   message: type as () => MessageType<unknown>,
 });
-export const list = <T>(number: number, type: () => MessageType<T>): Field<readonly T[]> => ({
+export const list = <T>(number: number, type: () => MessageType<T>): ProtoField<readonly T[]> => ({
   number,
   kind: "message",
   isRepeated: true,
@@ -92,7 +102,7 @@ export const list = <T>(number: number, type: () => MessageType<T>): Field<reado
   message: type as () => MessageType<unknown>,
 });
 
-type Fields = Readonly<Record<string, Field<unknown>>>;
+type Fields = Readonly<Record<string, ProtoField<unknown>>>;
 type ValueOf<F extends Fields> = { readonly [Name in keyof F]: F[Name]["initial"] };
 
 export function message<F extends Fields>(fields: F): MessageType<ValueOf<F>> {
@@ -100,7 +110,7 @@ export function message<F extends Fields>(fields: F): MessageType<ValueOf<F>> {
 }
 
 type Record_ = Record<string, unknown>;
-interface Column extends Field<unknown> {
+interface Column extends ProtoField<unknown> {
   readonly name: string;
   readonly wireType: number;
 }
@@ -216,7 +226,7 @@ class Table implements MessageType<Record_> {
 /** Encoding is synchronous, so all messages share one writer. */
 const writer = new WireWriter();
 
-const wireTypeOf = ({ kind }: Field<unknown>): number =>
+const wireTypeOf = ({ kind }: ProtoField<unknown>): number =>
   kind === "int" || kind === "id" || kind === "bool" ? VARINT : LENGTH;
 
 function readPacked(reader: WireReader, value: Record_, name: string): void {

@@ -5,12 +5,12 @@
 import type { Logger } from "#lib/base/index.ts";
 import { errorCodes, type Header, Http2Connection, type Http2Error, type Http2Limits } from "#lib/http/index.ts";
 import { ProtoError } from "#lib/protobuf/index.ts";
-import { framed, isOneMessage, MessageBuffer, messageHeadBytes } from "./message-buffer.ts";
-import type { Method, ServerCall, StreamHandler, StreamMethod, UnaryMethod } from "./method.ts";
-import { codes, encodeMessage, RpcError } from "./status.ts";
+import { writeMessagePrefix, isOneMessage, MessageBuffer, messagePrefixBytes } from "./message-buffer.ts";
+import type { GrpcMethod, ServerCall, StreamHandler, StreamMethod, UnaryMethod } from "./method.ts";
+import { grpcCodes, encodeGrpcMessage, RpcError } from "./status.ts";
 
 export interface ServerConnectionOptions {
-  readonly methods: ReadonlyMap<string, Method>;
+  readonly methods: ReadonlyMap<string, GrpcMethod>;
   readonly log: Logger;
   /** Called when `output` may have grown outside `receive` and `sent`. */
   readonly onOutput: () => void;
@@ -32,7 +32,7 @@ const methodNotAllowed: readonly Header[] = [[":status", "405"]];
 
 interface Call {
   readonly stream: number;
-  readonly method: Method;
+  readonly method: GrpcMethod;
   /** Reassembles messages that span several frames. */
   buffer: MessageBuffer | undefined;
   /** This call's share of `#partialBytes`. */
@@ -166,7 +166,7 @@ export class ServerConnection {
       return;
     }
     if (call.buffer === undefined && isOneMessage(bytes)) {
-      this.#guard(call, () => this.#onMessage(call, bytes.subarray(messageHeadBytes)));
+      this.#guard(call, () => this.#onMessage(call, bytes.subarray(messagePrefixBytes)));
     } else {
       const buffer = (call.buffer ??= new MessageBuffer(this.#options.messageBytesMax ?? messageBytesMaxDefault));
       this.#guard(call, () => buffer.push(bytes, (message) => this.#onMessage(call, message)));
@@ -279,16 +279,19 @@ export class ServerConnection {
   #send(call: Call, message: unknown): void {
     if (call.isOver) return;
     this.#sendHeaders(call);
-    this.#http2.data(call.stream, framed(call.method.response.encode(message as never, messageHeadBytes)));
+    this.#http2.data(
+      call.stream,
+      writeMessagePrefix(call.method.response.encode(message as never, messagePrefixBytes)),
+    );
     this.#options.onOutput();
   }
 
   #sendEncoded(call: Call, own: Uint8Array, shared: Uint8Array): void {
     if (call.isOver) return;
     this.#sendHeaders(call);
-    const start = new Uint8Array(messageHeadBytes + own.length);
-    start.set(own, messageHeadBytes);
-    this.#http2.data(call.stream, framed(start, shared.length));
+    const start = new Uint8Array(messagePrefixBytes + own.length);
+    start.set(own, messagePrefixBytes);
+    this.#http2.data(call.stream, writeMessagePrefix(start, shared.length));
     this.#http2.data(call.stream, shared);
     this.#options.onOutput();
   }
@@ -334,7 +337,7 @@ export class ServerConnection {
   }
 }
 
-function decoded(method: Method, bytes: Uint8Array): unknown {
+function decoded(method: GrpcMethod, bytes: Uint8Array): unknown {
   try {
     return method.request.decode(bytes);
   } catch (error) {
@@ -354,7 +357,7 @@ function noSuchMethod(path: string): RpcError {
 function errorTrailers(error: RpcError | undefined, hasAnswered: boolean): readonly Header[] {
   return [
     ...(hasAnswered ? [] : answerHeaders),
-    ["grpc-status", String(error === undefined ? 0 : codes[error.code])],
-    ...(error === undefined ? [] : [["grpc-message", encodeMessage(error.message)] as const]),
+    ["grpc-status", String(error === undefined ? 0 : grpcCodes[error.code])],
+    ...(error === undefined ? [] : [["grpc-message", encodeGrpcMessage(error.message)] as const]),
   ];
 }

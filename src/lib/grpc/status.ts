@@ -1,6 +1,6 @@
 /** gRPC status codes, as carried by RpcError. */
 
-export const codes = {
+export const grpcCodes = {
   OK: 0,
   Canceled: 1,
   Unknown: 2,
@@ -20,31 +20,35 @@ export const codes = {
   Unauthenticated: 16,
 } as const;
 
-export type Code = keyof typeof codes;
+export type GrpcCode = keyof typeof grpcCodes;
 
 export class RpcError extends Error {
   override readonly name = "RpcError";
-  readonly code: Code;
+  readonly code: GrpcCode;
   /** True if the server's handler certainly did not see the call, so it is safe to retry. */
   readonly isUnsent: boolean;
 
-  constructor(code: Code, message: string, options: { readonly isUnsent?: boolean; readonly cause?: unknown } = {}) {
+  constructor(
+    code: GrpcCode,
+    message: string,
+    options: { readonly isUnsent?: boolean; readonly cause?: unknown } = {},
+  ) {
     super(message, { cause: options.cause });
     this.code = code;
     this.isUnsent = options.isUnsent ?? false;
   }
 }
 
-const names = new Map<number, Code>(Object.entries(codes).map(([name, number]) => [number, name as Code]));
+const names = new Map<number, GrpcCode>(Object.entries(grpcCodes).map(([name, number]) => [number, name as GrpcCode]));
 
-export function codeOf(number: number): Code {
+export function grpcCodeOf(number: number): GrpcCode {
   return names.get(number) ?? "Unknown";
 }
 
 const encoder = new TextEncoder();
 
 /** In `grpc-message`, bytes outside printable ASCII, and `%`, are percent-encoded. */
-export function encodeMessage(text: string): string {
+export function encodeGrpcMessage(text: string): string {
   let encoded = "";
   for (const byte of encoder.encode(text)) {
     const isPlain = byte >= 0x20 && byte <= 0x7e && byte !== 0x25;
@@ -53,7 +57,7 @@ export function encodeMessage(text: string): string {
   return encoded;
 }
 
-export function decodeMessage(encoded: string): string {
+export function decodeGrpcMessage(encoded: string): string {
   try {
     return decodeURIComponent(encoded);
   } catch {

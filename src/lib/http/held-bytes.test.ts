@@ -1,7 +1,7 @@
 /** Tests that a connection reports the memory that a client forces it to hold. */
 import { expect, test } from "bun:test";
 import { Http1ServerConnection } from "./http1/server-connection.ts";
-import { flags, frameTypes, FrameWriter, preface } from "./http2/frames.ts";
+import { frameFlags, frameTypes, FrameWriter, connectionPreface } from "./http2/frames.ts";
 import { Http2ServerConnection } from "./http2/server-connection.ts";
 import type { BodyEvents } from "./message.ts";
 
@@ -32,8 +32,10 @@ test("an answered HTTP/2 stream counts as held memory until its request ends", (
   const toAllStreams = (type: number, flagBits: number, payload: Uint8Array): number =>
     heldBytesAfter((frames) => streams.forEach((stream) => frames.frame(type, flagBits, stream, payload)));
   const post = Uint8Array.of(0x83, 0x86, 0x84, 1, 1, 97);
-  server.receive(preface);
+  server.receive(connectionPreface);
   const idleBytes = heldBytesAfter((frames) => frames.settings([]));
-  expect(toAllStreams(frameTypes.headers, flags.endHeaders, post) - idleBytes).toBeGreaterThan(streams.length * 500);
-  expect(toAllStreams(frameTypes.data, flags.endStream, new Uint8Array())).toBe(idleBytes);
+  expect(toAllStreams(frameTypes.headers, frameFlags.endHeaders, post) - idleBytes).toBeGreaterThan(
+    streams.length * 500,
+  );
+  expect(toAllStreams(frameTypes.data, frameFlags.endStream, new Uint8Array())).toBe(idleBytes);
 });

@@ -76,7 +76,7 @@ export interface ResponseEvents extends BodyEvents {
 }
 
 /** One side of a connection, without its socket. */
-export interface Connection {
+export interface HttpConnection {
   /** Bytes waiting to be written to the socket. */
   readonly output: Uint8Array;
   /** Reports that `count` bytes of `output` were written. */
@@ -94,7 +94,7 @@ export interface Connection {
   closed(reason: Error): void;
 }
 
-export interface ServerConnection extends Connection {
+export interface ServerConnection extends HttpConnection {
   /** Whether part of a request head has arrived. */
   readonly hasPartialHead: boolean;
   /** Bytes queued for the client: `output` plus data held back by flow control. */
@@ -116,7 +116,7 @@ export interface Tunnel {
 /** Estimated memory per proxied exchange, including its upstream connection. */
 export const exchangeBytes = 6 * 1024;
 
-export interface ClientConnection extends Connection {
+export interface ClientConnection extends HttpConnection {
   /** `request` may be called only while this is true. */
   readonly canRequest: boolean;
   request(head: RequestHead, events: ResponseEvents): BodyWriter;
@@ -134,12 +134,12 @@ export class HttpError extends Error {
 }
 
 /** An upstream server. */
-export interface Server {
+export interface UpstreamServer {
   readonly address: string;
   readonly port: number;
   /** Defaults to `http/1.1`. With `tcp`, only the raw body bytes are sent and received. */
   readonly protocol?: "http/1.1" | "h2" | "tcp" | undefined;
-  readonly tls?: ServerTls | undefined;
+  readonly tls?: UpstreamTlsOptions | undefined;
   readonly connectTimeoutMs?: number | undefined;
 }
 
@@ -156,7 +156,7 @@ export interface TlsMaterial {
   readonly crl?: string | undefined;
 }
 
-export interface ServerTls {
+export interface UpstreamTlsOptions {
   /** Trusted CAs and an optional client certificate. Defaults to the public roots. */
   readonly context?: TlsContext | undefined;
   readonly serverName?: string | undefined;

@@ -2,7 +2,7 @@
  * Parses the PROXY protocol header, versions 1 and 2, with which a load balancer passes on its client's address
  * (haproxy.org/download/3.2/doc/proxy-protocol.txt).
  */
-import { canonicalIp, formatIpBytes, withoutMapping } from "#lib/base/index.ts";
+import { canonicalIp, formatIpBytes, unmapIpv4 } from "#lib/base/index.ts";
 
 export interface ProxyHeader {
   /** Header length in bytes. */
@@ -34,7 +34,7 @@ function readText(bytes: Buffer): ReturnType<typeof readProxyHeader> {
   if (protocol === "UNKNOWN") return { length: end + 2, source: undefined };
   const address = canonicalIp(source);
   if ((protocol !== "TCP4" && protocol !== "TCP6") || address === undefined || others.length !== 3) return "invalid";
-  return { length: end + 2, source: withoutMapping(address) };
+  return { length: end + 2, source: unmapIpv4(address) };
 }
 
 function readBinary(bytes: Buffer): ReturnType<typeof readProxyHeader> {
@@ -46,5 +46,5 @@ function readBinary(bytes: Buffer): ReturnType<typeof readProxyHeader> {
   const size = command === 0x21 ? addressBytes[bytes[13]! >> 4] : undefined;
   if (size === undefined) return { length, source: undefined };
   if (length < fixedBytes + 2 * size + 4) return "invalid";
-  return { length, source: withoutMapping(formatIpBytes(bytes.subarray(fixedBytes, fixedBytes + size))) };
+  return { length, source: unmapIpv4(formatIpBytes(bytes.subarray(fixedBytes, fixedBytes + size))) };
 }

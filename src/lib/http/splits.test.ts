@@ -1,14 +1,14 @@
 /** Any split of any message gives the same result, even if the socket is not read while the connection is paused. */
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { piecesOf, splits } from "#test/support/splits.ts";
+import { splitIntoChunks, arbitraryChunkSizes } from "#test/support/splits.ts";
 import { readClientHello } from "./client-hello.ts";
 import { Http1ClientConnection } from "./http1/client-connection.ts";
 import { Http1ServerConnection } from "./http1/server-connection.ts";
 import { readUpgradeResponse } from "./http1/upgrade.ts";
 import { Http2ClientConnection } from "./http2/client-connection.ts";
 import { Http2ServerConnection } from "./http2/server-connection.ts";
-import type { BodyEvents, BodyWriter, Connection, Header, OnRequest } from "./message.ts";
+import type { BodyEvents, BodyWriter, HttpConnection, Header, OnRequest } from "./message.ts";
 import { readProxyHeader } from "./proxy-protocol.ts";
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, "latin1");
@@ -77,8 +77,8 @@ class SlowReader {
 }
 
 /** Throws if the connection stays paused after its reader has consumed everything. */
-function feed(connection: Connection, bytes: Uint8Array, sizes: readonly number[], reader: SlowReader): void {
-  for (const piece of piecesOf(bytes, sizes)) {
+function feed(connection: HttpConnection, bytes: Uint8Array, sizes: readonly number[], reader: SlowReader): void {
+  for (const piece of splitIntoChunks(bytes, sizes)) {
     while (connection.isPaused) if (!reader.catchUp()) throw new Error("the connection is paused for ever");
     connection.receive(piece);
     // The bytes are valid during the call only.
@@ -86,7 +86,7 @@ function feed(connection: Connection, bytes: Uint8Array, sizes: readonly number[
   }
 }
 
-function takeOutput(connection: Connection): Uint8Array {
+function takeOutput(connection: HttpConnection): Uint8Array {
   const bytes = new Uint8Array(connection.output);
   connection.sent(bytes.length);
   return bytes;
@@ -103,7 +103,7 @@ function http1Text(startLine: string, { chunks, trailers, hasLength }: Message):
 describe("HTTP/1.1", () => {
   test("a server reads pipelined requests", () => {
     const requests = fc.array(fc.tuple(fc.constantFrom("", "\r\n"), message), { minLength: 1, maxLength: 3 });
-    const property = fc.property(requests, splits, (sent, sizes) => {
+    const property = fc.property(requests, arbitraryChunkSizes, (sent, sizes) => {
       const reader = new SlowReader();
       const onRequest: OnRequest = (head, stream) => {
         const answer = (): void => stream.respond({ status: 204, headers: [], hasBody: false });
@@ -121,7 +121,7 @@ describe("HTTP/1.1", () => {
   });
 
   test("a client reads a response after interim responses", () => {
-    const property = fc.property(fc.nat(2), message, splits, (interims, sent, sizes) => {
+    const property = fc.property(fc.nat(2), message, arbitraryChunkSizes, (interims, sent, sizes) => {
       const reader = new SlowReader();
       const connection = new Http1ClientConnection({ onChange });
       const statuses: number[] = [];
@@ -151,7 +151,7 @@ describe("HTTP/1.1", () => {
       feed(connection, bytes, sizes, reader);
       return [reader.received.map(({ body }) => body), Buffer.from(connection.output).toString().slice(0, 12)];
     };
-    const property = fc.property(small, damage, splits, (sent, [place, replacement], sizes) => {
+    const property = fc.property(small, damage, arbitraryChunkSizes, (sent, [place, replacement], sizes) => {
       const text = http1Text("POST / HTTP/1.1", sent);
       const at = place % text.length;
       const bytes = bytesOf(text.slice(0, at) + replacement + text.slice(at + 1));
@@ -167,7 +167,7 @@ test("both ends of HTTP/2 read concurrent exchanges", () => {
     writer.end(trailers);
   };
   const exchanges = fc.array(fc.tuple(message, message), { minLength: 1, maxLength: 3 });
-  const property = fc.property(exchanges, splits, (sent, sizes) => {
+  const property = fc.property(exchanges, arbitraryChunkSizes, (sent, sizes) => {
     const ofServer = new SlowReader();
     const ofClient = new SlowReader();
     const onRequest: OnRequest = ({ target }, stream) =>
@@ -209,14 +209,14 @@ describe("a connection preamble parser", () => {
     vector(3, Buffer.alloc(34), vector(1), vector(2, Buffer.of(0x13, 1)), vector(1, Buffer.of(0)), extensions),
   ]);
   const inRecords = (sizes: readonly number[]): Buffer =>
-    Buffer.concat([...piecesOf(hello, sizes)].flatMap((piece) => [Buffer.of(22, 3, 1), vector(2, piece)]));
+    Buffer.concat([...splitIntoChunks(hello, sizes)].flatMap((piece) => [Buffer.of(22, 3, 1), vector(2, piece)]));
   const binary = bytesOf("\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0f\xc0\0\x02\x07\x0a\0\0\x01\0\x01\0\x50\x04\0\0");
 
   const cases: readonly (readonly [string, (bytes: Uint8Array) => unknown, fc.Arbitrary<Buffer>, object])[] = [
     [
       "a ClientHello in any records",
       readClientHello,
-      splits.map(inRecords),
+      arbitraryChunkSizes.map(inRecords),
       { serverName: "a.test", protocols: ["h2"] },
     ],
     [

@@ -187,7 +187,7 @@ export function pipe(): readonly [number, number] {
   return [ends[0]!, ends[1]!];
 }
 
-export interface Terminal {
+export interface PseudoTerminal {
   readonly controller: number;
   /** Descriptor of the terminal side, for the child process. */
   readonly peer: number;
@@ -197,7 +197,7 @@ export interface Terminal {
  * Creates a pseudo-terminal in the devpts instance whose root is `directory`. In the container's own instance, `tty`
  * and `/dev/pts/N` agree. The peer is opened through the controller, never by path.
  */
-export function openTerminal(directory: number): Terminal {
+export function openTerminal(directory: number): PseudoTerminal {
   const controller = openAt(directory, "ptmx", O.RDWR | O.NOCTTY | O.NONBLOCK);
   const arena = new Arena();
   try {
@@ -216,12 +216,12 @@ export function openTerminal(directory: number): Terminal {
  * Returns another descriptor for the same file, close-on-exec. Bun's event loop accepts each descriptor for one purpose
  * only.
  */
-export function duplicate(fd: number, lowest = 3): number {
+export function duplicateFd(fd: number, lowest = 3): number {
   return systemCall("fcntl", "duplicate file", fd, F_DUPFD_CLOEXEC, lowest);
 }
 
 /** Returns a close-on-exec eventfd. It becomes readable when a nonzero eight-byte value is written to it. */
-export function createEventFile(): number {
+export function createEventFd(): number {
   return systemCall("eventfd2", "eventfd", 0, O.CLOEXEC);
 }
 
@@ -265,7 +265,7 @@ export function changeRoot(path: string): void {
   arena.release();
 }
 
-export function makeNode(path: string, mode: number, device = 0): void {
+export function makeDeviceNode(path: string, mode: number, device = 0): void {
   const arena = new Arena();
   systemCall("mknodat", `mknod ${path}`, AT_FDCWD, arena.string(path), mode, device);
   arena.release();
@@ -294,7 +294,7 @@ export function getExtendedAttribute(path: string, name: string): Uint8Array | u
 }
 
 /** Returns an anonymous file, e.g. for text that another library wants to read by path. */
-export function createMemoryFile(name: string): number {
+export function createMemfd(name: string): number {
   const arena = new Arena();
   const fd = systemCall("memfd_create", "memfd_create", arena.string(name), 1);
   arena.release();

@@ -45,11 +45,14 @@ export function confineProcess(id: number): void {
   ] as const) {
     systemCall("prctl", "confine the process", option, value, 0, 0, 0);
   }
-  installFilter(judgeCalls, "process");
+  installSeccompFilter(judgeCalls, "process");
 }
 
 /** Installs a seccomp filter that rejects all non-native ABIs. `no_new_privs` must be set. */
-export function installFilter(judge: (abi: bpf.Abi) => readonly bpf.Instruction[], scope: "process" | "thread"): void {
+export function installSeccompFilter(
+  judge: (abi: bpf.Abi) => readonly bpf.Instruction[],
+  scope: "process" | "thread",
+): void {
   const filter = bpf.buildFilter(bpf.abisOf[architecture()].slice(0, 1), judge);
   const arena = new Arena();
   const program = arena.words([BigInt(filter.length / bpf.instructionBytes), arena.bytes(filter)]);

@@ -3,12 +3,12 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { testFolder } from "#test/support/test-folder.ts";
 import { cannotRun } from "#test/support/skip.ts";
-import { assemble, type Call } from "./executable.ts";
+import { assembleExecutable, type SyscallInstruction } from "./executable.ts";
 
 const emulators = { x64: "qemu-x86_64-static", arm64: "qemu-aarch64-static" };
 
 /** Copies its input over the first bytes of its data, prints the data, and exits with a code from the input. */
-const calls: readonly Call[] = [
+const calls: readonly SyscallInstruction[] = [
   ["read", 0, { addressOf: 0 }, 4],
   ["write", 1, { addressOf: 4 }, 5],
   ["exit_group", { valueAt: 0 }],
@@ -21,7 +21,7 @@ for (const architecture of ["x64", "arm64"] as const) {
     `an executable for ${architecture} runs (on other CPUs, under ${emulators[architecture]})`,
     () => {
       const path = join(testFolder("/var/tmp"), "program");
-      writeFileSync(path, assemble(architecture, calls, Buffer.from("....hello")), { mode: 0o755 });
+      writeFileSync(path, assembleExecutable(architecture, calls, Buffer.from("....hello")), { mode: 0o755 });
       const { stdout, exitCode } = Bun.spawnSync([...(runner || []), path], { stdin: Uint8Array.of(42, 0, 0, 0) });
       expect({ text: stdout.toString(), exitCode }).toEqual({ text: "hello", exitCode: 42 });
     },

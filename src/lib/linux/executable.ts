@@ -4,7 +4,7 @@
  */
 import { type Architecture, type SystemCall, systemCallNumberOn } from "./numbers.ts";
 
-export type Operand =
+export type SyscallOperand =
   /** An immediate value from 0 to 2^32 - 1. */
   | number
   /** The address of this offset in the executable's data. */
@@ -13,12 +13,16 @@ export type Operand =
   | { readonly valueAt: number };
 
 /** Omitted operands are 0. */
-export type Call = readonly [SystemCall, ...Operand[]];
+export type SyscallInstruction = readonly [SystemCall, ...SyscallOperand[]];
 
 /** `data` is the initial content of the memory that the calls may read and write. */
-export function assemble(architecture: Architecture, calls: readonly Call[], data: Uint8Array): Uint8Array {
+export function assembleExecutable(
+  architecture: Architecture,
+  calls: readonly SyscallInstruction[],
+  data: Uint8Array,
+): Uint8Array {
   const machine = machines[architecture];
-  const code = [...calls, ["exit_group"] satisfies Call].flatMap(([call, ...operands]) => [
+  const code = [...calls, ["exit_group"] satisfies SyscallInstruction].flatMap(([call, ...operands]) => [
     ...machine.registers.flatMap((register, index) => {
       const operand = operands[index] ?? 0;
       if (typeof operand === "number") return machine.set(register, operand);

@@ -12,7 +12,7 @@ export { Pinger } from "./ping.ts";
 export { setOutOfMemoryScore } from "./out-of-memory.ts";
 export * from "./processes.ts";
 export {
-  refuseMounts,
+  throwIfMounted,
   removeTree,
   removeTreeDurablySync,
   removeTreeExceptMounts,

@@ -114,7 +114,7 @@ export async function unmountTree(path: string): Promise<void> {
 }
 
 /** Makes the mount that holds `path` shared, as systemd does with all mounts. */
-export async function shareMountOf(path: string): Promise<void> {
+export async function makeMountShared(path: string): Promise<void> {
   const holder = (await locatePaths([path]))[0]!.mount;
   if (holder && !holder.isShared) mount({ source: "none", target: holder.point, flags: MS.SHARED });
 }

@@ -1,6 +1,6 @@
 /** ICMP echo (RFC 792, RFC 4443 §4.1). The peer's kernel replies, however busy its processes are. */
 import { closeSync } from "node:fs";
-import { familyOf } from "#lib/base/index.ts";
+import { ipFamilyOf } from "#lib/base/index.ts";
 import { attachFilter } from "./packet-socket.ts";
 import { sendDatagram } from "./sockets.ts";
 import { Arena, systemCall, trySystemCall } from "./system-call.ts";
@@ -25,7 +25,7 @@ export class Pinger implements Disposable {
    *   reply nor fill the socket's buffer.
    */
   constructor(address: string, token: Uint8Array) {
-    const { domain, protocol, request, reply, offset } = families[familyOf(address)];
+    const { domain, protocol, request, reply, offset } = families[ipFamilyOf(address)];
     this.#address = address;
     // The token fills the identifier, the sequence number and the data.
     this.#request = withChecksum(Uint8Array.of(request, 0, 0, 0, ...token));

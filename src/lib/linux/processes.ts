@@ -32,23 +32,23 @@ export function identifyProcess(pid: number): ProcessIdentity | undefined {
   return { pid, startId: `${bootId}/${values[fields.startTime]}` };
 }
 
-export function isAlive(identity: ProcessIdentity | undefined): identity is ProcessIdentity {
+export function isProcessAlive(identity: ProcessIdentity | undefined): identity is ProcessIdentity {
   return identity !== undefined && identifyProcess(identity.pid)?.startId === identity.startId;
 }
 
 /** Returns a close-on-exec pidfd for the process, or undefined if it has exited. */
-export function openProcess(identity: ProcessIdentity | undefined): number | undefined {
-  if (!isAlive(identity)) return undefined;
+export function openPidfd(identity: ProcessIdentity | undefined): number | undefined {
+  if (!isProcessAlive(identity)) return undefined;
   const handle = trySystemCall("pidfd_open", identity.pid, 0);
   if (handle === -errnos.ESRCH) return undefined;
   if (handle < 0) throw new SystemCallError(`open process ${identity.pid}`, -handle);
-  if (isAlive(identity)) return handle;
+  if (isProcessAlive(identity)) return handle;
   closeSync(handle);
   return undefined;
 }
 
 /** Reports whether systemd-shutdown(8) has taken over. It sends SIGTERM to all processes, and waits for up to 90 s. */
-export function isInFinalKill(): boolean {
+export function isSystemdShutdownRunning(): boolean {
   try {
     // The kernel truncates the name.
     return readFileSync("/proc/1/comm", "latin1") === "systemd-shutdow\n";
@@ -60,7 +60,7 @@ export function isInFinalKill(): boolean {
 
 /** Does nothing if the process has exited. */
 export function signalProcess(identity: ProcessIdentity | undefined, signal: number = signals.SIGKILL): void {
-  const handle = openProcess(identity);
+  const handle = openPidfd(identity);
   if (handle === undefined) return;
   trySystemCall("pidfd_send_signal", handle, signal, 0, 0);
   closeSync(handle);
@@ -68,9 +68,9 @@ export function signalProcess(identity: ProcessIdentity | undefined, signal: num
 
 /**
  * Duplicates file descriptors from another process, close-on-exec. Copies all of them or none. `handle` comes from
- * `openProcess`, and `fds` contains the descriptor numbers in that process.
+ * `openPidfd`, and `fds` contains the descriptor numbers in that process.
  */
-export function copyFiles<Name extends string>(
+export function duplicateProcessFds<Name extends string>(
   handle: number,
   fds: Readonly<Partial<Record<Name, number>>>,
 ): Record<Name, number> {

@@ -26,7 +26,7 @@ const FS_APPEND_FL = 0x20;
 
 /** Does nothing for a missing path. If something is mounted in the tree, it removes the rest and rejects with EBUSY. */
 export async function removeTree(path: string): Promise<void> {
-  refuseMounts(await removeTreeExceptMounts(path));
+  throwIfMounted(await removeTreeExceptMounts(path));
 }
 
 /** Like `removeTree`, but blocks the thread. */
@@ -34,7 +34,7 @@ export function removeTreeSync(path: string): void {
   const mounts = mountPointsBelowSync(path);
   const parts = mounts.length === 0 ? [path] : partsAround(resolveParentsSync(path), mounts);
   for (const part of parts) removeUnmountedSync(part);
-  refuseMounts(mounts);
+  throwIfMounted(mounts);
 }
 
 /** Like `removeTreeSync`, but the removal survives a power failure. A missing path costs no disk sync. */
@@ -53,7 +53,7 @@ export async function removeTreeExceptMounts(path: string): Promise<readonly str
 }
 
 /** Throws an EBUSY error if the list of mount points is not empty. */
-export function refuseMounts([mount]: readonly string[]): void {
+export function throwIfMounted([mount]: readonly string[]): void {
   if (mount === undefined) return;
   const message = `a file system is mounted at ${mount}; unmount it`;
   throw Object.assign(new Error(message), { code: "EBUSY" });

@@ -2,7 +2,7 @@
 import { closeSync, mkdirSync, openSync, statSync } from "node:fs";
 import { dirname } from "node:path/posix";
 import { bindWithAttributes, mount, openWithoutSymlinks, processControl, unmount, unshare } from "./calls.ts";
-import { installFilter } from "./confine.ts";
+import { installSeccompFilter } from "./confine.ts";
 import { CLONE, MOUNT_ATTR, MS, PR } from "./numbers.ts";
 import * as bpf from "./seccomp.ts";
 import { Arena, systemCall, trySystemCall } from "./system-call.ts";
@@ -74,7 +74,7 @@ export function enterSandbox({ root, paths, workingDirectory }: Sandbox): void {
     if (!kept.includes(capability)) processControl(PR.CAPBSET_DROP, capability);
   }
   processControl(PR.SET_NO_NEW_PRIVS, 1);
-  installFilter(judgeCalls, "thread");
+  installSeccompFilter(judgeCalls, "thread");
 }
 
 function bindInto(root: string, { path, access }: SandboxPath): void {

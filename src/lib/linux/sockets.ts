@@ -1,6 +1,6 @@
 /** Raw socket descriptors, which one process can open and pass to another. All are non-blocking and close-on-exec. */
 import { closeSync } from "node:fs";
-import { familyOf, ipBytes, joinHostPort } from "#lib/base/index.ts";
+import { ipFamilyOf, ipBytes, joinHostPort } from "#lib/base/index.ts";
 import { errnos } from "./numbers.ts";
 import { identifyProcess, type ProcessIdentity } from "./processes.ts";
 import { Arena, systemCall, SystemCallError, trySystemCall } from "./system-call.ts";
@@ -41,7 +41,7 @@ const unsentBytesMax = 64 * 1024;
 
 /** Returns a bound socket, which for TCP is also listening. Throws SystemCallError. */
 export function openServerSocket({ protocol, address, port }: SocketAddress): number {
-  const family = familyOf(address);
+  const family = ipFamilyOf(address);
   const what = `listen on ${joinHostPort(address, port)}`;
   const fd = systemCall("socket", what, families[family], types[protocol] | nonblockCloexec, 0);
   const arena = new Arena();
@@ -101,7 +101,7 @@ export function prepareForProbes(fd: number, { hopsMax }: { readonly hopsMax: nu
   }
 }
 
-/** Returns the two ends of a channel for `sendFile` and `receiveFile`. */
+/** Returns the two ends of a channel for `sendFd` and `receiveFd`. */
 export function socketPair(): readonly [number, number] {
   const ends = new Int32Array(2);
   const arena = new Arena();
@@ -111,14 +111,14 @@ export function socketPair(): readonly [number, number] {
 }
 
 /** Passes a file descriptor to the other end of the channel (unix(7)). */
-export function sendFile(channel: number, fd: number): void {
+export function sendFd(channel: number, fd: number): void {
   withMessage(Int32Array.of(controlBytes, 0, SOL_SOCKET, SCM_RIGHTS, fd, 0), (message) =>
     systemCall("sendmsg", "send a descriptor", channel, message, MSG_DONTWAIT),
   );
 }
 
-/** Receives a descriptor sent with `sendFile`. Throws if none is pending. */
-export function receiveFile(channel: number): number {
+/** Receives a descriptor sent with `sendFd`. Throws if none is pending. */
+export function receiveFd(channel: number): number {
   const control = new Int32Array(6);
   withMessage(control, (message) =>
     systemCall("recvmsg", "receive a descriptor", channel, message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC),
@@ -149,7 +149,7 @@ function setOption(fd: number, level: number, name: number, value: number): void
 
 /** Returns a `struct sockaddr_in` or `struct sockaddr_in6`. */
 export function encodeSocketAddress(address: string, port: number): Uint8Array {
-  const family = familyOf(address);
+  const family = ipFamilyOf(address);
   const bytes = Buffer.alloc(family === "IPv4" ? 16 : 28);
   bytes.writeUInt16LE(families[family]);
   bytes.writeUInt16BE(port, 2);
@@ -158,7 +158,7 @@ export function encodeSocketAddress(address: string, port: number): Uint8Array {
 }
 
 /** Returns the process that listens on a Unix stream socket, even if it hangs. Returns undefined if there is none. */
-export function listenerOf(path: string): ProcessIdentity | undefined {
+export function listeningProcessOf(path: string): ProcessIdentity | undefined {
   const address = Buffer.from(`${String.fromCharCode(families.unix, 0)}${path}`);
   const fd = systemCall("socket", "create a socket", families.unix, types.tcp | nonblockCloexec, 0);
   const arena = new Arena();

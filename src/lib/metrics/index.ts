@@ -1,6 +1,11 @@
 export { LoopLag } from "./loop-lag.ts";
 export { formatProcessMetrics } from "./process-metrics.ts";
 export { NativeHistogram } from "./native-histogram.ts";
-export { encodeProtobuf, type FindNative, prefersProtobuf, protobufType } from "./protobuf-format.ts";
+export {
+  encodeProtobuf,
+  type FindNativeHistogram,
+  prefersProtobuf,
+  prometheusProtobufType,
+} from "./protobuf-format.ts";
 export { exponentialBounds, Histogram, latencyBounds, Registry } from "./registry.ts";
 export * from "./text-format.ts";

@@ -1,6 +1,13 @@
 import { expect, test } from "bun:test";
 import { FIXED64, VARINT, WireReader } from "#lib/protobuf/index.ts";
-import { encodeProtobuf, formatLabels, NativeHistogram, prefersProtobuf, protobufType, Registry } from "./index.ts";
+import {
+  encodeProtobuf,
+  formatLabels,
+  NativeHistogram,
+  prefersProtobuf,
+  prometheusProtobufType,
+  Registry,
+} from "./index.ts";
 
 /** Field number paths that refer to nested messages in metrics.proto. */
 const messages = ["4", "4.1", "4.2", "4.3", "4.7", "4.7.3", "4.7.12"];
@@ -56,9 +63,9 @@ test("a native histogram has both kinds of buckets", () => {
 
 test.each([
   [null, false],
-  [protobufType.replaceAll(" ", ""), true],
-  [`${protobufType};q=0.6,application/openmetrics-text;q=0.7,text/plain;q=0.3,*/*;q=0.1`, true],
-  [`${protobufType};q=0.2,text/plain;q=0.3`, false],
+  [prometheusProtobufType.replaceAll(" ", ""), true],
+  [`${prometheusProtobufType};q=0.6,application/openmetrics-text;q=0.7,text/plain;q=0.3,*/*;q=0.1`, true],
+  [`${prometheusProtobufType};q=0.2,text/plain;q=0.3`, false],
   ["application/vnd.kubernetes.protobuf,*/*", false],
 ])("a client that accepts %s prefers protobuf: %p", (accept, expected) => {
   expect(prefersProtobuf(accept)).toBe(expected);

@@ -4,15 +4,16 @@
  */
 import { WireWriter } from "#lib/protobuf/index.ts";
 import { type NativeHistogram, nativeSchema, zeroThreshold } from "./native-histogram.ts";
-import { parseFamilies, type Series } from "./text-format.ts";
+import { parseMetricFamilies, type Series } from "./text-format.ts";
 
-export const protobufType =
+export const prometheusProtobufType =
   "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; encoding=delimited";
 
 /** Reports whether an `Accept` header ranks this format above the text format. */
 export function prefersProtobuf(accept: string | null): boolean {
   const weightOf = (range: string): number => Number(/;\s*q=([\d.]+)/.exec(range)?.[1] ?? 1);
-  const isProtobuf = (range: string): boolean => protobufType.split("; ").every((part) => range.includes(part));
+  const isProtobuf = (range: string): boolean =>
+    prometheusProtobufType.split("; ").every((part) => range.includes(part));
   const [best] = (accept ?? "")
     .split(",")
     .filter((range) => weightOf(range) > 0 && (isProtobuf(range) || /text\/plain|\*\/\*/.test(range)))
@@ -23,13 +24,13 @@ export function prefersProtobuf(accept: string | null): boolean {
 /**
  * Returns a series' native histogram, if it has one. The histogram must not have changed since the text was written.
  */
-export type FindNative = (family: string, labels: string) => NativeHistogram | undefined;
+export type FindNativeHistogram = (family: string, labels: string) => NativeHistogram | undefined;
 
 /** `text` must come from text-format.ts, and have no sample timestamps. */
-export function encodeProtobuf(text: string, findNative: FindNative): Uint8Array {
+export function encodeProtobuf(text: string, findNative: FindNativeHistogram): Uint8Array {
   // The writer works backwards, from the end of the output.
   const out = new WireWriter();
-  for (const { name, help, type, series } of parseFamilies(text).reverse()) {
+  for (const { name, help, type, series } of parseMetricFamilies(text).reverse()) {
     const start = out.length;
     for (const [labels, one] of [...series].reverse()) {
       out.block(4, () => {

@@ -3,7 +3,7 @@
  * create a registry per scrape.
  */
 import { assert } from "#lib/base/index.ts";
-import { type Family, formatFamily, formatHistograms, type HistogramData } from "./text-format.ts";
+import { type MetricFamily, formatMetricFamily, formatHistograms, type HistogramData } from "./text-format.ts";
 
 export class Registry {
   readonly #families = new Map<string, { format(): string }>();
@@ -45,10 +45,10 @@ export class Registry {
 
 /** A counter or gauge. `labels` comes from `formatLabels`. The owner must bound the label cardinality. */
 class NumberFamily {
-  readonly #family: Family;
+  readonly #family: MetricFamily;
   readonly #values = new Map<string, number>();
 
-  constructor(family: Family) {
+  constructor(family: MetricFamily) {
     this.#family = family;
   }
 
@@ -61,7 +61,7 @@ class NumberFamily {
   }
 
   format(): string {
-    return formatFamily(
+    return formatMetricFamily(
       this.#family,
       Array.from(this.#values, ([labels, value]) => ({ labels, value })),
     );
@@ -69,11 +69,11 @@ class NumberFamily {
 }
 
 class HistogramFamily<Data extends HistogramData> {
-  readonly #family: Family;
+  readonly #family: MetricFamily;
   /** Keyed by the result of `formatLabels`. The owner adds the series and must bound their number. */
   readonly series = new Map<string, Data>();
 
-  constructor(family: Family) {
+  constructor(family: MetricFamily) {
     this.#family = family;
   }
 

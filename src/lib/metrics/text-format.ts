@@ -1,14 +1,14 @@
 /** Prometheus' text format. */
 
-export const prometheusType = "text/plain; version=0.0.4; charset=utf-8";
+export const prometheusContentType = "text/plain; version=0.0.4; charset=utf-8";
 
-export interface Family {
+export interface MetricFamily {
   readonly name: string;
   readonly type: "counter" | "gauge" | "histogram";
   readonly help: string;
 }
 
-export interface Value {
+export interface MetricSample {
   /** The result of `formatLabels`. */
   readonly labels: string;
   readonly value: number;
@@ -17,14 +17,14 @@ export interface Value {
 }
 
 /** Returns "" for a family without values. */
-export function formatFamily({ name, type, help }: Family, values: readonly Value[]): string {
+export function formatMetricFamily({ name, type, help }: MetricFamily, values: readonly MetricSample[]): string {
   if (values.length === 0) return "";
   let text = `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
   for (const value of values) text += formatValue(name, value);
   return text;
 }
 
-const formatValue = (name: string, { labels, value, atMs }: Value): string =>
+const formatValue = (name: string, { labels, value, atMs }: MetricSample): string =>
   `${name}${labels === "" ? "" : `{${labels}}`} ${value}${atMs === undefined ? "" : ` ${atMs}`}\n`;
 
 export function formatLabels(labels: Readonly<Record<string, string>>): string {
@@ -47,7 +47,7 @@ export interface HistogramData {
 
 /** Returns "" for a family without series. */
 export function formatHistograms(
-  { name, help }: Family,
+  { name, help }: MetricFamily,
   series: readonly { readonly labels: string; readonly histogram: HistogramData }[],
 ): string {
   if (series.length === 0) return "";
@@ -73,7 +73,7 @@ export interface Series {
 }
 
 /** Parses the output of this module, which must have no sample timestamps. Series are keyed by their labels. */
-export function parseFamilies(text: string): (Family & { readonly series: ReadonlyMap<string, Series> })[] {
+export function parseMetricFamilies(text: string): (MetricFamily & { readonly series: ReadonlyMap<string, Series> })[] {
   const blocks = text.split("\n# HELP ").filter((block) => block !== "");
   return blocks.map((block) => {
     const [helpLine = "", typeLine = "", ...samples] = block.trimEnd().split("\n");
@@ -81,7 +81,7 @@ export function parseFamilies(text: string): (Family & { readonly series: Readon
     const help = helpLine.slice(helpLine.indexOf(name) + name.length + 1);
     const series = new Map<string, Series>();
     for (const sample of samples) addSample(series, sample.slice(name.length));
-    return { name, help, type: type as Family["type"], series };
+    return { name, help, type: type as MetricFamily["type"], series };
   });
 }
 

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import {
   decodeAcknowledgement,
   decodeAttributes,
-  decodeList,
+  decodeAttributeList,
   decodeMessages,
   decodeString,
   decodeU32be,
@@ -59,7 +59,7 @@ describe("messages", () => {
     });
     const outer = decodeAttributes(writer.bytes());
     expect([...outer.keys()]).toEqual([4]);
-    expect(decodeList(outer.get(4) ?? new Uint8Array(0)).map(decodeU32be)).toEqual([10, 11]);
+    expect(decodeAttributeList(outer.get(4) ?? new Uint8Array(0)).map(decodeU32be)).toEqual([10, 11]);
     expect(decodeString(bytes("65746830 00ff"))).toBe("eth0");
   });
 
@@ -124,7 +124,7 @@ describe("nf_tables batches", () => {
     const keys = all.flatMap(({ body }) => {
       const list = decodeAttributes(body.subarray(4)).get(3) ?? new Uint8Array(0);
       expect(list.length).toBeLessThan(65_536);
-      return decodeList(list).map((each) => {
+      return decodeAttributeList(list).map((each) => {
         const key = decodeAttributes(decodeAttributes(each).get(1) ?? new Uint8Array(0)).get(1);
         return new DataView(key!.buffer, key!.byteOffset).getUint32(0, true);
       });

@@ -206,7 +206,7 @@ export class MessageWriter {
   }
 }
 
-export interface Message {
+export interface NetlinkMessage {
   readonly type: number;
   readonly flags: number;
   readonly sequence: number;
@@ -214,9 +214,9 @@ export interface Message {
 }
 
 /** Splits a datagram. Bodies are views into it: copy it first if its buffer will be reused. */
-export function decodeMessages(datagram: Uint8Array): Message[] {
+export function decodeMessages(datagram: Uint8Array): NetlinkMessage[] {
   const view = new DataView(datagram.buffer, datagram.byteOffset, datagram.length);
-  const messages: Message[] = [];
+  const messages: NetlinkMessage[] = [];
   for (let at = 0; at + headerBytes <= datagram.length;) {
     const length = view.getUint32(at, true);
     if (length < headerBytes || at + length > datagram.length) break;
@@ -232,10 +232,10 @@ export function decodeMessages(datagram: Uint8Array): Message[] {
 }
 
 /** Reports whether the table changed during the dump, in which case the caller must repeat it. */
-export const isInterruptedDump = (message: Message): boolean => (message.flags & NLM_F_DUMP_INTR) !== 0;
+export const isInterruptedDump = (message: NetlinkMessage): boolean => (message.flags & NLM_F_DUMP_INTR) !== 0;
 
 /** Decodes an error or an acknowledgement. Errno 0 is success; `detail` is the kernel's own message, if any. */
-export function decodeAcknowledgement(message: Message): { readonly errno: number; readonly detail: string } {
+export function decodeAcknowledgement(message: NetlinkMessage): { readonly errno: number; readonly detail: string } {
   const view = new DataView(message.body.buffer, message.body.byteOffset, message.body.length);
   const errno = 0 - view.getInt32(0, true);
   if ((message.flags & NLM_F_ACK_TLVS) === 0) return { errno, detail: "" };
@@ -244,17 +244,17 @@ export function decodeAcknowledgement(message: Message): { readonly errno: numbe
   return { errno, detail: text === undefined ? "" : decodeString(text) };
 }
 
-export type Attributes = ReadonlyMap<number, Uint8Array>;
+export type NetlinkAttributes = ReadonlyMap<number, Uint8Array>;
 
-/** Returns the values by type, without flags. The last of a repeated type wins; {@link decodeList} reads lists. */
-export function decodeAttributes(bytes: Uint8Array): Attributes {
+/** Returns the values by type, without flags. The last of a repeated type wins; {@link decodeAttributeList} reads lists. */
+export function decodeAttributes(bytes: Uint8Array): NetlinkAttributes {
   const attributes = new Map<number, Uint8Array>();
   forEachAttribute(bytes, (type, value) => void attributes.set(type, value));
   return attributes;
 }
 
 /** Returns the values of a list, i.e. of attributes that all have the same type. */
-export function decodeList(bytes: Uint8Array): Uint8Array[] {
+export function decodeAttributeList(bytes: Uint8Array): Uint8Array[] {
   const values: Uint8Array[] = [];
   forEachAttribute(bytes, (_type, value) => void values.push(value));
   return values;

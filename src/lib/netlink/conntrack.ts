@@ -1,6 +1,6 @@
 /** Lists and deletes conntrack entries through ctnetlink. */
 import { formatIpBytes, type IpFamily } from "#lib/base/index.ts";
-import { decodeAttributes, decodeU16be, decodeU32be, type Attributes } from "./codec.ts";
+import { decodeAttributes, decodeU16be, decodeU32be, type NetlinkAttributes } from "./codec.ts";
 import { familyNumbers } from "./families.ts";
 import { isErrno, NETLINK, NetlinkSocket } from "./socket.ts";
 
@@ -13,15 +13,15 @@ const CTA_TUPLE = { ip: 1, protocol: 2 } as const;
 const CTA_IP = { IPv4: { source: 1, destination: 2 }, IPv6: { source: 3, destination: 4 } } as const;
 const CTA_PROTO = { number: 1, sourcePort: 2, destinationPort: 3 } as const;
 
-export interface Connection {
+export interface ConntrackEntry {
   readonly protocol: number;
   /** Addresses of the first packet. The destination may be a virtual IP. */
-  readonly original: Tuple;
+  readonly original: ConntrackTuple;
   /** Addresses of the replies. The source is the real endpoint. */
-  readonly reply: Tuple;
+  readonly reply: ConntrackTuple;
 }
 
-export interface Tuple {
+export interface ConntrackTuple {
   readonly source: string;
   readonly sourcePort: number;
   readonly destination: string;
@@ -32,7 +32,7 @@ export interface Tuple {
  * Deletes the conntrack entries that `select` matches, and returns how many. The next packet of each flow is then
  * evaluated against the current rules. Dumps the whole table, so call it rarely.
  */
-export function forgetConnections(family: IpFamily, select: (connection: Connection) => boolean): number {
+export function deleteConntrackEntries(family: IpFamily, select: (connection: ConntrackEntry) => boolean): number {
   return forget(family, select, { mask: 0, bits: 0 });
 }
 
@@ -40,8 +40,8 @@ export function forgetConnections(family: IpFamily, select: (connection: Connect
  * Deletes unanswered TCP connections that were DNATed to one of `endpoints` (`address:port`, where port 0
  * matches any port). Since Linux 5.15, the kernel filters the dump to those entries.
  */
-export function forgetUnanswered(family: IpFamily, endpoints: ReadonlySet<string>): number {
-  const select = ({ protocol, reply }: Connection) =>
+export function deleteUnrepliedEntries(family: IpFamily, endpoints: ReadonlySet<string>): number {
+  const select = ({ protocol, reply }: ConntrackEntry) =>
     protocol === TCP && [reply.sourcePort, 0].some((port) => endpoints.has(`${reply.source}:${port}`));
   return forget(family, select, { mask: IPS.seenReply | IPS.destinationNat, bits: IPS.destinationNat });
 }
@@ -49,7 +49,7 @@ export function forgetUnanswered(family: IpFamily, endpoints: ReadonlySet<string
 /** `status` selects connections whose status bits under `mask` equal `bits`. */
 function forget(
   family: IpFamily,
-  select: (connection: Connection) => boolean,
+  select: (connection: ConntrackEntry) => boolean,
   status: { readonly mask: number; readonly bits: number },
 ): number {
   using netlink = new NetlinkSocket(NETLINK.netfilter);
@@ -79,7 +79,7 @@ function forget(
   return forgotten;
 }
 
-function decodeConnection(family: IpFamily, attributes: Attributes): Connection | undefined {
+function decodeConnection(family: IpFamily, attributes: NetlinkAttributes): ConntrackEntry | undefined {
   const original = decodeTuple(family, attributes.get(CTA.tupleOriginal));
   const reply = decodeTuple(family, attributes.get(CTA.tupleReply));
   if (original === undefined || reply === undefined) return undefined;
@@ -89,7 +89,7 @@ function decodeConnection(family: IpFamily, attributes: Attributes): Connection 
 function decodeTuple(
   family: IpFamily,
   bytes: Uint8Array | undefined,
-): { readonly protocol: number; readonly tuple: Tuple } | undefined {
+): { readonly protocol: number; readonly tuple: ConntrackTuple } | undefined {
   if (bytes === undefined) return undefined;
   const parts = decodeAttributes(bytes);
   const ip = decodeAttributes(parts.get(CTA_TUPLE.ip) ?? new Uint8Array(0));

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { TestNamespace } from "#test/netns/netns.ts";
 import {
-  forgetConnections,
+  deleteConntrackEntries,
   isErrno,
   NetlinkError,
   nft,
@@ -191,9 +191,9 @@ describe.skipIf(cannotRun(noRoot))("kernel", () => {
       using one = here.udp("127.0.0.1");
       using two = here.udp("127.0.0.1");
       for (const each of [one, two]) each.send("x", { address: "127.0.0.1", port: server.port });
-      expect(forgetConnections("IPv4", ({ original }) => original.sourcePort === one.port)).toBe(1);
+      expect(deleteConntrackEntries("IPv4", ({ original }) => original.sourcePort === one.port)).toBe(1);
       const left: number[] = [];
-      forgetConnections("IPv4", ({ original }) => {
+      deleteConntrackEntries("IPv4", ({ original }) => {
         left.push(original.sourcePort);
         return false;
       });

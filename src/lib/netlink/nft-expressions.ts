@@ -4,8 +4,8 @@
  * consecutive registers. An expression that does not match (a failed comparison, a lookup miss) ends the rule, and the
  * chain continues with the next rule.
  */
-import { addressBits, bytesOfIp, type Cidr, type IpFamily, networkOf } from "#lib/base/index.ts";
-import { decodeAttributes, decodeList, decodeString, decodeU32be, type MessageWriter } from "./codec.ts";
+import { addressBits, bytesOfIp, type Cidr, type IpFamily, maskedCidr } from "#lib/base/index.ts";
+import { decodeAttributes, decodeAttributeList, decodeString, decodeU32be, type MessageWriter } from "./codec.ts";
 import { familyNumbers } from "./families.ts";
 
 export type Expression = (writer: MessageWriter) => void;
@@ -307,7 +307,7 @@ export function hostU32(value: number): Uint8Array {
 
 /** Clears the host bits of the address in `register`. */
 export function truncateAddress(family: IpFamily, register: number, prefixLength: number): Expression {
-  const { value } = networkOf({ family, prefixLength, value: (1n << BigInt(addressBits[family])) - 1n });
+  const { value } = maskedCidr({ family, prefixLength, value: (1n << BigInt(addressBits[family])) - 1n });
   const mask = bytesOfIp({ family, value });
   return bitwise({ register, mask, xor: new Uint8Array(mask.length) });
 }
@@ -327,7 +327,7 @@ export function inNetwork(side: "source" | "destination", how: "==" | "!=", netw
   return [
     loadAddress(family, side, first),
     truncateAddress(family, first, prefixLength),
-    compare(first, how, bytesOfIp(networkOf(network))),
+    compare(first, how, bytesOfIp(maskedCidr(network))),
   ];
 }
 
@@ -375,7 +375,7 @@ export const isForPort = hasPortAt(2);
 export function decodeUnconditional(list: Uint8Array): "refuse" | { readonly jump: string } | undefined {
   const inner = (bytes: Uint8Array | undefined) => decodeAttributes(bytes ?? new Uint8Array(0));
   const number = (bytes: Uint8Array | undefined) => bytes && decodeU32be(bytes) | 0;
-  const expressions = decodeList(list)
+  const expressions = decodeAttributeList(list)
     .map(inner)
     .map((each) => ({ name: decodeString(each.get(NFTA_EXPR.name)!), data: inner(each.get(NFTA_EXPR.data)) }))
     .filter(({ name }) => name !== "counter" && name !== "log");

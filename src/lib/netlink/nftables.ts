@@ -6,15 +6,15 @@ import type { IpFamily } from "#lib/base/index.ts";
 import {
   decodeAttributes,
   decodeAcknowledgement,
-  decodeList,
+  decodeAttributeList,
   decodeString,
   decodeU32be,
   decodeU64be,
 } from "./codec.ts";
-import { MessageWriter, NLM_F, NLMSG, type Message } from "./codec.ts";
+import { MessageWriter, NLM_F, NLMSG, type NetlinkMessage } from "./codec.ts";
 import { familyNumbers } from "./families.ts";
 import { decodeUnconditional, writeVerdict, type Expression, type Verdict } from "./nft-expressions.ts";
-import { describeSet } from "./set-description.ts";
+import { encodeSetUserData } from "./set-description.ts";
 import { isErrno, NETLINK, NetlinkError, NetlinkSocket } from "./socket.ts";
 
 const NFNL_SUBSYS_NFTABLES = 10;
@@ -39,7 +39,7 @@ const NFT_MSG = {
 const NF_DROP = 0;
 const NF_ACCEPT = 1;
 export const hookNumbers = { prerouting: 0, input: 1, forward: 2, output: 3, postrouting: 4 } as const;
-export type Hook = keyof typeof hookNumbers;
+export type NftHook = keyof typeof hookNumbers;
 
 /** An `inet` table sees the packets of both IP families. */
 export type TableFamily = IpFamily | "inet";
@@ -62,7 +62,7 @@ type Part = keyof typeof keyTypes;
 /** `address` stands for the IP family of the table. */
 export type KeyType = Exclude<Part, IpFamily> | "address";
 
-export interface Element {
+export interface NftElement {
   /** The key's parts in order, each padded to a multiple of four bytes. */
   readonly key: Uint8Array;
   /** For interval sets: the inclusive upper bound of each part. */
@@ -116,7 +116,7 @@ export class NftBatch {
     chain: string,
     base?: {
       readonly type: "filter" | "nat";
-      readonly hook: Hook;
+      readonly hook: NftHook;
       /** Lower runs first. −300 raw, −200 connection tracking, −100 destination NAT, 0 filter, 100 source NAT. */
       readonly priority: number;
       /** The verdict for packets that reach the end of the chain. Defaults to accept. */
@@ -189,7 +189,7 @@ export class NftBatch {
       if (options.intervals === true) writer.nested(9, () => writeParts(writer, key));
       writer.attributeU32be(10, id);
       const data = typeof options.data === "object" ? partsOf(options.data) : undefined;
-      if (key.includes("number")) writer.attribute(13, describeSet(key, data));
+      if (key.includes("number")) writer.attribute(13, encodeSetUserData(key, data));
     });
   }
 
@@ -230,13 +230,13 @@ export class NftBatch {
     });
   }
 
-  addElements(table: string, set: string, elements: Iterable<Element>): this {
+  addElements(table: string, set: string, elements: Iterable<NftElement>): this {
     this.#elements(table, set, elements, { type: NFT_MSG.newElements, flags: NLM_F.create, withData: true });
     return this;
   }
 
   /** Fails with ENOENT if any element is missing. */
-  deleteElements(table: string, set: string, elements: Iterable<Element>): this {
+  deleteElements(table: string, set: string, elements: Iterable<NftElement>): this {
     this.#elements(table, set, elements, { type: NFT_MSG.deleteElements, flags: 0, withData: false });
     return this;
   }
@@ -260,7 +260,7 @@ export class NftBatch {
   #elements(
     table: string,
     set: string,
-    elements: Iterable<Element>,
+    elements: Iterable<NftElement>,
     how: { readonly type: number; readonly flags: number; readonly withData: boolean },
   ): void {
     const writer = this.#writer;
@@ -435,7 +435,7 @@ export class NftSocket implements Disposable {
     const nothing = new Uint8Array(0);
     return (messages ?? []).flatMap((message) => {
       const rule = decodeAttributes(message.body.subarray(4));
-      const expressions = decodeList(rule.get(4) ?? nothing).map((each) => decodeAttributes(each));
+      const expressions = decodeAttributeList(rule.get(4) ?? nothing).map((each) => decodeAttributes(each));
       const counter = expressions.find((each) => decodeString(each.get(1) ?? nothing) === "counter");
       const packets = decodeAttributes(counter?.get(2) ?? nothing).get(2);
       return packets ? [{ chain: decodeString(rule.get(2) ?? nothing), packets: Number(decodeU64be(packets)) }] : [];
@@ -452,18 +452,18 @@ export class NftSocket implements Disposable {
     );
     return (messages ?? []).flatMap((message) => {
       const list = decodeAttributes(message.body.subarray(4)).get(3);
-      return list === undefined ? [] : decodeList(list).map(decodeElement);
+      return list === undefined ? [] : decodeAttributeList(list).map(decodeElement);
     });
   }
 
-  #get(what: string, type: number, body: (writer: MessageWriter) => void): Message {
+  #get(what: string, type: number, body: (writer: MessageWriter) => void): NetlinkMessage {
     return this.#netlink.get(`nf_tables: get ${what}`, type | (NFNL_SUBSYS_NFTABLES << 8), (writer) => {
       writer.u8(this.#family, 0).u16be(0);
       body(writer);
     });
   }
 
-  #dump(what: string, type: number, body: (writer: MessageWriter) => void): Message[] {
+  #dump(what: string, type: number, body: (writer: MessageWriter) => void): NetlinkMessage[] {
     return this.#netlink.dump(`nf_tables: list ${what}`, type | (NFNL_SUBSYS_NFTABLES << 8), (writer) => {
       writer.u8(this.#family, 0).u16be(0);
       body(writer);

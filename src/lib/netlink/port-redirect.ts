@@ -1,5 +1,5 @@
 /** Redirects one port of an address with DNAT, in a table of its own, for both remote and local clients. */
-import { familyOf, ipBytes, joinHostPort } from "#lib/base/index.ts";
+import { ipFamilyOf, ipBytes, joinHostPort } from "#lib/base/index.ts";
 import * as nft from "./nft-expressions.ts";
 import { NftBatch, NftSocket } from "./nftables.ts";
 
@@ -20,7 +20,7 @@ const hooks = ["prerouting", "output"] as const;
  * @throws NetlinkError if the kernel lacks nf_tables NAT
  */
 export function ensurePortRedirect({ table, priority, protocols, from, to }: PortRedirect): boolean {
-  const family = familyOf(from.address);
+  const family = ipFamilyOf(from.address);
   const comment = [from, to].map(({ address, port }) => joinHostPort(address, port)).join(" to ");
   using socket = new NftSocket(family);
   const present = socket.rules(table).filter((rule) => rule.comment === comment);
@@ -47,7 +47,7 @@ export function ensurePortRedirect({ table, priority, protocols, from, to }: Por
 }
 
 export function removePortRedirect(table: string, address: string): void {
-  const family = familyOf(address);
+  const family = ipFamilyOf(address);
   using socket = new NftSocket(family);
   socket.commit(new NftBatch(family).addTable(table).deleteTable(table));
 }

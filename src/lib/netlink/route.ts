@@ -2,8 +2,16 @@
  * rtnetlink (rtnetlink(7)): links, addresses, routes and neighbors of the network namespace in which the socket was
  * created.
  */
-import { addressBits, anyAddress, familyOf, formatIpBytes, hostCidr, ipBytes, type IpFamily } from "#lib/base/index.ts";
-import { decodeAttributes, decodeString, decodeU32, NLM_F, type Message, type MessageWriter } from "./codec.ts";
+import {
+  addressBits,
+  anyAddress,
+  ipFamilyOf,
+  formatIpBytes,
+  hostCidr,
+  ipBytes,
+  type IpFamily,
+} from "#lib/base/index.ts";
+import { decodeAttributes, decodeString, decodeU32, NLM_F, type NetlinkMessage, type MessageWriter } from "./codec.ts";
 import { familyNumbers } from "./families.ts";
 import { isErrno, NETLINK, NetlinkSocket } from "./socket.ts";
 
@@ -74,8 +82,8 @@ export const RTPROT_KUBUN = 86;
 export const RTPROT_KERNEL = 2;
 
 /** Route and address scopes (rtnetlink(7)). */
-export const scopes = { universe: 0, link: 253, host: 254 } as const;
-export type Scope = keyof typeof scopes;
+export const routeScopes = { universe: 0, link: 253, host: 254 } as const;
+export type RouteScope = keyof typeof routeScopes;
 
 export interface Link {
   readonly index: number;
@@ -131,7 +139,7 @@ interface AddressRequest {
   /** In CIDR notation, such as `10.42.0.1/32`. */
   readonly address: string;
   /** With `host`, the kernel does not choose the address as the source of packets to other machines. */
-  readonly scope?: Scope;
+  readonly scope?: RouteScope;
 }
 
 export class RouteSocket implements Disposable {
@@ -305,13 +313,13 @@ export class RouteSocket implements Disposable {
       ),
     );
     // For IPv6, the kernel adds its own local route asynchronously, and drops packets until then.
-    if (familyOf(request.address) === "IPv6") this.#unless(["ENETDOWN"], () => this.setRoute(localRoute(request)));
+    if (ipFamilyOf(request.address) === "IPv6") this.#unless(["ENETDOWN"], () => this.setRoute(localRoute(request)));
     return isNew;
   }
 
   /** Returns false if the address did not exist. */
   deleteAddress(request: AddressRequest): boolean {
-    if (familyOf(request.address) === "IPv6") this.deleteRoute(localRoute(request));
+    if (ipFamilyOf(request.address) === "IPv6") this.deleteRoute(localRoute(request));
     return this.#unless(["EADDRNOTAVAIL", "ENODEV", "ENXIO"], () =>
       this.#netlink.change(`delete address ${request.address}`, RTM.deleteAddress, 0, (writer) =>
         addressBody(writer, request),
@@ -390,7 +398,7 @@ export class RouteSocket implements Disposable {
 
   #routeTo(address: string): Route {
     const answer = this.#netlink.get(`look up the route to ${address}`, RTM.getRoute, (writer) => {
-      const family = familyOf(address);
+      const family = ipFamilyOf(address);
       writer.u8(familyNumbers[family], addressBits[family], 0, 0, 0, 0, 0, 0).u32(0);
       writer.attribute(RTA.destination, ipBytes(address));
     });
@@ -410,7 +418,7 @@ export class RouteSocket implements Disposable {
     const flags = NLM_F.create | NLM_F.replace;
     this.#netlink.change(`add neighbour ${options.address}`, RTM.newNeighbour, flags, (writer) => {
       writer
-        .u8(familyNumbers[familyOf(options.address)], 0, 0, 0)
+        .u8(familyNumbers[ipFamilyOf(options.address)], 0, 0, 0)
         .u32(options.interfaceIndex)
         .u16(NUD_PERMANENT)
         .u8(0, 1);
@@ -442,7 +450,7 @@ function linkHeader(
     .u32(link.change ?? 0);
 }
 
-function decodeLink(message: Message): Link {
+function decodeLink(message: NetlinkMessage): Link {
   const attributes = decodeAttributes(message.body.subarray(16));
   const name = attributes.get(IFLA.name);
   const mtu = attributes.get(IFLA.mtu);
@@ -466,7 +474,7 @@ function decodeLink(message: Message): Link {
 function addressBody(writer: MessageWriter, request: AddressRequest): void {
   const { family, address, prefixLength } = splitPrefix(request.address);
   const { scope = "universe", interfaceIndex } = request;
-  writer.u8(familyNumbers[family], prefixLength, family === "IPv6" ? IFA_F_NODAD : 0, scopes[scope]);
+  writer.u8(familyNumbers[family], prefixLength, family === "IPv6" ? IFA_F_NODAD : 0, routeScopes[scope]);
   writer.u32(interfaceIndex).attribute(IFA.local, address).attribute(IFA.address, address);
   // In IPv6, an address's scope cannot be set, because the address itself determines it. To keep the address from being
   // chosen as a source, set its preferred lifetime to zero, which marks it as deprecated (RFC 6724).
@@ -485,8 +493,8 @@ const localRoute = ({ address, interfaceIndex }: AddressRequest): RouteRequest =
 const scopeAny = 255;
 
 function routeScope(route: RouteRequest): number {
-  if (route.type === "local") return scopes.host;
-  return route.gateway === undefined && route.type !== "blackhole" ? scopes.link : scopes.universe;
+  if (route.type === "local") return routeScopes.host;
+  return route.gateway === undefined && route.type !== "blackhole" ? routeScopes.link : routeScopes.universe;
 }
 
 function routeBody(writer: MessageWriter, route: RouteRequest, scope = routeScope(route)): void {
@@ -508,7 +516,7 @@ function routeBody(writer: MessageWriter, route: RouteRequest, scope = routeScop
   if (route.preferredSource !== undefined) writer.attribute(RTA.preferredSource, ipBytes(route.preferredSource));
   const { tunnel } = route;
   if (tunnel === undefined) return;
-  const outer = familyOf(tunnel.destination);
+  const outer = ipFamilyOf(tunnel.destination);
   writer.attribute(RTA.tunnelType, Uint8Array.of(LWTUNNEL_ENCAP[outer], 0));
   writer.nested(RTA.tunnel, () => {
     writer.attributeU64be(LWTUNNEL_IP.id, BigInt(tunnel.id));
@@ -530,7 +538,7 @@ function ruleBody(writer: MessageWriter, { source, table, priority }: RoutingRul
 const tableOf = (body: Uint8Array): number =>
   body[4] === RT_TABLE_COMPAT ? decodeU32(decodeAttributes(body.subarray(12)).get(RTA.table)!) : body[4]!;
 
-function decodeRoute(message: Message): Route {
+function decodeRoute(message: NetlinkMessage): Route {
   const attributes = decodeAttributes(message.body.subarray(12));
   const destination = attributes.get(RTA.destination);
   const index = attributes.get(RTA.interface);
@@ -548,6 +556,6 @@ function decodeRoute(message: Message): Route {
 
 function splitPrefix(text: string) {
   const [address = "", prefix] = text.split("/");
-  const family = familyOf(address);
+  const family = ipFamilyOf(address);
   return { family, address: ipBytes(address), prefixLength: Number(prefix ?? addressBits[family]) };
 }

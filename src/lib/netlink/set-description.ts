@@ -39,7 +39,7 @@ const typeOf = (parts: readonly Part[]): Uint8Array =>
 
 const userDataTypes = { keyTypeOf: 3, dataTypeOf: 4 } as const;
 
-export const describeSet = (key: readonly Part[], data: readonly Part[] | undefined): Uint8Array =>
+export const encodeSetUserData = (key: readonly Part[], data: readonly Part[] | undefined): Uint8Array =>
   concatBytes([
     field(userDataTypes.keyTypeOf, typeOf(key)),
     ...(data === undefined ? [] : [field(userDataTypes.dataTypeOf, typeOf(data))]),

@@ -10,7 +10,7 @@ import {
   MessageWriter,
   NLM_F,
   NLMSG,
-  type Message,
+  type NetlinkMessage,
 } from "./codec.ts";
 
 /** A request that the kernel rejected. `code` is the errno name. */
@@ -104,17 +104,17 @@ export class NetlinkSocket implements Disposable {
   }
 
   /** Sends a request and returns its single response. */
-  get(operation: string, type: number, body: (writer: MessageWriter) => void): Message {
-    let answer: Message | undefined;
+  get(operation: string, type: number, body: (writer: MessageWriter) => void): NetlinkMessage {
+    let answer: NetlinkMessage | undefined;
     this.#exchange(operation, type, NLM_F.request | NLM_F.ack, body, (message) => (answer = message));
     if (answer === undefined) throw new NetlinkError(operation, 61, "no answer");
     return answer;
   }
 
   /** Returns all entries of a table. Retries if the table changes during the dump. */
-  dump(operation: string, type: number, body: (writer: MessageWriter) => void): Message[] {
+  dump(operation: string, type: number, body: (writer: MessageWriter) => void): NetlinkMessage[] {
     for (let attempt = 1; ; attempt++) {
-      const messages: Message[] = [];
+      const messages: NetlinkMessage[] = [];
       let interrupted = false;
       this.#exchange(operation, type, NLM_F.request | NLM_F.dump, body, (message) => {
         interrupted ||= isInterruptedDump(message);
@@ -133,8 +133,8 @@ export class NetlinkSocket implements Disposable {
   }
 
   /** Returns all queued messages, without waiting. */
-  drain(): Message[] {
-    const messages: Message[] = [];
+  drain(): NetlinkMessage[] {
+    const messages: NetlinkMessage[] = [];
     for (;;) {
       let length: number;
       try {
@@ -160,7 +160,7 @@ export class NetlinkSocket implements Disposable {
     type: number,
     flags: number,
     body: (writer: MessageWriter) => void,
-    onMessage: (message: Message) => void,
+    onMessage: (message: NetlinkMessage) => void,
   ): void {
     const sequence = this.nextSequence();
     const writer = new MessageWriter();

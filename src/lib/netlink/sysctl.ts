@@ -15,7 +15,7 @@ export function readSysctl(name: string): string | undefined {
 }
 
 /** Returns false when the kernel was built or started without IPv6. */
-export const kernelHas = (family: IpFamily): boolean =>
+export const kernelSupportsFamily = (family: IpFamily): boolean =>
   family === "IPv4" || readSysctl("net/ipv6/conf/all/forwarding") !== undefined;
 
 /**

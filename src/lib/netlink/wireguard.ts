@@ -1,7 +1,7 @@
 /** The kernel's WireGuard, over generic netlink (include/uapi/linux/wireguard.h). Keys are written in base64. */
 import { bytesOfIp, cidrOf, formatIpBytes } from "#lib/base/index.ts";
 import { encodeSocketAddress } from "#lib/linux/io.ts";
-import { decodeAttributes, decodeList, type MessageWriter } from "./codec.ts";
+import { decodeAttributes, decodeAttributeList, type MessageWriter } from "./codec.ts";
 import { familyNumbers } from "./families.ts";
 import { isErrno, NETLINK, NetlinkSocket } from "./socket.ts";
 
@@ -139,6 +139,6 @@ function findFamily(netlink: NetlinkSocket): number {
 
 /** Writes a `struct genlmsghdr` of version 1. */
 const header = (writer: MessageWriter, command: number): MessageWriter => writer.u8(command, 1).u16(0);
-const listOf = (bytes: Uint8Array | undefined) => (bytes ? decodeList(bytes).map(decodeAttributes) : []);
+const listOf = (bytes: Uint8Array | undefined) => (bytes ? decodeAttributeList(bytes).map(decodeAttributes) : []);
 const base64Of = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString("base64");
 const u16Of = (bytes: Uint8Array | undefined): number => (bytes ? Buffer.from(bytes).readUInt16LE() : 0);

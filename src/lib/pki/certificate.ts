@@ -54,7 +54,7 @@ export function createKey(): { readonly key: string; readonly publicKey: string 
  * Returns whether `authority` issued the certificate to `commonName` with all `subjectNames`, and it is valid now and
  * for `marginDays` more.
  */
-export function isCurrent(
+export function isCertificateCurrent(
   pair: KeyPair,
   want: {
     readonly authority: string;

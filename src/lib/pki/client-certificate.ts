@@ -22,11 +22,14 @@ export function identifyCertificate(certificate: string): CertificateIdentity {
 }
 
 /** Returns a time by which one of kubun's CAs had issued the certificate. Certificates have only whole seconds. */
-export const issuedByMs = (certificate: string): number =>
+export const latestIssueTimeMs = (certificate: string): number =>
   Date.parse(new X509Certificate(certificate).validFrom) + backdateMs + 1_000;
 
 /** Returns the subject's last CN and its O values, which Kubernetes reads as a user and groups. */
-export function subjectOf(certificate: string): { readonly name: string; readonly groups: readonly string[] } {
+export function certificateSubjectOf(certificate: string): {
+  readonly name: string;
+  readonly groups: readonly string[];
+} {
   const { CN = [], O = [] } = new X509Certificate(certificate).toLegacyObject().subject ?? {};
   return { name: [CN].flat().at(-1) ?? "", groups: [O].flat() };
 }

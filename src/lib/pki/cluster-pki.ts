@@ -8,13 +8,13 @@ import {
   type CertificateRequest,
   createCa,
   createKey,
-  isCurrent,
+  isCertificateCurrent,
   issueCertificate,
   type KeyPair,
 } from "./certificate.ts";
 import { describeCertificate } from "./describe.ts";
 import type { PkiDirectory } from "./directory.ts";
-import { type CaTexts, rotateCa, type RotationStep } from "./rotate-authority.ts";
+import { type CaPemFiles, rotateCa, type RotationStep } from "./rotate-authority.ts";
 
 export interface ClusterPki {
   /** Signs the API server and its clients. */
@@ -158,14 +158,14 @@ export async function loadOrCreateClusterPki(options: ClusterPkiOptions): Promis
 /** Returns the files that a joining server needs to issue its own certificates, by name in its `pki` directory. */
 export function caFiles(pki: ClusterPki): Readonly<Record<string, string>> {
   const files: Record<string, string> = { [`${tokenKeyName}.key`]: pki.tokenKeys.join("") };
-  for (const [name, { trusted, keys }] of Object.entries(authoritiesOf(pki))) {
+  for (const [name, { trusted, keys }] of Object.entries(casByName(pki))) {
     files[`${name}.crt`] = trusted;
     files[`${name}.key`] = keys;
   }
   return files;
 }
 
-export const authoritiesOf = (pki: ClusterPki): Readonly<Record<CaName, CertificateAuthority>> => ({
+export const casByName = (pki: ClusterPki): Readonly<Record<CaName, CertificateAuthority>> => ({
   ca: pki.ca,
   "kubelet-client-ca": pki.kubeletCa,
   "front-proxy-ca": pki.frontProxyCa,
@@ -174,7 +174,7 @@ export const authoritiesOf = (pki: ClusterPki): Readonly<Record<CaName, Certific
 });
 
 /** Creates a replacement for the named CA, or a new ServiceAccount token key, which has no certificate. */
-export async function createSuccessor(name: CaName | typeof tokenKeyName, nowMs: number): Promise<KeyPair> {
+export async function createNextKeyPair(name: CaName | typeof tokenKeyName, nowMs: number): Promise<KeyPair> {
   if (name === tokenKeyName) return { certificate: "", key: createKey().key };
   // Use a unique name, because some software finds a certificate's issuer by name alone.
   const commonName = `${caNames[name]}@${Math.floor(nowMs / 1000)}`;
@@ -252,12 +252,12 @@ class PkiFiles {
     return parseCa(made.certificate, made.key)!;
   }
 
-  authorityTexts(name: string): CaTexts {
+  authorityTexts(name: string): CaPemFiles {
     return { certificates: this.#read(`${name}.crt`) ?? "", keys: this.#read(`${name}.key`) ?? "" };
   }
 
   /** Orders the writes so that, after a crash at any point, some key still matches a certificate. */
-  writeAuthority(name: string, present: CaTexts, wanted: CaTexts): void {
+  writeAuthority(name: string, present: CaPemFiles, wanted: CaPemFiles): void {
     if (wanted.certificates === present.certificates && wanted.keys === present.keys) return;
     const dropped = splitPem(present.keys).filter((key) => !wanted.keys.includes(key));
     this.#folder.write(`${name}.key`, wanted.keys + dropped.join(""));
@@ -280,7 +280,7 @@ class PkiFiles {
       nowMs: this.#nowMs,
       marginDays: renewBeforeDays,
     };
-    if (existing && isCurrent(existing, want)) return existing;
+    if (existing && isCertificateCurrent(existing, want)) return existing;
     const made = await issueCertificate(authority, { ...request, nowMs: this.#nowMs, validDays: leafDays });
     this.#writePair(name, made);
     return made;

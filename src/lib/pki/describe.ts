@@ -29,11 +29,11 @@ export function describeCertificate(certificate: string, trusted: string): Certi
 }
 
 /** Describes every certificate in a list of PEM texts. */
-export const describeAll = (trusted: string): readonly CertificateFacts[] =>
+export const describeCertificates = (trusted: string): readonly CertificateFacts[] =>
   splitPem(trusted).map((certificate) => describeCertificate(certificate, trusted));
 
 /** Returns a certificate's public key as PEM. Input that is not a certificate is assumed to be a public key already. */
-export const publicKeyIn = (pem: string): string =>
+export const extractPublicKey = (pem: string): string =>
   pem.includes("BEGIN CERTIFICATE")
     ? new X509Certificate(pem).publicKey.export({ type: "spki", format: "pem" }).toString()
     : pem;

@@ -14,12 +14,12 @@ export {
 } from "./certificate.ts";
 export { createChallengeCertificate } from "./challenge-certificate.ts";
 export {
-  authoritiesOf,
+  casByName,
   caFiles,
   type CaName,
   type ClusterPki,
   type ClusterPkiOptions,
-  createSuccessor,
+  createNextKeyPair,
   crossCertificateFile,
   frontProxyName,
   loadOrCreateClusterPki,
@@ -28,9 +28,14 @@ export {
   restoreCaFiles,
 } from "./cluster-pki.ts";
 export { createKeyRequest, createSigningRequest, isSignedByOwnKey, signCertificateRequest } from "./signing-request.ts";
-export { type CertificateFacts, describeAll, describeCertificate, publicKeyIn } from "./describe.ts";
+export { type CertificateFacts, describeCertificates, describeCertificate, extractPublicKey } from "./describe.ts";
 export type { RotationStep } from "./rotate-authority.ts";
 export { seal, unseal } from "./seal.ts";
 export { openPkiDirectory, type PkiDirectory } from "./directory.ts";
-export { type CertificateIdentity, identifyCertificate, issuedByMs, subjectOf } from "./client-certificate.ts";
+export {
+  type CertificateIdentity,
+  identifyCertificate,
+  latestIssueTimeMs,
+  certificateSubjectOf,
+} from "./client-certificate.ts";
 export { type Revocation, revocationSchema } from "./revocation.ts";

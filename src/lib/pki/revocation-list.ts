@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import * as v from "valibot";
-import { formats } from "#lib/base/index.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { decodeVersionedJson } from "#lib/base/schema/index.ts";
 import { type Revocation, revocationSchema } from "./revocation.ts";
@@ -63,7 +63,7 @@ export class RevocationList {
   }
 
   encode(): string {
-    return JSON.stringify({ format: formats.revocationList.writes, revocations: this.entries });
+    return JSON.stringify({ format: formatVersions.revocationList.writes, revocations: this.entries });
   }
 
   /** Writes the file if the list has changed. */

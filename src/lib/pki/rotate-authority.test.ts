@@ -2,17 +2,17 @@ import { expect, test } from "bun:test";
 import { parseCa, splitPem } from "./authority.ts";
 import { createCa, createKey, issueCertificate, type KeyPair } from "./certificate.ts";
 import { describeCertificate } from "./describe.ts";
-import { type CaTexts, rotateCa, rotationSteps } from "./rotate-authority.ts";
+import { type CaPemFiles, rotateCa, rotationSteps } from "./rotate-authority.ts";
 import { seal, unseal } from "./seal.ts";
 
 const times = { nowMs: Date.UTC(2026, 0, 1), validDays: 10 };
 const old = await createCa({ commonName: "old", ...times });
 const next = await createCa({ commonName: "next", ...times });
-const before: CaTexts = { certificates: old.certificate, keys: old.key };
+const before: CaPemFiles = { certificates: old.certificate, keys: old.key };
 
 const nameOf = ({ certificate }: KeyPair): string => describeCertificate(certificate, "").commonName;
 
-function summary({ certificates, keys }: CaTexts): string {
+function summary({ certificates, keys }: CaPemFiles): string {
   const authority = parseCa(certificates, keys)!;
   const trusted = splitPem(authority.trusted).map((certificate) => nameOf({ certificate, key: "" }));
   return `${nameOf(authority)} signs, ${nameOf(authority.published)} serves, trusted: ${trusted.toSorted().join(", ")}`;

@@ -10,13 +10,13 @@ export const rotationSteps = ["trust", "sign", "serve", "remove"] as const;
 export type RotationStep = (typeof rotationSteps)[number];
 
 /** The PEM lists in a CA's files. The ServiceAccount token key has no certificates. */
-export interface CaTexts {
+export interface CaPemFiles {
   readonly certificates: string;
   readonly keys: string;
 }
 
 /** Returns the files after `step`, even if earlier steps were missed. `next.certificate` is empty for a bare key. */
-export function rotateCa(present: CaTexts, next: KeyPair, step: RotationStep): CaTexts {
+export function rotateCa(present: CaPemFiles, next: KeyPair, step: RotationStep): CaPemFiles {
   const isNextFirst = { trust: false, sign: true, serve: true, remove: true }[step];
   return {
     certificates: merge(present.certificates, next.certificate, { step, isFirst: step === "serve" }),

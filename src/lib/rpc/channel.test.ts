@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
-import { Channel, type Functions } from "./index.ts";
+import { RpcChannel, type RpcFunctions } from "./index.ts";
 
 /** Connects two ends whose messages are cloned and delivered asynchronously, as with a worker thread. */
-function connect<Left extends Functions<Left>, Right extends Functions<Right>>(ofLeft: Left, ofRight: Right) {
-  const postTo = (end: () => Pick<Channel, "receive">) => (message: unknown) => {
+function connect<Left extends RpcFunctions<Left>, Right extends RpcFunctions<Right>>(ofLeft: Left, ofRight: Right) {
+  const postTo = (end: () => Pick<RpcChannel, "receive">) => (message: unknown) => {
     const clone = structuredClone(message);
     queueMicrotask(() => end().receive(clone));
   };
-  const left: Channel<Right> = new Channel({ post: postTo(() => right), functions: ofLeft });
-  const right: Channel<Left> = new Channel({ post: postTo(() => left), functions: ofRight });
+  const left: RpcChannel<Right> = new RpcChannel({ post: postTo(() => right), functions: ofLeft });
+  const right: RpcChannel<Left> = new RpcChannel({ post: postTo(() => left), functions: ofRight });
   return { left, right };
 }
 

@@ -5,22 +5,22 @@
 import { type BirpcReturn, createBirpc } from "birpc";
 
 /** The functions that one side exposes. Arguments and results must be structured-cloneable. */
-export type Functions<T> = { readonly [Name in keyof T]: (...parameters: never[]) => unknown };
+export type RpcFunctions<T> = { readonly [Name in keyof T]: (...parameters: never[]) => unknown };
 
-export interface ChannelOptions {
-  /** Sends a message to the other side, which passes it to `Channel.receive`. */
+export interface RpcChannelOptions {
+  /** Sends a message to the other side, which passes it to `RpcChannel.receive`. */
   readonly post: (message: unknown) => void;
   /** Functions that the other side may call. Calls start in the order in which they were made. */
   readonly functions?: object;
 }
 
 /** One end of a channel. `Remote` is the type of the other end's `functions`. */
-export class Channel<Remote extends Functions<Remote> = object> {
+export class RpcChannel<Remote extends RpcFunctions<Remote> = object> {
   readonly #rpc: BirpcReturn<Record<string, AnyFunction>, object, false>;
   #onMessage: (message: unknown) => void = () => {};
   #closedBy: Error | undefined;
 
-  constructor({ post, functions = {} }: ChannelOptions) {
+  constructor({ post, functions = {} }: RpcChannelOptions) {
     this.#rpc = createBirpc<Record<string, AnyFunction>, object, false>(functions, {
       post: (message) => {
         if (this.#closedBy === undefined) post(message);

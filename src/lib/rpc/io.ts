@@ -1,11 +1,11 @@
 /** Both ends of a channel to a worker thread. */
 import { startThread } from "#lib/base/io.ts";
-import { Channel, type Functions } from "./index.ts";
+import { RpcChannel, type RpcFunctions } from "./index.ts";
 
 declare const self: Worker;
 
-export interface Thread<Remote extends Functions<Remote>> {
-  readonly call: Channel<Remote>["call"];
+export interface Thread<Remote extends RpcFunctions<Remote>> {
+  readonly call: RpcChannel<Remote>["call"];
   /** Terminates the thread. Pending and future calls reject with `error`. */
   terminate(error: Error): void;
 }
@@ -20,9 +20,13 @@ export interface ThreadOptions {
 }
 
 /** Starts a worker thread. Calls can be made immediately, and wait until the thread has loaded. */
-export function openThread<Remote extends Functions<Remote>>({ entry, name, onExit }: ThreadOptions): Thread<Remote> {
+export function openThread<Remote extends RpcFunctions<Remote>>({
+  entry,
+  name,
+  onExit,
+}: ThreadOptions): Thread<Remote> {
   const worker = startThread(entry);
-  const channel = new Channel<Remote>({ post: (message) => worker.postMessage(message) });
+  const channel = new RpcChannel<Remote>({ post: (message) => worker.postMessage(message) });
   let isRunning = true;
   const terminate = (error: Error): void => {
     isRunning = false;
@@ -44,7 +48,7 @@ export function openThread<Remote extends Functions<Remote>>({ entry, name, onEx
 }
 
 /** Call in a worker thread to serve calls from its parent. */
-export function serveThread<Local extends Functions<Local>>(functions: Local): void {
-  const channel = new Channel({ post: (message) => self.postMessage(message), functions });
+export function serveThread<Local extends RpcFunctions<Local>>(functions: Local): void {
+  const channel = new RpcChannel({ post: (message) => self.postMessage(message), functions });
   self.addEventListener("message", ({ data }) => channel.receive(data));
 }

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import zlib from "node:zlib";
 import fc from "fast-check";
 import { type ByteStream, streamOf } from "#lib/base/index.ts";
-import { piecesOf, splits } from "#test/support/splits.ts";
+import { splitIntoChunks, arbitraryChunkSizes } from "#test/support/splits.ts";
 import { createCompressor, createDecompressor } from "./header-compression.ts";
 import { SpdyConnection } from "./connection.ts";
 import type { SpdyStream } from "./stream.ts";
@@ -118,7 +118,7 @@ test("frames survive a round trip", () => {
 describe("a connection", () => {
   test("reads the same streams from any split", async () => {
     const payloads = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 3 });
-    const property = fc.asyncProperty(payloads, splits, async (sent, sizes) => {
+    const property = fc.asyncProperty(payloads, arbitraryChunkSizes, async (sent, sizes) => {
       const compress = createCompressor();
       const frames = sent.flatMap((payload, index): SendableFrame[] => [
         { type: "synStream", streamId: 2 * index + 1, headers: { index: String(index) }, fin: false },
@@ -128,7 +128,7 @@ describe("a connection", () => {
       const found: Promise<unknown>[] = [];
       const onStream = ({ headers, readable }: SpdyStream): void =>
         void found.push(new Response(readable).bytes().then((payload) => [headers["index"], payload]));
-      const stream = { readable: streamOf(piecesOf(bytes, sizes)), writable: new WritableStream<Uint8Array>() };
+      const stream = { readable: streamOf(splitIntoChunks(bytes, sizes)), writable: new WritableStream<Uint8Array>() };
       await new SpdyConnection(stream, { role: "server", onStream }).closed;
       expect(await Promise.all(found)).toEqual(sent.map((payload, index) => [String(index), payload]));
     });

@@ -60,7 +60,7 @@ const types = lookupTable<EntryType>({
 export function parseHeader(block: Uint8Array): TarHeader | undefined {
   if (block.every((byte) => byte === 0)) return undefined;
   const text = (start: number, length: number) => cString(block.subarray(start, start + length));
-  const number = (start: number, length: number) => parseNumber(block.subarray(start, start + length));
+  const number = (start: number, length: number) => parseTarNumber(block.subarray(start, start + length));
   if (number(148, 8) !== checksum(block)) throw new RangeError("tar: wrong header checksum");
   const isUstar = text(257, 5) === "ustar";
   const prefix = isUstar && block[345] !== 0 && text(257, 8) !== "ustar  " ? `${text(345, 155)}/` : "";
@@ -100,13 +100,13 @@ export function parsePax(content: Uint8Array): ReadonlyMap<string, Uint8Array> {
   return records;
 }
 
-export interface Extensions {
+export interface TarExtensions {
   readonly pax: ReadonlyMap<string, Uint8Array>;
   readonly gnuName: string | undefined;
   readonly gnuLink: string | undefined;
 }
 
-export function applyExtensions(header: TarHeader, extensions: Extensions): TarEntry {
+export function applyExtensions(header: TarHeader, extensions: TarExtensions): TarEntry {
   const { pax } = extensions;
   const text = (key: string) => {
     const value = pax.get(key);
@@ -150,7 +150,7 @@ function decode(bytes: Uint8Array): string {
 }
 
 /** Parses octal, or GNU's base 256 for numbers that are too large. */
-export function parseNumber(bytes: Uint8Array): number {
+export function parseTarNumber(bytes: Uint8Array): number {
   if (bytes[0]! & 0x80) {
     let value = BigInt(bytes[0]! & 0x7f);
     for (const byte of bytes.subarray(1)) value = (value << 8n) | BigInt(byte);

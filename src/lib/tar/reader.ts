@@ -11,18 +11,18 @@ import {
 } from "./header.ts";
 import { readGnuMap, readPaxMap, type SparseMap } from "./sparse.ts";
 
-export interface ReadEntry {
+export interface TarEntryWithContent {
   readonly entry: TarEntry;
   /** Readable until the next entry is requested. Any unread remainder is skipped. */
   readonly content: AsyncIterable<Uint8Array>;
-  /** Set only for sparse files. See `placeContent`. */
+  /** Set only for sparse files. See `withFileOffsets`. */
   readonly sparse?: SparseMap | undefined;
 }
 
 const extensionBytesMax = 1024 * 1024;
 
 /** Yields the entries, reading `source` to its end. Throws RangeError for a corrupt archive. */
-export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncIterable<ReadEntry> {
+export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncIterable<TarEntryWithContent> {
   const reader = new ByteReader(source);
   let pax = new Map<string, Uint8Array>();
   let paxGlobal: ReadonlyMap<string, Uint8Array> = new Map();
@@ -66,7 +66,7 @@ async function readSparseMap(
   reader: ByteReader,
   entry: TarEntry,
   { block, pax }: { readonly block: Uint8Array; readonly pax: ReadonlyMap<string, Uint8Array> },
-): Promise<Omit<ReadEntry, "content">> {
+): Promise<Omit<TarEntryWithContent, "content">> {
   const next = () => reader.need(blockBytes);
   if (entry.type === "gnuSparse") return { entry: { ...entry, type: "file" }, sparse: await readGnuMap(block, next) };
   if (pax.has("GNU.sparse.size"))

@@ -1,5 +1,5 @@
 /** Sparse files, as written by `tar --sparse` and macOS tar (GNU tar manual, "Storing Sparse Files"). */
-import { blockBytes, cString, parseNumber } from "./header.ts";
+import { blockBytes, cString, parseTarNumber } from "./header.ts";
 
 export interface SparseMap {
   /** File size, including holes. */
@@ -18,11 +18,11 @@ export async function readGnuMap(header: Uint8Array, next: NextBlock): Promise<S
   const numbers: number[] = [];
   for (let part = header.subarray(386, 483); ; part = (await next()).subarray(0, 505)) {
     for (let at = 0; at < part.length - 1 && part[at] !== 0; at += fieldBytes) {
-      numbers.push(parseNumber(part.subarray(at, at + fieldBytes)));
+      numbers.push(parseTarNumber(part.subarray(at, at + fieldBytes)));
     }
     if (part.at(-1) === 0 || numbers.length > numbersMax) break;
   }
-  return mapOf(parseNumber(header.subarray(483, 495)), numbers);
+  return mapOf(parseTarNumber(header.subarray(483, 495)), numbers);
 }
 
 /** Reads a map in pax format 1.0, where the content starts with the region count and the map as decimal lines. */
@@ -45,7 +45,7 @@ function mapOf(size: number, numbers: readonly number[]): SparseMap {
 }
 
 /** Pairs each content chunk with its offset in the file. */
-export async function* placeContent(
+export async function* withFileOffsets(
   content: AsyncIterable<Uint8Array>,
   sparse: SparseMap | undefined,
 ): AsyncIterable<readonly [position: number, bytes: Uint8Array]> {

@@ -1,16 +1,16 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { streamOf } from "#lib/base/index.ts";
-import { piecesOf, splits } from "#test/support/splits.ts";
+import { splitIntoChunks, arbitraryChunkSizes } from "#test/support/splits.ts";
 import { fileEntry, readTar, writeTar } from "./index.ts";
 
 test("names and contents of any size round-trip with any chunking, even if some content is not read", async () => {
   const name = fc.stringMatching(/^[a-zé한 ]{1,60}(\/[a-zé한]{1,120}){0,8}$/u);
   const file = fc.record({ name, content: fc.uint8Array({ maxLength: 1100, size: "max" }), isRead: fc.boolean() });
-  const roundTrip = fc.asyncProperty(fc.array(file, { maxLength: 4 }), splits, async (files, sizes) => {
+  const roundTrip = fc.asyncProperty(fc.array(file, { maxLength: 4 }), arbitraryChunkSizes, async (files, sizes) => {
     const archive = await Array.fromAsync(writeTar(files.map((each) => fileEntry(each.name, 0o644, each.content))));
     const found: unknown[] = [];
-    for await (const { entry, content } of readTar(streamOf(piecesOf(Buffer.concat(archive), sizes)))) {
+    for await (const { entry, content } of readTar(streamOf(splitIntoChunks(Buffer.concat(archive), sizes)))) {
       const { isRead } = files[found.length]!;
       found.push([entry.name, isRead && Buffer.concat(await Array.fromAsync(content))]);
     }

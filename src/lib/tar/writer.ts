@@ -4,7 +4,7 @@
  */
 import { blockBytes, paddedSize } from "./header.ts";
 
-export type NewEntry = { readonly name: string; readonly mode: number } & Origin &
+export type NewTarEntry = { readonly name: string; readonly mode: number } & Origin &
   (
     | { readonly type: "directory" }
     | { readonly type: "symlink"; readonly target: string }
@@ -18,7 +18,7 @@ interface Origin {
   readonly mtime?: number;
 }
 
-export const fileEntry = (name: string, mode: number, content: Uint8Array): NewEntry => ({
+export const fileEntry = (name: string, mode: number, content: Uint8Array): NewTarEntry => ({
   type: "file",
   name,
   mode,
@@ -26,7 +26,7 @@ export const fileEntry = (name: string, mode: number, content: Uint8Array): NewE
   read: () => [content],
 });
 
-export async function* writeTar(entries: Iterable<NewEntry>): AsyncIterable<Uint8Array> {
+export async function* writeTar(entries: Iterable<NewTarEntry>): AsyncIterable<Uint8Array> {
   for (const entry of entries) {
     yield* headersOf(entry);
     if (entry.type !== "file") continue;
@@ -44,7 +44,7 @@ const sizeMax = 8 ** 11 - 1;
 const idMax = 8 ** 7 - 1;
 const encode = (text: string) => new TextEncoder().encode(text);
 
-function* headersOf(entry: NewEntry): Iterable<Uint8Array> {
+function* headersOf(entry: NewTarEntry): Iterable<Uint8Array> {
   const { name, mode, uid = 0, gid = 0, mtime = 0 } = entry;
   const size = entry.type === "file" ? entry.size : 0;
   const target = entry.type === "symlink" ? entry.target : "";

@@ -23,7 +23,7 @@ const securityHeaders = {
   "cross-origin-resource-policy": "same-origin",
 };
 
-export function answerRequest(index: WebAssetIndex, request: WebAssetRequest): WebAssetResponse {
+export function webAssetResponseFor(index: WebAssetIndex, request: WebAssetRequest): WebAssetResponse {
   const answer = chooseAnswer(index, request);
   const policy = { "content-security-policy": index.contentSecurityPolicy };
   return { ...answer, headers: { ...securityHeaders, ...policy, ...answer.headers } };

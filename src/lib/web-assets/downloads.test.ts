@@ -1,17 +1,17 @@
 import { expect, test } from "bun:test";
-import { Downloads } from "./downloads.ts";
+import { DownloadLimiter } from "./downloads.ts";
 
 const text = "0123456789".repeat(10_000);
 const body = new Blob([text]);
 
 test.each([text, ""])("a body arrives whole, in chunks (%#)", async (content) => {
-  const chunks = await Array.fromAsync(new Downloads(1).stream(new Blob([content])));
+  const chunks = await Array.fromAsync(new DownloadLimiter(1).stream(new Blob([content])));
   expect(Buffer.concat(chunks).toString()).toBe(content);
   expect(chunks.filter((chunk) => chunk.length > 4096)).toEqual([]);
 });
 
 test("with too many downloads, the one that has stalled longest is aborted", async () => {
-  const downloads = new Downloads(2);
+  const downloads = new DownloadLimiter(2);
   const [active, stalled, cancelled, late] = [1, 2, 3, 4].map(() => downloads.stream(body).getReader());
   await active!.read();
   await cancelled!.read();

@@ -4,7 +4,7 @@
  */
 const chunkBytes = 4096;
 
-export class Downloads {
+export class DownloadLimiter {
   readonly #max: number;
   /** Ordered by how long each has waited for its client, longest first. */
   readonly #running = new Set<ReadableStreamDefaultController<Uint8Array>>();

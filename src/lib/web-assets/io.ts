@@ -8,8 +8,8 @@
  */
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { answerRequest } from "./answer.ts";
-import { Downloads } from "./downloads.ts";
+import { webAssetResponseFor } from "./answer.ts";
+import { DownloadLimiter } from "./downloads.ts";
 import type { WebAssets, WebAssetIndex, StoredFile } from "./types.ts";
 
 /** Returns undefined if the assets were not built. */
@@ -20,11 +20,11 @@ const downloadsMax = 500;
 /** Reads the index on the first request. Bodies are never kept in memory. */
 export function openWebAssets(directory: string): ServeWebAssets {
   let index: WebAssetIndex | undefined;
-  const downloads = new Downloads(downloadsMax);
+  const downloads = new DownloadLimiter(downloadsMax);
   return async ({ method, headers }, url) => {
     index ??= await readIndex(directory);
     if (index === undefined) return undefined;
-    const { body, ...head } = answerRequest(index, { method, url, headers });
+    const { body, ...head } = webAssetResponseFor(index, { method, url, headers });
     if (body === undefined) return new Response(null, head);
     if ("text" in body) return new Response(body.text, head);
     const file = Bun.file(join(directory, body.file));

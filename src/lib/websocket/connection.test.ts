@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { concatBytes, createByteReader, streamOf } from "#lib/base/index.ts";
-import { piecesOf, splits } from "#test/support/splits.ts";
+import { splitIntoChunks, arbitraryChunkSizes } from "#test/support/splits.ts";
 import { acceptKeyOf, createWebSocket, fragmentsMax, type WebSocketRole } from "./connection.ts";
 import { encodeFrame, opcodes, readFrame, WebSocketError } from "./frames.ts";
 
@@ -33,7 +33,7 @@ describe.each([...roles])("a $type", (role) => {
 
   async function receive(frames: readonly Uint8Array[], sizes: readonly number[] = [Infinity]) {
     const written: Uint8Array[] = [];
-    const readable = streamOf(piecesOf(concatBytes(frames), sizes));
+    const readable = streamOf(splitIntoChunks(concatBytes(frames), sizes));
     const writable = new WritableStream<Uint8Array>({ write: (chunk) => void written.push(chunk) });
     const messages: string[] = [];
     let error: unknown;
@@ -52,7 +52,7 @@ describe.each([...roles])("a $type", (role) => {
   test("reads the same messages from any split", async () => {
     const fragment = fc.constantFrom(0, 1, 125, 126, 300).map((length) => "x".repeat(length));
     const messages = fc.array(fc.array(fragment, { minLength: 1, maxLength: 3 }), { maxLength: 3 });
-    const property = fc.asyncProperty(messages, splits, async (sent, sizes) => {
+    const property = fc.asyncProperty(messages, arbitraryChunkSizes, async (sent, sizes) => {
       const frames = sent.flatMap((fragments) =>
         fragments.map((each, index) =>
           frame((index === fragments.length - 1 ? final : more) | (index === 0 ? opcodes.binary : 0), each),

@@ -3,7 +3,15 @@
  * read only when the iterator requests it, and `send` waits until the stream has accepted the message.
  */
 import { type ByteStream, concatBytes, createByteReader, digestOf } from "#lib/base/index.ts";
-import { closeCodes, controlBytesMax, encodeFrame, opcodes, readFrame, violation, WebSocketError } from "./frames.ts";
+import {
+  closeCodes,
+  controlBytesMax,
+  encodeFrame,
+  opcodes,
+  readFrame,
+  webSocketProtocolError,
+  WebSocketError,
+} from "./frames.ts";
 
 export interface WebSocketConnection {
   /**
@@ -71,8 +79,8 @@ export function createWebSocket(stream: ByteStream, role: WebSocketRole = { type
       if (frame.opcode === opcodes.ping) await write(opcodes.pong, frame.payload).catch(() => undefined);
       if (frame.opcode === opcodes.ping || frame.opcode === opcodes.pong) continue;
       const isContinuation = frame.opcode === opcodes.continuation;
-      if (isContinuation && fragments.length === 0) throw violation("a continuation frame has no message");
-      if (!isContinuation && fragments.length > 0) throw violation("a message begins within another one");
+      if (isContinuation && fragments.length === 0) throw webSocketProtocolError("a continuation frame has no message");
+      if (!isContinuation && fragments.length > 0) throw webSocketProtocolError("a message begins within another one");
       if (fragments.length === fragmentsMax) throw new WebSocketError(closeCodes.messageTooBig, "too many fragments");
       fragments.push(frame.payload);
       size += frame.payload.length;

@@ -42,14 +42,17 @@ export async function readFrame(reader: ByteReader, rules: FrameRules): Promise<
   const isFinal = (head[0]! & 0x80) !== 0;
   const opcode = head[0]! & 0x0f;
   const isMasked = (head[1]! & 0x80) !== 0;
-  if ((head[0]! & 0x70) !== 0) throw violation("reserved bits are set");
-  if (!knownOpcodes.includes(opcode)) throw violation("the opcode is reserved");
+  if ((head[0]! & 0x70) !== 0) throw webSocketProtocolError("reserved bits are set");
+  if (!knownOpcodes.includes(opcode)) throw webSocketProtocolError("the opcode is reserved");
   if (isMasked !== rules.isMasked) {
-    throw violation(isMasked ? "frames from servers must not be masked" : "frames from clients must be masked");
+    throw webSocketProtocolError(
+      isMasked ? "frames from servers must not be masked" : "frames from clients must be masked",
+    );
   }
   let length = head[1]! & 0x7f;
   const isControl = opcode >= opcodes.close;
-  if (isControl && (!isFinal || length > controlBytesMax)) throw violation("a control frame is fragmented or too long");
+  if (isControl && (!isFinal || length > controlBytesMax))
+    throw webSocketProtocolError("a control frame is fragmented or too long");
   if (length >= 126) {
     const extended = await reader.read(length === 126 ? 2 : 8);
     if (!extended) return undefined;
@@ -83,7 +86,8 @@ export function encodeFrame(opcode: number, payload: Uint8Array, mask?: Uint8Arr
   return frame;
 }
 
-export const violation = (message: string): WebSocketError => new WebSocketError(closeCodes.protocolError, message);
+export const webSocketProtocolError = (message: string): WebSocketError =>
+  new WebSocketError(closeCodes.protocolError, message);
 
 /** XOR is its own inverse, so this function masks and unmasks. */
 function applyMask(mask: Uint8Array, payload: Uint8Array): Uint8Array {

@@ -1,5 +1,5 @@
 import { defineScalarTag, dump, DUMP_SCHEMA, NOT_RESOLVED } from "js-yaml";
-import { resolvePlain } from "./scalars.ts";
+import { resolvePlainScalar } from "./scalars.ts";
 
 export interface YamlStyle {
   readonly sortsKeys: boolean;
@@ -27,7 +27,7 @@ const schema = DUMP_SCHEMA.withTags(
   defineScalarTag("!go-number", {
     implicit: true,
     implicitFirstChars: [..."-+.0123456789"],
-    resolve: (text) => (resolvePlain(text, "v2") === text ? NOT_RESOLVED : 0),
+    resolve: (text) => (resolvePlainScalar(text, "v2") === text ? NOT_RESOLVED : 0),
     identify: () => false,
   }),
 );

@@ -38,7 +38,7 @@ export interface YamlPair {
   readonly value: YamlNode;
 }
 
-export const depthMax = 500;
+export const yamlDepthMax = 500;
 
 /** Returns the root of each document. Throws YamlError. */
 export function parseYamlNodes(text: string): readonly YamlNode[] {
@@ -84,7 +84,7 @@ class Composer {
 
   constructor(text: string) {
     this.#text = text;
-    this.#events = parseEvents(text, { maxDepth: depthMax });
+    this.#events = parseEvents(text, { maxDepth: yamlDepthMax });
   }
 
   documents(): readonly YamlNode[] {

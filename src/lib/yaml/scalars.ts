@@ -4,23 +4,23 @@ import type { YamlScalar } from "./nodes.ts";
 import { YamlError } from "./text.ts";
 
 /** The major version of go-yaml. Kubernetes uses v2, and Docker Compose behaves as v3. */
-export type Dialect = "v2" | "v3";
+export type YamlDialect = "v2" | "v3";
 
 export type ScalarValue = string | number | bigint | boolean | null;
 
 /** Ignores unknown tags. Throws YamlError if the text does not fit a standard tag. */
-export function resolveScalar({ text, tag, isPlain, start }: YamlScalar, dialect: Dialect): ScalarValue {
-  if (tag === "") return isPlain ? resolvePlain(text, dialect) : text;
+export function resolveScalar({ text, tag, isPlain, start }: YamlScalar, dialect: YamlDialect): ScalarValue {
+  if (tag === "") return isPlain ? resolvePlainScalar(text, dialect) : text;
   const shortTag = tag.replace(/^!<tag:yaml\.org,2002:(\w+)>$/, "!!$1");
   if (shortTag === "!!binary") return decodeBinary(text, start);
   const fits = tagChecks.get(shortTag);
   if (fits === undefined) return text;
-  const value = resolvePlain(text, dialect);
+  const value = resolvePlainScalar(text, dialect);
   if (!fits(value)) throw new YamlError(`cannot decode ${JSON.stringify(text.slice(0, 40))} as a ${shortTag}`, start);
   return value;
 }
 
-export function resolvePlain(text: string, dialect: Dialect): ScalarValue {
+export function resolvePlainScalar(text: string, dialect: YamlDialect): ScalarValue {
   const keyword = keywords[dialect].get(text);
   if (keyword !== undefined) return keyword;
   // After a leading point, an underscore must be between two digits.
@@ -49,7 +49,7 @@ const coreKeywords = [
   ...spellings(Number.NaN, ".nan .NaN .NAN"),
 ];
 
-const keywords: Record<Dialect, ReadonlyMap<string, ScalarValue>> = {
+const keywords: Record<YamlDialect, ReadonlyMap<string, ScalarValue>> = {
   v2: new Map([
     ...coreKeywords,
     ...spellings(true, "y Y yes Yes YES on On ON"),

@@ -1,11 +1,11 @@
 /** Converts nodes to JSON values. */
 import { type JsonObject, setKey } from "#lib/base/index.ts";
-import { depthMax, type YamlMapping, type YamlNode, type YamlPair } from "./nodes.ts";
-import { type Dialect, resolveScalar } from "./scalars.ts";
+import { yamlDepthMax, type YamlMapping, type YamlNode, type YamlPair } from "./nodes.ts";
+import { type YamlDialect, resolveScalar } from "./scalars.ts";
 import { YamlError } from "./text.ts";
 
-export interface ValueOptions {
-  readonly dialect: Dialect;
+export interface YamlToJsonOptions {
+  readonly dialect: YamlDialect;
   /** Called for a key that a mapping has twice. Unless it throws, the last value wins. */
   readonly onDuplicateKey?: (key: string, offset: number) => void;
   /** Integers beyond 2^53 are bigints, unless this converts them. */
@@ -13,7 +13,7 @@ export interface ValueOptions {
 }
 
 /** Returns a value that shares no objects, so check the node's expanded size first. Throws YamlError. */
-export function toJsonValue(node: YamlNode, options: ValueOptions, depth = 0): unknown {
+export function toJsonValue(node: YamlNode, options: YamlToJsonOptions, depth = 0): unknown {
   checkDepth(node, depth);
   if (node.type === "sequence") return node.items.map((item) => toJsonValue(item, options, depth + 1));
   if (node.type === "mapping") return assignPairs({}, node, options, depth);
@@ -23,7 +23,7 @@ export function toJsonValue(node: YamlNode, options: ValueOptions, depth = 0): u
   return typeof value === "bigint" && options.convertBigint ? options.convertBigint(value) : value;
 }
 
-function assignPairs(target: JsonObject, node: YamlMapping, options: ValueOptions, depth: number): JsonObject {
+function assignPairs(target: JsonObject, node: YamlMapping, options: YamlToJsonOptions, depth: number): JsonObject {
   checkDepth(node, depth);
   // In v2, a merge overwrites the keys above it. In v3, a mapping's own keys always win.
   const pairs =
@@ -52,7 +52,7 @@ function mergeSources({ key, value }: YamlPair): readonly YamlMapping[] {
   throw new YamlError("<< merges only mappings, such as the alias of a mapping", key.start);
 }
 
-function keyText(key: YamlNode, dialect: Dialect): string {
+function keyText(key: YamlNode, dialect: YamlDialect): string {
   const value = key.type === "scalar" ? resolveScalar(key, dialect) : null;
   if (value === null) throw new YamlError("a key must be a string, a number or a boolean", key.start);
   return String(value);
@@ -60,5 +60,5 @@ function keyText(key: YamlNode, dialect: Dialect): string {
 
 /** Aliases can nest a value more deeply than its text. */
 function checkDepth({ start }: YamlNode, depth: number): void {
-  if (depth > depthMax) throw new YamlError(`exceeded max depth of ${depthMax}`, start);
+  if (depth > yamlDepthMax) throw new YamlError(`exceeded max depth of ${yamlDepthMax}`, start);
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type AddressEvent, type AddressState, HostLiveness, nextState } from "./address.ts";
+import { type AddressEvent, type AddressState, HostLiveness, nextAddressState } from "./address.ts";
 
 const events: Readonly<Record<string, AddressEvent>> = {
   announcer: { type: "assigned", role: "announcer" },
@@ -20,7 +20,7 @@ test.each([
 ])("an address goes through the expected states on the events: %s", (names, expected) => {
   let state: AddressState | undefined;
   const seen = names.split(" ").map((name) => {
-    const next = nextState(state, events[name]!);
+    const next = nextAddressState(state, events[name]!);
     state = next.state;
     return [state.isAnswering ? "answers" : "silent", ...(next.action ? [next.action] : [])].join(", ");
   });

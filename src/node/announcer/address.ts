@@ -28,7 +28,7 @@ export type AddressEvent =
  */
 export type AddressAction = "announce" | "return" | "ask" | undefined;
 
-export function nextState(
+export function nextAddressState(
   state: AddressState | undefined,
   event: AddressEvent,
 ): { readonly state: AddressState; readonly action: AddressAction } {

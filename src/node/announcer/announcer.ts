@@ -11,13 +11,13 @@ import {
   type Cancel,
   canonicalIp,
   errorMessage,
-  familyOf,
+  ipFamilyOf,
   type IpFamily,
   type Logger,
   type World,
 } from "#lib/base/index.ts";
-import { type AddressEvent, type AddressState, HostLiveness, nextState } from "./address.ts";
-import { announcement, answerTo, type NeighborPacket, probeFor } from "./packets.ts";
+import { type AddressEvent, type AddressState, HostLiveness, nextAddressState } from "./address.ts";
+import { gratuitousAnnouncement, neighborReplyTo, type NeighborPacket, neighborProbeFor } from "./packets.ts";
 
 /** Sends and receives ARP or NDP packets on one network interface. */
 export interface NeighborDevice {
@@ -142,8 +142,8 @@ class NodeAnnouncer implements Announcer {
     const { deviceFor, openDevice } = this.#options;
     const name = deviceFor(ip);
     if (name === undefined) throw new Error("no network interface has a route to it");
-    const deviceKey = `${name} ${familyOf(ip)}`;
-    if (!this.#devices.has(deviceKey)) this.#devices.set(deviceKey, openDevice(name, familyOf(ip)));
+    const deviceKey = `${name} ${ipFamilyOf(ip)}`;
+    if (!this.#devices.has(deviceKey)) this.#devices.set(deviceKey, openDevice(name, ipFamilyOf(ip)));
     const stopListening = this.#devices.get(deviceKey)!.listenFor(ip);
     const state: AddressState = { role: "deputy", isAnswering: false };
     const address: Address = { service, deviceKey, stopListening, announcer, state, repeats: 0 };
@@ -166,13 +166,14 @@ class NodeAnnouncer implements Announcer {
   /** Applies an event to the state machine. `claimant` is the hardware address of a host with a conflicting claim. */
   #happened(ip: string, event: AddressEvent, claimant?: Uint8Array): void {
     const address = this.#addresses.get(ip)!;
-    const { state, action } = nextState(address.state, event);
+    const { state, action } = nextAddressState(address.state, event);
     address.state = state;
     if (action === undefined) return;
     const { service } = address;
     this.#log.info("load balancer address changed state", { address: ip, service, event: event.type, action });
     if (action === "ask") void this.#ask(address);
-    if (action === "return" && claimant) this.#devices.get(address.deviceKey)!.send(announcement(ip, claimant));
+    if (action === "return" && claimant)
+      this.#devices.get(address.deviceKey)!.send(gratuitousAnnouncement(ip, claimant));
     if (action === "announce") {
       address.repeats = repeats;
       this.#announce(ip, address);
@@ -182,7 +183,7 @@ class NodeAnnouncer implements Announcer {
   #announce(ip: string, address: Address): void {
     const device = this.#devices.get(address.deviceKey)!;
     address.repeats--;
-    device.send(announcement(ip, device.hardwareAddress));
+    device.send(gratuitousAnnouncement(ip, device.hardwareAddress));
   }
 
   readonly #answer = (): void => {
@@ -198,7 +199,7 @@ class NodeAnnouncer implements Announcer {
     if (this.#addresses.has(sender.address) && !isOwn) {
       this.#happened(sender.address, { type: "claimed by another machine" }, sender.hardwareAddress);
     } else if (operation === "request" && this.#addresses.get(target.address)?.state.isAnswering) {
-      device.send(answerTo(packet, device.hardwareAddress), sender.hardwareAddress);
+      device.send(neighborReplyTo(packet, device.hardwareAddress), sender.hardwareAddress);
     }
   }
 
@@ -208,17 +209,17 @@ class NodeAnnouncer implements Announcer {
     const asked = new Set<string>();
     for (const [ip, { announcer, deviceKey, state }] of this.#addresses) {
       const device = this.#devices.get(deviceKey)!;
-      const machine = internalIpOf(this.#options.nodes.get(announcer), familyOf(ip));
+      const machine = internalIpOf(this.#options.nodes.get(announcer), ipFamilyOf(ip));
       if (state.role !== "deputy" || machine === undefined) continue;
       // The announcer may have recovered, and would not otherwise notice that its deputy took over.
-      if (state.isAnswering) device.send(probeFor(ip, device.hardwareAddress));
+      if (state.isAnswering) device.send(neighborProbeFor(ip, device.hardwareAddress));
       const watch = this.#machines.get(machine) ?? new HostLiveness();
       this.#machines.set(machine, watch);
       if (watch.isSilent) this.#happened(ip, { type: "announcer is silent" });
       if (asked.has(machine)) continue;
       asked.add(machine);
       watch.asked();
-      device.send(probeFor(machine, device.hardwareAddress), watch.hardwareAddress);
+      device.send(neighborProbeFor(machine, device.hardwareAddress), watch.hardwareAddress);
     }
     for (const machine of this.#machines.keys()) if (!asked.has(machine)) this.#machines.delete(machine);
   };

@@ -1,9 +1,9 @@
 /** ARP for IPv4 over Ethernet (RFC 826), and announcements (RFC 5227). */
 import { formatIpBytes, ipBytes } from "#lib/base/index.ts";
-import type { NeighborPacket, Party } from "./packets.ts";
+import type { NeighborPacket, NeighborAddress } from "./packets.ts";
 
 export const etherTypeArp = 0x0806;
-export const broadcast = new Uint8Array(6).fill(255);
+export const broadcastMac = new Uint8Array(6).fill(255);
 
 /** Hardware type Ethernet, protocol IPv4, and their address lengths. */
 const header = [0, 1, 8, 0, 6, 4] as const;
@@ -27,7 +27,7 @@ export function decodeArp(bytes: Uint8Array): NeighborPacket | undefined {
   const view = new DataView(bytes.buffer, bytes.byteOffset);
   const operation = view.getUint16(6);
   if (operation !== 1 && operation !== 2) return undefined;
-  const party = (at: number): Party => ({
+  const party = (at: number): NeighborAddress => ({
     hardwareAddress: bytes.slice(at, at + 6),
     address: formatIpBytes(bytes.subarray(at + 6, at + 10)),
   });

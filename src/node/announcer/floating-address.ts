@@ -3,9 +3,9 @@
  * while it reaches a quorum. The other servers probe the address, and compete for it in the store when it falls silent.
  */
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { type Cancel, errorMessage, repeat, within, type World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, repeat, raceTimeout, type World } from "#lib/base/index.ts";
 import type { NeighborDevice } from "./announcer.ts";
-import { announcement, answerTo, probeFor } from "./packets.ts";
+import { gratuitousAnnouncement, neighborReplyTo, neighborProbeFor } from "./packets.ts";
 
 interface Holder {
   readonly name: string;
@@ -142,7 +142,7 @@ export class FloatingAddress {
     this.#endTenure();
     const isSilent = this.#unanswered++ >= (holder ? 1 : unansweredMax);
     const to = holder && !isSilent ? Uint8Array.fromHex(holder.hardwareAddress) : undefined;
-    device.send(probeFor(address, device.hardwareAddress), to);
+    device.send(neighborProbeFor(address, device.hardwareAddress), to);
     if (!isSilent) return;
     // A busy holder keeps the address, because moving it breaks connections.
     if (await this.#isHolderServing()) {
@@ -166,7 +166,9 @@ export class FloatingAddress {
     // Repeated, because a firewall reload may have deleted the rules.
     setAccepting(true);
     // The probe reveals a host that has started to use the address.
-    device.send((tenure.announced++ < announcements ? announcement : probeFor)(address, device.hardwareAddress));
+    device.send(
+      (tenure.announced++ < announcements ? gratuitousAnnouncement : neighborProbeFor)(address, device.hardwareAddress),
+    );
     this.#pausedUntilMs = askedMs + renewalMs;
   }
 
@@ -184,7 +186,7 @@ export class FloatingAddress {
         this.#servedMs = this.#nowMs;
         if (hardwareAddress !== lease.holder?.hardwareAddress) this.#heardRival(hardwareAddress);
       } else if (operation === "request" && this.#isAnswering) {
-        device.send(answerTo(packet, device.hardwareAddress), sender.hardwareAddress);
+        device.send(neighborReplyTo(packet, device.hardwareAddress), sender.hardwareAddress);
       }
     }
   }
@@ -227,6 +229,6 @@ export class FloatingAddress {
   async #briefly(request: Promise<unknown>): Promise<void> {
     const { clock, log } = this.#options.world;
     const result = request.catch((error: unknown) => log.debug("failed to access the API address record", { error }));
-    await within(clock, storeMsMax, { result, late: undefined });
+    await raceTimeout(clock, storeMsMax, { result, late: undefined });
   }
 }

@@ -1,9 +1,9 @@
 /** Finds the network interface for an address, and sends and receives ARP or NDP packets on it. */
-import { cidrHas, cidrOf, familyOf, ipBytes, type IpFamily } from "#lib/base/index.ts";
+import { cidrHas, cidrOf, ipFamilyOf, ipBytes, type IpFamily } from "#lib/base/index.ts";
 import { joinMulticastGroup, PacketSocket } from "#lib/linux/io.ts";
 import { type Link, RouteSocket } from "#lib/netlink/index.ts";
 import type { NeighborDevice } from "./announcer.ts";
-import { broadcast, decodeArp, encodeArp, etherTypeArp } from "./arp.ts";
+import { broadcastMac, decodeArp, encodeArp, etherTypeArp } from "./arp.ts";
 import { decodeNdp, encodeNdp, etherTypeIpv6, ndpFilter, solicitedNodeGroup } from "./ndp.ts";
 import type { NeighborPacket } from "./packets.ts";
 
@@ -13,7 +13,7 @@ const ethernetAddressBytes = 6;
 export function neighborDeviceFor(address: string): string | undefined {
   using route = new RouteSocket();
   const [best] = route
-    .routes(familyOf(address))
+    .routes(ipFamilyOf(address))
     .map(({ destination, interfaceIndex }) => ({ cidr: cidrOf(destination), interfaceIndex }))
     .filter(({ cidr }) => cidrHas(cidr, address))
     .sort((a, b) => b.cidr.prefixLength - a.cidr.prefixLength);
@@ -37,7 +37,7 @@ function openArp(link: Link): NeighborDevice {
   return {
     hardwareAddress: link.address,
     listenFor: () => () => undefined,
-    send: (packet, to = broadcast) => socket.send(encodeArp(packet), to),
+    send: (packet, to = broadcastMac) => socket.send(encodeArp(packet), to),
     receive: () => receiveAll(socket, decodeArp),
     close: () => socket[Symbol.dispose](),
   };

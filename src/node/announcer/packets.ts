@@ -1,19 +1,19 @@
 /** The packets that announcers exchange, in ARP's terms. `arp.ts` and `ndp.ts` encode them for each IP family. */
-import { anyAddress, familyOf } from "#lib/base/index.ts";
+import { anyAddress, ipFamilyOf } from "#lib/base/index.ts";
 
 export interface NeighborPacket {
   readonly operation: "request" | "reply";
-  readonly sender: Party;
-  readonly target: Party;
+  readonly sender: NeighborAddress;
+  readonly target: NeighborAddress;
 }
 
-export interface Party {
+export interface NeighborAddress {
   readonly hardwareAddress: Uint8Array;
   readonly address: string;
 }
 
 /** Builds a gratuitous announcement, which makes all neighbors update their caches. */
-export function announcement(address: string, hardwareAddress: Uint8Array): NeighborPacket {
+export function gratuitousAnnouncement(address: string, hardwareAddress: Uint8Array): NeighborPacket {
   const nobody = new Uint8Array(6);
   return {
     operation: "request",
@@ -23,13 +23,13 @@ export function announcement(address: string, hardwareAddress: Uint8Array): Neig
 }
 
 /** Builds a probe for the address. The sender address is unspecified, so no neighbor updates its cache. */
-export function probeFor(address: string, hardwareAddress: Uint8Array): NeighborPacket {
+export function neighborProbeFor(address: string, hardwareAddress: Uint8Array): NeighborPacket {
   return {
-    ...announcement(address, hardwareAddress),
-    sender: { hardwareAddress, address: anyAddress[familyOf(address)] },
+    ...gratuitousAnnouncement(address, hardwareAddress),
+    sender: { hardwareAddress, address: anyAddress[ipFamilyOf(address)] },
   };
 }
 
-export function answerTo({ sender, target }: NeighborPacket, hardwareAddress: Uint8Array): NeighborPacket {
+export function neighborReplyTo({ sender, target }: NeighborPacket, hardwareAddress: Uint8Array): NeighborPacket {
   return { operation: "reply", sender: { hardwareAddress, address: target.address }, target: sender };
 }

@@ -4,7 +4,7 @@ import {
   aliasesAnnotation,
   networkNamesAnnotation,
   networksAnnotation,
-  readyFirstAnnotation,
+  preferReadyAnnotation,
   virtualIpAnnotation,
 } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
@@ -41,7 +41,7 @@ const endpointSlices = new MemoryInformer<EndpointSlice>().put(
   slice("db", ["fd00::7"], [{ name: "sql", port: 5432 }], { suffix: "v6", addressType: "IPv6" }),
 );
 const aliased = service("my-db", "None", [], { publishNotReadyAddresses: true });
-const annotations = { [aliasesAnnotation]: "my_db,db.internal,web", [readyFirstAnnotation]: "true" };
+const annotations = { [aliasesAnnotation]: "my_db,db.internal,web", [preferReadyAnnotation]: "true" };
 services.put({ ...aliased, metadata: { ...aliased.metadata, annotations } });
 const serving = (address: string, isServing: boolean) => ({ address, conditions: { ready: true, serving: isServing } });
 endpointSlices.put(slice("my-db", [serving("10.42.3.1", false), serving("10.42.3.2", true)], []));

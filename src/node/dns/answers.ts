@@ -20,11 +20,11 @@
  * SOA, so that resolvers can cache them. With `ndots:5`, a pod queries several nonexistent names before the real one,
  * and those queries must not leave the node.
  */
-import { canonicalIp, type Cidr, cidrHas, familyOf, formatIpBytes, isIp, parseIp } from "#lib/base/index.ts";
-import { keyOf, readyFirstAnnotation, serviceNameLabel, virtualIpAnnotation } from "#api/index.ts";
+import { canonicalIp, type Cidr, cidrHas, ipFamilyOf, formatIpBytes, isIp, parseIp } from "#lib/base/index.ts";
+import { keyOf, preferReadyAnnotation, serviceNameLabel, virtualIpAnnotation } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
-import { recordTypes, type Answer, type DnsRecord } from "./wire.ts";
+import { recordTypes, type DnsAnswer, type DnsRecord } from "./wire.ts";
 
 /** The cluster state from which names are resolved. */
 export interface Zone {
@@ -50,7 +50,7 @@ export interface Zone {
 }
 
 export type Resolution =
-  | ({ readonly type: "answer" } & Answer)
+  | ({ readonly type: "answer" } & DnsAnswer)
   /** An ExternalName Service. The answer is this CNAME record, followed by the target's records. */
   | { readonly type: "alias"; readonly record: DnsRecord; readonly target: string }
   /** The name is outside the zone. */
@@ -86,7 +86,7 @@ export function reversedAddress(name: string): string | undefined {
 }
 
 export function addressRecord(name: string, address: string, { ttl }: Zone): DnsRecord {
-  return { name, ttl, type: familyOf(address) === "IPv4" ? "A" : "AAAA", address };
+  return { name, ttl, type: ipFamilyOf(address) === "IPv4" ? "A" : "AAAA", address };
 }
 
 function apex(question: NameAndType, zone: Zone): Resolution {
@@ -192,7 +192,7 @@ function virtualIpsOf(service: Service, zone: Zone): readonly string[] | undefin
 function addressesOf(service: Service, slices: readonly EndpointSlice[]): readonly string[] {
   if (!isHeadless(service)) return clusterIps(service);
   const all = readyEndpoints(slices);
-  const isReadyFirst = service.metadata.annotations?.[readyFirstAnnotation] === "true";
+  const isReadyFirst = service.metadata.annotations?.[preferReadyAnnotation] === "true";
   // With `publishNotReadyAddresses`, only `serving` tells whether the pod is ready.
   const first = isReadyFirst ? all.filter(({ conditions }) => conditions?.serving && !conditions.terminating) : [];
   return (first.length > 0 ? first : all).map((endpoint) => endpoint.addresses[0] ?? "");

@@ -11,7 +11,7 @@ import {
   reversedAddress,
   type Zone,
 } from "./answers.ts";
-import { type Answer, type DnsRecord, recordTypes } from "./wire.ts";
+import { type DnsAnswer, type DnsRecord, recordTypes } from "./wire.ts";
 
 export interface NodeNames {
   /** Returns an empty list for an unknown node. */
@@ -24,7 +24,7 @@ export type CustomResolution =
   /** Answer with the records of `target`, under the queried name. */
   | { readonly type: "rewrite"; readonly target: string }
   /** Forward the query, and use `answer` if the upstream servers do not know the name. */
-  | { readonly type: "fallback"; readonly answer: Answer };
+  | { readonly type: "fallback"; readonly answer: DnsAnswer };
 
 type Entry = { readonly addresses: readonly string[] } | { readonly to: string };
 
@@ -38,7 +38,7 @@ export interface CustomNamesOptions {
 }
 
 const forward: Resolution = { type: "forward" };
-export const absent: Answer = { code: "NXDOMAIN", authoritative: true, answers: [] };
+export const nxdomainAnswer: DnsAnswer = { code: "NXDOMAIN", authoritative: true, answers: [] };
 const nameLengthMax = 253;
 
 export class CustomNames {
@@ -79,7 +79,7 @@ export class CustomNames {
       return name.includes(".") ? { type: "fallback", answer } : { type: "answer", ...answer };
     }
     if (name.includes(this.#clusterLabels) && this.#typedName(name)?.endsWith(`.${zone.domain}`))
-      return { type: "answer", ...absent };
+      return { type: "answer", ...nxdomainAnswer };
     return this.#reverse(question) ?? this.#wildcard(question, isRewritten) ?? forward;
   }
 
@@ -140,16 +140,16 @@ export class CustomNames {
   #apply(entry: Entry, labels: string, question: NameAndType): CustomResolution {
     if ("addresses" in entry) return { type: "answer", ...this.#addresses(entry.addresses, question) };
     const target = entry.to.startsWith("*") ? labels + entry.to.slice(1) : entry.to;
-    if (target.length > nameLengthMax) return { type: "answer", ...absent };
+    if (target.length > nameLengthMax) return { type: "answer", ...nxdomainAnswer };
     const resolution = this.resolve({ name: target, type: question.type }, true);
     if (resolution.type !== "answer") return { type: "rewrite", target };
     const { code, answers, additional = [] } = resolution;
-    return { type: "answer", code, authoritative: true, answers: renamed(answers, question), additional };
+    return { type: "answer", code, authoritative: true, answers: renameRecords(answers, question), additional };
   }
 
-  #addresses(addresses: readonly string[], question: NameAndType): Answer {
+  #addresses(addresses: readonly string[], question: NameAndType): DnsAnswer {
     const records = addresses.map((address) => addressRecord(question.name, address, this.#options.zone));
-    return { code: "NOERROR", authoritative: true, answers: renamed(records, question) };
+    return { code: "NOERROR", authoritative: true, answers: renameRecords(records, question) };
   }
 
   #reverse(question: NameAndType): Resolution | undefined {
@@ -157,13 +157,13 @@ export class CustomNames {
     const address = reversedAddress(name);
     const target = address && (this.#hostsAt.get(address) ?? this.#options.nodes.nameAt(address));
     if (!target) return undefined;
-    const answers = renamed([{ name, ttl: this.#options.zone.ttl, type: "PTR", target }], question);
+    const answers = renameRecords([{ name, ttl: this.#options.zone.ttl, type: "PTR", target }], question);
     return { type: "answer", code: "NOERROR", authoritative: true, answers };
   }
 }
 
 /** Returns the records of the queried type, renamed to the queried name. */
-export function renamed(records: readonly DnsRecord[], { name, type }: NameAndType): DnsRecord[] {
+export function renameRecords(records: readonly DnsRecord[], { name, type }: NameAndType): DnsRecord[] {
   const numberOf = (record: DnsRecord) => (record.type === "raw" ? record.number : recordTypes[record.type]);
   return records
     .filter((record) => (type === recordTypes.ANY ? record.type !== "CNAME" : numberOf(record) === type))

@@ -11,7 +11,7 @@ import {
   type Cancel,
   cidrOf,
   errorMessage,
-  familyOf,
+  ipFamilyOf,
   hostCidr,
   isLoopbackIp,
   joinHostPort,
@@ -19,7 +19,7 @@ import {
   parseResolvConf,
   repeat,
   sleep,
-  within,
+  raceTimeout,
   type World,
 } from "#lib/base/index.ts";
 import type { SocketAddress } from "#lib/linux/index.ts";
@@ -30,7 +30,7 @@ import { ensureRedirect, removeRedirect } from "./redirect.ts";
 import { DnsServer, type DnsServerStats } from "./server.ts";
 import { DnsTcpListener } from "./tcp-listener.ts";
 import { DnsUdpListener } from "./udp-listener.ts";
-import { readResolvConf, RemoteServers } from "./upstream.ts";
+import { readResolvConf, RemoteNameServers } from "./upstream.ts";
 import { WildcardWatch } from "./wildcards.ts";
 import { createLiveZone, type LiveZone } from "./zone.ts";
 
@@ -61,11 +61,11 @@ export interface DnsOptions {
   /** Overrides the servers listed in `resolvConf`. */
   readonly upstreamServers?: readonly string[];
   /** If omitted, the server opens its own sockets and starts answering immediately. */
-  readonly sockets?: LentSockets;
+  readonly sockets?: InheritedSockets;
 }
 
 /** Sockets that another process keeps open, so that no query is refused while the server is replaced. */
-export interface LentSockets {
+export interface InheritedSockets {
   /** The caller owns the returned descriptor. `isServed` means that a previous server may still be answering on it. */
   open(address: SocketAddress): Promise<{ readonly fd: number; readonly isServed: boolean }>;
   /** Closes a descriptor that was not passed to a listener. */
@@ -149,7 +149,7 @@ class NodeDns implements Dns {
       networks: networks.map(cidrOf),
       hasVirtualIps: options.hasVirtualIps,
     });
-    this.#forwarders = new Forwarders({ world, open: (servers) => new RemoteServers(world, servers) });
+    this.#forwarders = new Forwarders({ world, open: (servers) => new RemoteNameServers(world, servers) });
     this.#wildcards = new WildcardWatch(world);
     this.#server = new DnsServer({
       world,
@@ -199,7 +199,7 @@ class NodeDns implements Dns {
     const chosen = upstreamServers ?? others.slice(0, hostServersMax);
     const hostServers = chosen.map((each) => (upstreamPort ? joinHostPort(each, upstreamPort) : each));
     this.#forwarders.setHostServers(hostServers);
-    this.#wildcards.follow(searches, () => new RemoteServers(world, hostServers));
+    this.#wildcards.follow(searches, () => new RemoteNameServers(world, hostServers));
     this.#changed();
   }
 
@@ -280,7 +280,7 @@ class NodeDns implements Dns {
   /**
    * Returns once the sockets are open. Answering starts after the informers have synced, so that no cluster name fails.
    */
-  async #takeOver(sockets: LentSockets, port: number): Promise<void> {
+  async #takeOver(sockets: InheritedSockets, port: number): Promise<void> {
     const { world, address, services, endpointSlices, configs, nodes } = this.#options;
     const udp = await sockets.open({ protocol: "udp", address, port });
     const tcp = await sockets.open({ protocol: "tcp", address, port }).catch((error: unknown) => {
@@ -289,7 +289,7 @@ class NodeDns implements Dns {
     });
     const synced = Promise.all([services, endpointSlices, configs, nodes].map((each) => each?.synced));
     const waitMs = udp.isServed ? syncMsMax.besideEarlier : syncMsMax.alone;
-    void within(world.clock, waitMs, { result: synced, late: undefined }).then(async () => {
+    void raceTimeout(world.clock, waitMs, { result: synced, late: undefined }).then(async () => {
       if (this.#isStopped) return [udp, tcp].forEach(({ fd }) => sockets.close(fd));
       const options = { server: this.#server, log: this.#log };
       this.#tcp = new DnsTcpListener({ ...options, at: { fd: tcp.fd } });
@@ -332,7 +332,7 @@ function claimAddress(address: string): void {
   if (isLoopbackIp(address)) return;
   using route = new RouteSocket();
   const taken = `${address}/`;
-  if (route.addresses(familyOf(address)).some((each) => each.address.startsWith(taken))) return;
+  if (route.addresses(ipFamilyOf(address)).some((each) => each.address.startsWith(taken))) return;
   const loopback = route.link("lo");
   if (loopback === undefined) throw new Error("this network namespace has no lo");
   if (!loopback.up) route.setUp(loopback.index);

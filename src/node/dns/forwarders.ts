@@ -8,13 +8,13 @@
 import type { DNSConfigSpec } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
-import type { Transport, Upstream } from "./server.ts";
-import { encodeQuery, isFailure, recordTypes } from "./wire.ts";
+import type { DnsTransport, DnsUpstream } from "./server.ts";
+import { encodeQuery, isServerFailure, recordTypes } from "./wire.ts";
 
 /** The upstream servers of one zone. */
 export interface NameServers {
   /** Rejects if no server answers in time. The answer's ID is arbitrary, and `message` is not retained. */
-  query(message: Uint8Array, transport: Transport): Promise<Uint8Array>;
+  query(message: Uint8Array, transport: DnsTransport): Promise<Uint8Array>;
   close(): void;
 }
 
@@ -34,7 +34,7 @@ const failedProbesMin = 2;
 /** How long after a failed query the servers count as being in demand. */
 const demandMs = 60_000;
 
-export class Forwarders implements Upstream {
+export class Forwarders implements DnsUpstream {
   readonly #options: ForwardersOptions;
   #ofHost: Forwarder;
   #zones = new Map<string, Forwarder>();
@@ -62,7 +62,7 @@ export class Forwarders implements Upstream {
     for (const [zone, forwarder] of before) if (this.#zones.get(zone) !== forwarder) forwarder.close();
   }
 
-  query(name: string, message: Uint8Array, transport: Transport): Promise<Uint8Array> {
+  query(name: string, message: Uint8Array, transport: DnsTransport): Promise<Uint8Array> {
     return this.#forwarderOf(name).query(name, message, transport);
   }
 
@@ -116,13 +116,13 @@ class Forwarder {
     return addresses.join() === this.#addresses.join();
   }
 
-  async query(name: string, message: Uint8Array, transport: Transport): Promise<Uint8Array> {
+  async query(name: string, message: Uint8Array, transport: DnsTransport): Promise<Uint8Array> {
     if (name === this.#probe?.name) {
       this.#probe.hasReturned = true;
       throw new Error("forwarding loop: the probe came back to this server");
     }
     const answer = await this.#servers.query(message, transport);
-    if (!isFailure(answer)) this.#noteSuccess();
+    if (!isServerFailure(answer)) this.#noteSuccess();
     return answer;
   }
 
@@ -192,7 +192,7 @@ class Forwarder {
     const message = encodeQuery({ id: 0, name, type: recordTypes.A });
     const answer = await this.#servers.query(message, "udp").catch(() => undefined);
     this.#probe = undefined;
-    if (answer === undefined || isFailure(answer)) {
+    if (answer === undefined || isServerFailure(answer)) {
       const fault = probe.hasReturned ? "looping" : answer === undefined ? "silent" : "refusing";
       this.#failedProbes = this.#isSuspect ? this.#failedProbes + 1 : 1;
       this.#fault = fault;

@@ -6,16 +6,16 @@ import { cidrHas, type World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import { type NameAndType, resolveName, reversedAddress } from "./answers.ts";
 import { AnswerCache } from "./cache.ts";
-import { absent, type CustomNames, type CustomResolution, renamed } from "./custom-names.ts";
+import { nxdomainAnswer, type CustomNames, type CustomResolution, renameRecords } from "./custom-names.ts";
 import {
   AnswerEncoder,
-  classIn,
+  dnsClassIn,
   decodeName,
   decodeQuery,
   encodeError,
   encodeQuery,
-  headerBytes,
-  isFailure,
+  dnsHeaderBytes,
+  isServerFailure,
   isTruncated,
   locateRecords,
   messageBytesMax,
@@ -23,22 +23,22 @@ import {
   recordTypes,
   responseCodeOf,
   responseCodes,
-  truncated,
+  truncateResponse,
   u16,
   u32,
-  type Answer,
+  type DnsAnswer,
   type DnsRecord,
-  type Query,
+  type DnsQuery,
 } from "./wire.ts";
 import type { LiveZone } from "./zone.ts";
 import { DnsMetrics } from "./metrics.ts";
 
-export type Transport = "udp" | "tcp";
+export type DnsTransport = "udp" | "tcp";
 
 /** Forwards queries. Rejects if no server answers in time, or immediately if there are no servers. */
-export interface Upstream {
+export interface DnsUpstream {
   /** The answer's ID is arbitrary, and `message` is not retained. */
-  query(name: string, message: Uint8Array, transport: Transport): Promise<Uint8Array>;
+  query(name: string, message: Uint8Array, transport: DnsTransport): Promise<Uint8Array>;
   /** Records that a pod's query for an external name failed. */
   noteFailure(name: string): void;
 }
@@ -46,7 +46,7 @@ export interface Upstream {
 export interface DnsServerOptions {
   readonly world: World;
   readonly zone: LiveZone;
-  readonly upstream: Upstream;
+  readonly upstream: DnsUpstream;
   /** Returns the current custom names. Call `DnsServer.forget` when they change. */
   readonly names: () => CustomNames;
   /** Returns the namespace in which a client's short names resolve, if the client is a pod that asked for that. */
@@ -54,7 +54,7 @@ export interface DnsServerOptions {
 }
 
 /** The bytes are valid only until `reply` returns. */
-export type Reply = (message: Uint8Array) => void;
+export type SendDnsReply = (message: Uint8Array) => void;
 
 export interface DnsServerStats {
   answered: number;
@@ -72,10 +72,10 @@ const forwardsPerSourceMax = 200;
 /** A forwarded query stays in memory until it is answered. Real queries are a few hundred bytes at most. */
 const queryBytesMax = 4096;
 const aliasesMax = 8;
-const notIn: Answer = { code: "REFUSED", authoritative: false, answers: [] };
-const notImplemented: Answer = { code: "NOTIMP", authoritative: false, answers: [] };
-const empty: Answer = { code: "NOERROR", authoritative: true, answers: [] };
-const failed: Answer = { code: "SERVFAIL", authoritative: false, answers: [] };
+const notIn: DnsAnswer = { code: "REFUSED", authoritative: false, answers: [] };
+const notImplemented: DnsAnswer = { code: "NOTIMP", authoritative: false, answers: [] };
+const empty: DnsAnswer = { code: "NOERROR", authoritative: true, answers: [] };
+const failed: DnsAnswer = { code: "SERVFAIL", authoritative: false, answers: [] };
 
 export class DnsServer {
   readonly stats: DnsServerStats = { answered: 0, forwarded: 0, cached: 0, shed: 0 };
@@ -112,7 +112,7 @@ export class DnsServer {
   }
 
   /** Answers one message. The caller may reuse `message` after this returns. `source` is the client's address. */
-  handle(message: Uint8Array, source: string, transport: Transport, send: Reply): void {
+  handle(message: Uint8Array, source: string, transport: DnsTransport, send: SendDnsReply): void {
     const reply = this.#metrics?.measure(message, transport, send) ?? send;
     const key = transport === "udp" ? this.#repeats.keyOf(message, this.#options.zone) : undefined;
     const repeated = key === undefined ? undefined : this.#repeats.get(key);
@@ -128,14 +128,14 @@ export class DnsServer {
       reply(encodeError(message, "FORMERR"));
       return;
     }
-    const answer = (what: Answer, keepAs?: string): void => {
+    const answer = (what: DnsAnswer, keepAs?: string): void => {
       this.stats.answered++;
       const encoded = this.#encoder.encode(query, message, what, bytesMax(query, transport));
       if (keepAs !== undefined) this.#repeats.set(keepAs, encoded);
       reply(encoded);
     };
     if (query.opcode !== 0) return answer(notImplemented);
-    if (query.class !== classIn) return answer(notIn);
+    if (query.class !== dnsClassIn) return answer(notIn);
     if (!this.#options.zone.hasSynced && this.#isOurs(query.name)) return answer(failed);
     // The answer to such a name depends on the client, so it is never cached.
     const mayBeShort = this.#options.zone.mayBeShortName(query.name);
@@ -166,7 +166,7 @@ export class DnsServer {
     if (resolution.type !== "answer") return { type: "rewrite", target };
     const { code, answers } = resolution;
     if (code === "NXDOMAIN") return undefined;
-    return { type: "answer", code, authoritative: true, answers: renamed(answers, question) };
+    return { type: "answer", code, authoritative: true, answers: renameRecords(answers, question) };
   }
 
   #isOurs(name: string): boolean {
@@ -177,7 +177,7 @@ export class DnsServer {
   }
 
   /** Rotates the records (round robin), because clients use the first address. */
-  #inTurn(answer: Answer): Answer {
+  #inTurn(answer: DnsAnswer): DnsAnswer {
     const { answers } = answer;
     if (answers.length < 2) return answer;
     const first = this.#turn++ % answers.length;
@@ -211,16 +211,16 @@ export class DnsServer {
     }
   }
 
-  #fromCache(query: Query): Uint8Array | undefined {
+  #fromCache(query: DnsQuery): Uint8Array | undefined {
     const answer = this.#cache.get(cacheKey(query), this.#options.world.clock.monotonicMs());
     if (answer !== undefined) this.stats.cached++;
     return answer;
   }
 
-  async #pass(query: Query, message: Uint8Array, transport: Transport): Promise<Uint8Array> {
+  async #pass(query: DnsQuery, message: Uint8Array, transport: DnsTransport): Promise<Uint8Array> {
     const answer = await this.#forward(query, message, transport);
-    if (answer !== undefined && !isFailure(answer)) return answer;
-    if (this.#options.names().isSearchStep(query.name)) return this.#encode(query, message, absent, transport);
+    if (answer !== undefined && !isServerFailure(answer)) return answer;
+    if (this.#options.names().isSearchStep(query.name)) return this.#encode(query, message, nxdomainAnswer, transport);
     this.#noteFailure(query, answer);
     return answer ?? this.#encode(query, message, failed, transport);
   }
@@ -236,7 +236,7 @@ export class DnsServer {
   }
 
   /** Returns undefined if no server answers. */
-  async #forward(query: Query, message: Uint8Array, transport: Transport): Promise<Uint8Array | undefined> {
+  async #forward(query: DnsQuery, message: Uint8Array, transport: DnsTransport): Promise<Uint8Array | undefined> {
     const { world, upstream } = this.#options;
     const key = cacheKey(query);
     const askKey = `${transport}/${key}`;
@@ -257,7 +257,7 @@ export class DnsServer {
   }
 
   /** Follows ExternalNames and rewrites, which may point back to a cluster name. */
-  async #complete(question: NameAndType, resolution: CustomResolution, depth = 0): Promise<Answer> {
+  async #complete(question: NameAndType, resolution: CustomResolution, depth = 0): Promise<DnsAnswer> {
     const { type } = question;
     if (depth > aliasesMax) return failed;
     const follow = (name: string, isRewritten: boolean) =>
@@ -272,7 +272,7 @@ export class DnsServer {
       }
       case "rewrite": {
         const { code, answers } = await follow(resolution.target, true);
-        return { code, authoritative: true, answers: renamed(answers, question) };
+        return { code, authoritative: true, answers: renameRecords(answers, question) };
       }
       case "fallback": {
         const found = await this.#lookUp(question);
@@ -283,10 +283,10 @@ export class DnsServer {
       }
       case "forward": {
         const found = await this.#lookUp(question);
-        if (found === undefined || isFailure(found)) this.#noteFailure(question, found);
+        if (found === undefined || isServerFailure(found)) this.#noteFailure(question, found);
         const code = found && responseCodeOf(found);
         if (code !== responseCodes.NOERROR && code !== responseCodes.NXDOMAIN) return failed;
-        return { ...(code === responseCodes.NOERROR ? empty : absent), answers: answersOf(found!) };
+        return { ...(code === responseCodes.NOERROR ? empty : nxdomainAnswer), answers: answersOf(found!) };
       }
     }
   }
@@ -299,13 +299,13 @@ export class DnsServer {
     return found && isTruncated(found) ? this.#forward(query, message, "tcp") : found;
   }
 
-  #encode(query: Query, message: Uint8Array, answer: Answer, transport: Transport): Uint8Array {
+  #encode(query: DnsQuery, message: Uint8Array, answer: DnsAnswer, transport: DnsTransport): Uint8Array {
     return this.#encoder.encode(query, message, answer, bytesMax(query, transport)).slice();
   }
 }
 
 /** Includes the EDNS and DNSSEC flags, because they affect the answer. */
-function cacheKey({ name, type, edns, checkingDisabled }: Query): string {
+function cacheKey({ name, type, edns, checkingDisabled }: DnsQuery): string {
   const flags = `${edns === undefined ? "" : "e"}${edns?.dnssecOk === true ? "d" : ""}${checkingDisabled ? "c" : ""}`;
   return `${type}${flags}/${name}`;
 }
@@ -314,10 +314,10 @@ function cacheKey({ name, type, edns, checkingDisabled }: Query): string {
  * Adapts an upstream answer to the client's query: copies its ID and the question's letter case, and truncates if
  * needed.
  */
-function fitted(answer: Uint8Array, query: Query, message: Uint8Array, transport: Transport): Uint8Array {
+function fitted(answer: Uint8Array, query: DnsQuery, message: Uint8Array, transport: DnsTransport): Uint8Array {
   answer.set(message.subarray(0, 2));
-  answer.set(message.subarray(headerBytes, query.questionEnd), headerBytes);
-  return answer.length > bytesMax(query, transport) ? truncated(answer, query.questionEnd) : answer;
+  answer.set(message.subarray(dnsHeaderBytes, query.questionEnd), dnsHeaderBytes);
+  return answer.length > bytesMax(query, transport) ? truncateResponse(answer, query.questionEnd) : answer;
 }
 
 const repeatBytesMax = 512;
@@ -360,7 +360,7 @@ class Repeats {
   }
 }
 
-function bytesMax(query: Query, transport: Transport): number {
+function bytesMax(query: DnsQuery, transport: DnsTransport): number {
   return transport === "tcp" ? messageBytesMax : (query.edns?.datagramBytes ?? plainDatagramBytes);
 }
 

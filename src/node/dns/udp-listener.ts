@@ -2,7 +2,7 @@
 import { closeSync } from "node:fs";
 import { isIp, type Logger } from "#lib/base/index.ts";
 import type { ListenAddress } from "#lib/base/io.ts";
-import { duplicate, sendDatagram } from "#lib/linux/io.ts";
+import { duplicateFd, sendDatagram } from "#lib/linux/io.ts";
 import type { DnsServer } from "./server.ts";
 
 const fieldsPerPacket = 3;
@@ -46,7 +46,7 @@ export class DnsUdpListener {
   /** Leaves further queries to another process that shares the socket. */
   stopReading(): void {
     this.#flush();
-    const fd = duplicate(fdOf(this.#socket!));
+    const fd = duplicateFd(fdOf(this.#socket!));
     this.close();
     this.#lastFd = fd;
   }

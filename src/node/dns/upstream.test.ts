@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { encodeQuery, recordTypes } from "./wire.ts";
-import { RemoteServers } from "./upstream.ts";
+import { RemoteNameServers } from "./upstream.ts";
 
 test("a server that drops TCP packets only fails the affected query", async () => {
   const world = createSystemWorld({ level: "error" });
@@ -15,7 +15,9 @@ test("a server that drops TCP packets only fails the affected query", async () =
   const onUnhandled = (error: unknown) => void unhandled.push(error);
   process.on("unhandledRejection", onUnhandled);
   try {
-    const upstream = new RemoteServers({ ...world, clock: { ...world.clock, after } }, [`127.0.0.1:${listener.port}`]);
+    const upstream = new RemoteNameServers({ ...world, clock: { ...world.clock, after } }, [
+      `127.0.0.1:${listener.port}`,
+    ]);
     const question = encodeQuery({ id: 1, name: "example.com", type: recordTypes.A });
     const failure = await upstream.query(question, "tcp").catch((error: Error) => error.message);
     expect(failure).toBe("127.0.0.1 did not answer over TCP");

@@ -1,9 +1,9 @@
 /** Queries upstream name servers over UDP or TCP, and reads the host's resolv.conf. */
 import { readFileSync } from "node:fs";
-import { anyAddress, concatBytes, familyOf, joinHostPort, splitHostPort, type World } from "#lib/base/index.ts";
+import { anyAddress, concatBytes, ipFamilyOf, joinHostPort, splitHostPort, type World } from "#lib/base/index.ts";
 import type { NameServers } from "./forwarders.ts";
-import type { Transport } from "./server.ts";
-import { decodeQuestion, isFailure, u16 } from "./wire.ts";
+import type { DnsTransport } from "./server.ts";
+import { decodeQuestion, isServerFailure, u16 } from "./wire.ts";
 
 /** Treats a missing or unreadable file as empty, as the host's resolver does. */
 export function readResolvConf(path: string): string {
@@ -44,7 +44,7 @@ class RemoteServer {
   }
 }
 
-export class RemoteServers implements NameServers {
+export class RemoteNameServers implements NameServers {
   readonly #world: World;
   readonly #servers: readonly RemoteServer[];
   #isClosed = false;
@@ -56,7 +56,7 @@ export class RemoteServers implements NameServers {
   }
 
   /** Tries the next server if one times out or returns REFUSED or SERVFAIL. */
-  async query(message: Uint8Array, transport: Transport): Promise<Uint8Array> {
+  async query(message: Uint8Array, transport: DnsTransport): Promise<Uint8Array> {
     const nowMs = this.#world.clock.monotonicMs();
     const rank = ({ demotedUntilMs }: RemoteServer) => Number(demotedUntilMs > nowMs);
     const servers = this.#servers.toSorted((a, b) => rank(a) - rank(b));
@@ -67,7 +67,7 @@ export class RemoteServers implements NameServers {
       if (server === undefined || this.#isClosed) break;
       try {
         const answer = transport === "tcp" ? await this.#askTcp(server, message) : await this.#askUdp(server, message);
-        if (!isFailure(answer)) return answer;
+        if (!isServerFailure(answer)) return answer;
         refusal = answer;
       } catch (error) {
         failure = error;
@@ -161,7 +161,7 @@ class UdpClient {
   static async open(world: World, server: string, port: number): Promise<UdpClient> {
     const client = new UdpClient(world, server);
     client.#socket = await Bun.udpSocket({
-      hostname: anyAddress[familyOf(server)],
+      hostname: anyAddress[ipFamilyOf(server)],
       connect: { hostname: server, port },
       binaryType: "uint8array",
       socket: {

@@ -9,19 +9,19 @@ import {
   locateRecords,
   plainDatagramBytes,
   recordTypes,
-  type Answer,
+  type DnsAnswer,
   type DnsRecord,
-  type Query,
+  type DnsQuery,
 } from "./wire.ts";
 
-function query(message: Uint8Array): Query {
+function query(message: Uint8Array): DnsQuery {
   const decoded = decodeQuery(message);
   if (decoded === undefined || decoded === "FORMERR") throw new Error(`not a query: ${decoded}`);
   return decoded;
 }
 
 /** Encodes with kubun's codec and decodes with an independent one. */
-function answered(question: Packet, answer: Answer, bytesMax = datagramBytesMax) {
+function answered(question: Packet, answer: DnsAnswer, bytesMax = datagramBytesMax) {
   const message = new Uint8Array(packet.encode({ type: "query", flags: packet.RECURSION_DESIRED, ...question }));
   const bytes = new AnswerEncoder().encode(query(message), message, answer, bytesMax);
   return { bytes, decoded: packet.decode(Buffer.from(bytes)) };
@@ -106,7 +106,7 @@ describe("answers", () => {
       type: "A",
       address: `10.42.0.${index}`,
     }));
-    const answer: Answer = { code: "NOERROR", authoritative: true, answers: many };
+    const answer: DnsAnswer = { code: "NOERROR", authoritative: true, answers: many };
     const question: Packet = { questions: [{ type: "A", name: "x.y" }] };
     const small = answered(question, answer, plainDatagramBytes);
     expect(small.bytes.length).toBeLessThanOrEqual(plainDatagramBytes);
@@ -119,7 +119,7 @@ describe("answers", () => {
 
   test("EDNS is used only if the client uses it", () => {
     const opt = { type: "OPT", name: ".", udpPayloadSize: 4096, flags: 0, options: [] };
-    const answer: Answer = { code: "NOERROR", authoritative: true, answers: [] };
+    const answer: DnsAnswer = { code: "NOERROR", authoritative: true, answers: [] };
     const questions = [{ type: "A" as const, name: "x.y" }];
     expect(answered({ questions }, answer).decoded.additionals).toEqual([]);
     const [back] = answered({ questions, additionals: [opt as never] }, answer).decoded.additionals ?? [];

@@ -21,8 +21,8 @@ export const recordTypes = {
 export const responseCodes = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5 } as const;
 export type ResponseCode = keyof typeof responseCodes;
 
-export const headerBytes = 12;
-export const classIn = 1;
+export const dnsHeaderBytes = 12;
+export const dnsClassIn = 1;
 /** Maximum datagram size for clients without EDNS (RFC 1035 §4.2.1). */
 export const plainDatagramBytes = 512;
 /**
@@ -33,7 +33,7 @@ export const messageBytesMax = 65_535;
 const labelBytesMax = 63;
 const nameBytesMax = 255;
 
-export interface Query {
+export interface DnsQuery {
   readonly id: number;
   readonly opcode: number;
   readonly recursionDesired: boolean;
@@ -74,7 +74,7 @@ export type DnsRecord = { readonly name: string; readonly ttl: number } & (
   | { readonly type: "raw"; readonly number: number; readonly data: Uint8Array }
 );
 
-export interface Answer {
+export interface DnsAnswer {
   readonly code: ResponseCode;
   readonly authoritative: boolean;
   readonly answers: readonly DnsRecord[];
@@ -83,8 +83,8 @@ export interface Answer {
 }
 
 /** Returns FORMERR for a malformed query, and undefined for a message to ignore (too short, or itself a response). */
-export function decodeQuery(message: Uint8Array): Query | "FORMERR" | undefined {
-  if (message.length < headerBytes || (byte(message, 2) & 0x80) !== 0) return undefined;
+export function decodeQuery(message: Uint8Array): DnsQuery | "FORMERR" | undefined {
+  if (message.length < dnsHeaderBytes || (byte(message, 2) & 0x80) !== 0) return undefined;
   const question = decodeQuestion(message);
   if (question === undefined || u16(message, 6) !== 0) return "FORMERR";
   const edns = decodeEdns(message, question.end);
@@ -106,9 +106,9 @@ export function decodeQuery(message: Uint8Array): Query | "FORMERR" | undefined 
 export function decodeQuestion(
   message: Uint8Array,
 ): { readonly name: string; readonly type: number; readonly class: number; readonly end: number } | undefined {
-  if (message.length < headerBytes || u16(message, 4) !== 1) return undefined;
+  if (message.length < dnsHeaderBytes || u16(message, 4) !== 1) return undefined;
   let name = "";
-  let at = headerBytes;
+  let at = dnsHeaderBytes;
   for (;;) {
     const length = byte(message, at);
     if (length === 0) break;
@@ -122,7 +122,7 @@ export function decodeQuestion(
       name += String.fromCharCode(code >= 65 && code <= 90 ? code + 32 : code);
     }
     at += length + 1;
-    if (at - headerBytes > nameBytesMax) return undefined;
+    if (at - dnsHeaderBytes > nameBytesMax) return undefined;
   }
   at += 1;
   if (at + 4 > message.length) return undefined;
@@ -130,7 +130,7 @@ export function decodeQuestion(
 }
 
 /** Finds the OPT record in the additional section of a query. */
-function decodeEdns(message: Uint8Array, start: number): Query["edns"] | "FORMERR" {
+function decodeEdns(message: Uint8Array, start: number): DnsQuery["edns"] | "FORMERR" {
   let at = start;
   for (let left = u16(message, 8) + u16(message, 10); left > 0; left--) {
     const end = skipName(message, at);
@@ -215,12 +215,12 @@ export class AnswerEncoder {
   #owners = new Map<string, number>();
 
   /** Omits records that exceed `bytesMax` and sets the TC flag, which makes the client retry over TCP. */
-  encode(query: Query, message: Uint8Array, answer: Answer, bytesMax: number): Uint8Array {
+  encode(query: DnsQuery, message: Uint8Array, answer: DnsAnswer, bytesMax: number): Uint8Array {
     const bytes = this.#bytes;
     bytes.set(message.subarray(0, query.questionEnd));
     this.#length = query.questionEnd;
     this.#owners.clear();
-    this.#owners.set(query.name, headerBytes);
+    this.#owners.set(query.name, dnsHeaderBytes);
     const bytesAvailable = bytesMax - (query.edns === undefined ? 0 : optBytes);
     const answers = this.#records(answer.answers, bytesAvailable);
     const truncated = answers < answer.answers.length;
@@ -261,7 +261,7 @@ export class AnswerEncoder {
   #record(record: DnsRecord): void {
     this.#owner(record.name);
     this.#u16(record.type === "raw" ? record.number : recordTypes[record.type]);
-    this.#u16(classIn);
+    this.#u16(dnsClassIn);
     this.#u32(record.ttl);
     const lengthAt = this.#length;
     this.#u16(0);
@@ -388,14 +388,14 @@ export function encodeQuery(options: {
     bytes.push(label.length);
     for (let index = 0; index < label.length; index++) bytes.push(label.charCodeAt(index));
   }
-  bytes.push(0, options.type >> 8, options.type & 255, 0, classIn);
+  bytes.push(0, options.type >> 8, options.type & 255, 0, dnsClassIn);
   bytes.push(0, 0, recordTypes.OPT, datagramBytesMax >> 8, datagramBytesMax & 255, 0, 0, 0, 0, 0, 0);
   return Uint8Array.from(bytes);
 }
 
 /** Encodes a header-only error response, for a query whose question cannot be parsed. */
 export function encodeError(message: Uint8Array, code: ResponseCode): Uint8Array {
-  const bytes = new Uint8Array(headerBytes);
+  const bytes = new Uint8Array(dnsHeaderBytes);
   bytes.set(message.subarray(0, 2));
   bytes[2] = 0x80 | (byte(message, 2) & 0x79);
   bytes[3] = 0x80 | responseCodes[code];
@@ -403,10 +403,10 @@ export function encodeError(message: Uint8Array, code: ResponseCode): Uint8Array
 }
 
 /** Strips all records and sets the TC flag, which makes the client retry over TCP. */
-export function truncated(message: Uint8Array, questionEnd: number): Uint8Array {
+export function truncateResponse(message: Uint8Array, questionEnd: number): Uint8Array {
   const bytes = message.slice(0, questionEnd);
   bytes[2] = byte(bytes, 2) | 2;
-  bytes.fill(0, 6, headerBytes);
+  bytes.fill(0, 6, dnsHeaderBytes);
   return bytes;
 }
 
@@ -414,7 +414,7 @@ export const isTruncated = (message: Uint8Array): boolean => (byte(message, 2) &
 export const responseCodeOf = (message: Uint8Array): number => byte(message, 3) & 15;
 
 /** Returns whether the server failed to resolve the name. NXDOMAIN is a valid result, not a failure. */
-export function isFailure(message: Uint8Array): boolean {
+export function isServerFailure(message: Uint8Array): boolean {
   const code = responseCodeOf(message);
   return code === responseCodes.SERVFAIL || code === responseCodes.REFUSED;
 }

@@ -10,15 +10,15 @@ import {
   type Cidr,
   cidrHas,
   type Clock,
-  dialedForm,
+  canonicalDialAddress,
   joinHostPort,
-  type Lookup,
+  type HostResolver,
   permittedAddresses,
 } from "#lib/base/index.ts";
 
-export interface ClusterFacts {
+export interface EgressGuardOptions {
   readonly clock: Pick<Clock, "monotonicMs">;
-  readonly lookup: Lookup;
+  readonly lookup: HostResolver;
   /** The pod and Service CIDRs. */
   readonly clusterRanges: readonly Cidr[];
   /** The HTTP proxy's ports, which are open to everyone. */
@@ -57,17 +57,17 @@ const snapshotAgeMsMax = 1_000;
 const consentAnnotation = "kubun.dev/allow-auth-from";
 
 export class EgressGuard {
-  readonly #facts: ClusterFacts;
+  readonly #facts: EgressGuardOptions;
   #snapshot: Snapshot | undefined;
 
-  constructor(facts: ClusterFacts) {
+  constructor(facts: EgressGuardOptions) {
     this.#facts = facts;
   }
 
   /**
    * Resolves `host` and returns a permitted address. Connect to that address, not to `host`.
    *
-   * @throws EgressRefusal if `host` has no permitted address
+   * @throws EgressDeniedError if `host` has no permitted address
    */
   async resolve(request: EgressRequest & { readonly host: string; readonly port: number }): Promise<string> {
     const [address] = await permittedAddresses(request, { lookup: this.#facts.lookup, check: this.checkFor(request) });
@@ -91,7 +91,7 @@ export class EgressGuard {
       // points to the HTTP proxy.
       const refusals = targets
         .filter(({ spec }) => spec?.selector !== undefined)
-        .map((service) => missingConsent(service, namespace, isRestricted(service, hasNetworkPolicies)));
+        .map((service) => serviceDenialReason(service, namespace, isRestricted(service, hasNetworkPolicies)));
       const refusal = refusals.find((each) => each !== undefined);
       return refusal && `${joinHostPort(address, port)} leads to a Service, and ${refusal}`;
     }
@@ -113,7 +113,9 @@ export class EgressGuard {
     for (const service of services()) {
       for (const key of new Set(frontendsOf(service))) byKey.set(key, [...(byKey.get(key) ?? []), service]);
     }
-    const nodeAddresses = new Set([...localAddresses(), ...reported].flatMap((each) => dialedForm(each) ?? []));
+    const nodeAddresses = new Set(
+      [...localAddresses(), ...reported].flatMap((each) => canonicalDialAddress(each) ?? []),
+    );
     return (this.#snapshot = { takenAtMs: nowMs, nodeAddresses, services: byKey });
   }
 }
@@ -123,7 +125,7 @@ export class EgressGuard {
  *
  * @param isProtected whether the Service's owner restricts who may connect
  */
-export function missingConsent({ metadata }: Service, asking: string, isProtected: boolean): string | undefined {
+export function serviceDenialReason({ metadata }: Service, asking: string, isProtected: boolean): string | undefined {
   const { namespace, name, annotations } = metadata;
   if (asking === namespace || !isProtected) return undefined;
   const agreed = annotations?.[consentAnnotation] ?? "";
@@ -134,7 +136,7 @@ export function missingConsent({ metadata }: Service, asking: string, isProtecte
 }
 
 /** Like NetworkPolicies, source ranges do not apply to the node itself, so the guard must honor them. */
-const isRestricted = (service: Service, hasNetworkPolicies: ClusterFacts["hasNetworkPolicies"]): boolean =>
+const isRestricted = (service: Service, hasNetworkPolicies: EgressGuardOptions["hasNetworkPolicies"]): boolean =>
   hasNetworkPolicies(service.metadata.namespace!) || sourceRangesOf(service).length > 0;
 
 /** Returns the Service's keys in `Snapshot.services`. */
@@ -145,7 +147,7 @@ function frontendsOf(service: Service): readonly string[] {
     .filter(({ ports }) => !ports?.length || !hasBuiltInBalancer(service))
     .map(({ ip = "" }) => ip);
   const addresses = [...(spec?.clusterIPs ?? []), ...(spec?.externalIPs ?? []), ...dedicated].flatMap(
-    (each) => dialedForm(each) ?? [],
+    (each) => canonicalDialAddress(each) ?? [],
   );
   const onNodes = ingress.flatMap(({ ports = [] }) => ports).filter((each) => isTcp(each) && each.error === undefined);
   return [

@@ -1,1 +1,1 @@
-export { type ClusterFacts, EgressGuard, missingConsent } from "./guard.ts";
+export { type EgressGuardOptions, EgressGuard, serviceDenialReason } from "./guard.ts";

@@ -17,32 +17,32 @@ import {
   unclaimedImagePrefix,
 } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { errorMessage, KeyedLock, within, type World } from "#lib/base/index.ts";
+import { errorMessage, KeyedLock, raceTimeout, type World } from "#lib/base/index.ts";
 import {
   type BlobSource,
-  fullName,
+  normalizeImageName,
   type ImageToSave,
   type LoadOptions,
   type OnSkipped,
-  type OwnImage,
-  type OwnImages,
+  type LocalImage,
+  type LocalImageService,
   parseReference,
   type PushedImage,
   referenceName,
 } from "#node/runtime/images/index.ts";
 import { type ImageService, type ImageStatus, RuntimeError } from "#node/runtime/index.ts";
 import {
-  addressOf,
-  copiesWanted,
-  holdersBefore,
-  type NameState,
-  objectNameOf,
-  type Peer,
-  peersOf,
-  stateOf,
+  peerAddressesOf,
+  imageReplicaCount,
+  preferredReplicaNodes,
+  type LocalImageState,
+  clusterImageNameOf,
+  type ImagePeer,
+  imagePeersOf,
+  localImageStateOf,
 } from "./plan.ts";
 import { ImageReplicator } from "./replicator.ts";
-import { writeEntry } from "./write-entry.ts";
+import { upsertClusterImage } from "./write-entry.ts";
 
 export interface ClusterImagesOptions {
   readonly world: World;
@@ -50,12 +50,12 @@ export interface ClusterImagesOptions {
   readonly client: Client;
   readonly nodeName: string;
   readonly nodeRole: "server" | "worker";
-  readonly images: OwnImages & ImageService;
+  readonly images: LocalImageService & ImageService;
   readonly nodes: Informer<Node>;
-  readonly connect: (peer: Peer) => BlobSource;
+  readonly connect: (peer: ImagePeer) => BlobSource;
 }
 
-export interface Loaded<Result> {
+export interface ImageLoadResult<Result> {
   readonly result: Result;
   /** One warning for each name that could not be published to other nodes. */
   readonly warnings: readonly string[];
@@ -63,7 +63,7 @@ export interface Loaded<Result> {
   readonly hasFailed?: boolean;
 }
 
-export interface LoadedImage extends Pick<OwnImage, "reference" | "id"> {
+export interface LoadedImage extends Pick<LocalImage, "reference" | "id"> {
   /** The image was loaded on another node. */
   readonly isCopy: boolean;
 }
@@ -73,7 +73,7 @@ export interface ListedImage extends ImageStatus {
   readonly nodes: readonly string[];
 }
 
-type CopyOptions = Pick<Parameters<OwnImages["copy"]>[1], "mustKeepFreeSpace" | "mustVerify">;
+type CopyOptions = Pick<Parameters<LocalImageService["copy"]>[1], "mustKeepFreeSpace" | "mustVerify">;
 
 const manifestBytesMax = 1024 * 1024;
 
@@ -93,7 +93,7 @@ export class ClusterImages {
     this.#options = options;
     const { world, client, images, nodes } = options;
     this.#entries = createInformer({ world, client, resource: clusterImages, transform: withoutExtras });
-    this.#known = within(world.clock, apiWaitMs, { result: this.#startWhenServed(), late: undefined });
+    this.#known = raceTimeout(world.clock, apiWaitMs, { result: this.#startWhenServed(), late: undefined });
     void this.#entries.current.then(() => {
       this.#entries.subscribe(({ type, object: { metadata, spec } }) => {
         // Distinguish a real deletion from a ClusterImage that is merely missing after a relist. In the second case,
@@ -141,9 +141,9 @@ export class ClusterImages {
   }
 
   /** `image` is a reference as written in a pod spec. */
-  async stateOf(image: string): Promise<NameState> {
+  async stateOf(image: string): Promise<LocalImageState> {
     await this.#known;
-    const reference = fullName(image);
+    const reference = normalizeImageName(image);
     return reference === undefined ? "other" : this.#stateOf(reference);
   }
 
@@ -169,7 +169,7 @@ export class ClusterImages {
 
   /** `pushedDigest` is trusted, because the ClusterImageDigests admission plugin has verified it. */
   async #entryByDigest(image: string): Promise<ClusterImage | undefined> {
-    if (!image.includes("@") || fullName(image) === undefined) return undefined;
+    if (!image.includes("@") || normalizeImageName(image) === undefined) return undefined;
     await this.#known;
     const wanted = parseReference(image);
     const entries = this.#ownEntries().filter(({ spec }) => spec.reference.startsWith(`${referenceName(wanted)}:`));
@@ -182,7 +182,7 @@ export class ClusterImages {
   }
 
   /** Lists the cluster's pushed images for this CPU architecture. Rejects until the informer has synced. */
-  async pushed(): Promise<readonly Pick<OwnImage, "reference" | "digest">[]> {
+  async pushed(): Promise<readonly Pick<LocalImage, "reference" | "digest">[]> {
     await this.#known;
     if (!this.#entries.hasSynced) throw new Error("the cluster's images are not known yet; try again");
     return this.#ownEntries().flatMap(({ spec: { reference, digest, pushedDigest } }) =>
@@ -201,7 +201,7 @@ export class ClusterImages {
   async pull(...[image, options]: Parameters<ImageService["pull"]>): Promise<string> {
     const { images } = this.#options;
     if ((await this.stateOf(image)) === "other") return images.pull(image, options);
-    const reference = fullName(image)!;
+    const reference = normalizeImageName(image)!;
     await this.#names.run(reference, () =>
       options.mustVerify ? this.#repair(reference) : this.#copyIfMissing(reference),
     );
@@ -270,7 +270,7 @@ export class ClusterImages {
     const found: ImageToSave[] = [];
     for (const reference of references) {
       try {
-        if (fullName(reference) !== reference) throw new Error("its name is malformed");
+        if (normalizeImageName(reference) !== reference) throw new Error("its name is malformed");
         found.push(...(await this.#toSave(reference)));
       } catch (error) {
         onSkipped({ reference, reason: errorMessage(error) });
@@ -282,8 +282,8 @@ export class ClusterImages {
   async #toSave(image: string): Promise<readonly ImageToSave[]> {
     const { images, nodes, world } = this.#options;
     await this.#known;
-    await within(world.clock, apiWaitMs, { result: nodes.synced, late: undefined });
-    const reference = fullName(image) ?? image;
+    await raceTimeout(world.clock, apiWaitMs, { result: nodes.synced, late: undefined });
+    const reference = normalizeImageName(image) ?? image;
     const ofCluster = (entry: ClusterImage) => ({ ...entry.spec, sources: this.#sourcesOf(entry) });
     if (this.#stateOf(reference) !== "other") return [ofCluster(this.#entryOf(reference)!)];
     const status = await images.status(image);
@@ -316,21 +316,21 @@ export class ClusterImages {
         return true;
       const entry = this.#entryOf(reference);
       if (entry === undefined || entry.spec.nodeName === nodeName || this.#stateOf(reference) === "other") continue;
-      const peers = holdersBefore(entry, [...nodes.list()], nodeName)
-        .slice(0, copiesWanted)
-        .flatMap(addressOf);
-      const ask = async (peer: Peer) => (await connect(peer).open(entry.spec.digest, manifestBytesMax)).cancel();
+      const peers = preferredReplicaNodes(entry, [...nodes.list()], nodeName)
+        .slice(0, imageReplicaCount)
+        .flatMap(peerAddressesOf);
+      const ask = async (peer: ImagePeer) => (await connect(peer).open(entry.spec.digest, manifestBytesMax)).cancel();
       const answers = await Promise.allSettled(peers.map(ask));
-      if (answers.filter(({ status }) => status === "fulfilled").length < copiesWanted) return true;
+      if (answers.filter(({ status }) => status === "fulfilled").length < imageReplicaCount) return true;
     }
     return false;
   }
 
-  /** Runs `load`, which calls one of the loading methods of `OwnImages`, and publishes each loaded image. */
-  async publishing<Result>(load: (options: LoadOptions) => Promise<Result>): Promise<Loaded<Result>> {
+  /** Runs `load`, which calls one of the loading methods of `LocalImageService`, and publishes each loaded image. */
+  async publishing<Result>(load: (options: LoadOptions) => Promise<Result>): Promise<ImageLoadResult<Result>> {
     const warnings: string[] = [];
     let hasFailed: true | undefined;
-    const onLoaded = (image: OwnImage) =>
+    const onLoaded = (image: LocalImage) =>
       this.#names.run(image.reference, async () => {
         await this.#publish(image).catch((error: unknown) => {
           const reasons = this.#explain(image, error);
@@ -391,7 +391,7 @@ export class ClusterImages {
     const { client, images, nodeName } = this.#options;
     await this.#known;
     const status = await images.status(image);
-    const reference = fullName(image) ?? image;
+    const reference = normalizeImageName(image) ?? image;
     if (status === undefined) {
       const entry = this.#entryOf(reference);
       throw new Error(entry ? `${image} is not on this node. ${howToEnd(entry)}` : `no image ${JSON.stringify(image)}`);
@@ -423,7 +423,9 @@ export class ClusterImages {
     };
     const unsubscribe = this.#entries.subscribe(check);
     check();
-    return within(this.#options.world.clock, apiWaitMs, { result: seen.promise, late: false }).finally(unsubscribe);
+    return raceTimeout(this.#options.world.clock, apiWaitMs, { result: seen.promise, late: false }).finally(
+      unsubscribe,
+    );
   }
 
   #untilSeen(resourceVersion: string): Promise<boolean> {
@@ -431,15 +433,15 @@ export class ClusterImages {
   }
 
   #entryOf(reference: string): ClusterImage | undefined {
-    const entry = this.#entries.get(objectNameOf(reference, this.#options.images.architecture));
+    const entry = this.#entries.get(clusterImageNameOf(reference, this.#options.images.architecture));
     // Only servers verify a digest in a name, so such an entry from a worker is ignored.
     if (entry?.spec.nodeRole === "worker" && reference.includes("@")) return undefined;
     return entry?.spec.reference === reference && !entry.metadata.deletionTimestamp ? entry : undefined;
   }
 
-  #stateOf(reference: string): NameState {
+  #stateOf(reference: string): LocalImageState {
     const entry = this.#entryOf(reference);
-    return entry === undefined ? "other" : stateOf(entry, this.#options.images.tags().get(reference));
+    return entry === undefined ? "other" : localImageStateOf(entry, this.#options.images.tags().get(reference));
   }
 
   /**
@@ -519,29 +521,29 @@ export class ClusterImages {
       .map((node) => ({ node, rank: world.random.float() }))
       .sort((a, b) => a.rank - b.rank)
       .map(({ node }) => node);
-    return peersOf(entry, shuffled, nodeName).map(connect);
+    return imagePeersOf(entry, shuffled, nodeName).map(connect);
   }
 
   /**
    * Waits until the informer has seen the write. Until then, the name would revert to the previous version of the
    * image.
    */
-  async #publish(image: OwnImage): Promise<void> {
+  async #publish(image: LocalImage): Promise<void> {
     const { world } = this.#options;
     const result = this.#entries.synced
       .then(() => this.#write(image))
       .then(({ metadata }) => this.#untilSeen(metadata.resourceVersion!));
-    const isDone = await within(world.clock, apiWaitMs, { result, late: false });
+    const isDone = await raceTimeout(world.clock, apiWaitMs, { result, late: false });
     if (!isDone) throw new Error("the API server does not answer");
   }
 
-  #write(image: OwnImage): Promise<ClusterImage> {
+  #write(image: LocalImage): Promise<ClusterImage> {
     const { world, client, images, nodeName, nodeRole } = this.#options;
     const spec = { ...image, architecture: images.architecture, nodeName, nodeRole };
-    return writeEntry(client, { spec, annotations: { [loadedAtAnnotation]: formatTime(world.clock.now()) } });
+    return upsertClusterImage(client, { spec, annotations: { [loadedAtAnnotation]: formatTime(world.clock.now()) } });
   }
 
-  #explain({ reference, id }: OwnImage, error: unknown): readonly string[] {
+  #explain({ reference, id }: LocalImage, error: unknown): readonly string[] {
     const entry = this.#entryOf(reference);
     if (entry?.spec.id === id) return [];
     const why = `${errorMessage(error)}. ${isReason(error, "Forbidden") ? "Load it on a server" : "Load it again"}`;

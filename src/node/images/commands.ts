@@ -1,6 +1,11 @@
 /** Implements the `agent image` commands on the node. Images added to this node are published to the cluster. */
 import type { ClusterImage } from "#api/index.ts";
-import { fullName, type ImportOptions, type PushedImage, type SkippedImage } from "#node/runtime/images/index.ts";
+import {
+  normalizeImageName,
+  type ImportOptions,
+  type PushedImage,
+  type SkippedImage,
+} from "#node/runtime/images/index.ts";
 import type { EmbeddedImages } from "#node/runtime/io.ts";
 import type { ClusterImages } from "./cluster-images.ts";
 
@@ -10,7 +15,10 @@ type Send = (path: string, bytes: AsyncIterable<Uint8Array>) => Promise<void>;
 export const imageCommands = (images: EmbeddedImages, shared: ClusterImages, send: Send) => ({
   list: () => shared.list(),
   async pull(reference: string) {
-    if ((await shared.stateOf(reference)) === "other" && images.tags().get(fullName(reference) ?? "")?.isLoaded) {
+    if (
+      (await shared.stateOf(reference)) === "other" &&
+      images.tags().get(normalizeImageName(reference) ?? "")?.isLoaded
+    ) {
       throw new Error(`${reference} was loaded on this node, and a pull would replace it; remove it first`);
     }
     return shared.pull(reference, { mustVerify: true });

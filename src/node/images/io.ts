@@ -5,11 +5,11 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { type Clock, errorMessage, joinHostPort, within } from "#lib/base/index.ts";
+import { type Clock, errorMessage, joinHostPort, raceTimeout } from "#lib/base/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { type BlobSource, download } from "#node/runtime/images/index.ts";
 import { RuntimeError } from "#node/runtime/index.ts";
-import type { Peer } from "./plan.ts";
+import type { ImagePeer } from "./plan.ts";
 
 /** PEM-encoded. Each kubelet has a certificate for its node name, signed by `ca`. */
 export interface PeerTls {
@@ -25,10 +25,10 @@ export interface PeerOptions {
   readonly clock: Clock;
   readonly tls: PeerTls;
   /** Returns the peer with the address to dial, which may be a tunnel's. */
-  readonly reach: (peer: Peer) => Promise<Peer>;
+  readonly reach: (peer: ImagePeer) => Promise<ImagePeer>;
 }
 
-export function connectToPeer(peer: Peer, { clock, tls, reach }: PeerOptions): BlobSource {
+export function connectToPeer(peer: ImagePeer, { clock, tls, reach }: PeerOptions): BlobSource {
   const { nodeName } = peer;
   const failed = (detail: string, cause?: unknown) => new RuntimeError("ImagePullFailed", detail, cause);
   return {
@@ -48,7 +48,7 @@ export function connectToPeer(peer: Peer, { clock, tls, reach }: PeerOptions): B
         signal: giveUp.signal,
         tls: { ...tls, serverName: nodeName },
       });
-      const response = await within(clock, pace.periodMs, { result, late: undefined }).catch((error: unknown) => {
+      const response = await raceTimeout(clock, pace.periodMs, { result, late: undefined }).catch((error: unknown) => {
         throw failed(`no connection (${(error as NodeJS.ErrnoException).code})`, error);
       });
       if (response?.status === 200 && response.body) return download(response.body, { clock, pace, bytesMax, failed });

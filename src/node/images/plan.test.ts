@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { type ClusterImage, formatImageReport, formatTime, imageKey, imageReportAnnotation } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { holdersBefore, replicaNodesOf } from "./plan.ts";
+import { preferredReplicaNodes, replicaNodesOf } from "./plan.ts";
 
 const nowMs = Date.parse("2026-06-01T12:00:00Z");
 const spec = { digest: `sha256:${"a".repeat(64)}`, architecture: "amd64", nodeName: "s1", nodeRole: "server" };
@@ -63,6 +63,6 @@ test("a worker's image is stored on workers, and only a few nodes try to fetch a
 test("among many nodes with a copy, two ready nodes always keep theirs", () => {
   const ready = ["w1", "w2", "w3", "w4"].map((name) => node(name, { holds: true }));
   const nodes = [node("s1", { holds: true, downSeconds: 5 }), ...ready];
-  const counts = ready.map(({ metadata }) => holdersBefore(image, nodes, metadata.name!).length);
+  const counts = ready.map(({ metadata }) => preferredReplicaNodes(image, nodes, metadata.name!).length);
   expect(counts.sort()).toEqual([0, 1, 2, 3]);
 });

@@ -9,7 +9,7 @@ import {
   imageKey,
   imageReportOf,
   isNodeReady,
-  kubeletOf,
+  kubeletEndpointOf,
   copyBlockerOf,
   parseTime,
 } from "#api/index.ts";
@@ -21,7 +21,7 @@ import type { TaggedImage } from "#node/runtime/images/index.ts";
  * Returns the ClusterImage name for a reference: `docker.io/library/web:1` → `docker-io-library-web-1-amd64-1a2b3c4d`.
  * The checksum distinguishes `a/b` from `a-b`.
  */
-export function objectNameOf(reference: string, architecture: string): string {
+export function clusterImageNameOf(reference: string, architecture: string): string {
   const words = reference.toLowerCase().replace(/[^a-z0-9]+/g, "-");
   const checksum = crc32(new TextEncoder().encode(reference)).toString(16).padStart(8, "0");
   return `${words.slice(0, 200).replace(/^-|-$/g, "")}-${architecture}-${checksum}`;
@@ -32,9 +32,9 @@ export function objectNameOf(reference: string, architecture: string): string {
  * - `missing`: it lacks the image, or has an older version.
  * - `other`: on this node, the name does not refer to a cluster image.
  */
-export type NameState = "present" | "missing" | "other";
+export type LocalImageState = "present" | "missing" | "other";
 
-export function stateOf(entry: ClusterImage | undefined, local: TaggedImage | undefined): NameState {
+export function localImageStateOf(entry: ClusterImage | undefined, local: TaggedImage | undefined): LocalImageState {
   if (entry === undefined) return "other";
   if (local?.id === entry.spec.id) return "present";
   // A worker cannot override an image that this node's administrator loaded.
@@ -42,7 +42,7 @@ export function stateOf(entry: ClusterImage | undefined, local: TaggedImage | un
 }
 
 /** Number of nodes that store each loaded image. */
-export const copiesWanted = 2;
+export const imageReplicaCount = 2;
 /** A node that has been unready for longer no longer counts as a replica. Long enough for a reboot. */
 const absenceMsMax = 2 * 60_000;
 /** Limits how many nodes try to fetch an image that no node is able to get. */
@@ -56,7 +56,7 @@ export function replicaNodesOf(image: ClusterImage, nodes: readonly Node[], nowM
   const replicaNodes: string[] = [];
   let copies = 0;
   for (const node of inOrderOfKeeping(image, nodes)) {
-    if (copies === copiesWanted || replicaNodes.length === replicasMax) break;
+    if (copies === imageReplicaCount || replicaNodes.length === replicasMax) break;
     const isHolder = holdsImage(node, image);
     if (isHolder ? absenceMsOf(node, nowMs) > absenceMsMax : copyBlockerOf(node, image) !== undefined) continue;
     replicaNodes.push(node.metadata.name!);
@@ -69,7 +69,7 @@ export function replicaNodesOf(image: ClusterImage, nodes: readonly Node[], nowM
  * Returns the ready nodes whose copies make the copy on node `own` redundant. Only nodes earlier in the replica order
  * count. Otherwise two nodes could both delete their copies, each because the other has a copy.
  */
-export function holdersBefore(image: ClusterImage, nodes: readonly Node[], own: string): readonly Node[] {
+export function preferredReplicaNodes(image: ClusterImage, nodes: readonly Node[], own: string): readonly Node[] {
   const order = [...inOrderOfKeeping(image, nodes)];
   const position = order.findIndex(({ metadata }) => metadata.name === own);
   return order.slice(0, Math.max(0, position)).filter((node) => isNodeReady(node) && holdsImage(node, image));
@@ -99,7 +99,7 @@ function absenceMsOf(node: Node, nowMs: number): number {
   return nowMs - (parseTime(findCondition(node.status?.conditions, "Ready")?.lastTransitionTime) ?? 0);
 }
 
-export interface Peer {
+export interface ImagePeer {
   readonly nodeName: string;
   readonly address: string;
   readonly port: number;
@@ -114,17 +114,17 @@ const peersMax = 8;
  * Returns the peers to fetch from, in order: nodes that report a copy (shuffled, to spread the load), the node that
  * loaded the image, then other nodes, whose reports may be outdated.
  */
-export function peersOf(image: ClusterImage, shuffled: readonly Node[], own: string): readonly Peer[] {
+export function imagePeersOf(image: ClusterImage, shuffled: readonly Node[], own: string): readonly ImagePeer[] {
   const others = shuffled.filter(({ metadata }) => metadata.name !== own);
   const origin = others.filter(({ metadata }) => metadata.name === image.spec.nodeName);
   const ready = others.filter(isNodeReady);
   const holders = ready.filter((node) => holdsImage(node, image));
   const order = new Set([...holders.slice(0, peersMax / 2), ...origin.filter(isNodeReady), ...ready]);
-  return [...new Set([...[...order].slice(0, peersMax - 1), ...origin])].flatMap(addressOf);
+  return [...new Set([...[...order].slice(0, peersMax - 1), ...origin])].flatMap(peerAddressesOf);
 }
 
 /** Returns the node's kubelet address, or an empty list if it has not reported one. */
-export function addressOf(node: Node): readonly Peer[] {
-  const kubelet = kubeletOf(node);
+export function peerAddressesOf(node: Node): readonly ImagePeer[] {
+  const kubelet = kubeletEndpointOf(node);
   return kubelet ? [kubelet] : [];
 }

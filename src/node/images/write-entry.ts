@@ -1,17 +1,17 @@
 /** Writes the ClusterImage that publishes an image under its name. */
 import { type ClusterImage, clusterImages, isReason } from "#api/index.ts";
 import { type Client, ifFound, type WriteOptions } from "#api/client/index.ts";
-import { objectNameOf } from "./plan.ts";
+import { clusterImageNameOf } from "./plan.ts";
 
 const conflictsMax = 5;
 
 /** Creates or replaces the ClusterImage, retrying on conflicts. Returns the stored object. */
-export async function writeEntry(
+export async function upsertClusterImage(
   client: Client,
   { spec, annotations }: { readonly spec: ClusterImage["spec"]; readonly annotations: Record<string, string> },
   options: WriteOptions = {},
 ): Promise<ClusterImage> {
-  const name = objectNameOf(spec.reference, spec.architecture);
+  const name = clusterImageNameOf(spec.reference, spec.architecture);
   for (let conflicts = 0; ; conflicts++) {
     try {
       const old = await ifFound(client.get(clusterImages, { name }));

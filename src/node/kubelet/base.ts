@@ -4,7 +4,7 @@ import type { World } from "#lib/base/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "./events.ts";
 import type { KubeletHost } from "./host.ts";
-import type { WorkMetrics } from "./stats/work-metrics.ts";
+import type { PodWorkerMetrics } from "./stats/work-metrics.ts";
 
 export interface KubeletBase {
   readonly world: World;
@@ -12,7 +12,7 @@ export interface KubeletBase {
   readonly runtime: Runtime;
   readonly host: KubeletHost;
   readonly events: KubeletEvents;
-  readonly metrics: WorkMetrics;
+  readonly metrics: PodWorkerMetrics;
   readonly nodeName: string;
   /** The kubelet's state directory, which holds pod directories and volumes. */
   readonly directory: string;

@@ -1,2 +1,2 @@
 /** Entry point of the hidden command `agent storage-operation`. It loads nothing else of the kubelet. */
-export { runOperation } from "./linux/storage/operations.ts";
+export { runStorageOperation } from "./linux/storage/operations.ts";

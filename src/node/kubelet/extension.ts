@@ -6,14 +6,14 @@ import type { Hono, MiddlewareHandler } from "hono";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { KubeletBase } from "./base.ts";
 import type { RuntimePod } from "./pod/runtime-cache.ts";
-import type { Subresource } from "./server/access/gate.ts";
+import type { NodeSubresource } from "./server/access/gate.ts";
 import type { PeerEnv } from "./server/local-volume-routes.ts";
 import type { PathGuard } from "./storage/identity/path-guard.ts";
 import type { LocalVolumes } from "./storage/local-volumes.ts";
 
 export interface KubeletExtension {
   /** Returns extra routes for port 10250. Called once. Each route must authorize its caller, usually with `needs`. */
-  routes?(kubelet: KubeletParts, needs: RequireAccess): Hono<PeerEnv>;
+  routes?(kubelet: KubeletExtensionContext, needs: RequireAccess): Hono<PeerEnv>;
   /** Returns extra metrics for `/metrics`, in the Prometheus text format. */
   metrics?(): Promise<string>;
   /** Rejects to keep a pod from mounting these host paths. The kubelet reports the error in an Event, and retries. */
@@ -21,9 +21,9 @@ export interface KubeletExtension {
 }
 
 /** Returns a middleware that admits callers with access to any of these subresources of the Node. */
-export type RequireAccess = (subresources: readonly Subresource[]) => MiddlewareHandler<PeerEnv>;
+export type RequireAccess = (subresources: readonly NodeSubresource[]) => MiddlewareHandler<PeerEnv>;
 
-export interface KubeletParts extends KubeletBase {
+export interface KubeletExtensionContext extends KubeletBase {
   readonly pods: () => readonly Pod[];
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
   readonly localVolumes: LocalVolumes;

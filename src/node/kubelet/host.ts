@@ -58,7 +58,7 @@ export interface KubeletHost {
   prepareHostPath(path: string, type: string, isResolved?: boolean): Promise<void>;
   /** Returns the host's resolv.conf. */
   resolvConf(): Promise<DnsConfig>;
-  machine(): Promise<Machine>;
+  machine(): Promise<MachineInfo>;
   usage(): Promise<MachineUsage>;
   /** Returns the file system that holds `path`. */
   fileSystem(path: string): Promise<FileSystemUsage>;
@@ -103,7 +103,7 @@ export interface VolumeOwner {
   readonly gid?: number;
 }
 
-export interface Machine {
+export interface MachineInfo {
   readonly machineId: string;
   readonly systemUuid: string;
   readonly bootId: string;

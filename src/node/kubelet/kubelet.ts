@@ -9,25 +9,25 @@ import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { LocalPod } from "#node/offline-mode/index.ts";
 import { type KubeletBase, podDirectoriesOf } from "./base.ts";
-import { createContainersPart } from "./containers/containers-part.ts";
+import { createContainerSubsystem } from "./containers/containers-part.ts";
 import { createKubeletEvents } from "./events.ts";
-import { createEvictionPart } from "./eviction/eviction-part.ts";
-import type { KubeletParts } from "./extension.ts";
+import { createEvictionSubsystem } from "./eviction/eviction-part.ts";
+import type { KubeletExtensionContext } from "./extension.ts";
 import { readHostInfo } from "./node/host-info.ts";
-import { createNodePart } from "./node/node-part.ts";
+import { createNodeSubsystem } from "./node/node-part.ts";
 import type { KubeletOptions } from "./options.ts";
 import { createPluginCall, createPluginWatch } from "./plugins/plugin-call.ts";
-import { createPodsPart } from "./pod/pods-part.ts";
-import { configurationOf } from "./server/configuration.ts";
+import { createPodSubsystem } from "./pod/pods-part.ts";
+import { kubeletConfigurationOf } from "./server/configuration.ts";
 import { createPodResourcesApi } from "./server/pod-resources-api.ts";
 import { createKubeletApi, type KubeletApi } from "./server/routes.ts";
 import type { SocketMethods } from "./server/socket-paths.ts";
 import { shutDownNode } from "./shutdown/node-shutdown.ts";
 import type { ShutdownPeriod } from "./shutdown/plan.ts";
-import { measureRuntime } from "./stats/measured-runtime.ts";
-import { createReports } from "./stats/reports.ts";
-import { WorkMetrics } from "./stats/work-metrics.ts";
-import { createVolumesPart, type VolumesPart } from "./volumes/volumes-part.ts";
+import { instrumentRuntime } from "./stats/measured-runtime.ts";
+import { createStatsProvider } from "./stats/reports.ts";
+import { PodWorkerMetrics } from "./stats/work-metrics.ts";
+import { createVolumeSubsystem, type VolumeSubsystem } from "./volumes/volumes-part.ts";
 
 export interface Kubelet {
   /** Resolves once the node is registered or in offline mode, and every admitted pod has a PodWorker. */
@@ -44,7 +44,7 @@ export interface Kubelet {
   problems(): readonly ComponentProblem[];
   /** Returns the local state of the pods, which the API server may not know yet. */
   readonly localPods: () => readonly LocalPod[];
-  readonly refreshTokens: VolumesPart["refreshTokens"];
+  readonly refreshTokens: VolumeSubsystem["refreshTokens"];
   /** Returns the pods that the node should run. */
   readonly pods: () => readonly Pod[];
   /** The Node as last read or written. */
@@ -64,14 +64,14 @@ export interface Kubelet {
  */
 export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
   const { world, client, host, nodeName, directory, extensions = [] } = options;
-  const measured = measureRuntime(options.runtime, world.clock);
+  const measured = instrumentRuntime(options.runtime, world.clock);
   const { runtime } = measured;
   const hostInfo = await readHostInfo({ host, runtime, directory }, options);
 
   const recorder = createEventRecorder({ world, client, component: "kubelet", host: nodeName });
   const events = createKubeletEvents(recorder, nodeName);
   const driverDirectory = options.driverDirectory ?? directory;
-  const metrics = new WorkMetrics(world.clock);
+  const metrics = new PodWorkerMetrics(world.clock);
   const base: KubeletBase = {
     world,
     client,
@@ -93,9 +93,9 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
   // dependency.
   const parts = new DisposableStack();
   parts.defer(() => boundPods.stop());
-  const node = parts.use(createNodePart(base, hostInfo, options));
+  const node = parts.use(createNodeSubsystem(base, hostInfo, options));
   const volumes = parts.use(
-    createVolumesPart(base, {
+    createVolumeSubsystem(base, {
       node,
       boundPods: () => boundPods.list(),
       callPlugin,
@@ -106,14 +106,18 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       },
     }),
   );
-  const containers = parts.use(createContainersPart(base, { hostInfo, node, volumes, settings: options }));
-  const pods = parts.use(createPodsPart(base, { hostInfo, node, volumes, containers, boundPods, settings: options }));
+  const containers = parts.use(createContainerSubsystem(base, { hostInfo, node, volumes, settings: options }));
+  const pods = parts.use(
+    createPodSubsystem(base, { hostInfo, node, volumes, containers, boundPods, settings: options }),
+  );
   node.follow({ stall: () => pods.watchdog.problem?.detail });
-  const eviction = parts.use(createEvictionPart(base, { node, pods, volumes: volumes.volumes, settings: options }));
+  const eviction = parts.use(
+    createEvictionSubsystem(base, { node, pods, volumes: volumes.volumes, settings: options }),
+  );
 
   node.follow({ hasFences: () => pods.fences.areInUse });
 
-  const reports = createReports({
+  const reports = createStatsProvider({
     world,
     nodeName,
     version: options.version,
@@ -135,7 +139,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
 
   const started = Promise.withResolvers<void>();
   const runtimePod = (uid: string) => pods.runtimeCache.pod(uid);
-  const forExtensions: KubeletParts = {
+  const forExtensions: KubeletExtensionContext = {
     ...base,
     pods: pods.list,
     runtimePod,
@@ -206,7 +210,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       revocations: options.revocations,
       isQuarantined: options.isQuarantined,
       offerServers: options.offerServers,
-      configuration: () => configurationOf({ ...options, podPidsLimit: hostInfo.podPidsLimit }),
+      configuration: () => kubeletConfigurationOf({ ...options, podPidsLimit: hostInfo.podPidsLimit }),
     }),
     sockets: {
       pods: pods.podsApi.methods,

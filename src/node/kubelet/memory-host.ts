@@ -3,7 +3,7 @@ import { isWithin } from "#lib/base/index.ts";
 import type { MachineUsage } from "./stats/machine-usage.ts";
 import type { Disk, NfsShare } from "./storage/storage-host.ts";
 import type { DiskSpace, DnsConfig } from "#node/runtime/index.ts";
-import type { HttpProbeRequest, HttpProbeResponse, KubeletHost, Machine, VolumeFile } from "./host.ts";
+import type { HttpProbeRequest, HttpProbeResponse, KubeletHost, MachineInfo, VolumeFile } from "./host.ts";
 
 export interface MemoryHost extends KubeletHost {
   readonly files: ReadonlyMap<string, string>;
@@ -27,7 +27,7 @@ export interface MemoryHost extends KubeletHost {
   readonly requests: readonly HttpProbeRequest[];
 }
 
-export const testMachine: Machine = {
+export const testMachine: MachineInfo = {
   machineId: "0123456789abcdef0123456789abcdef",
   systemUuid: "00000000-0000-4000-8000-000000000001",
   bootId: "00000000-0000-4000-8000-000000000002",
@@ -71,7 +71,9 @@ const testUsage: MachineUsage = {
   diskNames: new Map([["8:0", "/dev/sda"]]),
 };
 
-export function createMemoryHost(options: { readonly machine?: Machine; readonly dns?: DnsConfig } = {}): MemoryHost {
+export function createMemoryHost(
+  options: { readonly machine?: MachineInfo; readonly dns?: DnsConfig } = {},
+): MemoryHost {
   const files = new Map<string, string>();
   const directories = new Set<string>();
   const volumes = new Map<string, readonly VolumeFile[]>();

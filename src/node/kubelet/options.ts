@@ -8,13 +8,13 @@ import type { Runtime } from "#node/runtime/index.ts";
 import type { SharedImages } from "./containers/images.ts";
 import type { EvictionPolicy } from "./eviction/eviction-manager.ts";
 import type { Reservations } from "./eviction/reserved.ts";
-import type { ImagePolicy } from "./eviction/unused-images.ts";
+import type { ImageGcPolicy } from "./eviction/unused-images.ts";
 import type { KubeletExtension } from "./extension.ts";
 import type { KubeletHost } from "./host.ts";
 import type { HeartbeatInstance } from "./node/node-heartbeats.ts";
-import type { NodeFacts } from "./node/node-status.ts";
+import type { NodeStatusInput } from "./node/node-status.ts";
 import type { PluginCall, PluginWatch } from "./plugins/plugin-call.ts";
-import type { ReachPeer } from "./storage/storage-host.ts";
+import type { ResolvePeer } from "./storage/storage-host.ts";
 import type { IsQuarantined } from "./server/access/gate.ts";
 
 export interface KubeletOptions extends Reservations {
@@ -34,7 +34,7 @@ export interface KubeletOptions extends Reservations {
   readonly directory: string;
   /** Root of the container logs (`pod-logs.ts`). Defaults to `<directory>/logs`. */
   readonly logDirectory?: string;
-  readonly addresses: NodeFacts["addresses"];
+  readonly addresses: NodeStatusInput["addresses"];
   /** Defaults to the machine's full resources. */
   readonly capacity?: Readonly<Record<string, string>>;
   /** Defaults to the capacity minus the reservations and the hard eviction thresholds. */
@@ -46,9 +46,9 @@ export interface KubeletOptions extends Reservations {
   readonly podPidsLimit?: number | undefined;
   /** Maximum container restart backoff. Defaults to 5 minutes. */
   readonly restartDelayMsMax?: number | undefined;
-  /** Defaults to `defaultEviction`. */
+  /** Defaults to `defaultEvictionPolicy`. */
   readonly eviction?: EvictionPolicy;
-  readonly imageGarbageCollection?: ImagePolicy;
+  readonly imageGarbageCollection?: ImageGcPolicy;
   readonly labels?: Readonly<Record<string, string>>;
   /** Applied only when the Node is created. */
   readonly taints?: readonly Taint[];
@@ -81,7 +81,7 @@ export interface KubeletOptions extends Reservations {
   /** The images that were loaded on nodes of the cluster. */
   readonly sharedImages?: SharedImages | undefined;
   /** Connects to another node, to fetch volumes from it. */
-  readonly reachPeer?: ReachPeer;
+  readonly reachPeer?: ResolvePeer;
   readonly extensions?: readonly KubeletExtension[];
   /** Where device and CSI drivers register and mount. Defaults to `directory`. */
   readonly driverDirectory?: string;

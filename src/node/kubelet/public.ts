@@ -1,12 +1,12 @@
 /** What a feature needs to extend the kubelet. Unlike `index.ts`, it does not load the kubelet. */
 export { temporaryMountsDirectoryOf } from "./base.ts";
 export type { KubeletEvents } from "./events.ts";
-export type { KubeletExtension, KubeletParts, RequireAccess } from "./extension.ts";
+export type { KubeletExtension, KubeletExtensionContext, RequireAccess } from "./extension.ts";
 export type { KubeletHost } from "./host.ts";
 export type { RuntimePod } from "./pod/runtime-cache.ts";
 export { readText } from "./probes/handlers.ts";
-export { findRunning } from "./server/find-container.ts";
+export { findRunningContainer } from "./server/find-container.ts";
 export type { PeerEnv } from "./server/local-volume-routes.ts";
 export { RequestError } from "./server/request-error.ts";
-export { holdsNoData, innerStageName } from "./storage/host-path-layout.ts";
+export { holdsNoData, restoreStagingName } from "./storage/host-path-layout.ts";
 export type { LocalVolumes } from "./storage/local-volumes.ts";

@@ -1,6 +1,6 @@
 /** Makes cluster DNS answer at 127.0.0.11, the address that configuration files written for Docker use. */
 import { closeSync, openSync } from "node:fs";
-import { familyOf, ipBytes, loopbackNetworks } from "#lib/base/index.ts";
+import { ipFamilyOf, ipBytes, loopbackNetworks } from "#lib/base/index.ts";
 import { inNetworkNamespace } from "#lib/linux/io.ts";
 import { nft, NftBatch, NftSocket, writeSysctl } from "#lib/netlink/index.ts";
 
@@ -12,7 +12,7 @@ const dockerDnsAddress = "127.0.0.11";
  * work while the kubelet is down. Idempotent. Does nothing for an IPv6 `server`, which NAT cannot reach from IPv4.
  */
 export function redirectDockerDns(netnsPath: string, server: string): void {
-  if (familyOf(server) !== "IPv4") return;
+  if (ipFamilyOf(server) !== "IPv4") return;
   const netnsFd = openSync(netnsPath, "r");
   try {
     inNetworkNamespace(netnsFd, () => {

@@ -1,7 +1,7 @@
 /** Tests dual-stack pods on real interfaces, in isolated network namespaces. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { closeSync, openSync, readFileSync } from "node:fs";
-import { codeOf, connectMachines, TestNamespace } from "#test/netns/netns.ts";
+import { thrownErrorCode, connectMachines, TestNamespace } from "#test/netns/netns.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 import { cannotRun, noIpv6, noRoot } from "#test/support/skip.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
@@ -114,14 +114,14 @@ describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", (
     expect(reach(node, "127.0.0.1", both.namespace, 8080)).toBe("10.42.0.1");
     expect(reach(node, "127.0.0.1", v4.namespace, 8081)).toBe("10.42.0.1");
     expect(reach(outside, uplink.nodeAddress, v6.namespace, 8081)).toBe(uplink.machineAddress);
-    expect(codeOf(() => node.connect(gateway, 8081))).toBe("ECONNREFUSED");
-    expect(codeOf(() => node.connect("::1", 8080))).toBe("ECONNREFUSED");
+    expect(thrownErrorCode(() => node.connect(gateway, 8081))).toBe("ECONNREFUSED");
+    expect(thrownErrorCode(() => node.connect("::1", 8080))).toBe("ECONNREFUSED");
     await expect(pod("twin", hostPort(8081, "::"))).rejects.toThrow("host port 8081/TCP is in use");
     await expect(pod("api", hostPort(6443, "::"))).rejects.toThrow("belongs to the node");
     using _ssh = node.listen(uplink.nodeAddress, 22);
     await expect(pod("ssh", hostPort(22))).rejects.toThrow("in use by a process on the node");
     await network.detach("both");
-    expect(codeOf(() => outside.connect(uplink.nodeAddress, 8080))).toBe("ECONNREFUSED");
+    expect(thrownErrorCode(() => outside.connect(uplink.nodeAddress, 8080))).toBe("ECONNREFUSED");
   });
 
   test("behind an IPv6 router, both families cross the tunnel, which pods and unknown hosts cannot use", async () => {
@@ -195,6 +195,6 @@ describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", (
         .filter(({ protocol }) => protocol === RTPROT_KUBUN)
         .map(({ destination }) => destination),
     ).toEqual([uplink.subnet]);
-    expect(codeOf(() => node.connect(gateway, 80))).toBe("ENETUNREACH");
+    expect(thrownErrorCode(() => node.connect(gateway, 80))).toBe("ENETUNREACH");
   });
 });

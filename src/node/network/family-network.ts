@@ -7,14 +7,21 @@ import {
   cidrHas,
   cidrSize,
   equalJson,
-  familyOf,
+  ipFamilyOf,
   formatCidr,
   formatIp,
   hostCidr,
   type IpFamily,
   type Logger,
 } from "#lib/base/index.ts";
-import { isErrno, kernelHas, NftBatch, NftSocket, readSysctl, type RouteSocket } from "#lib/netlink/index.ts";
+import {
+  isErrno,
+  kernelSupportsFamily,
+  NftBatch,
+  NftSocket,
+  readSysctl,
+  type RouteSocket,
+} from "#lib/netlink/index.ts";
 import { gatewayOf } from "./ranges.ts";
 import {
   addHostPorts,
@@ -22,19 +29,19 @@ import {
   type NetworkRules,
   removeHostPorts,
   setDirectRoutes,
-  tableBatch,
+  podNetworkTableBatch,
 } from "./rules.ts";
 import { HostFirewalls } from "./firewall/host-firewalls.ts";
-import type { OwnPort, PodTraffic } from "./firewall/plan.ts";
-import type { Reservation } from "./pool.ts";
+import type { FirewallPort, PodTraffic } from "./firewall/plan.ts";
+import type { IpReservation } from "./pool.ts";
 import { Router } from "./router.ts";
 import type { PeerRoute } from "./types.ts";
 
-export interface FamilyOptions extends Omit<NetworkRules, "table"> {
+export interface FamilyNetworkOptions extends Omit<NetworkRules, "table"> {
   readonly log: Logger;
   /** Where the original sysctl values are saved. */
   readonly directory: string;
-  readonly ownPorts: readonly OwnPort[];
+  readonly ownPorts: readonly FirewallPort[];
   /** Networks, of either family, that may route to pods and Services. */
   readonly routedNetworks: readonly Cidr[];
 }
@@ -49,7 +56,7 @@ export class FamilyNetwork {
   readonly family: IpFamily;
   /** The node's address as seen by its pods. */
   readonly gateway: string;
-  readonly #options: FamilyOptions;
+  readonly #options: FamilyNetworkOptions;
   readonly #firewalls: HostFirewalls;
   readonly #router: Router;
   #traffic: PodTraffic;
@@ -59,7 +66,7 @@ export class FamilyNetwork {
   #socket: NftSocket | undefined;
 
   /** Throws if the CIDRs are unusable. */
-  constructor(options: FamilyOptions) {
+  constructor(options: FamilyNetworkOptions) {
     const { podCidr, clusterCidr, devicePrefix, log } = options;
     const range = `the pod CIDR ${formatCidr(podCidr)}`;
     if (cidrSize(podCidr) < 8n) {
@@ -81,9 +88,9 @@ export class FamilyNetwork {
     this.#rules = { ...options, table: this.#tableNames[0] };
   }
 
-  start(route: RouteSocket, devices: HostDevices, reservations: Iterable<Reservation>): void {
+  start(route: RouteSocket, devices: HostDevices, reservations: Iterable<IpReservation>): void {
     if (this.family === "IPv6" && readSysctl("net/ipv6/conf/lo/disable_ipv6") !== "0") {
-      const remedy = kernelHas("IPv6")
+      const remedy = kernelSupportsFamily("IPv6")
         ? "set net.ipv6.conf.all.disable_ipv6 to 0"
         : "start its kernel without ipv6.disable=1";
       throw new Error(`the cluster uses IPv6, which is switched off on this machine; ${remedy}`);
@@ -126,7 +133,7 @@ export class FamilyNetwork {
     this.#router.setNodes([...new Set([...peers, ...routes.flatMap(({ senders = [] }) => senders)])].sort());
 
     const directRoutes = direct.flatMap(({ podCidr, source }) =>
-      source !== undefined && familyOf(podCidr) === this.family ? [{ podCidr, source }] : [],
+      source !== undefined && ipFamilyOf(podCidr) === this.family ? [{ podCidr, source }] : [],
     );
     if (equalJson(directRoutes, this.#rules.directRoutes ?? [])) return;
     const rules = { ...this.#rules, directRoutes };
@@ -161,23 +168,23 @@ export class FamilyNetwork {
   }
 
   /** Creates the new table before deleting the old table, so that a packet in flight always finds one of the two. */
-  setRules(reservations: Iterable<Reservation>): void {
+  setRules(reservations: Iterable<IpReservation>): void {
     const [old, ...surplus] = this.#tables();
     this.#deleteTables(surplus);
     const [first, second] = this.#tableNames;
     this.#rules = { ...this.#rules, table: old === first ? second : first };
-    this.#nft.commit(tableBatch(this.#rules, reservations));
+    this.#nft.commit(podNetworkTableBatch(this.#rules, reservations));
     if (old !== undefined) this.#deleteTables([old]);
   }
 
-  addHostPorts(reservation: Reservation): void {
+  addHostPorts(reservation: IpReservation): void {
     const batch = new NftBatch(this.family);
     addHostPorts(batch, this.#rules, reservation);
     this.#nft.commit(batch);
   }
 
   /** `all` is every reservation on the node, including this one. */
-  removeHostPorts(reservation: Reservation, all: Iterable<Reservation>): void {
+  removeHostPorts(reservation: IpReservation, all: Iterable<IpReservation>): void {
     const batch = new NftBatch(this.family);
     removeHostPorts(batch, this.#rules, reservation);
     try {
@@ -191,7 +198,7 @@ export class FamilyNetwork {
 
   /** Works without `start`. */
   async destroy(route: RouteSocket, loopback: number | undefined): Promise<void> {
-    if (!kernelHas(this.family)) return;
+    if (!kernelSupportsFamily(this.family)) return;
     this.#deleteTables(this.#tables());
     await this.#firewalls.withdraw(this.#traffic);
     if (loopback !== undefined) route.deleteAddress({ interfaceIndex: loopback, address: hostCidr(this.gateway) });

@@ -10,7 +10,7 @@
  * `insiders` accepts traffic from pods, and from this host's bridges and tunnels. `routed` accepts other nodes and the
  * `--allow-routing-from` networks. An accept only ends this table, so other firewalls still see the packet.
  */
-import { type Cidr, cidrOf, familyOf, hostCidr } from "#lib/base/index.ts";
+import { type Cidr, cidrOf, ipFamilyOf, hostCidr } from "#lib/base/index.ts";
 import { type Expression, type Link, nft, NftBatch } from "#lib/netlink/index.ts";
 
 export interface ForwardGuard {
@@ -44,7 +44,7 @@ const accept = nft.verdict({ type: "accept" });
 const drop = nft.verdict({ type: "drop" });
 const jump = (chain: string) => nft.verdict({ type: "jump", chain });
 
-/** Creates the table, or replaces its rules in one transaction. Keeps the addresses added by `nodesBatch`. */
+/** Creates the table, or replaces its rules in one transaction. Keeps the addresses added by `nodeAddressesBatch`. */
 export function forwardGuardBatch(guard: ForwardGuard): NftBatch {
   const { table, devicePrefix, clusterCidr, serviceCidr, routedNetworks, lanBridges, guardsForwarding } = guard;
   const batch = new NftBatch(clusterCidr.family).addTable(table).addChain(table, "nodes");
@@ -102,9 +102,12 @@ export function forwardGuardBatch(guard: ForwardGuard): NftBatch {
 }
 
 /** Replaces the addresses of the other nodes. Only the first packet of an inbound connection traverses these rules. */
-export function nodesBatch({ table, clusterCidr: { family } }: ForwardGuard, addresses: readonly string[]): NftBatch {
+export function nodeAddressesBatch(
+  { table, clusterCidr: { family } }: ForwardGuard,
+  addresses: readonly string[],
+): NftBatch {
   const batch = new NftBatch(family).flushChain(table, "nodes");
-  for (const address of addresses.filter((each) => familyOf(each) === family)) {
+  for (const address of addresses.filter((each) => ipFamilyOf(each) === family)) {
     batch.addRule(table, "nodes", [...nft.inNetwork("source", "==", cidrOf(hostCidr(address))), accept]);
   }
   return batch;

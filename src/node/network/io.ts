@@ -1,12 +1,17 @@
 export { createPodNetwork, listenersOf } from "./network.ts";
 export type { NodePodNetwork, PodNetworkOptions } from "./network.ts";
-export { findOpening } from "./firewall/host-firewalls.ts";
+export { findBlockingFirewalls } from "./firewall/host-firewalls.ts";
 export type { PodProbe } from "./probe.ts";
 export { type AppliedPath, Mesh } from "./paths/mesh.ts";
 export { readDnsNamespace, recordDnsNamespace } from "./pool.ts";
 export { CniNetwork, releasePodNamespaces } from "./cni/cni-network.ts";
 export type { CniDirectories } from "./cni/directories.ts";
 export { ConfigurationMonitor } from "./cni/monitor.ts";
-export { installLoopbackStub, installOwnPlugin, removeOwnPlugin, serveOwnPlugin } from "./cni/own-plugin.ts";
+export {
+  installLoopbackStub,
+  installBuiltInPlugin,
+  removeBuiltInPlugin,
+  serveBuiltInPlugin,
+} from "./cni/own-plugin.ts";
 export { redirectDockerDns } from "./docker-dns.ts";
 export { DestinationLog } from "./outliers/destination-log.ts";

@@ -1,5 +1,5 @@
 /** Parses the kernel's socket tables in `/proc/net` to find the ports on which host processes listen. */
-import { formatIpBytes, withoutMapping } from "#lib/base/index.ts";
+import { formatIpBytes, unmapIpv4 } from "#lib/base/index.ts";
 
 export interface Listener {
   /** `0.0.0.0` stands for all IPv4 addresses, and `::` for all addresses, usually of both families. */
@@ -23,7 +23,7 @@ export function parseListeners(protocol: keyof typeof listening, table: string):
     const [address = "", port = ""] = local.split(":");
     // Each 32-bit word is in host byte order, which is little-endian on all supported platforms.
     const bytes = Buffer.from(address, "hex").swap32();
-    const listener = { address: withoutMapping(formatIpBytes(bytes)), port: Number.parseInt(port, 16) };
+    const listener = { address: unmapIpv4(formatIpBytes(bytes)), port: Number.parseInt(port, 16) };
     return [{ ...listener, inode: Number(columns[inodeColumn]) || undefined }];
   });
 }

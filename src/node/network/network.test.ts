@@ -6,7 +6,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { cidrOf } from "#lib/base/index.ts";
 import { nft, NftBatch, NftSocket, readSysctl, RouteSocket, writeSysctl } from "#lib/netlink/index.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
-import { codeOf, connectMachines, TestNamespace } from "#test/netns/netns.ts";
+import { thrownErrorCode, connectMachines, TestNamespace } from "#test/netns/netns.ts";
 import { createPodNetwork, type NodePodNetwork } from "./network.ts";
 import type { AttachRequest } from "./types.ts";
 import { testFolder } from "#test/support/test-folder.ts";
@@ -219,7 +219,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
 
     // The node accepts nothing from a host that is not in its peer list.
     network.setPeers([{ podCidr: "10.42.2.0/24", encapsulation: "vxlan", address: "198.51.100.7" }]);
-    expect(codeOf(() => reach(b.namespace, a.ip, 80, a.namespace))).toBeDefined();
+    expect(thrownErrorCode(() => reach(b.namespace, a.ip, 80, a.namespace))).toBeDefined();
     network.setPeers([]);
     using route = new RouteSocket();
     expect(route.links().filter(({ name }) => name.endsWith("vxlan"))).toEqual([]);
@@ -246,7 +246,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     route.setRoute({ destination: "127.0.0.1/32", gateway: network.gateways[0]!, interfaceIndex, onlink: true });
     const knock = () => {
       honest.send("knock", { address: "127.0.0.1", port: 7777 });
-      return codeOf(() => secret.receive({ timeoutMs: 20 }));
+      return thrownErrorCode(() => secret.receive({ timeoutMs: 20 }));
     };
     expect(knock()).toBe("EAGAIN");
     // Only the rules keep it out.
@@ -265,10 +265,10 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(reach(client.namespace, nodeAddress, 80, a.namespace, 8080)).toBe(client.ip);
     expect(reach(a.namespace, nodeAddress, 80, a.namespace, 8080)).toBe(network.gateways[0]!);
     expect(reach(machine, nodeAddress, 81, a.namespace, 9090)).toBe(outsideAddress);
-    expect(codeOf(() => node.connect("127.0.0.1", 81))).toBe("ECONNREFUSED");
+    expect(thrownErrorCode(() => node.connect("127.0.0.1", 81))).toBe("ECONNREFUSED");
     await expect(pod("b", [tcp(1, 80)])).rejects.toThrow("host port 80/TCP is in use");
     await network.detach("a");
-    expect(codeOf(() => machine.connect(nodeAddress, 80))).toBe("ECONNREFUSED");
+    expect(thrownErrorCode(() => machine.connect(nodeAddress, 80))).toBe("ECONNREFUSED");
     const b = await pod("b", [tcp(1, 80)]);
     expect(reach(machine, nodeAddress, 80, b.namespace, 1)).toBe(outsideAddress);
   });
@@ -288,7 +288,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
       expect(there.hasConnection).toBe(true);
       using _dns = from.connect(dnsAddress, 82);
       expect(dns.hasConnection).toBe(true);
-      expect(codeOf(() => from.connect(dnsAddress, 81))).toBe("ECONNREFUSED");
+      expect(thrownErrorCode(() => from.connect(dnsAddress, 81))).toBe("ECONNREFUSED");
     }
     expect(reach(machine, nodeAddress, 82, a.namespace, 8082)).toBe(outsideAddress);
   });
@@ -395,7 +395,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     for (const table of tables.tables()) tables.commit(new NftBatch().deleteTable(table));
     await network.detach("b");
     expect(reach(node, "127.0.0.1", 80, a.namespace, 8080)).toBe(network.gateways[0]!);
-    expect(codeOf(() => node.connect("127.0.0.1", 81))).toBe("ECONNREFUSED");
+    expect(thrownErrorCode(() => node.connect("127.0.0.1", 81))).toBe("ECONNREFUSED");
     expect(b.ip).not.toBe(a.ip);
   });
 
@@ -440,10 +440,10 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
         .addRule("mine", "forward", [nft.counter(), nft.verdict({ type: "drop" })]),
     );
     const before = { chains: tables.chains(), rules: tables.rules("mine") };
-    expect(codeOf(() => a.namespace.connect(b.ip, 80, { timeoutMs: 50 }))).toBe("EINPROGRESS");
+    expect(thrownErrorCode(() => a.namespace.connect(b.ip, 80, { timeoutMs: 50 }))).toBe("EINPROGRESS");
     expect(await network.repairHost()).toEqual([]);
     expect(reach(a.namespace, b.ip, 80, b.namespace)).toBe(a.ip);
-    expect(codeOf(() => a.namespace.connect(c.ip, 80, { timeoutMs: 50 }))).toBe("EINPROGRESS");
+    expect(thrownErrorCode(() => a.namespace.connect(c.ip, 80, { timeoutMs: 50 }))).toBe("EINPROGRESS");
     const admitted = tables.rules("mine");
     const again = newNetwork();
     await again.start();

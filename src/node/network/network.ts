@@ -7,7 +7,7 @@ import {
   cidrsOf,
   type Diagnosis,
   errorMessage,
-  familyOf,
+  ipFamilyOf,
   formatCidr,
   hostCidr,
   type IpFamily,
@@ -26,19 +26,19 @@ import {
   writeSysctl,
 } from "#lib/netlink/index.ts";
 import { type Listener, parseListeners } from "./listeners.ts";
-import { digestOf, echoAddressOf, proberAddressOf } from "./ranges.ts";
-import { avoidHostListeners, hostPortConflict, isReserved, type Reserved } from "./rules.ts";
-import type { AttachRequest, PeerRoute, PodNetwork, Probing } from "./types.ts";
+import { addressHashOf, echoAddressOf, proberAddressOf } from "./ranges.ts";
+import { avoidHostListeners, hostPortConflict, isReservedHostPort, type ReservedHostPorts } from "./rules.ts";
+import type { AttachRequest, PeerRoute, PodNetwork, PathProbeConfig } from "./types.ts";
 import { redirectDockerDns } from "./docker-dns.ts";
 import { FamilyNetwork, type HostDevices } from "./family-network.ts";
-import type { OwnPort } from "./firewall/plan.ts";
+import type { FirewallPort } from "./firewall/plan.ts";
 import { lanBridgesOf } from "./forward-guard.ts";
 import { PodProbe, type ProbeRole } from "./probe.ts";
-import { noProbing, Overlay } from "./overlay.ts";
+import { noPathProbes, Overlay } from "./overlay.ts";
 import { ipv6MtuMin } from "./paths/forwarding.ts";
-import { AddressPool, poolDirectoryOf, type Reservation } from "./pool.ts";
-import { elsewhere, findUplinks } from "./uplinks.ts";
-import { hostMacOf, wirePod } from "./wiring.ts";
+import { AddressPool, poolDirectoryOf, type IpReservation } from "./pool.ts";
+import { documentationAddresses, findUplinks } from "./uplinks.ts";
+import { hostMacOf, setUpPodVeth } from "./wiring.ts";
 
 /** For dual stack, each CIDR is a comma-separated list: `10.42.0.0/24,fd00:42::/64`. */
 export interface PodNetworkOptions {
@@ -59,7 +59,7 @@ export interface PodNetworkOptions {
    */
   readonly yieldingSockets?: () => readonly number[];
   /** Node ports that the host's firewalls must let pods reach. */
-  readonly ownPorts?: readonly OwnPort[];
+  readonly ownPorts?: readonly FirewallPort[];
   /** Networks that may route to pods and Services through this node. Defaults to none. */
   readonly routedNetworks?: readonly Cidr[];
   /** If true, no packet to another node's pods leaves unencrypted once `start` has run. */
@@ -76,7 +76,7 @@ export interface NodePodNetwork extends PodNetwork {
   /** Name of the WireGuard interface, which must exist before `setPeers` gets a WireGuard route. */
   readonly wireguardDevice: string;
   /** Replaces the routes to other nodes' pods. If some routes fail, applies the rest and then throws. */
-  setPeers(peers: readonly PeerRoute[], probing?: Probing): void;
+  setPeers(peers: readonly PeerRoute[], probing?: PathProbeConfig): void;
   /** Returns whether a pod uses this TCP host port, on any address. */
   hasHostPort(port: number): boolean;
   /**
@@ -133,7 +133,7 @@ class RoutedPodNetwork implements NodePodNetwork {
   readonly #pool: AddressPool;
   readonly #families: readonly FamilyNetwork[];
   readonly #devicePrefix: string;
-  readonly #reserved: Reserved | undefined;
+  readonly #reserved: ReservedHostPorts | undefined;
   #route: RouteSocket | undefined;
   readonly #reapGroup: number;
   #cancelReap: Cancel | undefined;
@@ -201,7 +201,7 @@ class RoutedPodNetwork implements NodePodNetwork {
       existing ?? this.#pool.reserve({ ...request, portMappings: this.#admitHostPorts(request.portMappings) });
     try {
       const addresses = reservation.addresses.map((address) => ({ address, gateway: this.#gatewayFor(address)! }));
-      wirePod(route, request.netnsPath, { device: this.#device(reservation), addresses, mtu: this.#mtu });
+      setUpPodVeth(route, request.netnsPath, { device: this.#device(reservation), addresses, mtu: this.#mtu });
       if (request.dockerDns) redirectDockerDns(request.netnsPath, request.dockerDns.address);
       for (const family of this.#families) family.addHostPorts(reservation);
     } catch (error) {
@@ -211,13 +211,13 @@ class RoutedPodNetwork implements NodePodNetwork {
     return { ips: reservation.addresses };
   }
 
-  #admitHostPorts(wanted: AttachRequest["portMappings"]): Reservation["portMappings"] {
+  #admitHostPorts(wanted: AttachRequest["portMappings"]): IpReservation["portMappings"] {
     const reserved = this.#reserved;
     const conflict = hostPortConflict(wanted, this.#pool.list());
     if (conflict !== undefined) throw new Error(`host port ${conflict.hostPort}/${conflict.protocol} is in use`);
     return wanted.map((mapping) => {
       const port = `host port ${mapping.hostPort}/${mapping.protocol}`;
-      if (isReserved(mapping, reserved)) throw new Error(`${port} belongs to the node`);
+      if (isReservedHostPort(mapping, reserved)) throw new Error(`${port} belongs to the node`);
       const listeners = listenersOf(mapping.protocol);
       const yielding = this.#options.yieldingSockets?.() ?? [];
       const admitted = avoidHostListeners(
@@ -279,7 +279,7 @@ class RoutedPodNetwork implements NodePodNetwork {
     const routes = this.#families.flatMap(({ family }) => route.routes(family));
     this.#strayRoutes = this.#findStrayRoutes(routes, links.values());
     const devicesOf = new Map(routes.map(({ destination, interfaceIndex }) => [destination, interfaceIndex]));
-    const isIntact = (reservation: Reservation): boolean => {
+    const isIntact = (reservation: IpReservation): boolean => {
       const link = links.get(this.#device(reservation));
       return (
         link?.mtu === this.#mtu &&
@@ -336,7 +336,7 @@ class RoutedPodNetwork implements NodePodNetwork {
   detourOf(address: string): string | undefined {
     const route = this.#started();
     const own = route
-      .routes(familyOf(address))
+      .routes(ipFamilyOf(address))
       .filter(({ destination, protocol }) => protocol === RTPROT_KUBUN && cidrHas(cidrOf(destination), address));
     const chosen = route.routeTowards(address)?.interfaceIndex;
     if (own.length === 0 || chosen === undefined || own.some(({ interfaceIndex }) => interfaceIndex === chosen))
@@ -347,7 +347,7 @@ class RoutedPodNetwork implements NodePodNetwork {
   async findBlockedEgress(send: (address: string) => Promise<void>): Promise<readonly IpFamily[]> {
     const blocked: IpFamily[] = [];
     for (const network of this.#families) {
-      const address = elsewhere[network.family];
+      const address = documentationAddresses[network.family];
       const before = network.egressProbeCount;
       if (before === undefined || this.#started().routeTowards(address) === undefined) continue;
       await send(address);
@@ -361,7 +361,7 @@ class RoutedPodNetwork implements NodePodNetwork {
     const addressesOf = { prober: this.proberAddresses, echo: this.echoAddresses };
     const wire = (role: ProbeRole, netnsPath: string): void => {
       const addresses = addressesOf[role].map((address) => ({ address, gateway: this.#gatewayFor(address)! }));
-      wirePod(this.#started(), netnsPath, { device: `${this.#devicePrefix}-${role}`, addresses, mtu: this.#mtu });
+      setUpPodVeth(this.#started(), netnsPath, { device: `${this.#devicePrefix}-${role}`, addresses, mtu: this.#mtu });
     };
     return new PodProbe({ clock: world.clock, wire, mtu: () => this.#mtu, echoAddresses: this.echoAddresses });
   }
@@ -379,7 +379,7 @@ class RoutedPodNetwork implements NodePodNetwork {
     return this.#mtu;
   }
 
-  setPeers(peers: readonly PeerRoute[], probing = noProbing): void {
+  setPeers(peers: readonly PeerRoute[], probing = noPathProbes): void {
     const route = this.#started();
     const addresses = new Set(peers.map(({ address }) => address));
     const hasNewAddress = !addresses.isSubsetOf(this.#peerAddresses);
@@ -398,7 +398,7 @@ class RoutedPodNetwork implements NodePodNetwork {
       this.#cancelReap?.();
       this.#cancelReap = undefined;
       route.deleteLinkGroup(this.#reapGroup);
-      const [error] = this.#overlay.apply(route, { ...noProbing, peers: [], mtu: this.#mtu, mustEncrypt: false });
+      const [error] = this.#overlay.apply(route, { ...noPathProbes, peers: [], mtu: this.#mtu, mustEncrypt: false });
       if (error !== undefined) throw error;
       for (const family of this.#families) await family.destroy(route, route.link(loopbackDevice)?.index);
       this.#pool.load();
@@ -454,7 +454,7 @@ class RoutedPodNetwork implements NodePodNetwork {
     });
   }
 
-  #release(reservation: Reservation): void {
+  #release(reservation: IpReservation): void {
     const route = this.#started();
     for (const address of reservation.addresses) route.deleteRoute({ destination: hostCidr(address) });
     const link = route.link(this.#device(reservation));
@@ -465,12 +465,12 @@ class RoutedPodNetwork implements NodePodNetwork {
 
   /** Returns the gateway in the IP family of an address or CIDR, or undefined if the node lacks that family. */
   #gatewayFor(address: string): string | undefined {
-    return this.gateways.find((gateway) => familyOf(gateway) === familyOf(address));
+    return this.gateways.find((gateway) => ipFamilyOf(gateway) === ipFamilyOf(address));
   }
 
   /** The interface name limit leaves seven hex digits after the prefix. */
-  #device({ addresses }: Reservation): string {
-    const digest = Buffer.from(digestOf(addresses[0]!)).readUInt32BE();
+  #device({ addresses }: IpReservation): string {
+    const digest = Buffer.from(addressHashOf(addresses[0]!)).readUInt32BE();
     return `${this.#devicePrefix}${(digest & 0x0fffffff).toString(16)}`;
   }
 

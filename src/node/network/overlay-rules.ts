@@ -10,16 +10,16 @@ import {
   type Cidr,
   cidrOf,
   concatBytes,
-  familyOf,
+  ipFamilyOf,
   formatIp,
   ipBytes,
   type IpFamily,
 } from "#lib/base/index.ts";
 import { type Expression, type KeyType, nft, NftBatch } from "#lib/netlink/index.ts";
 import { localPorts, overlayPort, routeProbePort } from "./overlay-port.ts";
-import { destinationsOf } from "./paths/forwarding.ts";
+import { routeDestinationsOf } from "./paths/forwarding.ts";
 import { probeFirstByte } from "./paths/probe-packet.ts";
-import { digestOf } from "./ranges.ts";
+import { addressHashOf } from "./ranges.ts";
 import type { PeerRoute } from "./types.ts";
 
 export interface OverlayLayout {
@@ -31,15 +31,16 @@ export interface OverlayLayout {
 }
 
 /** Derives a node's MAC address from its first pod CIDR, so that nodes need no ARP. */
-export const macOf = (podCidr: Cidr): Uint8Array => Uint8Array.of(0x0a, 0x6b, ...digestOf(formatIp(podCidr)));
+export const vtepMacOf = (podCidr: Cidr): Uint8Array => Uint8Array.of(0x0a, 0x6b, ...addressHashOf(formatIp(podCidr)));
 
-export const macOfPeer = ({ podCidr, firstPodCidr = podCidr }: PeerRoute): Uint8Array => macOf(cidrOf(firstPodCidr));
+export const peerVtepMacOf = ({ podCidr, firstPodCidr = podCidr }: PeerRoute): Uint8Array =>
+  vtepMacOf(cidrOf(firstPodCidr));
 
 /**
  * A route cannot specify a UDP port, so the port is encoded in the VXLAN network identifier (VNI), which the receiver
  * ignores.
  */
-export const networkIdOf = ({ port }: PeerRoute): number => (port === undefined ? 1 : 0x10000 + port);
+export const vxlanVniOf = ({ port }: PeerRoute): number => (port === undefined ? 1 : 0x10000 + port);
 
 /** Offsets from the start of the UDP header. `senderMac` is the tail of the inner frame's source address. */
 const offsets = { sourcePort: 0, destinationPort: 2, firstByte: 8, networkId: 12, senderMac: 24 } as const;
@@ -95,7 +96,7 @@ function sharePort(table: Table): void {
  */
 function checkSenders(table: Table, peers: readonly PeerRoute[]): void {
   const { family, next } = table;
-  const isOwnFamily = (address: string) => familyOf(address) === family;
+  const isOwnFamily = (address: string) => ipFamilyOf(address) === family;
   const endpointOf = (address: string, port: number) => [ipBytes(address), portBytes(port), new Uint8Array(2)];
   const machines = peers.flatMap((peer) =>
     sendersOf(peer)
@@ -162,7 +163,7 @@ function checkSources(table: Table, { devices }: OverlayLayout, own: Cidr, peers
     table.rule("arriving", isDevice("iifname", device), isRouteProbe("destination"), drop);
 
   const fromVxlan = isDevice("iifname", devices.vxlan);
-  const sourcesOf = (peer: PeerRoute) => (peer.encapsulation === "vxlan" ? destinationsOf(peer) : []);
+  const sourcesOf = (peer: PeerRoute) => (peer.encapsulation === "vxlan" ? routeDestinationsOf(peer) : []);
   for (const [length, ranges] of rangesByLength(family, peers, sourcesOf)) {
     const isSender = table.set(
       `sources-${length}`,
@@ -262,7 +263,7 @@ type Side = "source" | "destination";
 
 const toOverlay: readonly Expression[] = nft.isForPort("udp", overlayPort, 8);
 const portBytes = (port: number): Uint8Array => Uint8Array.of(port >> 8, port & 255);
-const idOf = (peer: PeerRoute): Uint8Array => macOfPeer(peer).subarray(2);
+const idOf = (peer: PeerRoute): Uint8Array => peerVtepMacOf(peer).subarray(2);
 const sendersOf = ({ address, senders = [address] }: PeerRoute): readonly string[] => senders;
 const load = (into: number, offset: number, length: number) => nft.payload({ into, base: "transport", offset, length });
 const byteIs = (offset: number, how: "==" | "!=", value: number) => [
@@ -279,7 +280,9 @@ const loadPrefix = (family: IpFamily, side: Side, length: number) => [
 ];
 
 const nodeAddressesOf = (family: IpFamily, peers: readonly PeerRoute[]) =>
-  peers.flatMap(({ nodeAddress }) => (nodeAddress && familyOf(nodeAddress) === family ? [[ipBytes(nodeAddress)]] : []));
+  peers.flatMap(({ nodeAddress }) =>
+    nodeAddress && ipFamilyOf(nodeAddress) === family ? [[ipBytes(nodeAddress)]] : [],
+  );
 
 function rangesByLength(
   family: IpFamily,

@@ -15,7 +15,7 @@ import {
   type Cidr,
   cidrContains,
   cidrOf,
-  familyOf,
+  ipFamilyOf,
   formatCidr,
   formatIp,
   hostCidr,
@@ -23,7 +23,7 @@ import {
   type IpFamily,
 } from "#lib/base/index.ts";
 import {
-  kernelHas,
+  kernelSupportsFamily,
   NftBatch,
   NftSocket,
   type RouteRequest,
@@ -31,10 +31,10 @@ import {
   RTPROT_KUBUN,
 } from "#lib/netlink/index.ts";
 import { overlayPort } from "./overlay-port.ts";
-import { macOf, macOfPeer, networkIdOf, overlayBatch, type OverlayLayout } from "./overlay-rules.ts";
+import { vtepMacOf, peerVtepMacOf, vxlanVniOf, overlayBatch, type OverlayLayout } from "./overlay-rules.ts";
 import { innerMtu, ipv6MtuMin } from "./paths/forwarding.ts";
 import { gatewayOf } from "./ranges.ts";
-import type { PeerRoute, Probing } from "./types.ts";
+import type { PeerRoute, PathProbeConfig } from "./types.ts";
 
 /**
  * Policy routing tables, used only for packets from certain sources. `routeProbes` lets probes test a plain route before
@@ -45,9 +45,9 @@ const rulePriorities = { routeProbes: 86, nodes: 87 } as const;
 const tunnels = ["vxlan", "wireguard"] as const;
 type Tunnel = (typeof tunnels)[number];
 
-export const noProbing: Probing = { routeProbes: [], probesTunnels: false };
+export const noPathProbes: PathProbeConfig = { routeProbes: [], probesTunnels: false };
 
-export interface OverlayState extends Probing {
+export interface OverlayState extends PathProbeConfig {
   readonly peers: readonly PeerRoute[];
   /** MTU of the interfaces that reach the other nodes. */
   readonly mtu: number;
@@ -90,7 +90,7 @@ export class Overlay {
     const peers = state.peers.filter(({ podCidr }) => this.#ownRange(podCidr));
     const ruled = peers.filter(({ encapsulation, nodeAddress }) => encapsulation !== "routes" || nodeAddress);
     const hasRules = ruled.length > 0 || state.probesTunnels;
-    for (const range of clusterCidrs.filter(({ family }) => kernelHas(family))) {
+    for (const range of clusterCidrs.filter(({ family }) => kernelSupportsFamily(family))) {
       attempt(() =>
         hasRules || state.mustEncrypt ? route.setRoute(blackholeOf(range)) : route.deleteRoute(blackholeOf(range)),
       );
@@ -151,8 +151,8 @@ export class Overlay {
       return undefined;
     } else if (encapsulation === "vxlan") {
       const gateway = formatIp(range);
-      route.setNeighbour({ interfaceIndex, address: gateway, mac: macOfPeer(peer) });
-      const tunnel = { id: networkIdOf(peer), destination: address, source };
+      route.setNeighbour({ interfaceIndex, address: gateway, mac: peerVtepMacOf(peer) });
+      const tunnel = { id: vxlanVniOf(peer), destination: address, source };
       request = { ...request, interfaceIndex, gateway, onlink: true, tunnel };
     } else {
       request = { ...request, interfaceIndex };
@@ -165,14 +165,14 @@ export class Overlay {
   #prepareDevice(route: RouteSocket, tunnel: Tunnel, { peers, mtu: linkMtu }: OverlayState): number {
     const { devices, podCidrs } = this.#layout;
     const name = devices[tunnel];
-    const outer = peers.some(({ encapsulation, address }) => encapsulation === tunnel && familyOf(address) === "IPv6")
+    const outer = peers.some(({ encapsulation, address }) => encapsulation === tunnel && ipFamilyOf(address) === "IPv6")
       ? "IPv6"
       : "IPv4";
     const mtu = Math.max(
       innerMtu(tunnel, outer, linkMtu),
       podCidrs.some(({ family }) => family === "IPv6") ? ipv6MtuMin : 0,
     );
-    const mac = macOf(podCidrs[0]!);
+    const mac = vtepMacOf(podCidrs[0]!);
     if (tunnel === "vxlan" && route.link(name) === undefined) route.addVxlan({ name, port: overlayPort, mtu, mac });
     const link = route.link(name);
     if (link === undefined) throw new Error(`the device ${name} is missing`);
@@ -181,7 +181,7 @@ export class Overlay {
     if (tunnel === "vxlan" && !Buffer.from(link.address).equals(mac)) route.setLink(index, { mac });
     if (link.mtu !== mtu) route.setLink(index, { mtu });
     if (!link.up) {
-      if (kernelHas("IPv6") && mtu >= ipv6MtuMin) route.disableIpv6Autoconfiguration(index);
+      if (kernelSupportsFamily("IPv6") && mtu >= ipv6MtuMin) route.disableIpv6Autoconfiguration(index);
       route.setUp(index);
     }
     // Masqueraded packets use the interface's address. If the interface had no address, those packets would look like
@@ -194,7 +194,7 @@ export class Overlay {
   #setRules(peers: readonly PeerRoute[] | undefined): void {
     const table = this.#layout.devices.vxlan;
     const content = JSON.stringify(peers?.map((peer) => ({ ...peer, mtu: undefined })));
-    for (const family of ipFamilies.filter(kernelHas)) {
+    for (const family of ipFamilies.filter(kernelSupportsFamily)) {
       using socket = new NftSocket(family);
       const fingerprint = () => `${socket.table(table)?.handle} ${socket.rules(table).length} ${content}`;
       if (peers === undefined) {
@@ -208,9 +208,9 @@ export class Overlay {
 
   /** Routes packets from the CIDR `source` using the given routes of the same IP family. */
   #setTable(route: RouteSocket, name: keyof typeof tables, source: string, all: readonly RouteRequest[]): void {
-    const family = familyOf(source);
-    const wanted = all.filter(({ destination }) => familyOf(destination) === family);
-    if (!kernelHas(family) || (wanted.length === 0 && this.#unused.has(source))) return;
+    const family = ipFamilyOf(source);
+    const wanted = all.filter(({ destination }) => ipFamilyOf(destination) === family);
+    if (!kernelSupportsFamily(family) || (wanted.length === 0 && this.#unused.has(source))) return;
     const table = tables[name];
     const rule = { source, table, priority: rulePriorities[name] };
     const probeAddress = { interfaceIndex: route.link("lo")!.index, address: source, scope: "host" } as const;
@@ -246,7 +246,7 @@ export class Overlay {
   }
 
   #ownRange(other: string): Cidr | undefined {
-    return this.#layout.podCidrs.find(({ family }) => family === familyOf(other));
+    return this.#layout.podCidrs.find(({ family }) => family === ipFamilyOf(other));
   }
 }
 

@@ -12,10 +12,10 @@
  * address.
  */
 import * as v from "valibot";
-import { addressAt, type Cidr, cidrSize, formatCidr, formats, parseIp } from "#lib/base/index.ts";
+import { addressAt, type Cidr, cidrSize, formatCidr, formatVersions, parseIp } from "#lib/base/index.ts";
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { decodeVersionedJson, type Infer, opaque, SchemaError } from "#lib/base/schema/index.ts";
+import { decodeVersionedJson, type Infer, opaqueObject, SchemaError } from "#lib/base/schema/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import type { AttachRequest } from "./types.ts";
 
@@ -31,11 +31,11 @@ const reservationSchema = v.object({
   sandboxId: v.string(),
   /** One address per pod CIDR of the node. */
   addresses: v.array(v.string()),
-  portMappings: v.array(opaque<HostPort>()),
+  portMappings: v.array(opaqueObject<HostPort>()),
   /** The namespace in which the DNS server resolves this pod's short names. */
   dnsNamespace: v.optional(v.string()),
 });
-export type Reservation = Infer<typeof reservationSchema>;
+export type IpReservation = Infer<typeof reservationSchema>;
 
 /** Skips the network address and the gateway. */
 const firstOffset = 2;
@@ -48,8 +48,8 @@ export class AddressPool {
   /** Number of addresses available to pods. */
   readonly #count: number;
   /** Keyed by the first address. */
-  readonly #byAddress = new Map<string, Reservation>();
-  readonly #bySandbox = new Map<string, Reservation>();
+  readonly #byAddress = new Map<string, IpReservation>();
+  readonly #bySandbox = new Map<string, IpReservation>();
   /** Index at which the search for a free address starts. */
   #next = 0;
 
@@ -83,18 +83,18 @@ export class AddressPool {
     }
   }
 
-  get(sandboxId: string): Reservation | undefined {
+  get(sandboxId: string): IpReservation | undefined {
     return this.#bySandbox.get(sandboxId);
   }
 
-  list(): Iterable<Reservation> {
+  list(): Iterable<IpReservation> {
     return this.#byAddress.values();
   }
 
   /** Idempotent: a sandbox that already has an address keeps it. */
   reserve(
-    request: Pick<Reservation, "sandboxId" | "portMappings"> & Pick<AttachRequest, "preferredIp" | "dockerDns">,
-  ): Reservation {
+    request: Pick<IpReservation, "sandboxId" | "portMappings"> & Pick<AttachRequest, "preferredIp" | "dockerDns">,
+  ): IpReservation {
     const { sandboxId, portMappings, dockerDns } = request;
     const existing = this.#bySandbox.get(sandboxId);
     if (existing !== undefined) return existing;
@@ -107,7 +107,7 @@ export class AddressPool {
     return reservation;
   }
 
-  release(reservation: Reservation): void {
+  release(reservation: IpReservation): void {
     rmSync(this.#path(reservation), { force: true });
     this.#byAddress.delete(reservation.addresses[0]!);
     if (this.#bySandbox.get(reservation.sandboxId) === reservation) this.#bySandbox.delete(reservation.sandboxId);
@@ -121,7 +121,7 @@ export class AddressPool {
     removeTreeSync(this.#directory);
   }
 
-  #remember(reservation: Reservation): void {
+  #remember(reservation: IpReservation): void {
     this.#byAddress.set(reservation.addresses[0]!, reservation);
     if (reservation.sandboxId !== "") this.#bySandbox.set(reservation.sandboxId, reservation);
   }
@@ -144,7 +144,7 @@ export class AddressPool {
     );
   }
 
-  #path({ addresses }: Reservation): string {
+  #path({ addresses }: IpReservation): string {
     return join(this.#directory, addresses[0]!);
   }
 }
@@ -178,15 +178,15 @@ export function recordDnsNamespace(
   if (address === undefined) return;
   const directory = poolDirectoryOf(networkDirectory);
   if (dockerDns === undefined) return rmSync(join(directory, address), { force: true });
-  const reservation: Reservation = { sandboxId, addresses, portMappings: [], dnsNamespace: dockerDns.namespace };
+  const reservation: IpReservation = { sandboxId, addresses, portMappings: [], dnsNamespace: dockerDns.namespace };
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   writeFileSync(join(directory, address), encode(reservation));
 }
 
-const encode = (reservation: Reservation): string =>
-  JSON.stringify({ version: formats.addressRecord.writes, ...reservation });
+const encode = (reservation: IpReservation): string =>
+  JSON.stringify({ version: formatVersions.addressRecord.writes, ...reservation });
 
-function readReservation(path: string, address: string): Reservation {
+function readReservation(path: string, address: string): IpReservation {
   try {
     const { sandboxId, addresses, portMappings, dnsNamespace } = decodeVersionedJson(
       "addressRecord",

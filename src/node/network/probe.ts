@@ -4,7 +4,7 @@
  * replies to the local prober and to the probers of other nodes.
  */
 import { closeSync, openSync } from "node:fs";
-import { anyAddress, type Clock, familyOf, repeat, within } from "#lib/base/index.ts";
+import { anyAddress, type Clock, ipFamilyOf, repeat, raceTimeout } from "#lib/base/index.ts";
 import { inNetworkNamespace, unshareNetworkNamespace } from "#lib/linux/io.ts";
 import { udpHeaderBytes } from "./paths/forwarding.ts";
 import { mtuRange } from "./paths/member.ts";
@@ -28,7 +28,7 @@ export interface ProbeOptions {
   readonly echoAddresses: readonly string[];
 }
 
-export interface Target {
+export interface ProbeAddress {
   readonly address: string;
   readonly port: number;
 }
@@ -86,7 +86,7 @@ export class PodProbe implements Disposable {
    * `pathMtu`.
    */
   async reachesEcho(address: string, size: "small" | "full", pathMtu = Infinity): Promise<boolean> {
-    const bytes = size === "small" ? 2 : Math.min(this.packetBytes, pathMtu) - udpHeaderBytes[familyOf(address)];
+    const bytes = size === "small" ? 2 : Math.min(this.packetBytes, pathMtu) - udpHeaderBytes[ipFamilyOf(address)];
     return (await this.ask({ address, port: echoPort }, new Uint8Array(bytes))) !== undefined;
   }
 
@@ -97,8 +97,8 @@ export class PodProbe implements Disposable {
   }
 
   /** Sends a datagram. Returns the reply, or undefined on timeout. */
-  ask(target: Target, request: Uint8Array): Promise<Uint8Array | undefined> {
-    const hostname = anyAddress[familyOf(target.address)];
+  ask(target: ProbeAddress, request: Uint8Array): Promise<Uint8Array | undefined> {
+    const hostname = anyAddress[ipFamilyOf(target.address)];
     const open = (socket: DatagramHandlers) =>
       inNetworkNamespace(this.#namespaces.prober, () => Bun.udpSocket({ hostname, socket }));
     return this.#exchange(open, target, request);
@@ -106,7 +106,7 @@ export class PodProbe implements Disposable {
 
   async #exchange(
     open: (handlers: DatagramHandlers) => Promise<Bun.udp.Socket<"buffer">>,
-    target: Target,
+    target: ProbeAddress,
     request: Uint8Array,
   ): Promise<Uint8Array | undefined> {
     if (this.#isDisposed) return undefined;
@@ -120,7 +120,7 @@ export class PodProbe implements Disposable {
     const cancel = repeat(this.#options.clock, resendMs, () => trySend(socket, request, target));
     try {
       trySend(socket, request, target);
-      return await within(this.#options.clock, answerMsMax, { result, late: undefined });
+      return await raceTimeout(this.#options.clock, answerMsMax, { result, late: undefined });
     } finally {
       cancel();
       socket.close();
@@ -132,7 +132,7 @@ export class PodProbe implements Disposable {
    * Returns the first chunk of the response, "" if there is no request, or undefined on timeout.
    */
   async call(
-    { address: hostname, port, isSecure = false }: Target & { readonly isSecure?: boolean },
+    { address: hostname, port, isSecure = false }: ProbeAddress & { readonly isSecure?: boolean },
     request?: string,
     timeoutMs = answerMsMax,
   ): Promise<string | undefined> {
@@ -150,7 +150,7 @@ export class PodProbe implements Disposable {
     const opening = inNetworkNamespace(this.#namespaces.prober, () =>
       Bun.connect({ hostname, port, socket: handlers, ...(isSecure && { tls: { rejectUnauthorized: false } }) }),
     ).catch(() => resolve(undefined));
-    const answer = await within(this.#options.clock, timeoutMs, { result, late: undefined });
+    const answer = await raceTimeout(this.#options.clock, timeoutMs, { result, late: undefined });
     void opening.then((socket) => socket?.terminate());
     return answer;
   }
@@ -171,7 +171,7 @@ const openEcho = (hostname: string) =>
   });
 
 /** Ignores errors, because a send can fail with an earlier packet's error. The packet then counts as lost. */
-function trySend(socket: Bun.udp.Socket<"buffer">, bytes: Uint8Array, to: Target): void {
+function trySend(socket: Bun.udp.Socket<"buffer">, bytes: Uint8Array, to: ProbeAddress): void {
   try {
     socket.send(bytes, to.port, to.address);
   } catch {

@@ -22,7 +22,7 @@ export function isPodAddress(podCidr: Cidr, address: IpAddress): boolean {
  * Folds an address into four bytes, for interface names and MAC addresses. The result is unique among the addresses of
  * one CIDR, and among the CIDRs of one cluster. An IPv4 address is its own digest.
  */
-export function digestOf(address: string): Uint8Array {
+export function addressHashOf(address: string): Uint8Array {
   const digest = new Uint8Array(4);
   for (const [index, byte] of ipBytes(address).entries()) digest[index % 4]! ^= byte;
   return digest;

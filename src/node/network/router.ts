@@ -1,6 +1,6 @@
 /** Enables forwarding for one IP family, and keeps the forward guard installed. */
 import { hookNumbers, NftBatch, type NftSocket } from "#lib/netlink/index.ts";
-import { type ForwardGuard, forwardGuardBatch, nodesBatch } from "./forward-guard.ts";
+import { type ForwardGuard, forwardGuardBatch, nodeAddressesBatch } from "./forward-guard.ts";
 import { enableForwarding, ownsForwarding, restoreForwarding } from "./router-settings.ts";
 
 export interface RouterOptions extends Omit<ForwardGuard, "table" | "lanBridges" | "guardsForwarding"> {
@@ -40,7 +40,7 @@ export class Router {
   /** Lets the other nodes reach pods and Services from these addresses. */
   setNodes(addresses: readonly string[]): void {
     if (addresses.join() === this.#nodes?.join()) return;
-    if (this.#guard && this.#hasTable()) this.#options.socket().commit(nodesBatch(this.#guard, addresses));
+    if (this.#guard && this.#hasTable()) this.#options.socket().commit(nodeAddressesBatch(this.#guard, addresses));
     this.#nodes = addresses;
   }
 
@@ -64,7 +64,7 @@ export class Router {
     if (this.#guard && variablePart(this.#guard) === variablePart(guard) && this.#hasTable()) return;
     const socket = this.#options.socket();
     socket.commit(forwardGuardBatch(guard));
-    if (this.#nodes) socket.commit(nodesBatch(guard, this.#nodes));
+    if (this.#nodes) socket.commit(nodeAddressesBatch(guard, this.#nodes));
     this.#guard = guard;
   }
 

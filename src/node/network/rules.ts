@@ -6,7 +6,7 @@ import {
   cidrHas,
   cidrOf,
   concatBytes,
-  familyOf,
+  ipFamilyOf,
   hostCidr,
   ipBytes,
   ipFamilies,
@@ -14,14 +14,14 @@ import {
   isLoopbackIp,
   loopbackNetworks,
 } from "#lib/base/index.ts";
-import { nft, NftBatch, type Element, type Expression } from "#lib/netlink/index.ts";
+import { nft, NftBatch, type NftElement, type Expression } from "#lib/netlink/index.ts";
 import { podNetworkPorts } from "./overlay-port.ts";
-import type { Reservation } from "./pool.ts";
+import type { IpReservation } from "./pool.ts";
 import type { Listener } from "./listeners.ts";
 import { proberAddressOf } from "./ranges.ts";
-import { elsewhere } from "./uplinks.ts";
+import { documentationAddresses } from "./uplinks.ts";
 
-type PortMapping = Reservation["portMappings"][number];
+type PortMapping = IpReservation["portMappings"][number];
 
 export interface NetworkRules {
   readonly table: string;
@@ -30,7 +30,7 @@ export interface NetworkRules {
   readonly podCidr: Cidr;
   /** The cluster's pod CIDR. Traffic within it keeps its source address. */
   readonly clusterCidr: Cidr;
-  readonly reserved?: Reserved | undefined;
+  readonly reserved?: ReservedHostPorts | undefined;
   /**
    * The pod CIDRs that are reached without a tunnel. `source` is the address by which the CIDR's node knows this node.
    */
@@ -38,7 +38,7 @@ export interface NetworkRules {
 }
 
 /** What a pod's host port must not take. */
-export interface Reserved {
+export interface ReservedHostPorts {
   /** The node's own TCP ports. */
   readonly ports: readonly number[];
   /** Excluded because the node holds some Service addresses locally, such as the DNS address. */
@@ -54,7 +54,7 @@ const stubResolvers = cidrOf("127.0.0.52/30");
 const protocols = { TCP: 6, UDP: 17 } as const;
 
 /** Builds a new table. */
-export function tableBatch(rules: NetworkRules, reservations: Iterable<Reservation>): NftBatch {
+export function podNetworkTableBatch(rules: NetworkRules, reservations: Iterable<IpReservation>): NftBatch {
   const { table, devicePrefix, podCidr, clusterCidr } = rules;
   const { family } = podCidr;
   const batch = new NftBatch(family).addTable(table);
@@ -93,7 +93,7 @@ export function tableBatch(rules: NetworkRules, reservations: Iterable<Reservati
   batch.addChain(table, egressProbeChain, { type: "filter", hook: "postrouting", priority: 90 });
   batch.addRule(table, egressProbeChain, [
     ...nft.inNetwork("source", "==", cidrOf(hostCidr(proberAddressOf(podCidr)))),
-    ...nft.inNetwork("destination", "==", cidrOf(hostCidr(elsewhere[family]))),
+    ...nft.inNetwork("destination", "==", cidrOf(hostCidr(documentationAddresses[family]))),
     nft.counter(),
     nft.verdict({ type: "drop" }),
   ]);
@@ -162,7 +162,7 @@ function hostPortRules({ podCidr: { family }, reserved }: NetworkRules): readonl
 }
 
 /** Existing elements stay as they are. */
-export function addHostPorts(batch: NftBatch, { table, reserved }: NetworkRules, reservation: Reservation): void {
+export function addHostPorts(batch: NftBatch, { table, reserved }: NetworkRules, reservation: IpReservation): void {
   const elements = hostPortElements(reservation, batch.family, reserved);
   if (elements.length === 0) return;
   batch.addElements(table, sets.hostPorts, elements);
@@ -170,7 +170,7 @@ export function addHostPorts(batch: NftBatch, { table, reserved }: NetworkRules,
 }
 
 /** Fails with ENOENT when an element is missing. */
-export function removeHostPorts(batch: NftBatch, { table, reserved }: NetworkRules, reservation: Reservation): void {
+export function removeHostPorts(batch: NftBatch, { table, reserved }: NetworkRules, reservation: IpReservation): void {
   const elements = hostPortElements(reservation, batch.family, reserved);
   if (elements.length === 0) return;
   batch.deleteElements(table, sets.hostPorts, elements);
@@ -180,7 +180,7 @@ export function removeHostPorts(batch: NftBatch, { table, reserved }: NetworkRul
 /** Returns the first mapping of `wanted` whose host port is reserved by another sandbox. */
 export function hostPortConflict(
   wanted: readonly PortMapping[],
-  reservations: Iterable<Reservation>,
+  reservations: Iterable<IpReservation>,
 ): PortMapping | undefined {
   for (const { portMappings } of reservations) {
     for (const taken of portMappings) {
@@ -202,7 +202,7 @@ export function hostPortConflict(
 export function avoidHostListeners(
   mapping: PortMapping,
   listeners: readonly Listener[],
-  reserved: Reserved | undefined,
+  reserved: ReservedHostPorts | undefined,
 ): PortMapping | undefined {
   const { hostPort, hostIp } = mapping;
   const affected = listeners.filter(({ address, port }) => {
@@ -223,7 +223,7 @@ function hostAddress(hostIp: string, family: IpFamily): string | undefined {
   if (hostIp === "") return anyAddress[family];
   // A pod must not use this key to take the port from a process on another loopback address.
   if (hostIp === anyLoopback) return undefined;
-  return familyOf(hostIp) === family ? canonicalIp(hostIp) : undefined;
+  return ipFamilyOf(hostIp) === family ? canonicalIp(hostIp) : undefined;
 }
 
 const overlap = (a: string, b: string): boolean =>
@@ -232,15 +232,21 @@ const overlap = (a: string, b: string): boolean =>
     return !both.includes(undefined) && (both[0] === both[1] || both.includes(anyAddress[family]));
   });
 
-export const isReserved = ({ protocol, hostPort }: PortMapping, reserved: Reserved | undefined): boolean =>
-  protocol === "TCP" ? reserved?.ports.includes(hostPort) === true : podNetworkPorts.includes(hostPort);
+export const isReservedHostPort = (
+  { protocol, hostPort }: PortMapping,
+  reserved: ReservedHostPorts | undefined,
+): boolean => (protocol === "TCP" ? reserved?.ports.includes(hostPort) === true : podNetworkPorts.includes(hostPort));
 
 /** Skips reserved ports, which a running pod can have if the node was restarted with different ports. */
-function hostPortElements(reservation: Reservation, family: IpFamily, reserved: Reserved | undefined): Element[] {
+function hostPortElements(
+  reservation: IpReservation,
+  family: IpFamily,
+  reserved: ReservedHostPorts | undefined,
+): NftElement[] {
   const pod = addressOf(reservation, family);
   return reservation.portMappings.flatMap((mapping) => {
     const address = hostAddress(mapping.hostIp, family);
-    if (pod === undefined || address === undefined || isReserved(mapping, reserved)) return [];
+    if (pod === undefined || address === undefined || isReservedHostPort(mapping, reserved)) return [];
     const hasLoopback = address === anyAddress.IPv4 && !mapping.skipsLoopback;
     return (hasLoopback ? [address, anyLoopback] : [address]).map((each) => ({
       key: Uint8Array.of(...ipBytes(each), protocols[mapping.protocol], 0, 0, 0, ...portPart(mapping.hostPort)),
@@ -249,13 +255,13 @@ function hostPortElements(reservation: Reservation, family: IpFamily, reserved: 
   });
 }
 
-function hairpinElement(reservation: Reservation, family: IpFamily): Element {
+function hairpinElement(reservation: IpReservation, family: IpFamily): NftElement {
   const address = ipBytes(addressOf(reservation, family)!);
   return { key: concatBytes([address, address]) };
 }
 
-const addressOf = ({ addresses }: Reservation, family: IpFamily): string | undefined =>
-  addresses.find((address) => familyOf(address) === family);
+const addressOf = ({ addresses }: IpReservation, family: IpFamily): string | undefined =>
+  addresses.find((address) => ipFamilyOf(address) === family);
 
 function portPart(port: number): number[] {
   return [port >> 8, port & 255, 0, 0];

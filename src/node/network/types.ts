@@ -74,7 +74,7 @@ export interface PeerRoute {
 }
 
 /** The kernel configuration that the path probes need. */
-export interface Probing {
+export interface PathProbeConfig {
   /** Routes probes for each pod network `address` directly to the host `gateway`. */
   readonly routeProbes: readonly { readonly address: string; readonly gateway: string }[];
   readonly probesTunnels: boolean;

@@ -5,13 +5,13 @@
  * There is no bridge. Every packet is routed, so the same rules apply to local, remote and hairpin traffic. Static
  * neighbor entries make ARP and NDP unnecessary.
  */
-import { anyAddress, familyOf, hostCidr } from "#lib/base/index.ts";
+import { anyAddress, ipFamilyOf, hostCidr } from "#lib/base/index.ts";
 import { closeSync, openSync } from "node:fs";
-import { isErrno, kernelHas, type Link, RouteSocket, writeSysctl } from "#lib/netlink/index.ts";
+import { isErrno, kernelSupportsFamily, type Link, RouteSocket, writeSysctl } from "#lib/netlink/index.ts";
 import { inNetworkNamespace } from "#lib/linux/io.ts";
-import { digestOf } from "./ranges.ts";
+import { addressHashOf } from "./ranges.ts";
 
-export interface Wiring {
+export interface VethConfig {
   /** Name of the host end, at most 15 bytes. */
   readonly device: string;
   /** One address per IP family. */
@@ -26,7 +26,7 @@ const runningPollsMax = 200;
  * Creates the veth pair. An existing pair is repaired if possible, so that the pod keeps its interface, and replaced
  * otherwise. Idempotent.
  */
-export function wirePod(host: RouteSocket, netnsPath: string, wiring: Wiring): void {
+export function setUpPodVeth(host: RouteSocket, netnsPath: string, wiring: VethConfig): void {
   const netnsFd = openSync(netnsPath, "r");
   try {
     using pod = inNetworkNamespace(netnsFd, () => new RouteSocket());
@@ -68,14 +68,14 @@ export function wirePod(host: RouteSocket, netnsPath: string, wiring: Wiring): v
 /** Returns the MAC address of the host end, which is the pod's gateway MAC. `address` is the pod's first address. */
 export const hostMacOf = (address: string): Uint8Array => macAddress(0x0a, address);
 
-const hasIpv6 = ({ addresses }: Wiring): boolean => addresses.some(({ address }) => familyOf(address) === "IPv6");
+const hasIpv6 = ({ addresses }: VethConfig): boolean => addresses.some(({ address }) => ipFamilyOf(address) === "IPv6");
 
 /** Docker disables IPv6 in a namespace to which it assigned no IPv6 address. */
 function enableIpv6(): void {
   for (const device of ["lo", podDevice]) writeSysctl(`net/ipv6/conf/${device}/disable_ipv6`, "0");
 }
 
-function wireInside(pod: RouteSocket, wiring: Wiring, gatewayMac: Uint8Array): void {
+function wireInside(pod: RouteSocket, wiring: VethConfig, gatewayMac: Uint8Array): void {
   const loopback = linkIndex(pod, "lo");
   const interfaceIndex = linkIndex(pod, podDevice);
   pod.setUp(loopback);
@@ -89,16 +89,16 @@ function wireInside(pod: RouteSocket, wiring: Wiring, gatewayMac: Uint8Array): v
   }
 }
 
-const defaultRoute = (address: string): string => `${anyAddress[familyOf(address)]}/0`;
+const defaultRoute = (address: string): string => `${anyAddress[ipFamilyOf(address)]}/0`;
 
-function wireOutside(host: RouteSocket, wiring: Wiring, podMac: Uint8Array): void {
+function wireOutside(host: RouteSocket, wiring: VethConfig, podMac: Uint8Array): void {
   const { device } = wiring;
   const interfaceIndex = linkIndex(host, device);
   // Restrict the pod to its own source address, even while other software has flushed the guard rule.
   writeSysctl(`net/ipv4/conf/${device}/rp_filter`, "1");
   // Lets host ports on 127.0.0.1 reach the pod. The guard rule keeps the pod from reaching 127.0.0.1.
   writeSysctl(`net/ipv4/conf/${device}/route_localnet`, "1");
-  if (kernelHas("IPv6")) {
+  if (kernelSupportsFamily("IPv6")) {
     // Otherwise the node would accept the pod's router advertisements, and would send all IPv6 traffic to the pod.
     writeSysctl(`net/ipv6/conf/${device}/accept_ra`, "0");
     writeSysctl(`net/ipv6/conf/${device}/disable_ipv6`, hasIpv6(wiring) ? "0" : "1");
@@ -125,11 +125,11 @@ function awaitRunning(pod: RouteSocket): void {
 }
 
 /** Checks the default routes, because they are the last step inside the pod. */
-const isWiredInside = (pod: RouteSocket, { up, index }: Link, { addresses }: Wiring): boolean =>
+const isWiredInside = (pod: RouteSocket, { up, index }: Link, { addresses }: VethConfig): boolean =>
   up &&
   addresses.every(({ address }) =>
     pod
-      .routes(familyOf(address))
+      .routes(ipFamilyOf(address))
       .some((route) => route.destination === defaultRoute(address) && route.interfaceIndex === index),
   );
 
@@ -150,5 +150,5 @@ function linkIndex(socket: RouteSocket, name: string): number {
 
 /** Derives a locally administered MAC address from the pod's IP, so that both ends are known before the pair exists. */
 function macAddress(first: number, address: string): Uint8Array {
-  return Uint8Array.of(first, 0x58, ...digestOf(address));
+  return Uint8Array.of(first, 0x58, ...addressHashOf(address));
 }

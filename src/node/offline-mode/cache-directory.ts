@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { formats, Semaphore } from "#lib/base/index.ts";
+import { formatVersions, Semaphore } from "#lib/base/index.ts";
 import { removeDurablySync, replaceFile, replaceFileSync } from "#lib/base/io.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
 
@@ -13,7 +13,7 @@ const cacheFileBytesMax = 64 * 1024 * 1024;
 
 const nonceBytes = 12;
 const keyPattern = /^[0-9a-f]{64}$/;
-const version = formats.offlineCache.writes;
+const version = formatVersions.offlineCache.writes;
 
 export interface CacheFile {
   readonly owner: string;

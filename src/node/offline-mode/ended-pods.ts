@@ -7,7 +7,7 @@ import { Semaphore } from "#lib/base/index.ts";
 import { decodeJson } from "#lib/base/schema/index.ts";
 import type { CacheFiles } from "./types.ts";
 
-export class EndedPods {
+export class TerminatedPods {
   readonly #files: CacheFiles;
   readonly #uids = new Set<string>();
   readonly #turn = new Semaphore(1);

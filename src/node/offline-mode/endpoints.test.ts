@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { ServiceSpec } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { correctEndpoints } from "./endpoints.ts";
+import { adjustOfflineEndpoints } from "./endpoints.ts";
 import type { LocalView } from "./types.ts";
 
 const sliceOn = (name: string): EndpointSlice => ({
@@ -26,7 +26,7 @@ test.each<[string, LocalView | undefined, ServiceSpec, string[]]>([
   ["local pods are preferred before the kubelet has reported", undefined, {}, ["here"]],
 ])("in offline mode, %s", (_, local, spec, expected) => {
   const services = [{ metadata: { namespace: "shop", name: "web" }, spec }];
-  const slices = correctEndpoints(["here", "near", "far"].map(sliceOn), { nodeName: "here", services, local });
+  const slices = adjustOfflineEndpoints(["here", "near", "far"].map(sliceOn), { nodeName: "here", services, local });
   const ready = slices
     .flatMap(({ endpoints }) => endpoints ?? [])
     .filter(({ conditions }) => conditions?.ready !== false);

@@ -2,10 +2,10 @@
 import { keyOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
-import { equalJson, familyOf } from "#lib/base/index.ts";
+import { equalJson, ipFamilyOf } from "#lib/base/index.ts";
 import type { LocalPod, LocalView } from "./types.ts";
 
-export interface EndpointFacts {
+export interface OfflineEndpointsInput {
   /** Undefined until the kubelet has reported. */
   readonly local: LocalView | undefined;
   readonly nodeName: string;
@@ -16,7 +16,10 @@ export interface EndpointFacts {
  * Updates the readiness and address of this node's endpoints. Drops endpoints that the node cannot confirm, unless
  * their Service has no other endpoints. A slice that needs no correction is returned unchanged.
  */
-export function correctEndpoints(slices: readonly EndpointSlice[], facts: EndpointFacts): readonly EndpointSlice[] {
+export function adjustOfflineEndpoints(
+  slices: readonly EndpointSlice[],
+  facts: OfflineEndpointsInput,
+): readonly EndpointSlice[] {
   const pods = new Map(facts.local?.pods.map((pod) => [pod.name, pod]));
   const services = new Map(facts.services.map((service) => [keyOf(service), service]));
   const reachable = new Set(facts.local?.reachable ?? [facts.nodeName]);
@@ -52,7 +55,7 @@ function followPod(
   { addresses, isReady }: LocalPod,
   { addressType, spec }: { readonly addressType: string; readonly spec: Service["spec"] },
 ): readonly Endpoint[] {
-  const address = addresses.find((each) => familyOf(each) === addressType);
+  const address = addresses.find((each) => ipFamilyOf(each) === addressType);
   if (address === undefined) return [];
   const ready = spec?.publishNotReadyAddresses === true || (isReady && endpoint.conditions?.terminating !== true);
   return [{ ...endpoint, addresses: [address], conditions: { ...endpoint.conditions, ready, serving: isReady } }];

@@ -3,7 +3,7 @@ import type { CachedInformer } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import { isWorthSaving, type SavedList } from "./snapshot.ts";
 
-export class FollowedList {
+export class CachedInformerList {
   readonly key: string;
   readonly plural: string;
   readonly #informer: CachedInformer;

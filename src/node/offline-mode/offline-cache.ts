@@ -8,10 +8,10 @@ import { ApiError, type KubeObject } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { type Cancel, type Clock, errorMessage, parseJson, untilAborted } from "#lib/base/index.ts";
-import { EndedPods } from "./ended-pods.ts";
-import { correctEndpoints } from "./endpoints.ts";
-import { FollowedList } from "./followed-list.ts";
-import { PacedWriter } from "./paced-writer.ts";
+import { TerminatedPods } from "./ended-pods.ts";
+import { adjustOfflineEndpoints } from "./endpoints.ts";
+import { CachedInformerList } from "./followed-list.ts";
+import { ThrottledWriter } from "./paced-writer.ts";
 import { formatSnapshot, parseSnapshot, type SavedList } from "./snapshot.ts";
 import type { CacheFiles, LinkState } from "./types.ts";
 
@@ -36,9 +36,9 @@ const { endpointSlices, pods, services } = resourceReferences;
 
 export class OfflineCache {
   readonly #options: OfflineCacheOptions;
-  readonly #writer: PacedWriter;
-  readonly #ended: EndedPods;
-  readonly #lists = new Set<FollowedList>();
+  readonly #writer: ThrottledWriter;
+  readonly #ended: TerminatedPods;
+  readonly #lists = new Set<CachedInformerList>();
   /** Lists without an informer: those loaded from disk, as JSON, and those of stopped informers. */
   readonly #unused = new Map<string, SavedList | string>();
   /** JSON responses, keyed by `answerPrefix`, the pod UID and the request. */
@@ -55,8 +55,8 @@ export class OfflineCache {
 
   constructor(options: OfflineCacheOptions) {
     this.#options = options;
-    this.#writer = new PacedWriter(options.clock, () => this.#save());
-    this.#ended = new EndedPods(options.files);
+    this.#writer = new ThrottledWriter(options.clock, () => this.#save());
+    this.#ended = new TerminatedPods(options.files);
     this.#loaded = this.#load().catch((error: unknown) => {
       this.#readFailure = errorMessage(error);
     });
@@ -99,7 +99,7 @@ export class OfflineCache {
 
   /** Starts tracking an informer. Returns a function for the informer to call when it stops. */
   follow(informer: CachedInformer): Cancel {
-    const list = new FollowedList(informer, {
+    const list = new CachedInformerList(informer, {
       isSaved: () => !this.#writer.isDue,
       onChange: () => this.#changed(),
     });
@@ -240,7 +240,7 @@ export class OfflineCache {
     void this.#writer.flush();
   }
 
-  #fill(list: FollowedList): void {
+  #fill(list: CachedInformerList): void {
     const { local } = this.#state;
     const isCorrected = list.plural === endpointSlices.plural && (local !== undefined || !list.hasObjects);
     if (list.hasObjects && !isCorrected) return;
@@ -249,7 +249,7 @@ export class OfflineCache {
     const original = listOf(content);
     if (!isCorrected) return list.show(original);
     const facts = { local, nodeName: this.#options.nodeName, services: this.objectsOf(services) };
-    list.show(original, correctEndpoints(original.items as readonly EndpointSlice[], facts));
+    list.show(original, adjustOfflineEndpoints(original.items as readonly EndpointSlice[], facts));
   }
 
   #returnToApi(): void {

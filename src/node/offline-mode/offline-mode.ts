@@ -2,7 +2,7 @@
 import { formatTime } from "#api/index.ts";
 import { type Cancel, equalJson, repeat, type World } from "#lib/base/index.ts";
 import type { CacheDirectory } from "./cache-directory.ts";
-import { type Probe, ServerLink } from "./server-link.ts";
+import { type ServerProbe, ServerLink } from "./server-link.ts";
 import type { OfflineStatus, OfflineModeMethods, CachePart, LinkState, LocalView } from "./types.ts";
 
 export interface OfflineModeOptions {
@@ -51,7 +51,7 @@ export class OfflineMode {
   }
 
   /** See `ServerLink.use`. */
-  use(probe: Probe): void {
+  use(probe: ServerProbe): void {
     this.#link.use(probe);
   }
 

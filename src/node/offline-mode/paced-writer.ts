@@ -7,7 +7,7 @@ const delayMs = 1_000;
 const lengthPerMs = 100;
 const retryMs = 30_000;
 
-export class PacedWriter {
+export class ThrottledWriter {
   readonly #clock: Clock;
   readonly #write: () => Promise<number>;
   readonly #turn = new Semaphore(1);

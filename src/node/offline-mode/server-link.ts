@@ -9,10 +9,10 @@ import { type Cancel, type Clock, repeat } from "#lib/base/index.ts";
 import type { LinkState } from "./types.ts";
 
 /** Returns undefined if no server with a quorum responds. Must time out on its own and never throw. */
-export type Probe = () => Promise<"connected" | "refused" | undefined>;
+export type ServerProbe = () => Promise<"connected" | "refused" | undefined>;
 
 /** Both durations must be whole seconds. */
-export interface LinkPace {
+export interface ServerLinkTimings {
   readonly patienceMs: number;
   /** The probe interval after `patienceMs` has elapsed. */
   readonly retryMs: number;
@@ -22,13 +22,13 @@ const probePeriodMs = 1_000;
 
 export class ServerLink {
   readonly #clock: Clock;
-  readonly #pace: LinkPace;
+  readonly #pace: ServerLinkTimings;
   readonly #onChange: () => void;
   #type: LinkState["type"] = "unknown";
-  #probe: Probe | undefined;
+  #probe: ServerProbe | undefined;
   #cancelProbes: Cancel | undefined;
 
-  constructor(clock: Clock, pace: LinkPace, onChange: () => void) {
+  constructor(clock: Clock, pace: ServerLinkTimings, onChange: () => void) {
     this.#clock = clock;
     this.#pace = pace;
     this.#onChange = onChange;
@@ -39,7 +39,7 @@ export class ServerLink {
   }
 
   /** Sets the probe. The first call starts the `patienceMs` countdown, and later calls only replace the probe. */
-  use(probe: Probe): void {
+  use(probe: ServerProbe): void {
     this.#probe = probe;
     if (this.#cancelProbes === undefined) this.check();
     else void this.#sendProbe();

@@ -3,7 +3,7 @@ import { formatSelector, type Selector, selectorFromLabelSelector } from "#api/i
 import type { IPBlock, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort } from "#api/types/networking.v1.ts";
 import { type IpFamily, parseCidr } from "#lib/base/index.ts";
 import type { Protocol } from "./protocol.ts";
-import { blockRange, portRange, type Ranges, unite, without } from "./ranges.ts";
+import { cidrToRange, portRange, type Ranges, mergeRanges, subtractRanges } from "./ranges.ts";
 
 export type Direction = "ingress" | "egress";
 export const directions: readonly Direction[] = ["ingress", "egress"];
@@ -38,7 +38,7 @@ export interface FixedRanges<Type extends string> {
 }
 
 /** The connections that a rule allows. An absent part matches everything. */
-export interface Allowance {
+export interface AllowRule {
   /** The other end of the connection. */
   readonly peers?: PodAddresses | FixedRanges<"blocks">;
   /** Ports at the end that accepts the connection. */
@@ -48,7 +48,7 @@ export interface Allowance {
 export interface CompiledPolicy {
   readonly podSelector: Selector;
   /** A direction is absent if the policy does not restrict it. */
-  readonly allows: Readonly<Partial<Record<Direction, readonly Allowance[]>>>;
+  readonly allows: Readonly<Partial<Record<Direction, readonly AllowRule[]>>>;
 }
 
 /** Compiles a policy for one IP family. Assumes that the API server has applied the defaults. */
@@ -92,13 +92,13 @@ interface RuleContext {
 }
 
 /** An empty list matches everything, like an absent one. */
-function allowancesOf({ ports, peers }: Rule, context: RuleContext): readonly Allowance[] {
-  const peerParts: readonly Allowance[] = peers?.length ? peersOf(peers, context) : [{}];
-  const portParts: readonly Allowance[] = ports?.length ? portsOf(ports, context.direction) : [{}];
+function allowancesOf({ ports, peers }: Rule, context: RuleContext): readonly AllowRule[] {
+  const peerParts: readonly AllowRule[] = peers?.length ? peersOf(peers, context) : [{}];
+  const portParts: readonly AllowRule[] = ports?.length ? portsOf(ports, context.direction) : [{}];
   return peerParts.flatMap((peer) => portParts.map((port) => ({ ...peer, ...port })));
 }
 
-function peersOf(peers: readonly NetworkPolicyPeer[], { namespace, family }: RuleContext): readonly Allowance[] {
+function peersOf(peers: readonly NetworkPolicyPeer[], { namespace, family }: RuleContext): readonly AllowRule[] {
   const blocks = peers.flatMap(({ ipBlock }) => (ipBlock ? rangesOf(ipBlock, family) : []));
   const pods = peers.filter(({ ipBlock }) => !ipBlock).map((peer) => ({ peers: podsOf(peer, namespace) }));
   return blocks.length > 0 ? [...pods, { peers: fixedRanges("blocks", blocks) }] : pods;
@@ -125,19 +125,19 @@ function podsOf({ podSelector, namespaceSelector }: NetworkPolicyPeer, namespace
 function rangesOf({ cidr, except = [] }: IPBlock, family: IpFamily): Ranges {
   const [block, ...holes] = [cidr, ...except].map((text) => parseCidr(text));
   return block?.family === family
-    ? without(
-        blockRange(block),
-        holes.flatMap((hole) => (hole ? blockRange(hole) : [])),
+    ? subtractRanges(
+        cidrToRange(block),
+        holes.flatMap((hole) => (hole ? cidrToRange(hole) : [])),
       )
     : [];
 }
 
-function portsOf(ports: readonly NetworkPolicyPort[], direction: Direction): readonly Allowance[] {
+function portsOf(ports: readonly NetworkPolicyPort[], direction: Direction): readonly AllowRule[] {
   const numbers = ports.flatMap(({ protocol, port, endPort }) => {
     if (typeof port === "string") return [];
     return portRange((protocol ?? "TCP") as Protocol, port ?? 0, port === undefined ? portMax : (endPort ?? port));
   });
-  const named = ports.flatMap(({ protocol, port }): Allowance[] =>
+  const named = ports.flatMap(({ protocol, port }): AllowRule[] =>
     typeof port === "string" ? [{ ports: namedPorts(port, (protocol ?? "TCP") as Protocol, direction) }] : [],
   );
   return numbers.length > 0 ? [...named, { ports: fixedRanges("ports", numbers) }] : named;
@@ -151,6 +151,6 @@ function namedPorts(name: string, protocol: Protocol, direction: Direction): Nam
 }
 
 function fixedRanges<Type extends string>(type: Type, given: Ranges): FixedRanges<Type> {
-  const ranges = unite(given);
+  const ranges = mergeRanges(given);
   return { type, key: `${type} ${ranges.map(({ first, last }) => `${first}-${last}`).join()}`, ranges };
 }

@@ -3,12 +3,12 @@ import { keyOf } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { type Client, createInformer, type Informer, resourceReferences } from "#api/client/index.ts";
 import type { NetworkPolicy } from "#api/types/networking.v1.ts";
-import { addressAt, ApplyLoop, canonicalIpsOf, equalJson, networkOf, parseCidr, type World } from "#lib/base/index.ts";
+import { addressAt, ApplyLoop, canonicalIpsOf, equalJson, maskedCidr, parseCidr, type World } from "#lib/base/index.ts";
 import { PolicyPlanner } from "./planner.ts";
 import { podFactsOf, slimPod } from "./pod-facts.ts";
 import type { PolicyTable } from "./policy-table.ts";
 
-export interface EnforcerOptions {
+export interface PolicyEnforcerOptions {
   readonly world: World;
   readonly client: Client;
   readonly nodeName: string;
@@ -24,13 +24,13 @@ export interface EnforcerOptions {
 /** Interval for verifying the rules, which is the longest that a ruleset flush leaves pods unprotected. */
 const verifyMs = 1_000;
 
-export class Enforcer {
+export class PolicyEnforcer {
   readonly #planners: readonly PolicyPlanner[];
   readonly #loop: ApplyLoop;
   readonly #pods: Informer<Pod>;
   readonly #stops: readonly (() => void)[];
 
-  constructor(options: EnforcerOptions) {
+  constructor(options: PolicyEnforcerOptions) {
     const { world, client, nodeName, policies, nodes, tables, onChange } = options;
     const planners = tables.map(({ family }) => new PolicyPlanner(family));
     this.#planners = planners;
@@ -123,5 +123,5 @@ export class Enforcer {
 /** A node reaches pods from the gateway address of its pod CIDR (see `node/network`). */
 function addressesOf({ spec }: Node): readonly string[] {
   const ranges = (spec?.podCIDRs ?? []).flatMap((text) => parseCidr(text) ?? []);
-  return ranges.map((range) => addressAt(networkOf(range), 1));
+  return ranges.map((range) => addressAt(maskedCidr(range), 1));
 }

@@ -15,8 +15,8 @@ import { selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { NetworkPolicy } from "#api/types/networking.v1.ts";
-import { type Cancel, equalJson, within, type World } from "#lib/base/index.ts";
-import { Enforcer } from "./enforcer.ts";
+import { type Cancel, equalJson, raceTimeout, type World } from "#lib/base/index.ts";
+import { PolicyEnforcer } from "./enforcer.ts";
 import type { PolicyTable } from "./policy-table.ts";
 
 export interface NetworkPoliciesOptions {
@@ -39,7 +39,7 @@ const inheritedCheckMs = 1_000;
 export class NetworkPolicies {
   readonly #options: NetworkPoliciesOptions;
   readonly #policies;
-  #enforcer: Enforcer | undefined;
+  #enforcer: PolicyEnforcer | undefined;
   #unsupportedReason: string | undefined;
   /** Set while the rules of a previous run are being kept. */
   #cancelCheck: Cancel | undefined;
@@ -119,7 +119,7 @@ export class NetworkPolicies {
     const waiting = new AbortController();
     const result = this.#inForce(pod, { addresses, policies, signal: waiting.signal });
     const limitMs = isSelected ? waitMsMax.selected : waitMsMax.other;
-    return within(world.clock, limitMs, { result, late: refusal }).finally(() => waiting.abort());
+    return raceTimeout(world.clock, limitMs, { result, late: refusal }).finally(() => waiting.abort());
   }
 
   async #inForce(
@@ -159,7 +159,7 @@ export class NetworkPolicies {
       ({ items }) => items,
       () => undefined,
     );
-    return (await within(world.clock, answerMsMax, { result, late: undefined })) ?? known();
+    return (await raceTimeout(world.clock, answerMsMax, { result, late: undefined })) ?? known();
   }
 
   /** Starts or stops the enforcer, depending on whether any policy exists. */
@@ -193,7 +193,15 @@ export class NetworkPolicies {
       .find((unsupportedReason) => unsupportedReason !== undefined);
     if (this.#unsupportedReason === undefined) {
       const onChange = (): void => this.#notify();
-      this.#enforcer = new Enforcer({ world, client, nodeName, nodes, policies: this.#policies, tables, onChange });
+      this.#enforcer = new PolicyEnforcer({
+        world,
+        client,
+        nodeName,
+        nodes,
+        policies: this.#policies,
+        tables,
+        onChange,
+      });
     } else {
       world.log.error("NetworkPolicies are not enforced on this node", { reason: this.#unsupportedReason });
       for (const policy of this.#policies.list()) this.#warn(policy);

@@ -6,7 +6,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { cidrOf, ipBytes } from "#lib/base/index.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { type Expression, NftBatch, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
-import { codeOf, connectMachines, type Listener, TestNamespace } from "#test/netns/netns.ts";
+import { thrownErrorCode, connectMachines, type Listener, TestNamespace } from "#test/netns/netns.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
@@ -86,7 +86,7 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
   }
 
   const reaches = (from: TestNamespace, address: string, port: number): boolean => {
-    const code = codeOf(() => from.connect(address, port, { timeoutMs: 100 })[Symbol.dispose]());
+    const code = thrownErrorCode(() => from.connect(address, port, { timeoutMs: 100 })[Symbol.dispose]());
     expect([undefined, "EAGAIN", "EINPROGRESS"]).toContain(code);
     return code === undefined;
   };
@@ -172,7 +172,7 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
     allow("deny", deny);
     accepted.write("answer");
     connection.write("question");
-    expect(codeOf(() => connection.read())).toBe("EAGAIN");
+    expect(thrownErrorCode(() => connection.read())).toBe("EAGAIN");
     allow("deny", undefined);
     expect(connection.read()).toBe("answer");
     expect(accepted.read()).toBe("question");
@@ -190,7 +190,7 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
     expect(here.receive().text).toBe("answer");
     using stranger = server.namespace.udp();
     stranger.send("unasked", { address, port });
-    expect(codeOf(() => here.receive({ timeoutMs: 50 }))).toBe("EAGAIN");
+    expect(thrownErrorCode(() => here.receive({ timeoutMs: 50 }))).toBe("EAGAIN");
   });
 
   test("a pod reaches itself through DNAT", async () => {

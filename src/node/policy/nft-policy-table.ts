@@ -1,5 +1,5 @@
 /** Commits the policy rules to the kernel's nf_tables. */
-import { familyOf, type IpFamily } from "#lib/base/index.ts";
+import { ipFamilyOf, type IpFamily } from "#lib/base/index.ts";
 import { isErrno, NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import { PolicyRules } from "./nft-rules.ts";
 import type { RuleChange } from "./planner.ts";
@@ -27,7 +27,7 @@ export class NftPolicyTable implements PolicyTable {
 
   constructor({ family, dnsAddress }: NftPolicyTableOptions) {
     this.family = family;
-    this.#dnsAddress = dnsAddress !== undefined && familyOf(dnsAddress) === family ? dnsAddress : undefined;
+    this.#dnsAddress = dnsAddress !== undefined && ipFamilyOf(dnsAddress) === family ? dnsAddress : undefined;
     this.#rules = new PolicyRules(tableNames[0], family);
   }
 

@@ -15,7 +15,7 @@
  */
 import { dnsServerPort } from "#api/kubun/index.ts";
 import { bytesOfIp, concatBytes, ipBytes, type IpFamily } from "#lib/base/index.ts";
-import { type Element, type Expression, type KeyType, nft, NftBatch } from "#lib/netlink/index.ts";
+import { type NftElement, type Expression, type KeyType, nft, NftBatch } from "#lib/netlink/index.ts";
 import { type Direction, directions, type SetDefinition } from "./allowances.ts";
 import {
   type SetElement,
@@ -109,7 +109,7 @@ export class PolicyRules {
     }
     for (const direction of directions) {
       const changed = pods.filter(({ before, after }) => before?.[direction] !== after?.[direction]);
-      const elements = (when: "before" | "after"): Element[] =>
+      const elements = (when: "before" | "after"): NftElement[] =>
         changed.flatMap((pod) => {
           const chain = pod[when]?.[direction];
           return chain ? [{ key: memberKey(pod), data: { type: "jump", chain: chain.name } }] : [];
@@ -117,7 +117,7 @@ export class PolicyRules {
       batch.deleteElements(table, direction, elements("before"));
       batch.addElements(table, direction, elements("after"));
     }
-    const self = (isWanted: (pod: RuleChange["pods"][number]) => boolean): Element[] =>
+    const self = (isWanted: (pod: RuleChange["pods"][number]) => boolean): NftElement[] =>
       pods.filter(isWanted).map((pod) => ({ key: concatBytes([memberKey(pod), memberKey(pod)]) }));
     batch.deleteElements(
       table,
@@ -164,7 +164,7 @@ export class PolicyRules {
     batch.addElements(this.table, name, elements);
   }
 
-  #rangeElements(type: "blocks" | "ports", ranges: Ranges): Element[] {
+  #rangeElements(type: "blocks" | "ports", ranges: Ranges): NftElement[] {
     const family = this.#family;
     return ranges.map((range) =>
       type === "ports"
@@ -228,7 +228,7 @@ const loadPort = (into: number): Expression[] => [
   nft.loadTuple("sourcePort", "reply", into + 1),
 ];
 
-const memberElement = (member: SetElement): Element => ({ key: memberKey(member) });
+const memberElement = (member: SetElement): NftElement => ({ key: memberKey(member) });
 
 function memberKey({ address, port }: SetElement): Uint8Array {
   const key = ipBytes(address);

@@ -12,7 +12,7 @@ import { type Labels, selectorMatches } from "#api/index.ts";
 import type { NetworkPolicy } from "#api/types/networking.v1.ts";
 import { equalJson, type IpFamily } from "#lib/base/index.ts";
 import {
-  type Allowance,
+  type AllowRule,
   type CompiledPolicy,
   compilePolicy,
   type Direction,
@@ -258,7 +258,7 @@ export class PolicyPlanner {
     const key = `${direction} ${policies.map(({ id }) => id).join()}`;
     const known = this.#chains.get(key);
     if (known) return known;
-    const allowances = new Map<string, Allowance>();
+    const allowances = new Map<string, AllowRule>();
     // A set's key can be a megabyte long, so use short IDs instead of copying the key into every pair.
     const ids = new Map<string | undefined, number>();
     const idOf = (set: SetDefinition | undefined): number => ids.getOrInsertComputed(set?.key, () => ids.size);

@@ -1,5 +1,5 @@
 /** Sets of numbers represented as ranges, for IP blocks and ports. */
-import { type Cidr, cidrSize, compare, networkOf } from "#lib/base/index.ts";
+import { type Cidr, cidrSize, compare, maskedCidr } from "#lib/base/index.ts";
 import { protocolNumbers, type Protocol } from "./protocol.ts";
 
 /** Inclusive at both ends. */
@@ -11,7 +11,7 @@ export interface Range {
 /** Sorted and non-overlapping. */
 export type Ranges = readonly Range[];
 
-export function unite(ranges: readonly Range[]): Ranges {
+export function mergeRanges(ranges: readonly Range[]): Ranges {
   const united: Range[] = [];
   for (const next of [...ranges].sort((a, b) => compare(a.first, b.first))) {
     const previous = united.at(-1);
@@ -22,18 +22,18 @@ export function unite(ranges: readonly Range[]): Ranges {
 }
 
 /** Returns `range` minus `holes`. */
-export function without(range: Range, holes: readonly Range[]): Ranges {
+export function subtractRanges(range: Range, holes: readonly Range[]): Ranges {
   const left: Range[] = [];
   let { first } = range;
-  for (const hole of unite(holes)) {
+  for (const hole of mergeRanges(holes)) {
     if (hole.first > first) left.push({ first, last: hole.first - 1n });
     if (hole.last >= first) first = hole.last + 1n;
   }
   return first > range.last ? left : [...left, { first, last: range.last }];
 }
 
-export function blockRange(block: Cidr): Range {
-  const first = networkOf(block).value;
+export function cidrToRange(block: Cidr): Range {
+  const first = maskedCidr(block).value;
   return { first, last: first + cidrSize(block) - 1n };
 }
 

@@ -3,7 +3,7 @@ import { internalAddressOf } from "#api/index.ts";
 import { serverPathsOf } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { familyOf, isLoopbackIp } from "#lib/base/index.ts";
+import { ipFamilyOf, isLoopbackIp } from "#lib/base/index.ts";
 
 export const apiServiceKey = "default/kubernetes";
 
@@ -29,7 +29,7 @@ export function reachableApiSlices(
     (slice.endpoints ?? []).flatMap((endpoint): readonly EndpointSlice[] => {
       const [listed = ""] = endpoint.addresses;
       const translated = serverPaths
-        .filter(({ address, internal }) => internal === listed && familyOf(address) === familyOf(listed))
+        .filter(({ address, internal }) => internal === listed && ipFamilyOf(address) === ipFamilyOf(listed))
         .map(({ address, port }) => ({
           ...slice,
           ports: (slice.ports ?? []).map((each) => ({ ...each, port })),

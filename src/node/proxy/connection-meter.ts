@@ -11,10 +11,10 @@ export interface PacketCounters {
    * Returns the counts of client packets, including dropped ones. Omits Services whose counters other software has
    * removed.
    */
-  read(): ReadonlyMap<string, Counted>;
+  read(): ReadonlyMap<string, PacketCounts>;
 }
 
-export interface Counted {
+export interface PacketCounts {
   readonly packets: number;
   readonly connections: number;
 }
@@ -31,7 +31,7 @@ export class ConnectionMeter {
   readonly #counters: PacketCounters;
   readonly #reporter: TrafficReporter;
   readonly #services = new Map<string, readonly Frontend[]>();
-  #last: ReadonlyMap<string, Counted> = new Map();
+  #last: ReadonlyMap<string, PacketCounts> = new Map();
   #isChanged = false;
   #cancel: Cancel | undefined;
 
@@ -76,7 +76,7 @@ export class ConnectionMeter {
     this.#cancel = this.#services.size > 0 ? clock.after(Math.min(waitMs, 60_000), () => this.#measure()) : undefined;
   }
 
-  #report(service: string, now: Counted): void {
+  #report(service: string, now: PacketCounts): void {
     const { packets = 0, connections = 0 } = this.#last.get(service) ?? {};
     if (now.packets > packets) this.#reporter.count(service, { requests: Math.max(0, now.connections - connections) });
   }

@@ -2,7 +2,7 @@
 import type { IpFamily } from "#lib/base/index.ts";
 import type { Frontend } from "./plan.ts";
 import type { FrontendChange } from "./rule-table.ts";
-import type { TakenPorts } from "./taken-ports.ts";
+import type { PortConflicts } from "./taken-ports.ts";
 
 export interface Dataplane {
   readonly name: "nftables" | "iptables" | "userspace";
@@ -11,7 +11,7 @@ export interface Dataplane {
   /** One sentence for the startup log, about what this dataplane does and does not support. */
   readonly description: string;
   /** Only set by a dataplane that listens on ports. */
-  readonly takenPorts?: TakenPorts;
+  readonly takenPorts?: PortConflicts;
   /**
    * Replaces all of kubun's rules with the rules for `frontends`. With a kernel dataplane, there is no moment without
    * rules.

@@ -1,8 +1,8 @@
 /** Listens on the health check ports of Services. */
 import type { Logger } from "#lib/base/index.ts";
 import { type RequestServer, serveStatus } from "#lib/http/io.ts";
-import { answerTo, type HealthCheck, type HealthCheckServer } from "./health-check.ts";
-import { TakenPorts } from "./taken-ports.ts";
+import { healthCheckResponse, type HealthCheck, type HealthCheckServer } from "./health-check.ts";
+import { PortConflicts } from "./taken-ports.ts";
 
 interface Listening {
   check: HealthCheck;
@@ -10,7 +10,7 @@ interface Listening {
 }
 
 export class HealthCheckPorts implements HealthCheckServer {
-  readonly takenPorts: TakenPorts;
+  readonly takenPorts: PortConflicts;
   /** Keyed by Service key. */
   readonly #listening = new Map<string, Listening>();
   readonly #log: Logger;
@@ -18,7 +18,7 @@ export class HealthCheckPorts implements HealthCheckServer {
 
   constructor(log: Logger) {
     this.#log = log;
-    this.takenPorts = new TakenPorts(log);
+    this.takenPorts = new PortConflicts(log);
   }
 
   set(service: string, check: HealthCheck | undefined): void {
@@ -49,7 +49,7 @@ export class HealthCheckPorts implements HealthCheckServer {
       respond: () => {
         const current = this.#listening.get(service);
         if (current === undefined) return new Response(null, { status: 404 });
-        const { body, ...rest } = answerTo(current.check, this.#isProxyHealthy);
+        const { body, ...rest } = healthCheckResponse(current.check, this.#isProxyHealthy);
         return new Response(body, rest);
       },
     });

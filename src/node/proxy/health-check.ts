@@ -1,10 +1,10 @@
 /**
  * The health check port of a Service with policy `Local`, which tells load balancers whether this node has endpoints.
  */
-import { familiesOf } from "#api/index.ts";
+import { serviceIpFamiliesOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import type { TakenPorts } from "./taken-ports.ts";
+import type { PortConflicts } from "./taken-ports.ts";
 
 export interface HealthCheck {
   readonly port: number;
@@ -16,7 +16,7 @@ export interface HealthCheck {
 
 /** Serves the health checks of load balancers. */
 export interface HealthCheckServer {
-  readonly takenPorts?: TakenPorts;
+  readonly takenPorts?: PortConflicts;
   /** `service` is a Service key. `check` is undefined if the Service has no health check port. */
   set(service: string, check: HealthCheck | undefined): void;
   /** All checks fail while Service rules cannot be applied, because the node cannot forward traffic then. */
@@ -36,7 +36,7 @@ export function healthCheckOf(
   const port = spec?.healthCheckNodePort ?? 0;
   if (spec?.type !== "LoadBalancer" || spec.externalTrafficPolicy !== "Local" || port === 0) return undefined;
   // Count one IP family only, because a dual-stack pod appears in the slices of both families.
-  const [family] = familiesOf(service);
+  const [family] = serviceIpFamiliesOf(service);
   const here = slices
     .filter(({ addressType }) => addressType === family)
     .flatMap(({ endpoints = [] }) => endpoints)
@@ -46,7 +46,7 @@ export function healthCheckOf(
 }
 
 /** Returns the response in kube-proxy's format, which load balancers and their controllers expect. */
-export function answerTo(
+export function healthCheckResponse(
   { namespace, name, localEndpoints }: HealthCheck,
   isProxyHealthy: boolean,
 ): { readonly status: number; readonly headers: Readonly<Record<string, string>>; readonly body: string } {

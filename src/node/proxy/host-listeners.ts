@@ -8,15 +8,17 @@ import type { ComponentProblem } from "#api/problems/index.ts";
 import { anyAddress, isLoopbackIp } from "#lib/base/index.ts";
 import type { Frontend } from "./plan.ts";
 
-export type ListenersOf = (protocol: "TCP" | "UDP") => readonly { readonly address: string; readonly port: number }[];
+export type ListHostListeners = (
+  protocol: "TCP" | "UDP",
+) => readonly { readonly address: string; readonly port: number }[];
 
 export class HostListeners {
-  readonly #listenersOf: ListenersOf;
-  readonly #listeners = new Map<string, ReturnType<ListenersOf>>();
+  readonly #listenersOf: ListHostListeners;
+  readonly #listeners = new Map<string, ReturnType<ListHostListeners>>();
   /** Keyed by Service and IP family. */
   readonly #shared = new Map<string, { service: string; all: readonly Frontend[]; kept: readonly Frontend[] }>();
 
-  constructor(listenersOf: ListenersOf) {
+  constructor(listenersOf: ListHostListeners) {
     this.#listenersOf = listenersOf;
   }
 

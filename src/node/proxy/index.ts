@@ -1,9 +1,9 @@
 export { ConnectionMeter } from "./connection-meter.ts";
 export type { Dataplane } from "./dataplane.ts";
-export { type Backend, endpointsOfPort, type Frontend, portOf } from "./plan.ts";
-export { createProxy, serviceOf } from "./proxy.ts";
+export { type Backend, endpointsOfPort, type Frontend, findServicePort } from "./plan.ts";
+export { createProxy, serviceKeysOfSlice } from "./proxy.ts";
 export type { Proxy, ProxyOptions, ProxyStats } from "./proxy.ts";
 export { respondWithStatus } from "./status.ts";
-export { TakenPorts } from "./taken-ports.ts";
+export { PortConflicts } from "./taken-ports.ts";
 export { TrafficReporter } from "./traffic-reporter.ts";
 export { EndpointChooser } from "./rules/sessions.ts";

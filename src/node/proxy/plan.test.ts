@@ -3,13 +3,13 @@ import type { IpFamily } from "#lib/base/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { notReady, service, slice, terminating, testNode, type TestEndpoint } from "#test/netns/objects.ts";
-import { endpointsMax, endpointsOfFrontend, planService, type Target } from "./plan.ts";
+import { endpointsMax, endpointsOfFrontend, planService, type FrontendTarget } from "./plan.ts";
 
 const options = { family: "IPv4" as const, nodeName: testNode, servedAddresses: new Set(["10.43.0.10"]) };
 
 /** Formats one line per frontend: key, target, and `| inside` target if that differs. Local endpoints have a star. */
 function plan(of: Service, ...slices: readonly EndpointSlice[]): string[] {
-  const text = (target: Target): string =>
+  const text = (target: FrontendTarget): string =>
     target.type === "endpoints"
       ? target.endpoints.map((each) => `${each.address}:${each.port}${each.local ? "*" : ""}`).join(" ")
       : target.type;

@@ -19,7 +19,7 @@
 import { anyAddress, canonicalIp, canonicalIpsOf, type IpFamily, parseCidr } from "#lib/base/index.ts";
 import {
   allPortsAnnotation,
-  familiesOf,
+  serviceIpFamiliesOf,
   hasBuiltInBalancer,
   keyOf,
   onLoopbackAnnotation,
@@ -44,9 +44,9 @@ export interface Frontend {
   /** `namespace/name` and the port name, for messages. */
   readonly servicePort: string;
   /** Target for all traffic, or only for external traffic if `internalTarget` is set. */
-  readonly target: Target;
+  readonly target: FrontendTarget;
   /** Target for traffic from pods and from this node. Defaults to `target`. */
-  readonly internalTarget?: Target;
+  readonly internalTarget?: FrontendTarget;
   /** A client keeps its endpoint for this long after its last new connection. 0 means no affinity. */
   readonly affinitySeconds: number;
   /** If set, only clients in these CIDRs are served. Processes on this node are always served. */
@@ -57,7 +57,7 @@ export interface Frontend {
   readonly skipsLoopback?: boolean;
 }
 
-export type Target =
+export type FrontendTarget =
   | { readonly type: "endpoints"; readonly endpoints: readonly Backend[] }
   | { readonly type: "reject" }
   | { readonly type: "drop" };
@@ -70,13 +70,13 @@ export interface Backend {
 }
 
 /** The node that selects the endpoints. */
-export interface Viewpoint {
+export interface NodeLocality {
   readonly nodeName: string;
   /** The nodes whose pods this node cannot reach at present. Defaults to none. */
   readonly ejectedNodes?: ReadonlySet<string>;
 }
 
-export interface PlanOptions extends Viewpoint {
+export interface ServicePlanOptions extends NodeLocality {
   /** Addresses and endpoints of the other family are left out. */
   readonly family: IpFamily;
   /** This node's `topology.kubernetes.io/zone`. */
@@ -108,11 +108,15 @@ const defaultAffinitySeconds = 10_800;
 export const endpointsMax = 10_000;
 
 /** Returns the frontends in an arbitrary but deterministic order. Headless and ExternalName Services have none. */
-export function planService(service: Service, slices: readonly EndpointSlice[], options: PlanOptions): Frontend[] {
+export function planService(
+  service: Service,
+  slices: readonly EndpointSlice[],
+  options: ServicePlanOptions,
+): Frontend[] {
   const { spec, metadata } = service;
   if (spec === undefined || spec.type === "ExternalName" || metadata.labels?.[proxyNameLabel] !== undefined) return [];
   const { family } = options;
-  if (!familiesOf(service).includes(family)) return [];
+  if (!serviceIpFamiliesOf(service).includes(family)) return [];
   const clusterIps = ofFamily(clusterIpsOf(service), family).filter((address) => !options.servedAddresses.has(address));
   const externalIps = ofFamily(spec.externalIPs ?? [], family);
   const sourceRanges = sourceRangesIn(service, family);
@@ -169,7 +173,7 @@ export function planService(service: Service, slices: readonly EndpointSlice[], 
  * Falls back to unready endpoints, because an unhealthy container is still reachable in Docker, and the members of a
  * clustered application become healthy only after they have reached each other.
  */
-function allPortsTarget(sources: readonly Source[], policy: string, options: PlanOptions): Target {
+function allPortsTarget(sources: readonly Source[], policy: string, options: ServicePlanOptions): FrontendTarget {
   const portless = sources.map(({ endpoints }) => ({ endpoints, port: 0 }));
   const all = endpointsOf(portless, options, endpointsMax);
   const candidates = usable(all).length > 0 ? all : all.map((each) => ({ ...each, ready: !each.terminating }));
@@ -177,7 +181,7 @@ function allPortsTarget(sources: readonly Source[], policy: string, options: Pla
 }
 
 /** `wanted` is a port number or name. */
-export function portOf(service: Service | undefined, wanted: number | string): ServicePort | undefined {
+export function findServicePort(service: Service | undefined, wanted: number | string): ServicePort | undefined {
   return service?.spec?.ports?.find(({ port, name }) => (typeof wanted === "number" ? port : name) === wanted);
 }
 
@@ -189,11 +193,11 @@ export function endpointsOfPort(
   service: Service,
   slices: readonly EndpointSlice[],
   wanted: number | string,
-  viewpoint: Viewpoint,
+  viewpoint: NodeLocality,
 ): readonly Backend[] {
-  const port = portOf(service, wanted);
+  const port = findServicePort(service, wanted);
   if (port === undefined) return [];
-  const sources = sourcesByPort(slices, familiesOf(service)[0]!).get(portId({ name: port.name ?? "" })) ?? [];
+  const sources = sourcesByPort(slices, serviceIpFamiliesOf(service)[0]!).get(portId({ name: port.name ?? "" })) ?? [];
   return usable(endpointsOf(sources, viewpoint, endpointsMax));
 }
 
@@ -212,7 +216,7 @@ export function isSameFrontend(a: Frontend, b: Frontend): boolean {
   );
 }
 
-export function isSameTarget(a: Target, b: Target): boolean {
+export function isSameTarget(a: FrontendTarget, b: FrontendTarget): boolean {
   if (a.type !== "endpoints" || b.type !== "endpoints") return a.type === b.type;
   return (
     a.endpoints.length === b.endpoints.length &&
@@ -259,7 +263,7 @@ const ofFamily = (addresses: readonly string[], family: IpFamily): string[] =>
 function balancedAddresses(
   service: Service,
   { port, protocol }: { readonly port: number; readonly protocol: Protocol },
-  { ownAddresses = [], yieldedPorts = [], family }: PlanOptions,
+  { ownAddresses = [], yieldedPorts = [], family }: ServicePlanOptions,
 ): (Pick<Frontend, "address"> & Pick<Frontend, "yieldsToHostListeners">)[] {
   const { metadata, spec, status } = service;
   if (spec?.type !== "LoadBalancer") return [];
@@ -325,7 +329,7 @@ const byName = (a: EndpointSlice, b: EndpointSlice): number => (a.metadata.name!
 
 function endpointsOf(
   sources: readonly Source[],
-  { nodeName, ejectedNodes }: Viewpoint,
+  { nodeName, ejectedNodes }: NodeLocality,
   countMax: number,
 ): readonly Candidate[] {
   if (ejectedNodes?.size) {
@@ -377,7 +381,7 @@ function toCandidate(endpoint: Endpoint, port: number, nodeName: string): Candid
   };
 }
 
-function chooseTarget(candidates: readonly Candidate[], policy: string, topology: Topology): Target {
+function chooseTarget(candidates: readonly Candidate[], policy: string, topology: Topology): FrontendTarget {
   const everywhere = usable(candidates);
   if (everywhere.length === 0) return { type: topology.holdsConnections ? "drop" : "reject" };
   if (policy !== "Local") return { type: "endpoints", endpoints: closest(candidates, topology) ?? everywhere };
@@ -385,7 +389,7 @@ function chooseTarget(candidates: readonly Candidate[], policy: string, topology
   return here.length === 0 ? { type: "drop" } : { type: "endpoints", endpoints: here };
 }
 
-type Topology = Pick<PlanOptions, "nodeName" | "zone" | "holdsConnections">;
+type Topology = Pick<ServicePlanOptions, "nodeName" | "zone" | "holdsConnections">;
 
 /**
  * Returns the ready endpoints hinted for this node or its zone. Returns undefined if there are none, or if any endpoint

@@ -18,11 +18,11 @@ import { apiServiceKey, reachableApiSlices } from "./api-endpoints.ts";
 import type { ConnectionMeter } from "./connection-meter.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { healthCheckOf, type HealthCheckServer } from "./health-check.ts";
-import { HostListeners, type ListenersOf } from "./host-listeners.ts";
+import { HostListeners, type ListHostListeners } from "./host-listeners.ts";
 import { ProxyMetrics } from "./metrics.ts";
 import { planService } from "./plan.ts";
 import { RuleTable } from "./rule-table.ts";
-import { StaleAttempts } from "./stale-attempts.ts";
+import { StaleConntrackCleaner } from "./stale-attempts.ts";
 
 export interface ProxyOptions {
   readonly world: World;
@@ -48,7 +48,7 @@ export interface ProxyOptions {
    * Lists the node's listening sockets. If omitted, load balancers capture the node's own connections to host
    * processes.
    */
-  readonly listenersOf?: ListenersOf | undefined;
+  readonly listenersOf?: ListHostListeners | undefined;
   /**
    * If omitted, no Service takes a port from a host process. The rules are applied without waiting for the `classes`
    * informer to sync.
@@ -124,7 +124,7 @@ class ServiceProxy implements Proxy {
   /** Keys of the Services whose rules must be replanned. */
   readonly #dirty = new Set<string>();
   readonly #synced = Promise.withResolvers<void>();
-  readonly #attempts: StaleAttempts;
+  readonly #attempts: StaleConntrackCleaner;
   readonly #programs: HostListeners;
   readonly #loop: ApplyLoop;
   #unsubscribe: (() => void)[] = [];
@@ -139,7 +139,7 @@ class ServiceProxy implements Proxy {
     this.#log = options.world.log;
     this.#servedAddresses = new Set(options.servedAddresses);
     this.#tables = new Map(options.dataplanes.map((dataplane) => [dataplane, new RuleTable()]));
-    this.#attempts = new StaleAttempts(options.world);
+    this.#attempts = new StaleConntrackCleaner(options.world);
     this.#programs = new HostListeners(options.listenersOf ?? (() => []));
     this.#loop = new ApplyLoop({
       world: options.world,
@@ -176,7 +176,7 @@ class ServiceProxy implements Proxy {
     this.#isStarted = true;
     const { services, endpointSlices, dataplanes, reserved, measured, httpProxy } = this.#options;
     for (const { description, family } of dataplanes) this.#log.info(description, { family });
-    endpointSlices.addIndex(serviceIndex, (slice) => (isForDnsOnly(slice) ? [] : serviceOf(slice)));
+    endpointSlices.addIndex(serviceIndex, (slice) => (isForDnsOnly(slice) ? [] : serviceKeysOfSlice(slice)));
     this.#unsubscribe = [
       services.subscribe((change) => this.#onService(change)),
       endpointSlices.subscribe((change) => this.#onSlice(change)),
@@ -196,7 +196,7 @@ class ServiceProxy implements Proxy {
     const changed = names.symmetricDifference(this.#ejectedNodes);
     this.#ejectedNodes = names;
     const isAffected = ({ endpoints }: EndpointSlice) => endpoints?.some(({ nodeName = "" }) => changed.has(nodeName));
-    this.#markDirty([...this.#options.endpointSlices.list()].filter(isAffected).flatMap(serviceOf));
+    this.#markDirty([...this.#options.endpointSlices.list()].filter(isAffected).flatMap(serviceKeysOfSlice));
   }
 
   async stop(): Promise<void> {
@@ -226,8 +226,8 @@ class ServiceProxy implements Proxy {
   }
 
   #onSlice(change: InformerChange<EndpointSlice>): void {
-    this.#markDirty(serviceOf(change.object));
-    if (change.type === "updated") this.#markDirty(serviceOf(change.old));
+    this.#markDirty(serviceKeysOfSlice(change.object));
+    if (change.type === "updated") this.#markDirty(serviceKeysOfSlice(change.old));
   }
 
   #onTraffic(change: InformerChange<ServiceTraffic>): void {
@@ -345,7 +345,7 @@ const addressesOf = ({ status }: Node): string[] =>
 /**
  * Returns the key of the slice's Service as a list of at most one element, so that it also works as an index function.
  */
-export function serviceOf(slice: EndpointSlice): readonly string[] {
+export function serviceKeysOfSlice(slice: EndpointSlice): readonly string[] {
   const name = slice.metadata.labels?.[serviceNameLabel];
   return name === undefined ? [] : [`${slice.metadata.namespace}/${name}`];
 }

@@ -10,7 +10,7 @@ import { endpointKeys } from "./rules/udp-flows.ts";
 /** A live endpoint answers within this time. It is also the minimum interval between conntrack table scans. */
 const delayMs = 500;
 
-export class StaleAttempts {
+export class StaleConntrackCleaner {
   readonly #world: Pick<World, "clock" | "log">;
   /** The `address:port` of removed endpoints, by dataplane. */
   #removed = new Map<Dataplane, Set<string>>();

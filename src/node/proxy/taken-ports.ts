@@ -11,7 +11,7 @@ interface Attempt {
   readonly open: () => Promise<void> | void;
 }
 
-export class TakenPorts {
+export class PortConflicts {
   readonly #log: Logger;
   readonly #alternative: string;
   readonly #failed = new Map<string, Attempt & { readonly problem: ComponentProblem }>();

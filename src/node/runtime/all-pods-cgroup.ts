@@ -1,6 +1,6 @@
 /** Limits and measures the cgroup that contains all pods. */
 import { join } from "node:path";
-import { type CgroupLayout, cpuWeight, readIfExists, writeSettings } from "./embedded/cgroup.ts";
+import { type CgroupLayout, cpuWeight, readIfExists, writeCgroupSettings } from "./embedded/cgroup.ts";
 import { type AllPodsCgroup, RuntimeError } from "./types.ts";
 
 const versions = {
@@ -29,7 +29,7 @@ export function allPodsCgroupAt(layout: CgroupLayout | undefined, path: string):
       if (!layout)
         throw new RuntimeError("Unsupported", "pods have no common cgroup; use the runtime's cgroupfs driver");
       const write = (controller: string, file: string, value: number | string) =>
-        writeSettings(layout, path, [{ controller, file, value: String(value), optional: true }]);
+        writeCgroupSettings(layout, path, [{ controller, file, value: String(value), optional: true }]);
       if (cpuShares !== undefined) write("cpu", cpu, layout.version === 1 ? cpuShares : cpuWeight(cpuShares));
       write("pids", "pids.max", pids ?? "max");
       write("memory", limit, memoryBytes ?? unlimited);

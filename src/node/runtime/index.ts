@@ -4,4 +4,4 @@ export type * from "./simulated/scripts.ts";
 export { createSimulatedRuntime, type SimulatedRuntime } from "./simulated/simulated-runtime.ts";
 export { parseNetDev } from "./usage/parse-net-dev.ts";
 export type * from "./usage/types.ts";
-export { standInScripts } from "./simulated/scripts.ts";
+export { stubScripts } from "./simulated/scripts.ts";

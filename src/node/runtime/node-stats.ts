@@ -1,6 +1,6 @@
 /** Reads the available memory, disk space and PIDs of this host. */
 import { readFileSync, statfsSync, statSync } from "node:fs";
-import type { NodeStats, Supply } from "./types.ts";
+import type { NodeStats, SignalObservation } from "./types.ts";
 
 export interface NodeDirectories {
   readonly nodeFs: string;
@@ -22,12 +22,12 @@ export function readNodeStats({ nodeFs, imageFs }: NodeDirectories): NodeStats {
 }
 
 /** MemAvailable is the kernel's estimate. It contains the part of the file cache that can be dropped. */
-function memory(text: string): Supply {
+function memory(text: string): SignalObservation {
   const bytes = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(text)?.[1] ?? 0) * 1024;
   return { available: bytes("MemAvailable"), capacity: bytes("MemTotal") };
 }
 
-function processIds(): Supply {
+function processIds(): SignalObservation {
   const number = (path: string) => Number(readFileSync(path, "utf8"));
   const capacity = Math.min(number("/proc/sys/kernel/pid_max"), number("/proc/sys/kernel/threads-max"));
   // The fourth field is `running/all`.

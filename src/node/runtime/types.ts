@@ -134,14 +134,14 @@ export interface AllPodsLimits {
   readonly pids?: number | undefined;
 }
 
-export interface Supply {
+export interface SignalObservation {
   readonly available: number;
   readonly capacity: number;
 }
 
 export interface NodeStats {
   /** A file system without a fixed number of inodes has no entry for them. */
-  readonly supplies: Readonly<Partial<Record<EvictionSignal, Supply>>>;
+  readonly supplies: Readonly<Partial<Record<EvictionSignal, SignalObservation>>>;
   /** Whether `imagefs` and `nodefs` are different file systems. */
   readonly hasDedicatedImageFs: boolean;
   /** The number of OOM kills since boot. */

@@ -7,12 +7,12 @@ const lastKey = "kubun.playground.lesson";
 const readSolved = (): ReadonlySet<string> => new Set(read(solvedKey).split(" ").filter(Boolean));
 
 /** Lesson IDs. */
-export const solved = signal(readSolved());
+export const solvedLessons = signal(readSolved());
 
 /** Reads the list again, because another tab may have added to it. */
 export function markSolved(id: string): void {
-  solved.value = new Set([...solved.peek(), ...readSolved(), id]);
-  write(solvedKey, [...solved.peek()].join(" "));
+  solvedLessons.value = new Set([...solvedLessons.peek(), ...readSolved(), id]);
+  write(solvedKey, [...solvedLessons.peek()].join(" "));
 }
 
 /** Returns an empty string on the first visit. */

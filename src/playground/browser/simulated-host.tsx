@@ -1,13 +1,13 @@
 /** Routes requests from the dashboard and the editor to the cluster in the worker. */
-import { type Host, Notice, SocketError } from "#dashboard/browser/index.ts";
+import { type DashboardHost, Notice, SocketError } from "#dashboard/browser/index.ts";
 import type { ApiClient, ApiService } from "../engine/index.ts";
-import { channelOn } from "../port-channel.ts";
-import { words } from "./words.ts";
+import { openPortChannel } from "../port-channel.ts";
+import { localizedTexts } from "./words.ts";
 
-export function simulatedHost(port: MessagePort): Host {
+export function simulatedHost(port: MessagePort): DashboardHost {
   const sockets = new Map<number, (message: Uint8Array | undefined) => void>();
   const client: ApiClient = { onSocket: (id, message) => sockets.get(id)?.(message) };
-  const api = channelOn<Pick<ApiService, keyof ApiService>>(port, client);
+  const api = openPortChannel<Pick<ApiService, keyof ApiService>>(port, client);
   let socketCount = 0;
   return {
     async fetch(path, { method = "GET", headers, body }) {
@@ -43,6 +43,6 @@ export function simulatedHost(port: MessagePort): Host {
       replace: (href) => history.replaceState(href, ""),
     },
     explainPod: (pod) => api.call("explainPod", pod),
-    loadTerminal: async () => () => <Notice tone="idle">{words().noShell}</Notice>,
+    loadTerminal: async () => () => <Notice tone="idle">{localizedTexts().noShell}</Notice>,
   };
 }

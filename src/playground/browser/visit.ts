@@ -1,27 +1,33 @@
 /** The page's side of a session: it owns the worker, and exposes the worker's updates as signals. */
 import { signal } from "@preact/signals";
-import { discover, setHost, tell } from "#dashboard/browser/index.ts";
+import { discover, setDashboardHost, showToast } from "#dashboard/browser/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import type { Action, Engine, Page, Picture, Steps } from "../engine/index.ts";
+import type {
+  DiagramAction,
+  PlaygroundEngine,
+  SessionListener,
+  ClusterDiagram,
+  SlowMotionSteps,
+} from "../engine/index.ts";
 import { type Lesson, lessonWithId } from "../lessons/index.ts";
-import type { Files, Scenario } from "../scenario.ts";
-import { type Output, withOutput } from "../transcript.ts";
-import { channelOn } from "../port-channel.ts";
+import type { EditorFiles, Scenario } from "../scenario.ts";
+import { type TranscriptEntry, appendToTranscript } from "../transcript.ts";
+import { openPortChannel } from "../port-channel.ts";
 import { markSolved, rememberLesson } from "./progress.ts";
 import { openSandbox, type Sandbox } from "./sandbox.ts";
 import { simulatedHost } from "./simulated-host.tsx";
 
-export class Visit {
+export class LessonSession {
   readonly scenario: Scenario;
   readonly lesson: Lesson;
-  readonly picture = signal<Picture | undefined>(undefined);
+  readonly picture = signal<ClusterDiagram | undefined>(undefined);
   /** Undefined unless slow motion is on. */
-  readonly steps = signal<Steps | undefined>(undefined);
+  readonly steps = signal<SlowMotionSteps | undefined>(undefined);
   readonly metCount = signal(0);
   /** A new object per response, so that the same pod can flash twice in a row. */
   readonly answer = signal<{ readonly podUid: string } | undefined>(undefined);
-  readonly files = signal<Files>({});
-  readonly transcript = signal<readonly Output[]>([]);
+  readonly files = signal<EditorFiles>({});
+  readonly transcript = signal<readonly TranscriptEntry[]>([]);
   /** True while a terminal command is running. */
   readonly isBusy = signal(false);
   /** Number of actions in progress. */
@@ -43,10 +49,10 @@ export class Visit {
       "error",
       ({ message }) => (this.failure.value = message ?? "a script could not be loaded"),
     );
-    this.#engine = channelOn<Engine>(this.#worker, this.#page());
+    this.#engine = openPortChannel<PlaygroundEngine>(this.#worker, this.#page());
     const { port1, port2 } = new MessageChannel();
     this.serveApi(port2);
-    setHost(simulatedHost(port1));
+    setDashboardHost(simulatedHost(port1));
     this.#engine.call("start", scenario).then(discover, (error: unknown) => (this.failure.value = errorMessage(error)));
   }
 
@@ -63,14 +69,14 @@ export class Visit {
     if (number === this.#commandCount) this.isBusy.value = false;
   }
 
-  async act(action: Action): Promise<void> {
+  async act(action: DiagramAction): Promise<void> {
     if (action.type === "slowMotion") this.steps.value = action.isOn ? { current: undefined, passed: [] } : undefined;
     this.actionCount.value++;
     try {
       const page = await this.#engine.call("act", action);
-      if (page !== undefined) tell(page.slice(0, 200));
+      if (page !== undefined) showToast(page.slice(0, 200));
     } catch (error) {
-      tell(errorMessage(error), "bad");
+      showToast(errorMessage(error), "bad");
     }
     this.actionCount.value--;
   }
@@ -88,11 +94,11 @@ export class Visit {
     this.#worker.terminate();
   }
 
-  #print(text: string, type: Output["type"]): void {
-    this.transcript.value = withOutput(this.transcript.value, { type, text });
+  #print(text: string, type: TranscriptEntry["type"]): void {
+    this.transcript.value = appendToTranscript(this.transcript.value, { type, text });
   }
 
-  #page(): Page {
+  #page(): SessionListener {
     return {
       showPicture: (picture) => {
         this.picture.value = picture;

@@ -4,13 +4,13 @@ import { explainPod, type PodExplanation, takeSnapshot } from "#control/schedule
 import type { Cluster } from "#lab/library/public.ts";
 import type { World } from "#lib/base/index.ts";
 
-export interface SentRequest {
+export interface SerializedRequest {
   readonly method: string;
   readonly headers: [string, string][];
   readonly body: string | undefined;
 }
 
-export interface SentResponse {
+export interface SerializedResponse {
   readonly status: number;
   readonly headers: [string, string][];
   readonly body: string;
@@ -33,7 +33,7 @@ export class ApiService {
     this.#client = client;
   }
 
-  async request(path: string, request: SentRequest): Promise<SentResponse> {
+  async request(path: string, request: SerializedRequest): Promise<SerializedResponse> {
     const response = await this.#cluster.fetch(path, request);
     const headers = new Headers(response.headers);
     headers.set("date", this.#cluster.clock.now().toUTCString());

@@ -10,7 +10,7 @@ const ownManagers = /^(kubectl.*|kubun|kubun-dashboard)$/;
 const firstKinds = ["CustomResourceDefinition", "Namespace", "Node", "ServiceAccount"];
 
 /** Returns manifests in an order that a new cluster accepts. */
-export async function ownObjects(client: Client): Promise<KubeObject[]> {
+export async function exportUserObjects(client: Client): Promise<KubeObject[]> {
   const { resources } = await discoverResources(client);
   const listable = resources.filter(({ verbs, kind }) => verbs.includes("patch") && kind !== "Event");
   const objects: KubeObject[] = [];

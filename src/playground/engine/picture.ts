@@ -4,10 +4,10 @@ import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
-import { nodeState, podState, routesOf, type Tone } from "#dashboard/model/index.ts";
+import { nodeState, podState, ingressRoutesOf, type Tone } from "#dashboard/model/index.ts";
 import type { ClusterNode } from "#lab/library/public.ts";
 
-export interface Picture {
+export interface ClusterDiagram {
   readonly nowMs: number;
   readonly nodes: readonly NodeFigure[];
   /** Pods that are not on any node. */
@@ -77,7 +77,7 @@ export interface ClusterState {
   readonly ingresses: readonly Ingress[];
 }
 
-export function pictureOf(state: ClusterState): Picture {
+export function clusterDiagramOf(state: ClusterState): ClusterDiagram {
   const { nowMs, machines, nodes, pods, services, endpointSlices, ingresses } = state;
   const placeOf = ({ spec }: Pod) => machines.find(({ name }) => name === spec?.nodeName)?.name;
   const placed = Map.groupBy(pods.toSorted(byAge), placeOf);
@@ -99,7 +99,7 @@ export function pictureOf(state: ClusterState): Picture {
     waitingPods: podsAt(undefined),
     owners: ownersOf(state),
     services: services.filter(isApplication).map((service) => serviceFigureOf(service, endpointSlices)),
-    routes: ingresses.flatMap(routesOf).map(({ host, path, service }) => ({
+    routes: ingresses.flatMap(ingressRoutesOf).map(({ host, path, service }) => ({
       url: `http://${host.replace(/^\*$/, machines[0]!.name).replace("*", "www")}${path}`,
       service,
     })),

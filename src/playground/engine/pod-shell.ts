@@ -2,16 +2,16 @@
  * Imitates the interactive shells of `kubectl exec -it POD -- sh` and `kubectl run -it NAME -- sh`. The terminal has no
  * live standard input, so each line that the user types runs as a separate `kubectl exec`.
  */
-import type { Streams } from "../shell/index.ts";
+import type { ShellStreams } from "../shell/index.ts";
 
 /** Runs a kubectl command, and returns its exit code. */
-type Kubectl = (args: readonly string[], streams: Streams) => Promise<number>;
+type Kubectl = (args: readonly string[], streams: ShellStreams) => Promise<number>;
 
 export interface PodShell {
   run(
     line: string,
     kubectl: Kubectl,
-    streams: Streams,
+    streams: ShellStreams,
   ): Promise<{ readonly exitCode: number; readonly isClosed: boolean }>;
 }
 
@@ -24,7 +24,7 @@ const interactiveFlag = /^(-it|-ti|-i|-t|--stdin|--tty)$/;
 export async function openPodShell(
   args: readonly string[],
   kubectl: Kubectl,
-  streams: Streams,
+  streams: ShellStreams,
 ): Promise<PodShell | number | undefined> {
   const isShell = /^(\/bin\/)?(ba|a)?sh$/.test(args.at(-1) ?? "");
   const isInteractive = streams.input === "" && args.some((word) => interactiveFlag.test(word));
@@ -33,7 +33,7 @@ export async function openPodShell(
   if (!isShell || !isInteractive || words.includes("--") || (command !== "exec" && command !== "run")) return undefined;
   const target = command === "exec" ? words : await startPod(words, kubectl, streams);
   if (typeof target === "number") return target;
-  const check = (run: Kubectl, { error }: Streams) =>
+  const check = (run: Kubectl, { error }: ShellStreams) =>
     run(["exec", ...target, "--", "true"], { input: "", out: error, error });
   const failure = await check(kubectl, streams);
   if (failure !== 0) return failure;
@@ -57,7 +57,7 @@ export async function openPodShell(
 async function startPod(
   flags: readonly string[],
   kubectl: Kubectl,
-  streams: Streams,
+  streams: ShellStreams,
 ): Promise<readonly string[] | number> {
   let json = "";
   const out = (text: string) => (json += text);

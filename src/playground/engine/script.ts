@@ -7,7 +7,7 @@ import type { KubeObject } from "#api/index.ts";
 import type { Cluster } from "#lab/library/public.ts";
 import { errorMessage, isJsonObject, TokenBucket, type World } from "#lib/base/index.ts";
 
-export interface ScriptOptions {
+export interface UserScriptOptions {
   readonly cluster: Cluster;
   readonly world: World;
   readonly print: (line: string) => void;
@@ -19,13 +19,13 @@ export interface ScriptOptions {
 const rate = { perSecond: 100, burst: 1_000 };
 const lineLengthMax = 2_000;
 
-export class Script {
-  readonly #options: ScriptOptions;
+export class UserScript {
+  readonly #options: UserScriptOptions;
   readonly #informers: InformerSet;
   readonly #allowance: TokenBucket;
   #watchesLeft = 20;
 
-  constructor(options: ScriptOptions) {
+  constructor(options: UserScriptOptions) {
     const { cluster, world } = options;
     this.#options = options;
     this.#informers = createInformerSet({ client: cluster.client, world });
@@ -83,7 +83,7 @@ export class Script {
 }
 
 /** Returns the source for the sandbox worker. The user's code comes last, with the five API names in scope. */
-export const programOf = (source: string): string => `
+export const sandboxSourceOf = (source: string): string => `
 const waiting = new Map(), handlers = new Map();
 let count = 0, turn = Promise.resolve();
 const call = (method, argument, id = ++count) =>

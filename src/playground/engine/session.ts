@@ -3,21 +3,21 @@ import { createInformerSet, type Informer, type InformerSet, resourceReferences 
 import type { KubeObject } from "#api/index.ts";
 import type { Cluster, ClusterOptions, Fetch } from "#lab/library/public.ts";
 import { type Cancel, type Clock, errorMessage, quietWorld, repeat, type World } from "#lib/base/index.ts";
-import { Evidence, type Lesson, lessonWithId } from "../lessons/index.ts";
-import { type Files, limits, type Scenario } from "../scenario.ts";
-import { answeredByHeader, images, type Streams } from "../shell/index.ts";
+import { GoalContext, type Lesson, lessonWithId } from "../lessons/index.ts";
+import { type EditorFiles, playgroundLimits, type Scenario } from "../scenario.ts";
+import { answeredByHeader, playgroundImages, type ShellStreams } from "../shell/index.ts";
 import { type ApiClient, ApiService } from "./api-service.ts";
-import { ownObjects } from "./own-objects.ts";
-import { type ClusterState, type Picture, pictureOf } from "./picture.ts";
-import { programOf, Script } from "./script.ts";
-import { SlowMotion, type Steps } from "./slow-motion.ts";
+import { exportUserObjects } from "./own-objects.ts";
+import { type ClusterState, type ClusterDiagram, clusterDiagramOf } from "./picture.ts";
+import { sandboxSourceOf, UserScript } from "./script.ts";
+import { SlowMotion, type SlowMotionSteps } from "./slow-motion.ts";
 import { podLimit, pruneEvents } from "./tab-limits.ts";
 import { Terminal } from "./terminal.ts";
 
 /** The updates that a session sends to its page. */
-export interface Page {
-  showPicture(picture: Picture): void;
-  showSteps(steps: Steps): void;
+export interface SessionListener {
+  showPicture(picture: ClusterDiagram): void;
+  showSteps(steps: SlowMotionSteps): void;
   /** Goals are met in order, so a count identifies them. */
   showProgress(metCount: number): void;
   /** `podUid` is the pod that answered a request. */
@@ -32,19 +32,19 @@ export interface Page {
 }
 
 /** The worker functions that the page calls. */
-export interface Engine extends Pick<Session, "run" | "act" | "share" | "receiveFromScript"> {
+export interface PlaygroundEngine extends Pick<PlaygroundSession, "run" | "act" | "share" | "receiveFromScript"> {
   start(scenario: Scenario): Promise<void>;
 }
 
-export interface SessionOptions {
+export interface PlaygroundSessionOptions {
   readonly startCluster: (options: ClusterOptions) => Promise<Cluster>;
   readonly realClock: Clock;
-  readonly page: Page;
+  readonly page: SessionListener;
   readonly scenario: Scenario;
 }
 
 /** The actions available in the cluster diagram. */
-export type Action =
+export type DiagramAction =
   | { readonly type: "deletePod"; readonly namespace: string; readonly name: string }
   | { readonly type: "kill" | "start" | "partition" | "reconnect"; readonly node: string }
   | { readonly type: "visit"; readonly url: string }
@@ -57,12 +57,12 @@ const idlePictureMs = 1_000;
 const checkMs = 400;
 const pruneMs = 30_000;
 
-export class Session {
+export class PlaygroundSession {
   readonly #cluster: Cluster;
-  readonly #page: Page;
+  readonly #page: SessionListener;
   readonly #world: World;
   readonly #slowMotion: SlowMotion;
-  readonly #evidence: Evidence;
+  readonly #evidence: GoalContext;
   readonly #informers: InformerSet;
   readonly #state: () => ClusterState;
   readonly #timers: Cancel[] = [];
@@ -71,10 +71,10 @@ export class Session {
   #metCount = 0;
   #drawnMs = -Infinity;
   #command: AbortController | undefined;
-  #script: Script | undefined;
+  #script: UserScript | undefined;
 
   /** Resolves when all nodes are ready and the scenario's objects exist. */
-  static async start(options: SessionOptions): Promise<Session> {
+  static async start(options: PlaygroundSessionOptions): Promise<PlaygroundSession> {
     const { startCluster, page, scenario } = options;
     const lesson = lessonWithId(scenario.lesson);
     const { servers = 1 } = lesson;
@@ -86,25 +86,29 @@ export class Session {
     const cluster: Cluster = await startCluster({
       nodes: Math.max(scenario.nodeCount ?? 3, servers),
       servers,
-      images,
+      images: playgroundImages,
       onMessage(message) {
         limitPods(message);
         return slowMotion.onMessage(message);
       },
       onLog: ({ node, message }) => node === "" && page.print(`${message}\n`, "error"),
     });
-    const session = new Session(options, cluster, slowMotion);
+    const session = new PlaygroundSession(options, cluster, slowMotion);
     await session.#begin(lesson, scenario);
     return session;
   }
 
-  private constructor({ realClock, page, scenario }: SessionOptions, cluster: Cluster, slowMotion: SlowMotion) {
+  private constructor(
+    { realClock, page, scenario }: PlaygroundSessionOptions,
+    cluster: Cluster,
+    slowMotion: SlowMotion,
+  ) {
     this.#cluster = cluster;
     this.#page = page;
     this.#slowMotion = slowMotion;
     this.#goals = lessonWithId(scenario.lesson).goals;
     this.#world = quietWorld({ ...realClock, now: () => cluster.clock.now().getTime() });
-    this.#evidence = new Evidence(cluster);
+    this.#evidence = new GoalContext(cluster);
     this.#informers = createInformerSet({ client: cluster.client, world: this.#world });
     const follow = <T extends KubeObject>(informer: Informer<T>) => {
       informer.subscribe(this.#redraw);
@@ -131,7 +135,7 @@ export class Session {
   }
 
   /** Interrupts the previous command, runs a terminal line, and returns its exit code. */
-  run(line: string, files: Files): Promise<number> {
+  run(line: string, files: EditorFiles): Promise<number> {
     return this.#runLine(line, files, {
       out: (text) => this.#page.print(text, "out"),
       error: (text) => this.#page.print(text, "error"),
@@ -139,7 +143,7 @@ export class Session {
   }
 
   /** For a `visit` action, returns the response body. Rejects if the action fails. */
-  async act(action: Action): Promise<string | undefined> {
+  async act(action: DiagramAction): Promise<string | undefined> {
     try {
       return (await this.#perform(action)) ?? undefined;
     } finally {
@@ -156,7 +160,7 @@ export class Session {
   }
 
   async share(): Promise<Pick<Scenario, "objects" | "nodeCount">> {
-    return { objects: await ownObjects(this.#cluster.client), nodeCount: this.#cluster.nodes.length };
+    return { objects: await exportUserObjects(this.#cluster.client), nodeCount: this.#cluster.nodes.length };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -185,7 +189,7 @@ export class Session {
     this.#timers.push(repeat(clock, checkMs, this.#checkGoals));
   }
 
-  #runLine(line: string, files: Files, { out, error }: Omit<Streams, "input">): Promise<number> {
+  #runLine(line: string, files: EditorFiles, { out, error }: Omit<ShellStreams, "input">): Promise<number> {
     this.#command?.abort();
     const { signal } = (this.#command = new AbortController());
     return this.#terminal.run(line, {
@@ -219,12 +223,12 @@ export class Session {
     const nowMs = this.#world.clock.monotonicMs();
     if (nowMs - this.#drawnMs < idlePictureMs) return;
     this.#drawnMs = nowMs;
-    this.#page.showPicture(pictureOf(this.#state()));
+    this.#page.showPicture(clusterDiagramOf(this.#state()));
     // A failed cluster rejects any clock advance with the reason for the failure.
     this.#cluster.clock.advance(0).catch((error: unknown) => this.#page.showFailure(errorMessage(error)));
   }
 
-  async #perform(action: Action): Promise<string | void> {
+  async #perform(action: DiagramAction): Promise<string | void> {
     const cluster = this.#cluster;
     switch (action.type) {
       case "deletePod":
@@ -233,7 +237,8 @@ export class Session {
       case "visit":
         return (await this.#visit(action.url)).text();
       case "addNode":
-        if (cluster.nodes.length >= limits.nodes) throw new Error(`the playground is limited to ${limits.nodes} nodes`);
+        if (cluster.nodes.length >= playgroundLimits.nodes)
+          throw new Error(`the playground is limited to ${playgroundLimits.nodes} nodes`);
         this.#refuseWhileHolding();
         await cluster.addNode();
         return undefined;
@@ -278,7 +283,7 @@ export class Session {
   #startScript(name: string, source: string): void {
     const page = this.#page;
     this.#stopScript();
-    const script: Script = new Script({
+    const script: UserScript = new UserScript({
       cluster: this.#cluster,
       world: this.#world,
       print: (line) => page.print(`[${name}] ${line}\n`, "out"),
@@ -286,7 +291,7 @@ export class Session {
       stop: () => this.#stopScript(),
     });
     this.#script = script;
-    page.setScript({ name, program: programOf(source) });
+    page.setScript({ name, program: sandboxSourceOf(source) });
   }
 
   #stopScript(): void {

@@ -4,21 +4,21 @@
  */
 import type { ClusterClock, Message } from "#lab/library/public.ts";
 
-export interface Step {
+export interface SlowMotionStep {
   readonly number: number;
   readonly message: Message;
   /** A minor message only updates a status or a cache. It is listed but not held. */
   readonly isMinor: boolean;
 }
 
-export interface Steps {
+export interface SlowMotionSteps {
   /** The step that is waiting for `release`. */
-  readonly current: Step | undefined;
-  readonly passed: readonly Step[];
+  readonly current: SlowMotionStep | undefined;
+  readonly passed: readonly SlowMotionStep[];
 }
 
 interface Held {
-  readonly step: Step;
+  readonly step: SlowMotionStep;
   readonly released: PromiseWithResolvers<void>;
 }
 
@@ -28,16 +28,16 @@ const passedMax = 200;
 
 export class SlowMotion {
   readonly #clock: () => ClusterClock;
-  readonly #show: (steps: Steps) => void;
+  readonly #show: (steps: SlowMotionSteps) => void;
   /** Keyed by message, so that several informers in one component that receive the same event share one step. */
   readonly #held = new Map<string, Held>();
   /** Resources whose last request only wrote a status. */
   readonly #minorResources = new Set<string>();
-  #passed: readonly Step[] = [];
+  #passed: readonly SlowMotionStep[] = [];
   #count = 0;
   #isOn = false;
 
-  constructor(clock: () => ClusterClock, show: (steps: Steps) => void) {
+  constructor(clock: () => ClusterClock, show: (steps: SlowMotionSteps) => void) {
     this.#clock = clock;
     this.#show = show;
   }
@@ -95,7 +95,7 @@ export class SlowMotion {
     return to.component === "controller" ? verb !== "DELETED" : verb !== "ADDED";
   }
 
-  #pass(step: Step): void {
+  #pass(step: SlowMotionStep): void {
     this.#passed = [...this.#passed.slice(1 - passedMax), step];
     this.#publish();
   }
@@ -105,7 +105,7 @@ export class SlowMotion {
   }
 }
 
-function keyOf({ number, message: { to, verb, resource, namespace, name, resourceVersion } }: Step): string {
+function keyOf({ number, message: { to, verb, resource, namespace, name, resourceVersion } }: SlowMotionStep): string {
   if (resourceVersion === undefined) return String(number);
   return [to.component, to.node, verb, resource, namespace, name, resourceVersion].join(" ");
 }

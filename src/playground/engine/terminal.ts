@@ -1,20 +1,26 @@
 /** The terminal simulates a computer outside the cluster, with kubectl, curl and the editor's files. */
 import { kubernetesTag } from "#api/index.ts";
-import { type Io, MissingPath, runKubectl, UsageError } from "#cli/portable/index.ts";
+import { type Io, PathNotFoundError, runKubectl, UsageError } from "#cli/portable/index.ts";
 import type { Cluster, Fetch } from "#lab/library/public.ts";
 import { type Clock, getKey, setKey, sleep, untilAborted } from "#lib/base/index.ts";
-import { type Files, isFileName, limits } from "../scenario.ts";
-import { type Call, programs, runLine, type Streams, type System } from "../shell/index.ts";
+import { type EditorFiles, isFileName, playgroundLimits } from "../scenario.ts";
+import {
+  type ShellInvocation,
+  shellPrograms,
+  runShellLine,
+  type ShellStreams,
+  type ShellHost,
+} from "../shell/index.ts";
 import { openPodShell, type PodShell } from "./pod-shell.ts";
 
-export interface LineOptions {
+export interface TerminalLineOptions {
   readonly cluster: Cluster;
   /** Reports the cluster's time, but waits in real time. */
   readonly clock: Clock;
   readonly visit: Fetch;
-  readonly streams: Streams;
+  readonly streams: ShellStreams;
   readonly signal: AbortSignal;
-  readonly files: Files;
+  readonly files: EditorFiles;
   readonly onFile: (name: string, text: string) => void;
   readonly startScript: (name: string, source: string) => void;
 }
@@ -38,10 +44,10 @@ export class Terminal {
   #podShell: PodShell | undefined;
 
   /** Returns the exit code. */
-  async run(line: string, options: LineOptions): Promise<number> {
+  async run(line: string, options: TerminalLineOptions): Promise<number> {
     const system = this.#systemOf(options);
     const podShell = this.#podShell;
-    if (podShell === undefined) return runLine(system, this.#variables, line, options.streams);
+    if (podShell === undefined) return runShellLine(system, this.#variables, line, options.streams);
     const { exitCode, isClosed } = await podShell.run(
       line,
       (args, streams) => kubectl({ ...streams, args, system }, options),
@@ -51,14 +57,14 @@ export class Terminal {
     return exitCode;
   }
 
-  #systemOf(options: LineOptions): System {
+  #systemOf(options: TerminalLineOptions): ShellHost {
     const { cluster, clock, signal, onFile, startScript } = options;
     const files = { ...options.files };
     const readFile = (path: string) => getKey(files, path.replace(/^\.\//, "")) as string | undefined;
-    const runKubectlCommand = (call: Call) => this.#kubectl(call, options);
+    const runKubectlCommand = (call: ShellInvocation) => this.#kubectl(call, options);
     return {
       programs: {
-        ...programs,
+        ...shellPrograms,
         kubectl: runKubectlCommand,
         agent: runKubectlCommand,
         minikube({ args: [command], out }) {
@@ -68,7 +74,7 @@ export class Terminal {
         },
         node({ args: [name = ""] }) {
           const source = readFile(name);
-          if (source === undefined) throw new MissingPath(name);
+          if (source === undefined) throw new PathNotFoundError(name);
           startScript(name, source);
         },
       },
@@ -82,21 +88,21 @@ export class Terminal {
       listFiles: () => Object.keys(files).sort(),
       writeFile(name, text) {
         if (!isFileName(name)) throw new Error(`${name}: use a plain file name, such as web.yaml`);
-        if (readFile(name) === undefined && Object.keys(files).length >= limits.files)
-          throw new Error(`the editor is limited to ${limits.files} files`);
+        if (readFile(name) === undefined && Object.keys(files).length >= playgroundLimits.files)
+          throw new Error(`the editor is limited to ${playgroundLimits.files} files`);
         setKey(files, name, text);
         onFile(name, text);
       },
     };
   }
 
-  async #fetch(url: URL, init: RequestInit | undefined, { cluster, visit }: LineOptions): Promise<Response> {
+  async #fetch(url: URL, init: RequestInit | undefined, { cluster, visit }: TerminalLineOptions): Promise<Response> {
     if (!proxyOrigin.test(url.href)) return visit(url, init);
     if (!this.#isProxying) throw new Error('connection refused; run "kubectl proxy" first');
     return cluster.fetch(new Request(url.href.replace(proxyOrigin, apiServer), init));
   }
 
-  async #kubectl(call: Call, options: LineOptions): Promise<number> {
+  async #kubectl(call: ShellInvocation, options: TerminalLineOptions): Promise<number> {
     const { args, out, system } = call;
     const [command = ""] = args;
     const advice = missingCommands.get(command);
@@ -120,15 +126,16 @@ export class Terminal {
   }
 }
 
-const kubectl = (call: Call, options: LineOptions): Promise<number> => runKubectl(ioOf(call, options), call.args);
+const kubectl = (call: ShellInvocation, options: TerminalLineOptions): Promise<number> =>
+  runKubectl(ioOf(call, options), call.args);
 
-function ioOf({ input, out, error, system }: Call, { cluster, clock, signal }: LineOptions): Io {
+function ioOf({ input, out, error, system }: ShellInvocation, { cluster, clock, signal }: TerminalLineOptions): Io {
   const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
   const readText = async (path: string) => {
     if (path.includes("://"))
       throw new UsageError("the playground cannot reach other hosts; paste the file into the editor");
     const text = system.readFile(path);
-    if (text === undefined) throw new MissingPath(path);
+    if (text === undefined) throw new PathNotFoundError(path);
     return text;
   };
   return {

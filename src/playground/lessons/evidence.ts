@@ -4,12 +4,12 @@ import { isConditionTrue, type KubeObject } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Cluster } from "#lab/library/public.ts";
 
-export interface Goal {
+export interface LessonGoal {
   /** The goal is met if the result is truthy. An error, such as for a missing object, means that it is not met. */
-  readonly isMet: (evidence: Evidence) => unknown;
+  readonly isMet: (evidence: GoalContext) => unknown;
 }
 
-export class Evidence {
+export class GoalContext {
   readonly cluster: Cluster;
   /** True once the user has seen a kubelet start a container in slow motion. */
   hasWatchedStart = false;
@@ -20,7 +20,7 @@ export class Evidence {
     this.cluster = cluster;
   }
 
-  meets({ isMet }: Goal): Promise<boolean> {
+  meets({ isMet }: LessonGoal): Promise<boolean> {
     return Promise.try(isMet, this).then(Boolean, () => false);
   }
 

@@ -1,6 +1,6 @@
 /** Starter manifests shared by the lessons. Each is a YAML document. */
 
-export const documents = (...texts: readonly string[]): string => texts.join("---\n");
+export const joinYamlDocuments = (...texts: readonly string[]): string => texts.join("---\n");
 
 const metadataOf = (name: string, inside: string | undefined): string =>
   `metadata:\n  name: ${name}${inside ? `\n  namespace: ${inside}` : ""}`;
@@ -72,4 +72,8 @@ metadata:
 `;
 
 /** The application used in the last lessons. */
-export const shop = documents(deployment("shop", { replicas: 3 }), service("shop"), ingress("shop", "shop.localhost"));
+export const shopManifest = joinYamlDocuments(
+  deployment("shop", { replicas: 3 }),
+  service("shop"),
+  ingress("shop", "shop.localhost"),
+);

@@ -3,16 +3,16 @@
  * and lines starting with `$ ` are commands. Backticks mark code, and double asterisks mark a new term. Pure.
  */
 
-export type Block =
+export type MarkdownBlock =
   | { readonly type: "paragraph"; readonly text: string }
   | { readonly type: "list" | "commands"; readonly lines: readonly string[] };
 
-export interface Span {
+export interface MarkdownSpan {
   readonly type: "text" | "code" | "term";
   readonly text: string;
 }
 
-export function blocksOf(text: string): Block[] {
+export function parseMarkdownBlocks(text: string): MarkdownBlock[] {
   return text
     .trim()
     .split("\n\n")
@@ -24,7 +24,7 @@ export function blocksOf(text: string): Block[] {
     });
 }
 
-export const spansOf = (text: string): Span[] =>
+export const parseMarkdownSpans = (text: string): MarkdownSpan[] =>
   text.split(/(`[^`]+`|\*\*[^*]+\*\*)/).map((piece, index) => {
     if (index % 2 === 0) return { type: "text", text: piece };
     return piece.startsWith("`")

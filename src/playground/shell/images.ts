@@ -1,13 +1,13 @@
 /** Simulations of public images. Nothing from the real images runs; these functions do only what the lessons need. */
 import type { ClusterOptions, Container, Image } from "#lab/library/public.ts";
-import { programs } from "./programs.ts";
-import { capture, runCommand } from "./shell.ts";
-import type { Streams } from "./system.ts";
+import { shellPrograms } from "./programs.ts";
+import { captureStdout, runCommand } from "./shell.ts";
+import type { ShellStreams } from "./system.ts";
 
 const mebibyte = 1024 * 1024;
 
 /** Runs the container's command. As with busybox, a container without a command exits immediately. */
-export const toolbox: Image = (container) => {
+export const toolboxImage: Image = (container) => {
   answerExec(container);
   container.use({ cpus: 0.001, memoryBytes: mebibyte });
   const log = lineWriter(container);
@@ -20,7 +20,7 @@ const meterSeconds = 5;
 
 const nginx: Image = async (container) => {
   const { image, pod, nodeName, log, readFile } = container;
-  if (/^(\/bin\/)?(ba)?sh$/.test(container.command[0] ?? "")) return toolbox(container);
+  if (/^(\/bin\/)?(ba)?sh$/.test(container.command[0] ?? "")) return toolboxImage(container);
   answerExec(container);
   log(`This is a simulated ${image}. It listens on port 80.`);
   let requests = 0;
@@ -61,15 +61,15 @@ const bootcamp: Image = async (container) => {
 /** Response header with the pod's UID, which the diagram uses to show which pod answered. */
 export const answeredByHeader = "x-simulated-pod";
 
-export const images: ClusterOptions["images"] = {
+export const playgroundImages: ClusterOptions["images"] = {
   nginx,
   // The rollback lesson needs a tag that does not exist.
   "nginx:9.99": "missing",
-  busybox: toolbox,
-  alpine: toolbox,
-  debian: toolbox,
-  ubuntu: toolbox,
-  "curlimages/curl": toolbox,
+  busybox: toolboxImage,
+  alpine: toolboxImage,
+  debian: toolboxImage,
+  ubuntu: toolboxImage,
+  "curlimages/curl": toolboxImage,
   "gcr.io/google-samples/kubernetes-bootcamp": bootcamp,
   // The tutorial rolls back from this tag.
   "gcr.io/google-samples/kubernetes-bootcamp:v10": "missing",
@@ -81,15 +81,15 @@ function answerExec(container: Container): void {
   container.onExec(async (command, input) => {
     let exitCode = 0;
     let stdout = "";
-    const stderr = await capture(async (error) => {
-      stdout = await capture(async (out) => (exitCode = await runIn(container, command, { input, out, error })));
+    const stderr = await captureStdout(async (error) => {
+      stdout = await captureStdout(async (out) => (exitCode = await runIn(container, command, { input, out, error })));
     });
     return { exitCode, stdout, stderr };
   });
 }
 
-const runIn = (container: Container, command: readonly string[], streams: Streams): Promise<number> =>
-  runCommand({ ...container, programs }, command, streams);
+const runIn = (container: Container, command: readonly string[], streams: ShellStreams): Promise<number> =>
+  runCommand({ ...container, programs: shellPrograms }, command, streams);
 
 const lineLengthMax = 16 * 1024;
 

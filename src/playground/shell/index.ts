@@ -1,4 +1,4 @@
-export { answeredByHeader, images } from "./images.ts";
-export { programs } from "./programs.ts";
-export { runCommand, runLine } from "./shell.ts";
-export type { Call, Program, Streams, System } from "./system.ts";
+export { answeredByHeader, playgroundImages } from "./images.ts";
+export { shellPrograms } from "./programs.ts";
+export { runCommand, runShellLine } from "./shell.ts";
+export type { ShellInvocation, ShellProgram, ShellStreams, ShellHost } from "./system.ts";

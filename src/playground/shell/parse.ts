@@ -1,32 +1,37 @@
 /** Parses the subset of the shell language that manifests commonly use (POSIX, Shell Command Language, 2.9). Pure. */
 
 /** `joint` is the operator that connects an item to the previous one. */
-export type Script = readonly { readonly joint: Joint; readonly pipeline: readonly Command[] }[];
+export type ShellScript = readonly { readonly joint: Joint; readonly pipeline: readonly ShellCommand[] }[];
 type Joint = ";" | "&&" | "||";
 
-export type Command =
-  | { readonly type: "simple"; readonly words: readonly Word[]; readonly redirections: readonly Redirection[] }
-  | { readonly type: "while" | "until"; readonly condition: Script; readonly body: Script }
-  | { readonly type: "for"; readonly name: string; readonly words: readonly Word[]; readonly body: Script }
-  | { readonly type: "if"; readonly condition: Script; readonly body: Script; readonly otherwise: Script };
+export type ShellCommand =
+  | { readonly type: "simple"; readonly words: readonly ShellWord[]; readonly redirections: readonly Redirection[] }
+  | { readonly type: "while" | "until"; readonly condition: ShellScript; readonly body: ShellScript }
+  | { readonly type: "for"; readonly name: string; readonly words: readonly ShellWord[]; readonly body: ShellScript }
+  | {
+      readonly type: "if";
+      readonly condition: ShellScript;
+      readonly body: ShellScript;
+      readonly otherwise: ShellScript;
+    };
 
-export type Word = readonly (Part & { readonly isQuoted: boolean })[];
+export type ShellWord = readonly (Part & { readonly isQuoted: boolean })[];
 type Part =
   | { readonly type: "text"; readonly text: string }
   | { readonly type: "variable"; readonly name: string }
-  | { readonly type: "output"; readonly script: Script };
+  | { readonly type: "output"; readonly script: ShellScript };
 
 export interface Redirection {
   readonly stream: "out" | "error";
   /** With `>&`, the target is a file descriptor number. */
   readonly operator: ">" | ">>" | ">&";
-  readonly target: Word;
+  readonly target: ShellWord;
 }
 
 export class ShellSyntaxError extends Error {}
 
 /** Throws a ShellSyntaxError. */
-export function parseScript(text: string): Script {
+export function parseScript(text: string): ShellScript {
   const parser = new Parser(text);
   const script = parser.script();
   parser.expectEnd();
@@ -47,9 +52,9 @@ class Parser {
     this.#text = text;
   }
 
-  script(): Script {
+  script(): ShellScript {
     if (++this.#depth > depthMax) throw new ShellSyntaxError("the commands are nested too deeply");
-    const items: Script[number][] = [];
+    const items: ShellScript[number][] = [];
     for (let joint: Joint | undefined = ";"; joint !== undefined;) {
       this.#skipLines();
       if (joint === ";" && this.#peek(closingWord)) break;
@@ -65,13 +70,13 @@ class Parser {
     if (this.#at < this.#text.length) throw this.#unexpected();
   }
 
-  #pipeline(): Command[] {
+  #pipeline(): ShellCommand[] {
     const commands = [this.#command()];
     while (this.#take(/[ \t]*\|(?!\|)\s*/y)) commands.push(this.#command());
     return commands;
   }
 
-  #command(): Command {
+  #command(): ShellCommand {
     const keyword = this.#take(openingWord);
     if (keyword === undefined) return this.#simple();
     if (keyword === "for") {
@@ -90,15 +95,15 @@ class Parser {
     return { type: "if", condition, body, otherwise };
   }
 
-  #loopBody(): Script {
+  #loopBody(): ShellScript {
     this.#expect("do");
     const body = this.script();
     this.#expect("done");
     return body;
   }
 
-  #simple(): Command & { readonly type: "simple" } {
-    const words: Word[] = [];
+  #simple(): ShellCommand & { readonly type: "simple" } {
+    const words: ShellWord[] = [];
     const redirections: Redirection[] = [];
     for (;;) {
       this.#skipBlanks();
@@ -115,8 +120,8 @@ class Parser {
     }
   }
 
-  #word(): Word {
-    const parts: Word[number][] = [];
+  #word(): ShellWord {
+    const parts: ShellWord[number][] = [];
     for (let isQuoted = false; ;) {
       if (this.#take(/"/y)) {
         isQuoted = !isQuoted;

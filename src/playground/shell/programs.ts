@@ -1,10 +1,10 @@
 /** The commands in every simulated shell. They support the few flags that lessons and common manifests use. */
 import { getKey, lookupTable, parseDuration } from "#lib/base/index.ts";
-import type { Call, Program } from "./system.ts";
+import type { ShellInvocation, ShellProgram } from "./system.ts";
 
 const sequenceMax = 10_000;
 
-export const programs = lookupTable<Program>({
+export const shellPrograms = lookupTable<ShellProgram>({
   true: () => 0,
   ":": () => 0,
   false: () => 1,
@@ -79,7 +79,7 @@ const lines = (all: readonly string[]): string => all.map((line) => `${line}\n`)
 const linesOf = (text: string): string[] => (text === "" ? [] : text.replace(/\n$/, "").split("\n"));
 
 /** Returns the contents of the files, or stdin if there are none. */
-function textOf({ input, system }: Call, paths: readonly string[]): string {
+function textOf({ input, system }: ShellInvocation, paths: readonly string[]): string {
   const texts = paths.map((path) => {
     const text = system.readFile(path);
     if (text === undefined) throw new Error(`${path}: No such file or directory`);
@@ -88,24 +88,24 @@ function textOf({ input, system }: Call, paths: readonly string[]): string {
   return paths.length === 0 ? input : texts.join("");
 }
 
-function printVariables({ args: [name], out, system: { env } }: Call): number {
+function printVariables({ args: [name], out, system: { env } }: ShellInvocation): number {
   if (name === undefined) out(lines(Object.entries(env).map((entry) => entry.join("="))));
   else if (getKey(env, name) === undefined) return 1;
   else out(`${env[name]}\n`);
   return 0;
 }
 
-function cutLines(call: Call, cut: (all: string[], count: number) => string[]): void {
+function cutLines(call: ShellInvocation, cut: (all: string[], count: number) => string[]): void {
   const count = call.args.find((each) => /^(-n?)?\d+$/.test(each));
   const paths = operands(call.args).filter((each) => each !== count);
   call.out(lines(cut(linesOf(textOf(call, paths)), Number(count?.replace(/^-n?/, "") ?? 10))));
 }
 
-function inBrackets(call: Call): number {
+function inBrackets(call: ShellInvocation): number {
   return holds(call, call.args.slice(0, -1)) ? 0 : 1;
 }
 
-function holds(call: Call, [first = "", second = "", ...rest]: readonly string[]): boolean {
+function holds(call: ShellInvocation, [first = "", second = "", ...rest]: readonly string[]): boolean {
   if (first === "!") return !holds(call, [second, ...rest]);
   if (["-e", "-f", "-r"].includes(first)) return call.system.readFile(second) !== undefined;
   if (first === "-z" || first === "-n") return (second === "") === (first === "-z");
@@ -118,7 +118,7 @@ function holds(call: Call, [first = "", second = "", ...rest]: readonly string[]
 const flagsWithValue = ["-H", "-X", "-d", "-o", "-O", "-m", "-T", "--max-time", "--timeout", "--connect-timeout"];
 
 /** The body always goes to standard output. */
-async function download({ args, out, system }: Call, needsSuccess: boolean): Promise<void> {
+async function download({ args, out, system }: ShellInvocation, needsSuccess: boolean): Promise<void> {
   const valuesOf = (flag: string) => args.filter((_, index) => args[index - 1] === flag);
   const target = args.find((each, index) => !each.startsWith("-") && !flagsWithValue.includes(args[index - 1]!));
   if (target === undefined) throw new Error("specify a URL, such as http://web");

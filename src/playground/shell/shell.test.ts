@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
-import { programs, runCommand, type System } from "./index.ts";
+import { shellPrograms, runCommand, type ShellHost } from "./index.ts";
 
 async function run(script: string, sleepsMax = Infinity) {
   const files = new Map([["/a", "one\ntwo\nthree\n"]]);
   const ending = new AbortController();
   let sleeps = 0;
-  const system: System = {
-    programs,
+  const system: ShellHost = {
+    programs: shellPrograms,
     env: { HOSTNAME: "web-1", LIST: " a  b " },
     signal: ending.signal,
     fetch: async (url, init) => new Response(`${init?.method} ${String(url)}\n`),

@@ -1,10 +1,17 @@
 /** Runs shell scripts. The commands in a pipeline run sequentially, each on the complete output of the previous one. */
 import { errorMessage, getKey } from "#lib/base/index.ts";
-import { type Command, parseScript, type Redirection, type Script, ShellSyntaxError, type Word } from "./parse.ts";
-import type { Program, Streams, System } from "./system.ts";
+import {
+  type ShellCommand,
+  parseScript,
+  type Redirection,
+  type ShellScript,
+  ShellSyntaxError,
+  type ShellWord,
+} from "./parse.ts";
+import type { ShellProgram, ShellStreams, ShellHost } from "./system.ts";
 
 /** Runs `sh -c SCRIPT` or another command. Returns the exit code, which is 130 if the system's signal aborted. */
-export function runCommand(system: System, words: readonly string[], streams: Streams): Promise<number> {
+export function runCommand(system: ShellHost, words: readonly string[], streams: ShellStreams): Promise<number> {
   return new Shell(system, { depth: 0, stepsLeft: stepsMax }).start(words, streams);
 }
 
@@ -12,17 +19,17 @@ export function runCommand(system: System, words: readonly string[], streams: St
  * Runs one line of an interactive shell. `variables` holds the shell's variables between lines, and is updated in place.
  * It must not have a prototype.
  */
-export function runLine(
-  system: System,
+export function runShellLine(
+  system: ShellHost,
   variables: Record<string, string>,
   line: string,
-  streams: Streams,
+  streams: ShellStreams,
 ): Promise<number> {
   return new Shell(system, { depth: 0, stepsLeft: stepsMax }, variables).start([], streams, line);
 }
 
 /** Maximum length of a word, a pipe or a file. */
-export const textLengthMax = 1024 * 1024;
+export const shellTextLengthMax = 1024 * 1024;
 /** The shell sleeps after this many commands without a pause, so that an infinite loop cannot freeze the cluster. */
 const stepsMax = 50;
 const pauseMs = 250;
@@ -43,18 +50,18 @@ interface Budget {
 }
 
 class Shell {
-  readonly #system: System;
+  readonly #system: ShellHost;
   readonly #budget: Budget;
   readonly #variables: Record<string, string>;
   #lastCode = 0;
 
-  constructor(system: System, budget: Budget, variables: Record<string, string> = Object.create(null)) {
+  constructor(system: ShellHost, budget: Budget, variables: Record<string, string> = Object.create(null)) {
     this.#variables = Object.assign(variables, { ...system.env, ...variables });
     this.#system = { ...system, env: this.#variables };
     this.#budget = budget;
   }
 
-  async start(words: readonly string[], streams: Streams, script?: string): Promise<number> {
+  async start(words: readonly string[], streams: ShellStreams, script?: string): Promise<number> {
     this.#budget.depth++;
     try {
       if (this.#budget.depth > depthMax) throw new Error("the shells are nested too deeply");
@@ -69,18 +76,18 @@ class Shell {
     }
   }
 
-  async #script(script: Script, streams: Streams): Promise<number> {
+  async #script(script: ShellScript, streams: ShellStreams): Promise<number> {
     for (const { joint, pipeline } of script) {
       if (joint !== ";" && (joint === "&&") !== (this.#lastCode === 0)) continue;
       let { input } = streams;
       for (const command of pipeline.slice(0, -1))
-        input = await capture((out) => this.#command(command, { ...streams, input, out }));
+        input = await captureStdout((out) => this.#command(command, { ...streams, input, out }));
       this.#lastCode = await this.#command(pipeline.at(-1)!, { ...streams, input });
     }
     return script.length === 0 ? 0 : this.#lastCode;
   }
 
-  async #command(command: Command, streams: Streams): Promise<number> {
+  async #command(command: ShellCommand, streams: ShellStreams): Promise<number> {
     await this.#step();
     switch (command.type) {
       case "simple": {
@@ -120,7 +127,7 @@ class Shell {
     return this.#system.sleep(ms);
   };
 
-  async #execute([path, ...args]: readonly string[], streams: Streams): Promise<number> {
+  async #execute([path, ...args]: readonly string[], streams: ShellStreams): Promise<number> {
     if (path === undefined) return 0;
     const name = path.split("/").at(-1)!;
     if (name === "exit") throw new Exit(args[0] === undefined ? this.#lastCode : Number(args[0]) || 0);
@@ -130,7 +137,7 @@ class Shell {
       const script = /^-\w*c\w*$/.test(args[0] ?? "") ? (args[1] ?? "") : args[0] ? this.#read(args[0]) : streams.input;
       return new Shell(this.#system, this.#budget).start([], streams, script);
     }
-    const program = getKey(this.#system.programs, name) as Program | undefined;
+    const program = getKey(this.#system.programs, name) as ShellProgram | undefined;
     if (program === undefined) {
       streams.error(`sh: ${path}: not found ("help" lists the commands of this simulated shell)\n`);
       return 127;
@@ -159,7 +166,7 @@ class Shell {
     return 0;
   }
 
-  async #redirect(redirections: readonly Redirection[], given: Streams): Promise<Streams> {
+  async #redirect(redirections: readonly Redirection[], given: ShellStreams): Promise<ShellStreams> {
     const { readFile, writeFile } = this.#system;
     const streams = { ...given };
     for (const { stream, operator, target } of redirections) {
@@ -175,7 +182,7 @@ class Shell {
   }
 
   /** Expands words. Unquoted variables and command substitutions are split on whitespace. */
-  async #expand(words: readonly Word[], streams: Streams): Promise<string[]> {
+  async #expand(words: readonly ShellWord[], streams: ShellStreams): Promise<string[]> {
     const fields: string[] = [];
     let length = 0;
     for (const word of words) {
@@ -183,7 +190,7 @@ class Shell {
       for (const part of word) {
         const value = await this.#valueOf(part, streams);
         length += value.length;
-        if (length > textLengthMax) throw new Error("the arguments are too long");
+        if (length > shellTextLengthMax) throw new Error("the arguments are too long");
         const isWhole = part.isQuoted || part.type === "text";
         for (const [index, piece] of (isWhole ? [value] : value.split(/\s+/)).entries()) {
           if (index > 0 && field !== undefined) fields.push(field);
@@ -196,18 +203,18 @@ class Shell {
     return fields;
   }
 
-  async #valueOf(part: Word[number], streams: Streams): Promise<string> {
+  async #valueOf(part: ShellWord[number], streams: ShellStreams): Promise<string> {
     if (part.type === "text") return part.text;
     if (part.type === "variable")
       return part.name === "?" ? String(this.#lastCode) : (this.#variables[part.name] ?? "");
-    return (await capture((out) => this.#script(part.script, { ...streams, out }))).trimEnd();
+    return (await captureStdout((out) => this.#script(part.script, { ...streams, out }))).trimEnd();
   }
 }
 
 const assignment = /^([A-Za-z_]\w*)=/;
 
 /** Returns everything that `run` prints. */
-export async function capture(run: (out: Streams["out"]) => Promise<unknown>): Promise<string> {
+export async function captureStdout(run: (out: ShellStreams["out"]) => Promise<unknown>): Promise<string> {
   let text = "";
   await run((more) => {
     text = bounded(text + more);
@@ -216,6 +223,6 @@ export async function capture(run: (out: Streams["out"]) => Promise<unknown>): P
 }
 
 function bounded(text: string): string {
-  if (text.length > textLengthMax) throw new Error("No space left on device");
+  if (text.length > shellTextLengthMax) throw new Error("No space left on device");
   return text;
 }

@@ -13,7 +13,7 @@ const directoryCauses = lookupTable<string>({
   EIO: "its disk reports errors",
 });
 
-export function directoryFailure(directory: string, error: unknown): unknown {
+export function toDirectorySnapshotError(directory: string, error: unknown): unknown {
   const code = codeOf(error);
   if (!/^E[A-Z]+$/.test(code)) return error;
   const cause = directoryCauses[code] ? `${directoryCauses[code]} (${code})` : errorMessage(error);
@@ -31,7 +31,10 @@ const s3Causes: readonly (readonly [code: RegExp, cause: string])[] = [
   [/UnknownError/, "returned an error that is not an S3 error; check the endpoint"],
 ];
 
-export function s3Failure(where: { readonly target: string; readonly endpoint?: string | undefined }, error: unknown) {
+export function toS3SnapshotError(
+  where: { readonly target: string; readonly endpoint?: string | undefined },
+  error: unknown,
+) {
   const code = codeOf(error);
   const cause = s3Causes.find(([pattern]) => pattern.test(code))?.[1] ?? "refuses the request";
   const own = errorMessage(error).replace(/^an unexpected error has occurred$/i, "");

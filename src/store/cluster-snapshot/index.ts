@@ -1,8 +1,14 @@
 export { SnapshotError, contentsForNewCluster, planClusterSnapshot, readClusterSnapshot } from "./snapshot.ts";
 export type { ClusterSnapshot, ClusterSnapshotInfo } from "./snapshot.ts";
-export { isS3, openLocation, splitTarget, writeFileDurably } from "./location.ts";
+export { isS3, openSnapshotLocation, splitSnapshotPath, writeFileDurably } from "./location.ts";
 export type { SnapshotLocation, S3Settings, StoredSnapshot } from "./location.ts";
-export { snapshotsAmong, freeSnapshotName, hasSnapshotOrLater } from "./names.ts";
-export { judgeSchedule, putMissing, putOutcome, putServerSchedule, readScheduleRecords } from "./schedule-status.ts";
+export { filterSnapshotFiles, unusedSnapshotName, hasSnapshotOrLater } from "./names.ts";
+export {
+  evaluateSnapshotSchedule,
+  putMissingSnapshot,
+  putScheduleOutcome,
+  putServerSchedule,
+  readScheduleRecords,
+} from "./schedule-status.ts";
 export type { MissingSnapshot, ScheduleOutcome, ScheduleStatus } from "./schedule-status.ts";
-export { startSchedule } from "./schedule.ts";
+export { startSnapshotScheduler } from "./schedule.ts";

@@ -4,9 +4,9 @@ import { createReadStream, lstatSync } from "node:fs";
 import { mkdtemp, open, readdir, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import type { RandomAccess } from "#store/etcd/index.ts";
+import type { RandomAccessFile } from "#store/etcd/index.ts";
 import { replaceFile, syncDirectory } from "#lib/base/io.ts";
-import { directoryFailure, s3Failure } from "./causes.ts";
+import { toDirectorySnapshotError, toS3SnapshotError } from "./causes.ts";
 
 export interface StoredSnapshot {
   readonly name: string;
@@ -22,7 +22,7 @@ export interface SnapshotLocation {
   /** Copies the local file `path`. The copy appears under `name` only when complete. Throws if the name is taken. */
   put(name: string, path: string): Promise<void>;
   /** Calls `use` with the file. S3 objects are downloaded first. */
-  read<T>(name: string, use: (file: RandomAccess) => Promise<T>): Promise<T>;
+  read<T>(name: string, use: (file: RandomAccessFile) => Promise<T>): Promise<T>;
   remove(name: string): Promise<void>;
 }
 
@@ -39,12 +39,12 @@ export function isS3(target: string): boolean {
   return target.startsWith(s3Scheme);
 }
 
-export function openLocation(target: string, s3: S3Settings): SnapshotLocation {
+export function openSnapshotLocation(target: string, s3: S3Settings): SnapshotLocation {
   return isS3(target) ? s3Location(target, s3) : directoryLocation(target);
 }
 
 /** Splits `location/name` into its two parts. */
-export function splitTarget(target: string): { readonly location: string; readonly name: string } {
+export function splitSnapshotPath(target: string): { readonly location: string; readonly name: string } {
   if (!isS3(target)) return { location: dirname(target), name: basename(target) };
   const at = target.lastIndexOf("/");
   return { location: target.slice(0, at), name: target.slice(at + 1) };
@@ -66,7 +66,7 @@ export async function writeFileDurably(
     return await replaceFile(path, chunks, { temporary, isExclusive: !mayReplace });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EEXIST") refuseExisting(path, { mayReplace });
-    throw directoryFailure(dirname(path), error);
+    throw toDirectorySnapshotError(dirname(path), error);
   }
 }
 
@@ -78,7 +78,7 @@ function refuseExisting(path: string, { mayReplace }: { readonly mayReplace: boo
   throw new Error(`${path} exists; ${advice}`);
 }
 
-async function readLocal<T>(path: string, use: (file: RandomAccess) => Promise<T>): Promise<T> {
+async function readLocal<T>(path: string, use: (file: RandomAccessFile) => Promise<T>): Promise<T> {
   const file = await open(path, "r");
   try {
     const { size } = await file.stat();
@@ -134,7 +134,7 @@ function s3Location(target: string, settings: S3Settings): SnapshotLocation {
     try {
       return await request();
     } catch (error) {
-      throw s3Failure({ target, endpoint: settings.endpoint }, error);
+      throw toS3SnapshotError({ target, endpoint: settings.endpoint }, error);
     }
   };
   /** Lists the files whose names begin with `start`. Unlike a HEAD request, a failed list request reports its cause. */

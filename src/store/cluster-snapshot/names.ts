@@ -6,17 +6,17 @@
 import type { StoredSnapshot } from "./location.ts";
 import { snapshotName, snapshotNames } from "./snapshot.ts";
 
-export const scheduledSuffix = (clusterId: string): string =>
+export const scheduledSnapshotSuffix = (clusterId: string): string =>
   `-scheduled-${clusterId.replaceAll(/\W/g, "").slice(0, 16)}.db`;
 
-export const scheduledName = (of: {
+export const scheduledSnapshotName = (of: {
   readonly time: string;
   readonly revision: number;
   readonly clusterId: string;
-}): string => snapshotName(of.time).replace(".db", `-r${of.revision}${scheduledSuffix(of.clusterId)}`);
+}): string => snapshotName(of.time).replace(".db", `-r${of.revision}${scheduledSnapshotSuffix(of.clusterId)}`);
 
 /** Orders scheduled snapshots, oldest first. A name without a revision is older than all that have one. */
-export function compareScheduled(left: string, right: string): number {
+export function compareScheduledSnapshots(left: string, right: string): number {
   const revisionOf = (name: string): number => Number(/Z-r(\d+)-scheduled-/.exec(name)?.[1] ?? 0);
   return revisionOf(left) - revisionOf(right) || left.localeCompare(right);
 }
@@ -30,14 +30,14 @@ export function hasSnapshotOrLater(
   return files.some(({ name, sizeBytes }) =>
     name === wanted.name
       ? sizeBytes === (wanted.sizeBytes ?? sizeBytes)
-      : name.endsWith(suffix) && compareScheduled(name, wanted.name) > 0,
+      : name.endsWith(suffix) && compareScheduledSnapshots(name, wanted.name) > 0,
   );
 }
 
 /** Returns the name for the first unused second at or after `nowMs`. */
-export function freeSnapshotName(nowMs: number, isTaken: (name: string) => boolean): string {
+export function unusedSnapshotName(nowMs: number, isTaken: (name: string) => boolean): string {
   const name = snapshotName(new Date(nowMs).toISOString());
-  return isTaken(name) ? freeSnapshotName(nowMs + 1000, isTaken) : name;
+  return isTaken(name) ? unusedSnapshotName(nowMs + 1000, isTaken) : name;
 }
 
 export interface ListedSnapshot extends StoredSnapshot {
@@ -46,7 +46,7 @@ export interface ListedSnapshot extends StoredSnapshot {
 }
 
 /** Returns the files that have the name of a complete snapshot, oldest first. */
-export function snapshotsAmong(files: readonly StoredSnapshot[]): readonly ListedSnapshot[] {
+export function filterSnapshotFiles(files: readonly StoredSnapshot[]): readonly ListedSnapshot[] {
   const listed = files.flatMap(({ name, sizeBytes }) => {
     const [plain] = snapshotNames([name.replace(/(-r\d+)?-scheduled-\w*\.db$/, ".db")]);
     if (plain === undefined) return [];

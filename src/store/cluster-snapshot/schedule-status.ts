@@ -3,7 +3,7 @@
  * therefore report whether snapshots succeed, even after a restart or a leader change.
  */
 import * as v from "valibot";
-import { dueAtMs, isFromFuture, lateAtMs } from "#lib/base/index.ts";
+import { dueAtMs, isFromFuture, overdueAtMs } from "#lib/base/index.ts";
 import { decodeVersionedJson, type Infer } from "#lib/base/schema/index.ts";
 import { type KeyValue, type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
 
@@ -68,7 +68,7 @@ export interface ScheduleWarning {
   readonly message: string;
 }
 
-export interface ScheduleFacts {
+export interface ScheduleStatusInput {
   readonly nowMs: number;
   /**
    * How long this server has run without a leader change or a clock step. Only this time counts toward lateness, so a
@@ -104,9 +104,9 @@ export function snapshotDueAtMs(
   return isFromFuture(fromMs, nowMs) ? 0 : dueAtMs(nextAfter, { lastMs: fromMs });
 }
 
-export function judgeSchedule(
+export function evaluateSnapshotSchedule(
   records: ScheduleRecords,
-  { nowMs, steadyMs, servers, nextAfter }: ScheduleFacts,
+  { nowMs, steadyMs, servers, nextAfter }: ScheduleStatusInput,
 ): ScheduleStatus {
   const schedules = records.schedules.filter(({ node }) => servers.includes(node));
   if (schedules.length === 0) return { schedules, warnings: [] };
@@ -134,7 +134,7 @@ export function judgeSchedule(
       snapshotDueAtMs(records.outcome, { sinceMs, nowMs, nextAfter: (ms) => nextAfter(schedule, ms) }),
     ),
   );
-  if (nowMs > lateAtMs(dueMs, { graceMs })) {
+  if (nowMs > overdueAtMs(dueMs, { graceMs })) {
     const without = servers.filter((name) => !schedules.some(({ node }) => node === name));
     const cause =
       without.length > 0
@@ -174,7 +174,7 @@ export async function putServerSchedule(
   await putOrDelete(storage, key, next);
 }
 
-export const putMissing = (storage: Storage, missing: MissingSnapshot | undefined): Promise<void> =>
+export const putMissingSnapshot = (storage: Storage, missing: MissingSnapshot | undefined): Promise<void> =>
   putOrDelete(storage, missingKey, missing);
 
 async function putOrDelete(storage: Storage, key: string, record: object | undefined): Promise<void> {
@@ -182,7 +182,11 @@ async function putOrDelete(storage: Storage, key: string, record: object | undef
   await storage.txn({ compare: [], success: [change], failure: [] });
 }
 
-export async function putOutcome(storage: Storage, outcome: ScheduleOutcome, leaderKey: LeaderKey): Promise<void> {
+export async function putScheduleOutcome(
+  storage: Storage,
+  outcome: ScheduleOutcome,
+  leaderKey: LeaderKey,
+): Promise<void> {
   const put = { type: "put", key: outcomeKey, value: encode(outcome) } as const;
   await txnAsLeader(storage, { compare: [], success: [put], failure: [] }, leaderKey);
 }

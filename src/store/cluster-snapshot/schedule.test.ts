@@ -2,8 +2,13 @@ import { describe, expect, test } from "bun:test";
 import { createFakeWorld, withoutJitter } from "#lib/base/fake-world.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import type { SnapshotLocation } from "./location.ts";
-import { judgeSchedule, putServerSchedule, readScheduleRecords, type ScheduleOutcome } from "./schedule-status.ts";
-import { type ScheduleOptions, startSchedule } from "./schedule.ts";
+import {
+  evaluateSnapshotSchedule,
+  putServerSchedule,
+  readScheduleRecords,
+  type ScheduleOutcome,
+} from "./schedule-status.ts";
+import { type SnapshotSchedulerOptions, startSnapshotScheduler } from "./schedule.ts";
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
@@ -26,8 +31,8 @@ function createCluster(present: readonly string[] = []) {
   };
   const state: { outcome: ScheduleOutcome; fault?: (() => Promise<never>) | undefined } = { outcome: {} };
   let revision = 0;
-  const lead = (options: Partial<ScheduleOptions> = {}) =>
-    startSchedule({
+  const lead = (options: Partial<SnapshotSchedulerOptions> = {}) =>
+    startSnapshotScheduler({
       world,
       location,
       sinceMs,
@@ -51,7 +56,7 @@ function createCluster(present: readonly string[] = []) {
   const warnings = (servers = ["m1"], steadyMs = Infinity) => {
     const schedules = [{ node: "m1", schedule: "hourly", target: "memory", sinceMs }];
     const facts = { nowMs: world.clock.now(), steadyMs, servers, nextAfter: (_: string, ms: number) => everyHour(ms) };
-    return judgeSchedule({ schedules, outcome: state.outcome }, facts).warnings;
+    return evaluateSnapshotSchedule({ schedules, outcome: state.outcome }, facts).warnings;
   };
   return {
     world,

@@ -1,10 +1,23 @@
 /** Takes scheduled snapshots, and deletes the oldest when there are more than `keep`. */
-import { backoffMs, type Cancel, dueAtMs, errorMessage, retained, within, type World } from "#lib/base/index.ts";
+import {
+  backoffMs,
+  type Cancel,
+  dueAtMs,
+  errorMessage,
+  applyRetentionPolicy,
+  raceTimeout,
+  type World,
+} from "#lib/base/index.ts";
 import type { SnapshotLocation, StoredSnapshot } from "./location.ts";
-import { snapshotsAmong, compareScheduled, scheduledName, scheduledSuffix } from "./names.ts";
+import {
+  filterSnapshotFiles,
+  compareScheduledSnapshots,
+  scheduledSnapshotName,
+  scheduledSnapshotSuffix,
+} from "./names.ts";
 import { type ScheduleOutcome, snapshotDueAtMs } from "./schedule-status.ts";
 
-export interface ScheduleOptions {
+export interface SnapshotSchedulerOptions {
   readonly world: Pick<World, "clock" | "log" | "random">;
   readonly clusterId: string;
   readonly nodeName: string;
@@ -25,7 +38,7 @@ export interface ScheduleOptions {
   readonly record: (outcome: ScheduleOutcome) => Promise<void>;
 }
 
-export interface Schedule {
+export interface SnapshotScheduler {
   /** Waits for the snapshot in progress, for at most a few seconds. */
   stop(): Promise<void>;
 }
@@ -41,7 +54,7 @@ const backoff = { initialMs: 60_000, maxMs: 15 * 60_000 };
  * Starts the schedule. A failed or missed snapshot is taken immediately. If the last snapshot's file has disappeared, a
  * replacement is taken, but at most once per period, because another tool may be moving every new file away.
  */
-export function startSchedule(options: ScheduleOptions): Schedule {
+export function startSnapshotScheduler(options: SnapshotSchedulerOptions): SnapshotScheduler {
   const { world, nextAfter, sinceMs } = options;
   const { log } = world;
   let { outcome } = options;
@@ -86,23 +99,23 @@ export function startSchedule(options: ScheduleOptions): Schedule {
     stop() {
       isStopped = true;
       cancel();
-      return within(world.clock, stopMsMax, { result: running, late: undefined });
+      return raceTimeout(world.clock, stopMsMax, { result: running, late: undefined });
     },
   };
 }
 
 /** Never rejects. */
-async function attempt(options: ScheduleOptions, before: ScheduleOutcome): Promise<ScheduleOutcome> {
+async function attempt(options: SnapshotSchedulerOptions, before: ScheduleOutcome): Promise<ScheduleOutcome> {
   const { world, location, clusterId, nodeName: node } = options;
   const atMs = world.clock.now();
-  const name = scheduledName({ time: new Date(atMs).toISOString(), revision: options.revision(), clusterId });
+  const name = scheduledSnapshotName({ time: new Date(atMs).toISOString(), revision: options.revision(), clusterId });
   const failed = (error: unknown, isSaved: boolean) => {
     const sinceMs = before.failure?.isSaved === isSaved ? before.failure.sinceMs : atMs;
     return { sinceMs, node, isSaved, message: errorMessage(error).slice(0, 1000) };
   };
   const limited = async <T>(result: Promise<T>): Promise<T> => {
     const late = Symbol("late");
-    const answer = await within(world.clock, stepMinutesMax * 60_000, { result, late });
+    const answer = await raceTimeout(world.clock, stepMinutesMax * 60_000, { result, late });
     if (answer === late) throw new Error(`${location.description} has not answered for ${stepMinutesMax} minutes`);
     return answer as T;
   };
@@ -127,17 +140,17 @@ async function attempt(options: ScheduleOptions, before: ScheduleOutcome): Promi
 
 /** Deletes old snapshots, but only if the location lists the newest with its full size. Never deletes the newest. */
 async function removeOld(
-  { location, keep, clusterId }: ScheduleOptions,
+  { location, keep, clusterId }: SnapshotSchedulerOptions,
   { name: newest, sizeBytes }: StoredSnapshot,
 ): Promise<void> {
-  const suffix = scheduledSuffix(clusterId);
+  const suffix = scheduledSnapshotSuffix(clusterId);
   const files = await location.list();
   if (!files.some((file) => file.name === newest && file.sizeBytes === sizeBytes)) {
     throw new Error(`${location.description} does not list ${newest}`);
   }
-  const own = snapshotsAmong(files).flatMap(({ name }) => (name.endsWith(suffix) ? [name] : []));
-  const others = own.filter((name) => name !== newest).sort(compareScheduled);
-  const kept = retained([newest, ...others.toReversed()], { last: keep });
+  const own = filterSnapshotFiles(files).flatMap(({ name }) => (name.endsWith(suffix) ? [name] : []));
+  const others = own.filter((name) => name !== newest).sort(compareScheduledSnapshots);
+  const kept = applyRetentionPolicy([newest, ...others.toReversed()], { last: keep });
   const unfinished = files
     .map(({ name }) => name)
     .filter((name) => name.includes(`${suffix}.`) && name.endsWith(".tmp"));

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { createFakeWorld, mulberry32 } from "#lib/base/fake-world.ts";
-import { formats } from "#lib/base/index.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { PackedFormat } from "#lib/pack/index.ts";
-import { createSha256, planSnapshot, type RandomAccess } from "#store/etcd/index.ts";
+import { createSha256, planSnapshot, type RandomAccessFile } from "#store/etcd/index.ts";
 import { Replica, Store } from "#store/mvcc/index.ts";
 import {
   SnapshotError,
@@ -38,7 +38,7 @@ function withHash(parts: readonly Uint8Array[]): Uint8Array {
   return new Uint8Array(Buffer.concat([...parts, hash.digest()]));
 }
 
-function access(file: Uint8Array): RandomAccess {
+function access(file: Uint8Array): RandomAccessFile {
   return {
     sizeBytes: file.length,
     read: (offset, length) =>
@@ -65,7 +65,7 @@ describe("a backup", () => {
     const snapshot = await readClusterSnapshot(access(await saved(store, files)));
     const { kvs, revision } = await store.range({ key: "\0", rangeEnd: "\0" });
     expect([...snapshot.kvs].sort((left, right) => (left.key < right.key ? -1 : 1))).toEqual([...kvs]);
-    expect(snapshot.info).toEqual({ format: formats.backup.writes, ...info, revision, keys: kvs.length });
+    expect(snapshot.info).toEqual({ format: formatVersions.backup.writes, ...info, revision, keys: kvs.length });
     expect(snapshot.leases).toEqual([{ id: lease, ttlSeconds: 60 }]);
     expect(snapshot.files).toEqual(files);
   });

@@ -4,11 +4,11 @@
  * contains all of the cluster's secrets.
  */
 import * as v from "valibot";
-import { formats } from "#lib/base/index.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { bytesSchema, type Infer } from "#lib/base/schema/index.ts";
 import { PackedFormat } from "#lib/pack/index.ts";
-import { BoltError, planSnapshot, readContents, readSnapshotFile } from "#store/etcd/index.ts";
-import type { BoltFile, RandomAccess } from "#store/etcd/index.ts";
+import { BoltError, planSnapshot, readSnapshotContents, readSnapshotFile } from "#store/etcd/index.ts";
+import type { BoltFile, RandomAccessFile } from "#store/etcd/index.ts";
 import type { KeyValue, LeaseReader, Storage } from "#store/mvcc/index.ts";
 
 const snapshotInfoSchema = v.object({
@@ -47,16 +47,21 @@ const snapshotHeaderSchema = v.object({
 });
 type SnapshotHeader = Infer<typeof snapshotHeaderSchema>;
 
-const headFormat = new PackedFormat<SnapshotHeader>("kubun backup", formats.backup.writes, snapshotHeaderSchema);
+const headFormat = new PackedFormat<SnapshotHeader>("kubun backup", formatVersions.backup.writes, snapshotHeaderSchema);
 
 export async function planClusterSnapshot(options: {
   readonly storage: Storage & Partial<LeaseReader>;
   readonly info: Omit<ClusterSnapshotInfo, "format" | "revision" | "keys">;
   readonly files: ReadonlyMap<string, Uint8Array>;
 }): Promise<{ readonly info: ClusterSnapshotInfo; readonly file: BoltFile }> {
-  const contents = await readContents(options.storage);
+  const contents = await readSnapshotContents(options.storage);
   const { revision, kvs } = contents;
-  const info: ClusterSnapshotInfo = { format: formats.backup.writes, ...options.info, revision, keys: kvs.length };
+  const info: ClusterSnapshotInfo = {
+    format: formatVersions.backup.writes,
+    ...options.info,
+    revision,
+    keys: kvs.length,
+  };
   const items = new Map([[headItem, headFormat.pack({ info, files: [...options.files] })]]);
   // A snapshot has no Raft log, so the term and index are placeholders.
   const file = planSnapshot({ ...contents, raftTerm: 1, raftIndex: 1, extra: { bucket, items } });
@@ -64,7 +69,7 @@ export async function planClusterSnapshot(options: {
 }
 
 /** Reads the whole file. Throws SnapshotError if it is corrupt, incomplete or not a snapshot. */
-export async function readClusterSnapshot(file: RandomAccess): Promise<ClusterSnapshot> {
+export async function readClusterSnapshot(file: RandomAccessFile): Promise<ClusterSnapshot> {
   const { kvs, leases, revision, extra } = await readSnapshotFile(file, bucket).catch((error: unknown) => {
     if (!(error instanceof BoltError)) throw error;
     throw new SnapshotError(error.message, { cause: error });

@@ -3,7 +3,7 @@ import * as v from "valibot";
 import { equalJson } from "#lib/base/index.ts";
 import type { Infer } from "#lib/base/schema/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
-import { decodeRecord, encodeRecord, readNodes } from "./records.ts";
+import { decodeRecord, encodeRecord, readNodeRecords } from "./records.ts";
 
 export const apiAddressKey = "/kubun/api-address";
 
@@ -63,7 +63,7 @@ export class ApiAddressLease {
    */
   async configure({ node, value, port }: Setting): Promise<void> {
     while (this.#known.record.flags.find((each) => each.node === node)?.value !== value) {
-      const members = new Set((await readNodes(this.#storage)).map(({ name }) => name));
+      const members = new Set((await readNodeRecords(this.#storage)).map(({ name }) => name));
       const { record } = this.#known;
       const others = record.flags.filter((each) => each.node !== node && members.has(each.node));
       const flags = value === undefined ? others : [...others, { node, value }];

@@ -11,7 +11,7 @@ import { decodeRecord } from "./records.ts";
  * Names of the cluster's CAs. `service-account` is the ServiceAccount token signing key. It has no certificate, so its
  * public key is used instead.
  */
-export const authorities = [
+export const clusterCaNames = [
   "ca",
   "kubelet-client-ca",
   "front-proxy-ca",
@@ -19,8 +19,8 @@ export const authorities = [
   "peer-ca",
   "service-account",
 ] as const;
-export type CaName = (typeof authorities)[number];
-const caNameSchema = v.picklist(authorities);
+export type CaName = (typeof clusterCaNames)[number];
+const caNameSchema = v.picklist(clusterCaNames);
 
 /** See `rotationSteps` in lib/pki. */
 const rotationStepSchema = v.picklist(["trust", "sign", "serve", "remove"]);
@@ -40,7 +40,7 @@ const rotationSchema = v.object({
   /** Workers that the rotation does not wait for. */
   without: v.array(v.string()),
 });
-export type Rotation = Infer<typeof rotationSchema>;
+export type CaRotationState = Infer<typeof rotationSchema>;
 
 /**
  * A signed statement that lets a node which trusts the CA `before` also trust its successor `after`. Both are
@@ -49,7 +49,7 @@ export type Rotation = Infer<typeof rotationSchema>;
 export const rotationProofSchema = v.object({
   before: v.string(),
   after: v.string(),
-  /** Base64 signature of `rotationText` by the key of `before`. */
+  /** Base64 signature of `rotationProofPayload` by the key of `before`. */
   proof: v.string(),
 });
 export type RotationProof = Infer<typeof rotationProofSchema>;
@@ -68,7 +68,7 @@ const caRecordSchema = v.object({
 export type CaRecord = Infer<typeof caRecordSchema>;
 
 /** Returns the text that a rotation proof signs. Both arguments are fingerprints. */
-export const rotationText = (before: string, after: string): string =>
+export const rotationProofPayload = (before: string, after: string): string =>
   `the authority ${before} is replaced by ${after}`;
 
 /** Excludes control characters: workers are untrusted, and these strings are printed on an administrator's terminal. */

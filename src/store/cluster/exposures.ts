@@ -12,29 +12,29 @@ const exposureSchema = v.variant("type", [
   /** An administrator started a credential rotation, but never approved it. */
   v.object({ type: v.literal("abandonedRotation") }),
 ]);
-export type Exposure = Infer<typeof exposureSchema>;
+export type CredentialExposure = Infer<typeof exposureSchema>;
 
 export const exposureRange = { key: "/kubun/exposures/", rangeEnd: "/kubun/exposures0" } as const;
 
-export const exposureKey = (exposure: Exposure): string =>
+export const exposureKey = (exposure: CredentialExposure): string =>
   exposureRange.key + (exposure.type === "removedServer" ? `servers/${exposure.node}` : exposure.type);
 
-export const recordExposure = (exposure: Exposure): Op => ({
+export const putExposureOp = (exposure: CredentialExposure): Op => ({
   type: "put",
   key: exposureKey(exposure),
   value: encodeRecord(exposure),
 });
 
-export const recordRemovedServer = (node: string): Op => recordExposure({ type: "removedServer", node });
+export const putRemovedServerOp = (node: string): Op => putExposureOp({ type: "removedServer", node });
 
 /** For a server that has rejoined with the same disk. */
-export const forgetRemovedServer = (node: string): Op => ({
+export const deleteRemovedServerOp = (node: string): Op => ({
   type: "delete",
   key: exposureKey({ type: "removedServer", node }),
 });
 
 /** Reads the local replica. */
-export async function readExposures(storage: Storage): Promise<readonly Exposure[]> {
+export async function readExposures(storage: Storage): Promise<readonly CredentialExposure[]> {
   const { kvs } = await storage.range({ ...exposureRange, serializable: true });
   return kvs.map((kv) => decodeRecord(exposureSchema, kv));
 }

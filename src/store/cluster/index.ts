@@ -1,12 +1,12 @@
 export {
-  authorities,
+  clusterCaNames,
   caRecordKey,
   caRecordPrefix,
   certificatesKey,
   nodeCertificatesSchema,
   readCaRecords,
   readCertificates,
-  rotationText,
+  rotationProofPayload,
 } from "./authority-records.ts";
 export type {
   CaName,
@@ -14,7 +14,7 @@ export type {
   KnownCa,
   NodeCertificate,
   NodeCertificates,
-  Rotation,
+  CaRotationState,
   RotationStep,
   RotationProof,
 } from "./authority-records.ts";
@@ -25,72 +25,72 @@ export type { LeaderCallbacks, Election } from "./election.ts";
 export { JoinRejection, JoinService, type NodeState, serverAddresses } from "./join.ts";
 export { MembershipReconciler } from "./membership.ts";
 export { LeaderTaskRunner } from "./leader-task-runner.ts";
-export { contestNode, LiveNodes, type NodeInstance, recordHeartbeat } from "./node-heartbeats.ts";
+export { checkDuplicateInstance, LiveNodes, type NodeInstance, recordHeartbeat } from "./node-heartbeats.ts";
 export { NodeProber, ProbeResponder } from "./node-probes.ts";
-export type { ProbeAnswer, ProbeTarget } from "./node-probes.ts";
+export type { TcpProbeResult, ProbeTarget } from "./node-probes.ts";
 export {
-  clusterPaths,
+  clusterApiPaths,
   clusterSettingsSchema,
   joinResponseSchema,
   joinRequestSchema,
-  joinText,
+  joinProofPayload,
   membershipRequestSchema,
-  membershipSchema,
-  membershipText,
+  membershipResponseSchema,
+  membershipProofPayload,
   promotionSchema,
   publicCasSchema,
-  rejoinText,
+  rejoinProofPayload,
   renewalRequestSchema,
-  renewalSchema,
-  renewalText,
+  renewalResponseSchema,
+  renewalProofPayload,
   serverAddressSchema,
   serverListSchema,
-  serverOfferAnswerSchema,
+  serverOfferResponseSchema,
 } from "./protocol.ts";
 export type {
   ClusterSettings,
   JoinResponse,
   JoinRequest,
-  Membership,
+  MembershipResponse,
   MembershipRequest,
   Promotion,
   PublicCas,
-  Renewal,
+  RenewalResponse,
   RenewalRequest,
   ServerAddress,
   ServerList,
-  ServerOfferAnswer,
+  ServerOfferResponse,
 } from "./protocol.ts";
 export {
   decodeRecord,
   encodeRecord,
   formerMemberKey,
   identifyingKeys,
-  nodeKey,
+  nodeRecordKey,
   nodePrefix,
   nodePrefixEnd,
   nodeRecordSchema,
-  putNode,
-  readNode,
-  readNodes,
+  putNodeRecord,
+  readNodeRecord,
+  readNodeRecords,
   registerServer,
-  replaceNode,
+  replaceNodeRecord,
   workerCertificates,
   workerKeysSchema,
 } from "./records.ts";
-export { onlyServerRefusal } from "./role-change-plan.ts";
+export { onlyServerMessage } from "./role-change-plan.ts";
 export { RoleChangeError, RoleChanger } from "./role-changer.ts";
 export type { FormerMember, NodeRecord, WorkerKeys } from "./records.ts";
 export {
-  oldNodesIn,
+  preRestoreNodesIn,
   planRestoredNodes,
   restoredNodeKey,
   restoredNodePrefix,
   restoredNodePrefixEnd,
   restoredNodeSchema,
 } from "./restored-nodes.ts";
-export type { OldNode, RestoredNode } from "./restored-nodes.ts";
-export { keepReachedAddresses, reachableAddress } from "./server-addresses.ts";
+export type { PreRestoreNode, RestoredNode } from "./restored-nodes.ts";
+export { mergeServerAddresses, reachableAddress } from "./server-addresses.ts";
 export {
   formatToken,
   newToken,
@@ -115,4 +115,4 @@ export {
   rotationReportKey,
   rotationReportSchema,
 } from "./credential-rotation.ts";
-export { exposureRange, readExposures, recordExposure, recordRemovedServer } from "./exposures.ts";
+export { exposureRange, readExposures, putExposureOp, putRemovedServerOp } from "./exposures.ts";

@@ -4,9 +4,24 @@ import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { putRecord, readRecord, serverRecord, workerRecord } from "#test/support/node-records.ts";
 import { ApiAddressLease } from "./api-address.ts";
 import { JoinRejection, JoinService, type JoinOptions, serverAddresses } from "./join.ts";
-import { type JoinRequest, type MembershipRequest, membershipText, rejoinText } from "./protocol.ts";
-import { encodeRecord, formerMemberKey, nodeKey, type NodeRecord, putNode, readNodes } from "./records.ts";
-import { formatToken, newToken, parseToken, tokenKey, tokenRefusal, type TokenRecord, withUse } from "./token.ts";
+import { type JoinRequest, type MembershipRequest, membershipProofPayload, rejoinProofPayload } from "./protocol.ts";
+import {
+  encodeRecord,
+  formerMemberKey,
+  nodeRecordKey,
+  type NodeRecord,
+  putNodeRecord,
+  readNodeRecords,
+} from "./records.ts";
+import {
+  formatToken,
+  newToken,
+  parseToken,
+  tokenKey,
+  tokenRejectionReason,
+  type TokenRecord,
+  withTokenUse,
+} from "./token.ts";
 
 const sha256Hex = (text: string) => `hash of ${text}`;
 const sign = (key: string, text: string) => `${text}, signed by ${key}`;
@@ -40,38 +55,39 @@ describe("join tokens", () => {
 
   test.each(["", "ab", "abcd", "xbc", "axc", "abx"])("the hash %j does not match abc", (secretSha256) => {
     const record: TokenRecord = { id: "x", role: "server", secretSha256: "abc", createdMs: 0, expiresMs: 0 };
-    expect(tokenRefusal(record, { secretSha256, nowMs: 0, user })).toContain("not known");
+    expect(tokenRejectionReason(record, { secretSha256, nowMs: 0, user })).toContain("not known");
   });
 
   test("remember their machines only if their uses are limited", () => {
     const record: TokenRecord = { id: "x", role: "worker", secretSha256: "h", createdMs: 0, expiresMs: 0 };
-    expect(withUse(record, user, 7)).toEqual({ ...record, uses: 1, lastUse: { node: "a", atMs: 7 } });
-    const used = withUse(withUse({ ...record, maxUses: 2 }, user, 7), { ...user, node: "b" }, 8);
-    const refusalOf = (node: string) => tokenRefusal(used, { secretSha256: "h", nowMs: 9, user: { ...user, node } });
+    expect(withTokenUse(record, user, 7)).toEqual({ ...record, uses: 1, lastUse: { node: "a", atMs: 7 } });
+    const used = withTokenUse(withTokenUse({ ...record, maxUses: 2 }, user, 7), { ...user, node: "b" }, 8);
+    const refusalOf = (node: string) =>
+      tokenRejectionReason(used, { secretSha256: "h", nowMs: 9, user: { ...user, node } });
     expect(["a", "b", "c"].map(refusalOf)).toEqual([undefined, undefined, expect.stringContaining("used by a, b;")]);
   });
 
   test("an unknown ID and a wrong secret produce the same error; expired tokens are rejected", () => {
     const record: TokenRecord = { id: "x", role: "server", secretSha256: "h", createdMs: 0, expiresMs: 100 };
-    const unknown = tokenRefusal(undefined, { secretSha256: "h", nowMs: 0, user });
+    const unknown = tokenRejectionReason(undefined, { secretSha256: "h", nowMs: 0, user });
     expect(unknown).toContain("not known");
-    expect(tokenRefusal(record, { secretSha256: "other", nowMs: 0, user })).toBe(unknown);
-    expect(tokenRefusal(record, { secretSha256: "h", nowMs: 99, user })).toBeUndefined();
-    expect(tokenRefusal(record, { secretSha256: "h", nowMs: 100, user })).toContain("expired");
-    expect(tokenRefusal({ ...record, expiresMs: 0 }, { secretSha256: "h", nowMs: 1e15, user })).toBeUndefined();
+    expect(tokenRejectionReason(record, { secretSha256: "other", nowMs: 0, user })).toBe(unknown);
+    expect(tokenRejectionReason(record, { secretSha256: "h", nowMs: 99, user })).toBeUndefined();
+    expect(tokenRejectionReason(record, { secretSha256: "h", nowMs: 100, user })).toContain("expired");
+    expect(tokenRejectionReason({ ...record, expiresMs: 0 }, { secretSha256: "h", nowMs: 1e15, user })).toBeUndefined();
     const future = { ...record, createdMs: 1e9, expiresMs: 2e9 };
-    expect(tokenRefusal(future, { secretSha256: "h", nowMs: 0, user })).toContain("the clock was set back");
+    expect(tokenRejectionReason(future, { secretSha256: "h", nowMs: 0, user })).toContain("the clock was set back");
   });
 
   test("a used token is rejected, except when the same machine retries under the same name", () => {
     const fresh: TokenRecord = { id: "x", role: "server", secretSha256: "h", createdMs: 0, expiresMs: 0, maxUses: 1 };
-    const used = withUse(fresh, user, 7);
+    const used = withTokenUse(fresh, user, 7);
     const refusalOf = (other: Partial<typeof user>) =>
-      tokenRefusal(used, { secretSha256: "h", nowMs: 0, user: { ...user, ...other } });
+      tokenRejectionReason(used, { secretSha256: "h", nowMs: 0, user: { ...user, ...other } });
     expect(refusalOf({})).toBeUndefined();
     expect(refusalOf({ key: "another" })).toContain("the token was used by a;");
     expect(refusalOf({ node: "b" })).toContain("the token was used by a;");
-    expect(withUse(used, user, 8)).toEqual({ ...used, lastUse: { node: "a", atMs: 8 } });
+    expect(withTokenUse(used, user, 8)).toEqual({ ...used, lastUse: { node: "a", atMs: 8 } });
   });
 });
 
@@ -157,7 +173,7 @@ describe("joining", () => {
     const { service, storage, request } = await setUp();
     const answers = await Promise.all(["a", "b", "c", "d", "e"].map((name) => service.join(request(name))));
     expect(answers.map(({ role }) => role).sort()).toEqual(["server", "server", "server", "server", "worker"]);
-    const records = await readNodes(storage);
+    const records = await readNodeRecords(storage);
     expect(new Set(records.map(({ memberId }) => memberId)).size).toBe(5);
     expect(records.every(({ role, memberId, isEligible }) => (role === "server") === memberId > 0 && isEligible)).toBe(
       true,
@@ -177,29 +193,31 @@ describe("joining", () => {
     const first = await service.join(request("a"));
     const second = await service.join(request("a"));
     expect(second.memberId).not.toBe(first.memberId);
-    expect((await readNodes(storage)).map(({ name, memberId }) => [name, memberId])).toEqual([["a", second.memberId]]);
+    expect((await readNodeRecords(storage)).map(({ name, memberId }) => [name, memberId])).toEqual([
+      ["a", second.memberId],
+    ]);
   });
 
   test("a worker token cannot replace another node; that takes the same keys or a server token", async () => {
     const { service, storage, request } = await setUp();
     await service.join(request("server"));
     await service.join(request("worker", {}, "worker", "its key"));
-    const before = await readNodes(storage);
+    const before = await readNodeRecords(storage);
     for (const name of ["server", "worker"]) {
       expect(await refusal(service.join(request(name, {}, "worker", "another key")))).toStartWith(
         `Conflict: a node called ${name} has joined before, with other keys`,
       );
     }
-    expect(await readNodes(storage)).toEqual(before);
+    expect(await readNodeRecords(storage)).toEqual(before);
     // The keys are public, so a request that presents them must change nothing.
     expect((await service.join(request("worker", { address: "10.0.0.66" }, "worker", "its key"))).role).toBe("worker");
-    expect(await readNodes(storage)).toEqual(before);
+    expect(await readNodeRecords(storage)).toEqual(before);
     expect(await refusal(service.join(request("worker", {}, "server", "a new key")))).toBe("joined");
   });
 
   const again = (request: JoinRequest, formerKey: string): JoinRequest => ({
     ...request,
-    formerProofs: [sign(formerKey, rejoinText(request))],
+    formerProofs: [sign(formerKey, rejoinProofPayload(request))],
   });
 
   test("with a worker token and its former key, a node can reclaim its own name but no other", async () => {
@@ -230,7 +248,7 @@ describe("joining", () => {
           name: "a",
           role: "server",
           memberId,
-          proofs: [sign(key, membershipText("a"))],
+          proofs: [sign(key, membershipProofPayload("a"))],
           ...more,
         })
       ).type;
@@ -248,7 +266,7 @@ describe("joining", () => {
     const outcomes = await Promise.all(names.map((name) => refusal(joining(name))));
     const winner = names[outcomes.indexOf("joined")]!;
     expect(outcomes.filter((each) => each.startsWith("Unauthorized: the token was used by"))).toHaveLength(9);
-    expect((await readNodes(storage)).map(({ name }) => name)).toEqual([winner]);
+    expect((await readNodeRecords(storage)).map(({ name }) => name)).toEqual([winner]);
     expect(await refusal(joining(winner))).toBe("joined");
     expect(await refusal(service.join(request(winner, {}, "once", "another key")))).toStartWith("Unauthorized");
     expect(await refusal(service.join(request("k", {}, "once", `key of ${winner}`)))).toStartWith("Unauthorized");
@@ -258,7 +276,7 @@ describe("joining", () => {
     const { service, storage, request } = await setUp();
     const own = request("a", {}, "once", "key of a");
     await service.join(own);
-    await storage.txn({ compare: [], success: [{ type: "delete", key: nodeKey("a") }], failure: [] });
+    await storage.txn({ compare: [], success: [{ type: "delete", key: nodeRecordKey("a") }], failure: [] });
     expect(await refusal(service.join(own))).toStartWith("Unauthorized: the token was used by a");
   });
 
@@ -340,16 +358,16 @@ describe("a new node's record", () => {
     ],
   ])("has the expected fields after joining %s", async (_title, node, records, expected) => {
     const { service, storage, request } = await setUp();
-    for (const record of records) await putNode(storage, record);
+    for (const record of records) await putNodeRecord(storage, record);
     const own = request("a", { address: "192.0.2.100", ...node });
     await service.join(own);
-    expect((await readNodes(storage))[0]).toEqual(workerRecord("a", { keys: own.keys, ...expected }));
+    expect((await readNodeRecords(storage))[0]).toEqual(workerRecord("a", { keys: own.keys, ...expected }));
   });
 
   test("with an external etcd, is a server's without a member ID, however many servers there are", async () => {
     const { service, storage, request } = await setUp({ hasMembers: false, maxVoters: 1 });
     for (const name of ["c", "b", "a"]) await service.join(request(name), "203.0.113.7");
-    expect((await readNodes(storage))[0]).toMatchObject({ role: "server", memberId: 0, peerAddress: "" });
+    expect((await readNodeRecords(storage))[0]).toMatchObject({ role: "server", memberId: 0, peerAddress: "" });
   });
 
   test("allows promotion only after a join with a server token", async () => {
@@ -357,7 +375,7 @@ describe("a new node's record", () => {
     const own = request("a", { address: "192.0.2.100" }, "worker");
     await putRecord(storage, formerMemberKey("a"), { keys: [] });
     await service.join(own);
-    expect(await readNodes(storage)).toEqual([workerRecord("a", { keys: own.keys })]);
+    expect(await readNodeRecords(storage)).toEqual([workerRecord("a", { keys: own.keys })]);
     expect(await readRecord(storage, formerMemberKey("a"))).toBeUndefined();
     expect((await service.join(request("a"))).role).toBe("server");
     // A worker token must not fetch the server's files by repeating its request.
@@ -374,14 +392,14 @@ describe("a new node's record", () => {
       },
     });
     expect(await refusal(service.join(request("a")))).toStartWith("Unauthorized: the token is not known here");
-    expect(await readNodes(storage)).toEqual([]);
+    expect(await readNodeRecords(storage)).toEqual([]);
   });
 
   test("is not written after ten conflicts with other joins", async () => {
     let conflicts = 0;
     const { service, storage, request } = await setUp({
       async nodeState() {
-        await putNode(storage, workerRecord(`w${conflicts++}`));
+        await putNodeRecord(storage, workerRecord(`w${conflicts++}`));
         return "absent" as const;
       },
     });
@@ -395,7 +413,7 @@ describe("a new node's record", () => {
 test("a healthy node's name can be used only to repeat a rejoin", async () => {
   const { service, storage, request } = await setUp({ nodeState: async () => "ready" });
   const own = request("m1", {}, "server", "key");
-  await putNode(storage, serverRecord(1, { keys: own.keys }));
+  await putNodeRecord(storage, serverRecord(1, { keys: own.keys }));
   const formerProofs = ["by a key that the first request replaced"];
   for (const each of [own, { ...request("m1"), formerProofs }]) {
     expect(await refusal(service.join(each))).toMatch(
@@ -409,7 +427,7 @@ test("a rejected takeover lists every reason", async () => {
   const { service, storage, request } = await setUp({ nodeState: async () => "not ready" });
   const join = () => refusal(service.join(request("m1", {}, "worker")));
   expect(await join()).toStartWith("Conflict: there is a Node called m1;");
-  await putNode(storage, serverRecord(1));
+  await putNodeRecord(storage, serverRecord(1));
   expect(await join()).toContain('first run "agent member remove m1" and "kubectl delete node m1" on');
 });
 
@@ -428,9 +446,9 @@ test.each([
 ] as const)("a %s %s is a former member", async (name, role) => {
   const { service, storage } = await setUp();
   await putRecord(storage, formerMemberKey("removed"), { keys: ["other key", "key"] });
-  await putNode(storage, serverRecord(0, { name: "promoted", nodeKey: "key" }));
-  await putNode(storage, workerRecord("demoted", { nodeKey: "key" }));
-  const proofs = ["invalid", sign("key", membershipText(name))];
+  await putNodeRecord(storage, serverRecord(0, { name: "promoted", nodeKey: "key" }));
+  await putNodeRecord(storage, workerRecord("demoted", { nodeKey: "key" }));
+  const proofs = ["invalid", sign("key", membershipProofPayload(name))];
   expect(await service.membership({ name, role, memberId: 0, proofs })).toEqual({ type: "former" });
 });
 

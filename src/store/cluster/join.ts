@@ -2,29 +2,29 @@
  * Handles join requests: validates the token, assigns the server or worker role, and issues certificates. The node
  * record is written before the response is sent, and a node that missed the response can retry.
  */
-import { familyOf, isLoopbackIp, randomId, type World } from "#lib/base/index.ts";
+import { ipFamilyOf, isLoopbackIp, randomId, type World } from "#lib/base/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { readApiAddress } from "./api-address.ts";
 import { readCredentialRotation } from "./credential-rotation.ts";
-import { forgetRemovedServer, recordRemovedServer } from "./exposures.ts";
+import { deleteRemovedServerOp, putRemovedServerOp } from "./exposures.ts";
 import {
   type ClusterSettings,
   type JoinResponse,
   type JoinRequest,
-  type Membership,
+  type MembershipResponse,
   type MembershipRequest,
-  membershipText,
-  rejoinText,
+  membershipProofPayload,
+  rejoinProofPayload,
   type ServerAddress,
 } from "./protocol.ts";
-import { serversWanted } from "./promotion-plan.ts";
+import { desiredServerCount } from "./promotion-plan.ts";
 import {
   decodeRecord,
   encodeRecord,
   formerMemberKey,
   formerMemberSchema,
   identifyingKeys,
-  nodeKey,
+  nodeRecordKey,
   nodePrefix,
   nodePrefixEnd,
   type NodeRecord,
@@ -35,11 +35,11 @@ import {
   tokenKey,
   type TokenRecord,
   tokenRecordSchema,
-  tokenRefusal,
+  tokenRejectionReason,
   type TokenRole,
   type TokenUser,
-  usedUpRefusal,
-  withUse,
+  tokenExhaustedReason,
+  withTokenUse,
 } from "./token.ts";
 
 export type NodeState = "absent" | "ready" | "not ready";
@@ -141,7 +141,7 @@ export class JoinService {
     if (dialedAddress === undefined) return false;
     const servers = (await this.#records()).filter(({ role }) => role === "server");
     // NAT is only expected with IPv4. An IPv6 or dual-stack machine has several addresses anyway.
-    const mayBeSame = (a: string, b: string): boolean => a === b || [a, b].some((each) => familyOf(each) === "IPv6");
+    const mayBeSame = (a: string, b: string): boolean => a === b || [a, b].some((each) => ipFamilyOf(each) === "IPv6");
     const { endpoint: floating } = (await readApiAddress(this.#options.storage, true)).record;
     const isOfServer =
       dialedAddress === floating?.address ||
@@ -151,10 +151,11 @@ export class JoinService {
   }
 
   /** Tells a node whether it can start with its existing data directory. */
-  async membership({ name, role, memberId, proofs }: MembershipRequest): Promise<Membership> {
+  async membership({ name, role, memberId, proofs }: MembershipRequest): Promise<MembershipResponse> {
     const records = await this.#records();
     const record = records.find((each) => each.name === name);
-    if (!(await this.#isOwnerOf(name, record, { text: membershipText(name), proofs }))) return { type: "unknown" };
+    if (!(await this.#isOwnerOf(name, record, { text: membershipProofPayload(name), proofs })))
+      return { type: "unknown" };
     // A worker may not know yet that it has been promoted to server.
     const isSame =
       role === "worker" ? record?.keys !== undefined : record?.role === role && record.memberId === memberId;
@@ -184,7 +185,7 @@ export class JoinService {
     const record = kvs[0] && decodeRecord(tokenRecordSchema, kvs[0]);
     const user = { node: node.name, key: keys.kubelet };
     const secretSha256 = sha256Hex(token.secret);
-    const refusal = tokenRefusal(isRevoked?.(secretSha256) ? undefined : record, { secretSha256, nowMs, user });
+    const refusal = tokenRejectionReason(isRevoked?.(secretSha256) ? undefined : record, { secretSha256, nowMs, user });
     // Valid tokens are exempt from the rate limit.
     if (refusal === undefined) return { ...record!, user, modRevision: kvs[0]!.modRevision };
     const guessedMs = world.clock.monotonicMs();
@@ -250,11 +251,11 @@ export class JoinService {
       const isRepeated = previous?.keys?.kubelet === keys.kubelet;
       // A token with no uses left still lets the machine that used it retry a join whose response was lost. But if that
       // machine has since been removed, the token must not let it back in.
-      const usedUp = previous === undefined ? usedUpRefusal(token) : undefined;
+      const usedUp = previous === undefined ? tokenExhaustedReason(token) : undefined;
       if (usedUp !== undefined) throw new JoinRejection("Unauthorized", usedUp);
       if (isRepeated && token.role !== "server" && previous.role === "worker")
         return { ...previous, keys: previous.keys! };
-      const isOwner = await this.#isOwnerOf(node.name, previous, { text: rejoinText(request), proofs });
+      const isOwner = await this.#isOwnerOf(node.name, previous, { text: rejoinProofPayload(request), proofs });
       if (!isOwner) {
         const state = await this.#options.nodeState(node.name);
         // The Node object of a node that has just rejoined may still show its previous status.
@@ -271,11 +272,11 @@ export class JoinService {
           { key: tokenKey(token.id), target: "modRevision", result: "=", value: modRevision },
         ],
         success: [
-          { type: "put", key: nodeKey(node.name), value: encodeRecord(record) },
+          { type: "put", key: nodeRecordKey(node.name), value: encodeRecord(record) },
           { type: "delete", key: formerMemberKey(node.name) },
-          ...(previous?.nodeKey !== undefined && !isOwner ? [recordRemovedServer(node.name)] : []),
-          ...(isOwner && previous === undefined && token.role === "server" ? [forgetRemovedServer(node.name)] : []),
-          { type: "put", key: tokenKey(token.id), value: encodeRecord(withUse(token, user, world.clock.now())) },
+          ...(previous?.nodeKey !== undefined && !isOwner ? [putRemovedServerOp(node.name)] : []),
+          ...(isOwner && previous === undefined && token.role === "server" ? [deleteRemovedServerOp(node.name)] : []),
+          { type: "put", key: tokenKey(token.id), value: encodeRecord(withTokenUse(token, user, world.clock.now())) },
         ],
         failure: [],
       });
@@ -313,7 +314,7 @@ export class JoinService {
 
   #needsServer(others: readonly NodeRecord[], requestedRole: NodeRecord["requestedRole"]): boolean {
     if (!this.#options.hasMembers || requestedRole !== "auto") return true;
-    return others.filter(({ role }) => role === "server").length < serversWanted(this.#options.maxVoters);
+    return others.filter(({ role }) => role === "server").length < desiredServerCount(this.#options.maxVoters);
   }
 
   async #records(): Promise<readonly NodeRecord[]> {

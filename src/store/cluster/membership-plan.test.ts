@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { mulberry32 } from "#lib/base/fake-world.ts";
-import { planMembership, votersWanted, type MembershipInput, type ServerState } from "./membership-plan.ts";
+import { planMembership, desiredVoterCount, type MembershipInput, type ServerState } from "./membership-plan.ts";
 
 const server = (memberId: number, more: Partial<ServerState> = {}): ServerState => ({
   memberId,
@@ -37,9 +37,9 @@ function next(from: MembershipInput): string {
 }
 
 test("the number of voters follows from the number of servers", () => {
-  expect([1, 2, 3, 4, 5, 6, 7, 8].map((servers) => votersWanted(servers, 5))).toEqual([1, 1, 3, 3, 5, 5, 5, 5]);
-  expect([1, 3, 7, 9].map((servers) => votersWanted(servers, 7))).toEqual([1, 3, 7, 7]);
-  expect([3, 9].map((servers) => votersWanted(servers, 1))).toEqual([1, 1]);
+  expect([1, 2, 3, 4, 5, 6, 7, 8].map((servers) => desiredVoterCount(servers, 5))).toEqual([1, 1, 3, 3, 5, 5, 5, 5]);
+  expect([1, 3, 7, 9].map((servers) => desiredVoterCount(servers, 7))).toEqual([1, 3, 7, 7]);
+  expect([3, 9].map((servers) => desiredVoterCount(servers, 1))).toEqual([1, 1]);
 });
 
 describe("growing", () => {

@@ -51,7 +51,7 @@ const aliveMs = 3_000;
 export const entriesBehindMax = 1_000;
 
 /** Returns how many of the servers should vote. The number is always odd. */
-export function votersWanted(servers: number, maxVoters: number): number {
+export function desiredVoterCount(servers: number, maxVoters: number): number {
   const most = Math.min(servers, maxVoters);
   return most % 2 === 0 ? Math.max(1, most - 1) : most;
 }
@@ -224,23 +224,25 @@ function withVoters(input: MembershipInput, voters: readonly number[], why: stri
 }
 
 function hasLiveQuorum({ servers }: MembershipInput, voters: readonly number[]): boolean {
-  return servers.filter((server) => voters.includes(server.memberId) && isAlive(server)).length > voters.length / 2;
+  return (
+    servers.filter((server) => voters.includes(server.memberId) && isServerAlive(server)).length > voters.length / 2
+  );
 }
 
 const isVolunteer = ({ requestedRole }: ServerState): boolean =>
   requestedRole === "voter" || requestedRole === "promoted";
 
-export const isAlive = ({ silentMs }: ServerState): boolean => silentMs <= aliveMs;
+export const isServerAlive = ({ silentMs }: ServerState): boolean => silentMs <= aliveMs;
 
 function votersNeeded({ servers, maxVoters }: MembershipInput): number {
   const mayVote = servers.filter(({ requestedRole }) => requestedRole !== "learner").length;
-  return votersWanted(Math.max(1, mayVote), maxVoters);
+  return desiredVoterCount(Math.max(1, mayVote), maxVoters);
 }
 
 /** Returns the learners that are ready for promotion. */
 function candidates({ servers, learners }: MembershipInput): readonly ServerState[] {
   return servers
-    .filter(isAlive)
+    .filter(isServerAlive)
     .filter(
       ({ memberId, isCaughtUp, requestedRole }) =>
         learners.includes(memberId) && isCaughtUp && requestedRole !== "learner",

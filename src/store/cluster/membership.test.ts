@@ -2,10 +2,10 @@ import { describe, expect, mock, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { sleep } from "#lib/base/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
-import { faulty } from "#test/integration/apiserver/faulty-storage.ts";
+import { createFaultyStorage } from "#test/integration/apiserver/faulty-storage.ts";
 import { deleteRecord, electLeader, serverRecord, stubMember, workerRecord } from "#test/support/node-records.ts";
-import { type LeadingMember, MembershipReconciler } from "./membership.ts";
-import { nodeKey, type NodeRecord, putNode, readNode, readNodes } from "./records.ts";
+import { type LeaderMember, MembershipReconciler } from "./membership.ts";
+import { nodeRecordKey, type NodeRecord, putNodeRecord, readNodeRecord, readNodeRecords } from "./records.ts";
 
 const server = (name: string): NodeRecord => serverRecord(0, { name });
 
@@ -14,8 +14,8 @@ async function start() {
   const world = createFakeWorld();
   const storage = createMemoryStorage(world);
   const calls: (PromiseWithResolvers<void> & { readonly names: string })[] = [];
-  await putNode(storage, server("a"));
-  await putNode(storage, workerRecord("worker"));
+  await putNodeRecord(storage, server("a"));
+  await putNodeRecord(storage, workerRecord("worker"));
   await new MembershipReconciler({
     world,
     storage,
@@ -46,7 +46,7 @@ test("servers are republished after a failure", async () => {
 
 test("a newer server list waits for the older publish call, which could overwrite it", async () => {
   const { storage, calls, published } = await start();
-  await putNode(storage, server("b"));
+  await putNodeRecord(storage, server("b"));
   expect(await published()).toEqual(["a"]);
   calls[0]!.resolve();
   expect(await published()).toEqual(["a", "a,b"]);
@@ -55,9 +55,9 @@ test("a newer server list waits for the older publish call, which could overwrit
 /** Member 1 leads the other `records`. Followers respond and keep up, unless they are in `silent` or `behind`. */
 async function setUpLeader(records: readonly NodeRecord[], voters = [[1]]) {
   const world = createFakeWorld();
-  const store = faulty(createMemoryStorage(world));
+  const store = createFaultyStorage(createMemoryStorage(world));
   const { storage } = store;
-  for (const record of [serverRecord(1), ...records]) await putNode(storage, record);
+  for (const record of [serverRecord(1), ...records]) await putNodeRecord(storage, record);
   const addresses = Object.fromEntries(voters.flat().map((id) => [id, serverRecord(id).peerAddress]));
   const { member, update } = stubMember({ configuration: { voters, learners: [], addresses } });
   const silent = new Set<number>();
@@ -72,7 +72,7 @@ async function setUpLeader(records: readonly NodeRecord[], voters = [[1]]) {
     }));
     return { ...member.status(), followers };
   };
-  const changeMembership = mock<LeadingMember["changeMembership"]>(async (target) =>
+  const changeMembership = mock<LeaderMember["changeMembership"]>(async (target) =>
     update({ configuration: { ...target, voters: [target.voters] } }),
   );
   const stateOfWorker = mock(async (name: string) => ({ isReady: name !== "down", peers: ["m1", "m2", "m3"] }));
@@ -107,7 +107,7 @@ describe("the Raft membership", () => {
     await reconciler.start();
     expect([await membersAfter(0), world.pendingTimers]).toEqual(["1|", 0]);
     behind.set(3, 1_000);
-    for (const record of servers(3, 2)) await putNode(storage, record);
+    for (const record of servers(3, 2)) await putNodeRecord(storage, record);
     expect(await membersAfter(5_000)).toBe("1|3,2");
     behind.set(3, 999);
     expect(await membersAfter(500)).toBe("1,2,3|");
@@ -144,8 +144,8 @@ describe("the Raft membership", () => {
   test("drops a member one second after its record is deleted, unless the record is back", async () => {
     const { reconciler, storage, membersAfter } = await setUpLeader(servers(2, 3, 4), [[1, 2, 3]]);
     await reconciler.start();
-    for (const name of ["m3", "m4"]) await deleteRecord(storage, nodeKey(name));
-    await putNode(storage, serverRecord(3));
+    for (const name of ["m3", "m4"]) await deleteRecord(storage, nodeRecordKey(name));
+    await putNodeRecord(storage, serverRecord(3));
     expect([await membersAfter(999), await membersAfter(1), await membersAfter(5_000)]).toEqual([
       "1,2,3|4",
       "1,2,3|",
@@ -182,14 +182,14 @@ describe("the Raft membership", () => {
     expect([await membersAfter(2_000), published]).toEqual(["1,2,3|4", ["m1,m2,m3,m4"]]);
     expect(world.logs.at(-1)).toMatchObject({ message: "failed to read node records", fields: { error } });
     delete faults.range;
-    await deleteRecord(storage, nodeKey("m4"));
+    await deleteRecord(storage, nodeRecordKey("m4"));
     expect(await membersAfter(2_000)).toBe("1,2,3|");
   });
 
   test("is left alone after the reconciler has stopped", async () => {
     const { reconciler, world, storage, watches, membersAfter } = await setUpLeader(servers(2));
     await reconciler.start();
-    await deleteRecord(storage, nodeKey("m2"));
+    await deleteRecord(storage, nodeRecordKey("m2"));
     await world.advance(100);
     await reconciler.stop();
     await reconciler.start();
@@ -206,12 +206,12 @@ describe("promotion", () => {
     const workers = ["down", "w1", "w2"].map(eligible);
     const { reconciler, world, storage, silent } = await setUpLeader([...servers(2, 3, 4), ...workers], [[1, 2, 3]]);
     const workersAfter = (ms: number) =>
-      world.advance(ms).then(async () => (await readNodes(storage)).filter(({ role }) => role === "worker"));
+      world.advance(ms).then(async () => (await readNodeRecords(storage)).filter(({ role }) => role === "worker"));
     silent.add(4);
     await reconciler.start();
     expect(await workersAfter(9_999)).toEqual(workers);
     for (const ms of [1, 5_000]) expect(await workersAfter(ms)).toEqual(["down", "w2"].map(eligible));
-    expect((await readNode(storage, "w1"))?.memberId).toBeGreaterThan(0);
+    expect((await readNodeRecord(storage, "w1"))?.memberId).toBeGreaterThan(0);
     expect(world.logs[1]).toMatchObject({
       message: "promoting a worker because too few servers are alive",
       fields: { node: "w1" },
@@ -235,8 +235,8 @@ describe("promotion", () => {
     );
     await reconciler.start();
     await world.advance(1_500);
-    await deleteRecord(storage, nodeKey("w1"));
-    expect([await membersAfter(5_000), await readNodes(storage), world.logs]).toEqual(["1|", servers(1), []]);
+    await deleteRecord(storage, nodeRecordKey("w1"));
+    expect([await membersAfter(5_000), await readNodeRecords(storage), world.logs]).toEqual(["1|", servers(1), []]);
   });
 
   test("picks no second worker while the watch lags", async () => {
@@ -249,7 +249,7 @@ describe("promotion", () => {
     // w1 is not ready while it restarts as a server.
     stateOfWorker.mockImplementation(async (name) => ({ isReady: name !== "w1", peers: ["m1", "m2", "m3"] }));
     await world.advance(5_000);
-    expect((await readNodes(storage)).filter(({ role }) => role === "worker")).toEqual([eligible("w2")]);
+    expect((await readNodeRecords(storage)).filter(({ role }) => role === "worker")).toEqual([eligible("w2")]);
   });
 
   test("fails on a deposed leader", async () => {
@@ -257,7 +257,7 @@ describe("promotion", () => {
     await electLeader(storage);
     await reconciler.start();
     await world.settle();
-    expect(await readNode(storage, "w1")).toEqual(eligible("w1"));
+    expect(await readNodeRecord(storage, "w1")).toEqual(eligible("w1"));
     expect(world.logs).toMatchObject([
       { message: "failed to promote a worker to server", fields: { error: expect.any(Error) } },
     ]);

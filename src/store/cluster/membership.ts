@@ -5,11 +5,11 @@
 import { type Cancel, randomId, type World } from "#lib/base/index.ts";
 import { type LeaderKey, txnAsLeader, type Storage, type WatchHandle } from "#store/mvcc/index.ts";
 import { entriesBehindMax, planMembership, type MembershipStep, type ServerState } from "./membership-plan.ts";
-import { isFitToServe, type WorkerState, workersToPromote } from "./promotion-plan.ts";
+import { isPromotableWorker, type WorkerState, workersToPromote } from "./promotion-plan.ts";
 import {
   decodeRecord,
   encodeRecord,
-  nodeKey,
+  nodeRecordKey,
   nodePrefix,
   nodePrefixEnd,
   type NodeRecord,
@@ -17,7 +17,7 @@ import {
 } from "./records.ts";
 
 /** This server's Raft member, which is the leader. */
-export interface LeadingMember {
+export interface LeaderMember {
   status(): {
     readonly memberId: number;
     readonly committedIndex: number;
@@ -38,7 +38,7 @@ export interface MembershipReconcilerOptions {
   /** Returns the state reported by the Node with this name. */
   readonly stateOfWorker: (name: string) => Promise<WorkerState>;
   /** Undefined with an external etcd, which manages its own membership. */
-  readonly member: LeadingMember | undefined;
+  readonly member: LeaderMember | undefined;
   readonly maxVoters: number;
   readonly replaceAfterMs: number;
   /**
@@ -257,8 +257,8 @@ export class MembershipReconciler {
   async #promoteFirstFit(workers: readonly NodeRecord[], servers: readonly string[]): Promise<void> {
     const { storage, leaderKey, world, stateOfWorker } = this.#options;
     for (const worker of workers) {
-      if (!isFitToServe(await stateOfWorker(worker.name), servers)) continue;
-      const key = nodeKey(worker.name);
+      if (!isPromotableWorker(await stateOfWorker(worker.name), servers)) continue;
+      const key = nodeRecordKey(worker.name);
       const server: NodeRecord = { ...worker, role: "server", memberId: randomId(world.random) };
       const request = {
         // The worker may have left in the meantime.

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
-import { contestNode, recordHeartbeat } from "./node-heartbeats.ts";
+import { checkDuplicateInstance, recordHeartbeat } from "./node-heartbeats.ts";
 
 const original = { id: "a", address: "192.0.2.1" };
 const other = { id: "b", address: "192.0.2.2" };
@@ -23,7 +23,7 @@ test("a second instance is rejected once the first has answered twice, and the f
     await beat(original);
   }
   expect(outcomes).toEqual(["contested", "contested", "refused"]);
-  expect(await contestNode(storage, "m1", other)).toBe("refused");
+  expect(await checkDuplicateInstance(storage, "m1", other)).toBe("refused");
   expect(await beat(original)).toEqual({ type: "taken", cloneAddress: other.address });
 
   for (let second = 0; second < 25; second++) {
@@ -45,7 +45,7 @@ test("a rebooted machine takes over, even if a delayed heartbeat from before the
 
 test("the only server does not wait for its earlier instance, and a node without heartbeats is free", async () => {
   const { storage, beat } = setUp();
-  expect(await contestNode(storage, "m1", other)).toBe("free");
+  expect(await checkDuplicateInstance(storage, "m1", other)).toBe("free");
   await beat(original);
   expect(await beat(other, true)).toEqual({ type: "taken" });
   expect(await beat(original)).toEqual({ type: "contested" });

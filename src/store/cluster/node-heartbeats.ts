@@ -69,7 +69,7 @@ export async function recordHeartbeat(storage: Storage, heartbeat: Heartbeat): P
  * Checks whether another instance is running the node. For callers that send no heartbeats, because they have not
  * started yet or were rejected. Returns `free` if the node has no heartbeat key.
  */
-export async function contestNode(
+export async function checkDuplicateInstance(
   storage: Storage,
   node: string,
   instance: NodeInstance,

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
-import { NodeProber, type ProbeAnswer, ProbeResponder } from "./node-probes.ts";
-import { type NodeRecord, putNode } from "./records.ts";
+import { NodeProber, type TcpProbeResult, ProbeResponder } from "./node-probes.ts";
+import { type NodeRecord, putNodeRecord } from "./records.ts";
 
 const server = (name: string): NodeRecord => ({
   name,
@@ -19,7 +19,7 @@ const server = (name: string): NodeRecord => ({
 });
 
 /** `views` is each server's probe result for each node. The first server is the leader. */
-async function probe(views: Readonly<Record<string, Readonly<Record<string, ProbeAnswer>>>>) {
+async function probe(views: Readonly<Record<string, Readonly<Record<string, TcpProbeResult>>>>) {
   const world = createFakeWorld();
   const storage = createMemoryStorage(world);
   const { revision } = await storage.txn({
@@ -38,12 +38,12 @@ async function probe(views: Readonly<Record<string, Readonly<Record<string, Prob
     },
   });
   const [leader = "", ...others] = Object.keys(views);
-  for (const name of [leader, ...others, "deaf"]) await putNode(storage, server(name));
+  for (const name of [leader, ...others, "deaf"]) await putNodeRecord(storage, server(name));
   for (const name of others) new ProbeResponder(optionsOf(name)).start();
   const prober = new NodeProber({ ...optionsOf(leader), leaderKey: { key: "leader", modRevision: revision } });
   const nodes = Object.keys(views[leader]!);
   const startMs = world.clock.monotonicMs();
-  const answers: Record<string, ProbeAnswer> = {};
+  const answers: Record<string, TcpProbeResult> = {};
   const answeredMs: Record<string, number> = {};
   const targets = nodes.map((name) => ({ name, address: "", port: 1 }));
   const done = prober.probe(targets, (node, answer) => {

@@ -7,7 +7,7 @@ import * as v from "valibot";
 import { type Cancel, sleep, type World } from "#lib/base/index.ts";
 import { type Infer } from "#lib/base/schema/index.ts";
 import { type LeaderKey, type Storage, txnAsLeader, type WatchHandle } from "#store/mvcc/index.ts";
-import { decodeRecord, encodeRecord, readNodes } from "./records.ts";
+import { decodeRecord, encodeRecord, readNodeRecords } from "./records.ts";
 
 const probeTargetSchema = v.object({
   name: v.string(),
@@ -23,16 +23,16 @@ export type ProbeTarget = Infer<typeof probeTargetSchema>;
 
 /** `none` means a timeout or no route. */
 const probeAnswerSchema = v.picklist(["accepted", "refused", "none"]);
-export type ProbeAnswer = Infer<typeof probeAnswerSchema>;
+export type TcpProbeResult = Infer<typeof probeAnswerSchema>;
 
 /** Tries to open a TCP connection. Never rejects. */
-export type Connect = (target: ProbeTarget) => Promise<ProbeAnswer>;
+export type TcpProbeFunction = (target: ProbeTarget) => Promise<TcpProbeResult>;
 
 export interface ProbeOptions {
   readonly world: Pick<World, "clock" | "log">;
   readonly storage: Storage;
   readonly name: string;
-  readonly connect: Connect;
+  readonly connect: TcpProbeFunction;
 }
 
 const probeRequestSchema = v.object({
@@ -58,25 +58,25 @@ const headStartMs = 200;
 /** Longer than the timeout of `connect`. A server that takes longer is overloaded or partitioned. */
 const responseTimeoutMs = 2_000;
 const retryMs = 1_000;
-const rank: Readonly<Record<ProbeAnswer, number>> = { none: 0, refused: 1, accepted: 2 };
+const rank: Readonly<Record<TcpProbeResult, number>> = { none: 0, refused: 1, accepted: 2 };
 
-type OnAnswer = (node: string, answer: ProbeAnswer) => void;
+type OnAnswer = (node: string, answer: TcpProbeResult) => void;
 
 class BestAnswers {
-  readonly #answers = new Map<string, ProbeAnswer>();
+  readonly #answers = new Map<string, TcpProbeResult>();
   readonly #onBetter: OnAnswer;
 
   constructor(onBetter: OnAnswer) {
     this.#onBetter = onBetter;
   }
 
-  add(node: string, answer: ProbeAnswer): void {
+  add(node: string, answer: TcpProbeResult): void {
     if (rank[answer] <= rank[this.of(node)]) return;
     this.#answers.set(node, answer);
     this.#onBetter(node, answer);
   }
 
-  of(node: string): ProbeAnswer {
+  of(node: string): TcpProbeResult {
     return this.#answers.get(node) ?? "none";
   }
 }
@@ -108,7 +108,7 @@ export class NodeProber {
   async #askOthers(targets: readonly ProbeTarget[], best: BestAnswers): Promise<void> {
     const { storage, leaderKey, name: from } = this.#options;
     const silent = new Set(targets.map(({ name }) => name));
-    const servers = (await readNodes(storage, true)).filter(
+    const servers = (await readNodeRecords(storage, true)).filter(
       ({ role, name }) => role === "server" && name !== from && !silent.has(name),
     );
     if (servers.length === 0) return;

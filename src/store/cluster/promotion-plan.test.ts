@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { isFitToServe, workersToPromote } from "./promotion-plan.ts";
+import { isPromotableWorker, workersToPromote } from "./promotion-plan.ts";
 import type { NodeRecord } from "./records.ts";
 
 const node = (name: string, more: Partial<NodeRecord>): NodeRecord => ({
@@ -46,7 +46,7 @@ describe("worker promotion", () => {
 });
 
 test("a worker is fit to serve only when it and every server reach each other", () => {
-  const isFit = (peers: readonly string[]) => isFitToServe({ isReady: true, peers }, ["s1", "s2"]);
+  const isFit = (peers: readonly string[]) => isPromotableWorker({ isReady: true, peers }, ["s1", "s2"]);
   expect({
     reachesAll: isFit(["s1", "s2"]),
     reachesSome: isFit(["s1"]),

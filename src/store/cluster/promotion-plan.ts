@@ -9,7 +9,7 @@ export interface PromotionInput {
 }
 
 /** Returns the target number of servers: all voters plus one learner, which can replace a dead voter immediately. */
-export function serversWanted(maxVoters: number): number {
+export function desiredServerCount(maxVoters: number): number {
   return maxVoters + 1;
 }
 
@@ -20,7 +20,7 @@ export function serversWanted(maxVoters: number): number {
  */
 export function workersToPromote({ nodes, isDead, maxVoters }: PromotionInput): readonly NodeRecord[] {
   const living = nodes.filter(({ role, memberId }) => role === "server" && !isDead(memberId));
-  const hasEnough = living.length >= serversWanted(maxVoters);
+  const hasEnough = living.length >= desiredServerCount(maxVoters);
   const inZone = (zone: string): number => living.filter((server) => server.zone === zone).length;
   return nodes
     .filter(({ role, isEligible, peerAddress }) => role === "worker" && isEligible && peerAddress !== "")
@@ -35,6 +35,6 @@ export interface WorkerState {
 }
 
 /** A machine that any of the live `servers` cannot reach must never vote. */
-export function isFitToServe({ isReady, peers }: WorkerState, servers: readonly string[]): boolean {
+export function isPromotableWorker({ isReady, peers }: WorkerState, servers: readonly string[]): boolean {
   return isReady && servers.every((name) => peers.includes(name));
 }

@@ -7,7 +7,7 @@ import { rotationNoticeSchema } from "./credential-rotation.ts";
 import { workerCertificates } from "./records.ts";
 import { tokenRoleSchema } from "./token.ts";
 
-export const clusterPaths = {
+export const clusterApiPaths = {
   /** Unauthenticated GET. Returns the CA certificates in PEM, or `PublicCas` with `?format=json`. */
   ca: "/kubun/v1/ca",
   /** POST a JoinRequest with a join token. Returns a JoinResponse. */
@@ -104,19 +104,19 @@ export const joinRequestSchema = v.object({
     podNetwork: v.optional(v.picklist(["built-in", "cni"])),
   }),
   keys: v.object(v.entriesFromList(workerCertificates, v.pipe(v.string(), v.maxLength(500)))),
-  /** Base64 signature of `joinText` by the kubelet key, which proves possession of that key. */
+  /** Base64 signature of `joinProofPayload` by the kubelet key, which proves possession of that key. */
   proof: shortText,
-  /** Base64 signatures of `rejoinText`, one per former key. Sent by a node that rejoins with an old data directory. */
+  /** Base64 signatures of `rejoinProofPayload`, one per former key. Sent by a node that rejoins with an old data directory. */
   formerProofs: v.optional(proofsSchema),
 });
 export type JoinRequest = Infer<typeof joinRequestSchema>;
 
-export const joinText = ({ token, node, nowMs }: Omit<JoinRequest, "proof">): string =>
+export const joinProofPayload = ({ token, node, nowMs }: Omit<JoinRequest, "proof">): string =>
   `join as ${node.name} with ${token.id} at ${nowMs}`;
 
 /** Includes the new key, so that a proof cannot be replayed by another machine. */
-export const rejoinText = (request: Omit<JoinRequest, "proof">): string =>
-  `${joinText(request)} again, with the key ${request.keys.kubelet}`;
+export const rejoinProofPayload = (request: Omit<JoinRequest, "proof">): string =>
+  `${joinProofPayload(request)} again, with the key ${request.keys.kubelet}`;
 
 /**
  * Asks whether the cluster's record of a node matches the node's own identity. Signed, because the node's certificates
@@ -126,21 +126,21 @@ export const membershipRequestSchema = v.object({
   name: shortText,
   role: tokenRoleSchema,
   memberId: v.number(),
-  /** Base64 signatures of `membershipText(name)`, one per node key. */
+  /** Base64 signatures of `membershipProofPayload(name)`, one per node key. */
   proofs: proofsSchema,
-  /** Set by a starting node to also check whether another machine is running under its name. See `contestNode`. */
+  /** Set by a starting node to also check whether another machine is running under its name. See `checkDuplicateInstance`. */
   instance: v.optional(v.string()),
   address: v.optional(v.string()),
 });
 export type MembershipRequest = Infer<typeof membershipRequestSchema>;
 
-export const membershipText = (name: string): string => `membership of ${name}`;
+export const membershipProofPayload = (name: string): string => `membership of ${name}`;
 
 /**
  * `former` means that the caller has proved that it was a member, but must rejoin. `stranger` means that the caller
  * could not prove its identity.
  */
-export const membershipSchema = v.variant("type", [
+export const membershipResponseSchema = v.variant("type", [
   v.object({
     type: v.literal("member"),
     clusterId: v.string(),
@@ -149,7 +149,7 @@ export const membershipSchema = v.variant("type", [
   }),
   v.object({ type: v.picklist(["former", "unknown"]) }),
 ]);
-export type Membership = Infer<typeof membershipSchema>;
+export type MembershipResponse = Infer<typeof membershipResponseSchema>;
 
 const publicCaSchema = v.object({
   /** Trusted CA certificates, in PEM. */
@@ -176,18 +176,18 @@ export type PublicCas = Infer<typeof publicCasSchema>;
  */
 export const renewalRequestSchema = v.object({
   name: v.string(),
-  /** Base64 signature of `renewalText(name)`. */
+  /** Base64 signature of `renewalProofPayload(name)`. */
   proof: v.string(),
 });
 export type RenewalRequest = Infer<typeof renewalRequestSchema>;
 
-export const renewalText = (name: string): string => `certificates of ${name}`;
+export const renewalProofPayload = (name: string): string => `certificates of ${name}`;
 
-export const renewalSchema = v.object({
+export const renewalResponseSchema = v.object({
   /** The worker's certificates, by path relative to the data directory. */
   files: dictionary(v.string()),
 });
-export type Renewal = Infer<typeof renewalSchema>;
+export type RenewalResponse = Infer<typeof renewalResponseSchema>;
 
 export const joinResponseSchema = v.object({
   role: tokenRoleSchema,
@@ -229,5 +229,5 @@ export type ServerList = Infer<typeof serverListSchema>;
  * A worker's response when, after a restore, the leader PUTs the new servers to `/servers?list=` on its kubelet.
  * `taken` means that the worker's current servers still work, so it keeps them.
  */
-export const serverOfferAnswerSchema = v.picklist(["accepted", "taken"]);
-export type ServerOfferAnswer = Infer<typeof serverOfferAnswerSchema>;
+export const serverOfferResponseSchema = v.picklist(["accepted", "taken"]);
+export type ServerOfferResponse = Infer<typeof serverOfferResponseSchema>;

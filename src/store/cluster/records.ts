@@ -56,7 +56,7 @@ export type NodeRecord = Infer<typeof nodeRecordSchema>;
 
 export const nodePrefix = "/kubun/nodes/";
 export const nodePrefixEnd = "/kubun/nodes0";
-export const nodeKey = (name: string): string => nodePrefix + name;
+export const nodeRecordKey = (name: string): string => nodePrefix + name;
 
 export function encodeRecord(record: unknown): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(record));
@@ -70,43 +70,43 @@ export function decodeRecord<S extends v.GenericSchema>(schema: S, { key, value 
   return decodeVersionedJson("clusterRecord", schema, value, key);
 }
 
-export async function readNode(
+export async function readNodeRecord(
   storage: Storage,
   name: string,
   { serializable = false } = {},
 ): Promise<NodeRecord | undefined> {
-  const { kvs } = await storage.range({ key: nodeKey(name), serializable });
+  const { kvs } = await storage.range({ key: nodeRecordKey(name), serializable });
   return kvs[0] && decodeRecord(nodeRecordSchema, kvs[0]);
 }
 
 /** Returns the records sorted by name. With `serializable`, reads from the local replica, which may be stale. */
-export async function readNodes(storage: Storage, serializable = false): Promise<readonly NodeRecord[]> {
+export async function readNodeRecords(storage: Storage, serializable = false): Promise<readonly NodeRecord[]> {
   const { kvs } = await storage.range({ key: nodePrefix, rangeEnd: nodePrefixEnd, serializable });
   return kvs.map((kv) => decodeRecord(nodeRecordSchema, kv));
 }
 
 /** Skips the write if nothing changed, so that a server can start on a full disk. */
-export async function putNode(storage: Storage, record: NodeRecord): Promise<void> {
-  if (JSON.stringify(await readNode(storage, record.name)) === JSON.stringify(record)) return;
+export async function putNodeRecord(storage: Storage, record: NodeRecord): Promise<void> {
+  if (JSON.stringify(await readNodeRecord(storage, record.name)) === JSON.stringify(record)) return;
   const value = encodeRecord(record);
-  await storage.txn({ compare: [], success: [{ type: "put", key: nodeKey(record.name), value }], failure: [] });
+  await storage.txn({ compare: [], success: [{ type: "put", key: nodeRecordKey(record.name), value }], failure: [] });
 }
 
 /** Writes a starting server's record, but keeps the Raft role that `agent member` has assigned to that member. */
 export async function registerServer(storage: Storage, record: NodeRecord): Promise<void> {
-  const stored = await readNode(storage, record.name);
+  const stored = await readNodeRecord(storage, record.name);
   const isAssigned =
     stored?.memberId === record.memberId && (stored.requestedRole === "promoted" || stored.requestedRole === "learner");
-  await putNode(storage, isAssigned ? { ...record, requestedRole: stored.requestedRole } : record);
+  await putNodeRecord(storage, isAssigned ? { ...record, requestedRole: stored.requestedRole } : record);
 }
 
 /** Compare-and-swap. Returns false if the stored record no longer equals `record`. */
-export async function replaceNode(
+export async function replaceNodeRecord(
   storage: Storage,
   { record, next }: { readonly record: NodeRecord; readonly next: NodeRecord },
 ): Promise<boolean> {
   if (JSON.stringify(record) === JSON.stringify(next)) return true;
-  const key = nodeKey(record.name);
+  const key = nodeRecordKey(record.name);
   const { succeeded } = await storage.txn({
     compare: [{ key, target: "value", result: "=", value: encodeRecord(record) }],
     success: [{ type: "put", key, value: encodeRecord(next) }],

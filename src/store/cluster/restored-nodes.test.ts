@@ -2,8 +2,8 @@ import { expect, test } from "bun:test";
 import * as v from "valibot";
 import type { KeyValue } from "#store/mvcc/index.ts";
 import { rotationKey } from "./credential-rotation.ts";
-import { decodeRecord, encodeRecord, nodeKey } from "./records.ts";
-import { oldNodesIn, planRestoredNodes } from "./restored-nodes.ts";
+import { decodeRecord, encodeRecord, nodeRecordKey } from "./records.ts";
+import { preRestoreNodesIn, planRestoredNodes } from "./restored-nodes.ts";
 
 const kv = (key: string, value: unknown = {}): KeyValue => ({
   key,
@@ -16,7 +16,7 @@ const kv = (key: string, value: unknown = {}): KeyValue => ({
 const keys = { kubelet: "key", "kubelet-server": "", proxy: "", dns: "" };
 const addresses = { address: "", peerAddress: "", endpoint: "", etcdAddress: "", apiPort: 6443 };
 const defaults = { ...addresses, requestedRole: "auto", memberId: 0, zone: "", isEligible: false };
-const record = (name: string, fields: object) => kv(nodeKey(name), { name, ...defaults, ...fields });
+const record = (name: string, fields: object) => kv(nodeRecordKey(name), { name, ...defaults, ...fields });
 const kvs = [
   record("self", { role: "server", nodeKey: "own" }),
   record("server", { role: "server", nodeKey: "node key" }),
@@ -29,7 +29,7 @@ const kvs = [
 ];
 
 test("only a worker with a record and a Node reconnects automatically", () => {
-  expect(Object.fromEntries(oldNodesIn(kvs).map(({ name, role }) => [name, role]))).toEqual({
+  expect(Object.fromEntries(preRestoreNodesIn(kvs).map(({ name, role }) => [name, role]))).toEqual({
     chosen: "worker",
     deleted: "other",
     excluded: "worker",
@@ -55,7 +55,7 @@ test("the new store keeps the records of expected workers, and the keys of forme
   expect(below("/kubun/former-members/")).toEqual({ server: { keys: ["node key"] } });
   expect(Object.keys(below("/kubun/exposures/"))).toEqual(["servers/server"]);
   const restored = below("/kubun/restored-nodes/");
-  expect(Object.keys(restored)).toEqual(oldNodesIn(kvs).map(({ name }) => name));
+  expect(Object.keys(restored)).toEqual(preRestoreNodesIn(kvs).map(({ name }) => name));
   expect(restored).toMatchObject({ excluded: { state: "excluded" }, worker: { state: "awaited", revision: 9 } });
 });
 

@@ -3,14 +3,14 @@ import * as v from "valibot";
 import { type Infer } from "#lib/base/schema/index.ts";
 import type { KeyValue } from "#store/mvcc/index.ts";
 import { credentialRotationSchema, rotationKey, rotationReportKey } from "./credential-rotation.ts";
-import { type Exposure, exposureKey } from "./exposures.ts";
+import { type CredentialExposure, exposureKey } from "./exposures.ts";
 import {
   decodeRecord,
   encodeRecord,
   type FormerMember,
   formerMemberKey,
   identifyingKeys,
-  nodeKey,
+  nodeRecordKey,
   nodePrefix,
   type NodeRecord,
   nodeRecordSchema,
@@ -24,7 +24,7 @@ const oldNodeSchema = v.object({
    */
   role: v.picklist(["worker", "server", "other"]),
 });
-export type OldNode = Infer<typeof oldNodeSchema>;
+export type PreRestoreNode = Infer<typeof oldNodeSchema>;
 
 /** The leader acts on this record, and deletes it when the node is back or its Node is gone. */
 export const restoredNodeSchema = v.object({
@@ -44,12 +44,12 @@ export const restoredNodeKey = (name: string): string => restoredNodePrefix + na
 const nodeObjectPrefix = "/registry/nodes/";
 
 /** Returns all nodes that have a record or a Node object, sorted by name. */
-export function oldNodesIn(kvs: readonly KeyValue[]): readonly OldNode[] {
+export function preRestoreNodesIn(kvs: readonly KeyValue[]): readonly PreRestoreNode[] {
   const records = recordsIn(kvs);
   const objects = new Set(
     kvs.filter(({ key }) => key.startsWith(nodeObjectPrefix)).map(({ key }) => key.slice(nodeObjectPrefix.length)),
   );
-  const roleOf = (name: string): OldNode["role"] => {
+  const roleOf = (name: string): PreRestoreNode["role"] => {
     const record = records.get(name);
     if (record === undefined) return "other";
     // A promoted worker's record keeps its keys until the node has started as a server.
@@ -78,11 +78,11 @@ export function planRestoredNodes(input: RestoredNodesInput): readonly KeyValue[
   const { kvs, revision, nodeName, excluded, savedTime } = input;
   const records = recordsIn(kvs);
   const kept = new Map(kvs.filter(({ key }) => !isReplaced(key)).map((kv) => [kv.key, kv]));
-  const put = (key: string, record: NodeRecord | RestoredNode | FormerMember | Exposure): void => {
+  const put = (key: string, record: NodeRecord | RestoredNode | FormerMember | CredentialExposure): void => {
     const value = encodeRecord(record);
     kept.set(key, { key, value, createRevision: revision, modRevision: revision, version: 1, lease: 0 });
   };
-  const expose = (exposure: Exposure): void => put(exposureKey(exposure), exposure);
+  const expose = (exposure: CredentialExposure): void => put(exposureKey(exposure), exposure);
   if (savedTime !== undefined) expose({ type: "restore", time: savedTime });
   // A saved rotation would keep the other servers from joining. It is needed only to finish a replacement of the CAs.
   const rotation = kept.get(rotationKey);
@@ -90,13 +90,13 @@ export function planRestoredNodes(input: RestoredNodesInput): readonly KeyValue[
   if (savedTime !== undefined && (phase === "nodeKeys" || phase === "secrets")) kept.delete(rotationKey);
   // A snapshot has no node key, so the restored server would contest its own report.
   kept.delete(rotationReportKey(nodeName));
-  for (const { name, role } of oldNodesIn(kvs)) {
+  for (const { name, role } of preRestoreNodesIn(kvs)) {
     const state = excluded.includes(name) ? "excluded" : "awaited";
     put(restoredNodeKey(name), { name, role, state, revision });
     const record = records.get(name);
     if (role === "server" && name !== nodeName) expose({ type: "removedServer", node: name });
     if (state === "excluded" || name === nodeName) kept.delete(formerMemberKey(name));
-    else if (role === "worker") put(nodeKey(name), { ...record!, role, memberId: 0 });
+    else if (role === "worker") put(nodeRecordKey(name), { ...record!, role, memberId: 0 });
     else if (role === "server") put(formerMemberKey(name), { keys: identifyingKeys(record!) });
   }
   return [...kept.values()].sort((left, right) => (left.key < right.key ? -1 : 1));

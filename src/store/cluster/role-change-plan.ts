@@ -2,7 +2,13 @@
  * Decides whether a server can become a voter or a learner now. It runs the leader's own planner on the proposed
  * records, so it accepts exactly the changes that the leader will carry out. Pure.
  */
-import { inDemotionOrder, isAlive, type MembershipInput, planMembership, type ServerState } from "./membership-plan.ts";
+import {
+  inDemotionOrder,
+  isServerAlive,
+  type MembershipInput,
+  planMembership,
+  type ServerState,
+} from "./membership-plan.ts";
 
 export type RaftRole = "voter" | "learner";
 
@@ -40,9 +46,9 @@ function planPromotion(live: LiveMembership, { name, memberId }: NamedServer): R
 
 function planDemotion(live: LiveMembership, { name, memberId }: NamedServer): RoleChangePlan {
   const others = live.servers.filter((each) => each.memberId !== memberId);
-  if (others.length === 0) return { refusal: onlyServerRefusal(name) };
+  if (others.length === 0) return { refusal: onlyServerMessage(name) };
   if (others.every(({ requestedRole }) => requestedRole === "learner")) {
-    const successor = others.find(isAlive) ?? others[0]!;
+    const successor = others.find(isServerAlive) ?? others[0]!;
     return { refusal: `all servers except ${name} are demoted; first run "agent member promote ${successor.name}"` };
   }
   const preferences: Preferences = new Map([[memberId, "learner"]]);
@@ -50,7 +56,7 @@ function planDemotion(live: LiveMembership, { name, memberId }: NamedServer): Ro
   return { refusal: `the store would lose quorum without the vote of ${name}, because ${obstacleAmong(others)}` };
 }
 
-export const onlyServerRefusal = (name: string): string =>
+export const onlyServerMessage = (name: string): string =>
   `${name} is the only server; without it there would be no cluster`;
 
 /** Returns the voters after the leader has made all changes that it can. */
@@ -67,7 +73,7 @@ function predictVoters(live: LiveMembership, preferences: Preferences): readonly
 }
 
 function obstacleAmong(servers: readonly NamedServer[]): string {
-  const down = servers.find((server) => !isAlive(server))?.name;
+  const down = servers.find((server) => !isServerAlive(server))?.name;
   if (down !== undefined)
     return `${down} is not responding. Start it or, if it is permanently lost, run "agent member remove ${down}"`;
   const behind = servers.find(({ isCaughtUp }) => !isCaughtUp)?.name ?? "a server";

@@ -5,11 +5,11 @@
 import { equalJson, sleep, type World } from "#lib/base/index.ts";
 import { type Storage, StorageError, type TxnRequest } from "#store/mvcc/index.ts";
 import { entriesBehindMax } from "./membership-plan.ts";
-import type { LeadingMember } from "./membership.ts";
+import type { LeaderMember } from "./membership.ts";
 import {
   decodeRecord,
   encodeRecord,
-  nodeKey,
+  nodeRecordKey,
   nodePrefix,
   nodePrefixEnd,
   type NodeRecord,
@@ -17,7 +17,7 @@ import {
 } from "./records.ts";
 import { type LiveMembership, type NamedServer, planRoleChange, type RaftRole } from "./role-change-plan.ts";
 
-type MemberStatus = ReturnType<LeadingMember["status"]>;
+type MemberStatus = ReturnType<LeaderMember["status"]>;
 
 /** This server's Raft member, in any role. */
 interface ObservingMember {
@@ -102,7 +102,7 @@ export class RoleChanger {
       if (record === undefined) return true;
       if (record.requestedRole !== "learner") throw unfinished(`${name} was promoted again before it could be removed`);
       if (!(await this.#isCommitted((voters) => !voters.includes(memberId)))) return false;
-      const success = [{ type: "delete", key: nodeKey(name) } as const, ...alongWith];
+      const success = [{ type: "delete", key: nodeRecordKey(name) } as const, ...alongWith];
       return (await storage.txn({ compare: unchanged, success, failure: [] })).succeeded;
     };
     const timedOut = () => unfinished(`${name} no longer votes, but may still be a member`);
@@ -130,7 +130,9 @@ export class RoleChanger {
     const success = records.flatMap((record) => {
       const requestedRole = plan.preferences.get(record.memberId) ?? record.requestedRole;
       const value = encodeRecord({ ...record, requestedRole });
-      return requestedRole === record.requestedRole ? [] : [{ type: "put", key: nodeKey(record.name), value } as const];
+      return requestedRole === record.requestedRole
+        ? []
+        : [{ type: "put", key: nodeRecordKey(record.name), value } as const];
     });
     return { compare: unchanged, success, failure: [] };
   }

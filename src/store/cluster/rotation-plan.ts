@@ -1,5 +1,5 @@
 /** Plans a CA rotation, which advances to the next step once all nodes have completed the current one. Pure. */
-import type { CaName, CaRecord, NodeCertificates, Rotation, RotationStep } from "./authority-records.ts";
+import type { CaName, CaRecord, NodeCertificates, CaRotationState, RotationStep } from "./authority-records.ts";
 import type { CredentialRotation } from "./credential-rotation.ts";
 import type { NodeRecord } from "./records.ts";
 
@@ -17,11 +17,11 @@ const following: Readonly<Record<RotationStep, RotationStep | "done">> = {
   remove: "done",
 };
 /** Minimum step duration. Other clients, such as extension API servers, need time to load the new CA. */
-export const stepMsMin = 10_000;
+export const rotationStepMsMin = 10_000;
 const ofWorkers: ReadonlySet<CaName> = new Set(["ca", "kubelet-client-ca"]);
 
 export function planRotation(of: {
-  readonly record: CaRecord & { readonly replacement: Rotation };
+  readonly record: CaRecord & { readonly replacement: CaRotationState };
   readonly nodes: readonly Pick<NodeRecord, "name" | "role">[];
   readonly certificates: readonly NodeCertificates[];
   readonly nowMs: number;
@@ -41,7 +41,7 @@ export function planRotation(of: {
         ),
     )
     .map(({ name }) => name);
-  const lastsMs = Math.max(stepMsMin, step === "sign" ? overlapMs : 0);
+  const lastsMs = Math.max(rotationStepMsMin, step === "sign" ? overlapMs : 0);
   // New tokens must not be readable with the old certificates, and old tokens must work until pods have new ones.
   const isHeld =
     record.name === "service-account" && (phase === "authorities" || (phase === "tokens" && step === "sign"));
@@ -52,7 +52,7 @@ export function planRotation(of: {
 }
 
 function hasFollowed(
-  { name, newest, replacement }: CaRecord & { readonly replacement: Rotation },
+  { name, newest, replacement }: CaRecord & { readonly replacement: CaRotationState },
   of: NodeCertificates | undefined,
 ): boolean {
   const known = of?.authorities.filter((each) => each.name === name) ?? [];

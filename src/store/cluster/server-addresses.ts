@@ -14,7 +14,7 @@ export function reachableAddress({ advertised, ...server }: ServerAddress, { add
  * Returns the `listed` servers, keeping the address that this node already uses where it differs from the advertised
  * one.
  */
-export function keepReachedAddresses(lists: {
+export function mergeServerAddresses(lists: {
   readonly known: readonly ServerAddress[];
   readonly listed: readonly ServerAddress[];
 }): readonly ServerAddress[] {

@@ -72,7 +72,7 @@ export function parseToken(text: string): JoinToken | undefined {
  * Returns why a token is rejected, or undefined if it is valid. An unknown ID and a wrong secret produce the same
  * message.
  */
-export function tokenRefusal(
+export function tokenRejectionReason(
   record: TokenRecord | undefined,
   presented: { readonly secretSha256: string; readonly nowMs: number; readonly user: TokenUser },
 ): string | undefined {
@@ -86,11 +86,11 @@ export function tokenRefusal(
   if (isFromFuture(record.createdMs, presented.nowMs)) {
     return 'the token was created before the clock was set back; create another with "agent token create"';
   }
-  return hasUsed(record, presented.user) ? undefined : usedUpRefusal(record);
+  return hasUsed(record, presented.user) ? undefined : tokenExhaustedReason(record);
 }
 
 /** Returns the rejection message for an additional machine, or undefined if the token has uses left. */
-export function usedUpRefusal(record: TokenRecord): string | undefined {
+export function tokenExhaustedReason(record: TokenRecord): string | undefined {
   const { maxUses = Number.POSITIVE_INFINITY, uses = 0 } = record;
   if (uses < maxUses) return undefined;
   const by = (record.usedBy ?? []).map(({ node }) => node).join(", ");
@@ -98,7 +98,7 @@ export function usedUpRefusal(record: TokenRecord): string | undefined {
 }
 
 /** Returns the token after `user` has joined. A machine that repeats its request counts once. */
-export function withUse(record: TokenRecord, user: TokenUser, nowMs: number): TokenRecord {
+export function withTokenUse(record: TokenRecord, user: TokenUser, nowMs: number): TokenRecord {
   const lastUse = { node: user.node, atMs: nowMs };
   if (hasUsed(record, user)) return { ...record, lastUse };
   const usedBy = record.maxUses === undefined ? {} : { usedBy: [...(record.usedBy ?? []), user] };

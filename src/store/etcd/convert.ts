@@ -1,5 +1,5 @@
 /** Converts requests and responses between the store's types and etcd's wire types. */
-import type { Init } from "#lib/grpc/index.ts";
+import type { MessageInit } from "#lib/grpc/index.ts";
 import { RpcError } from "#lib/grpc/index.ts";
 import { unreachable } from "#lib/base/index.ts";
 import type { Compare, KeyValue, Op, OpResponse, RangeRequest, StorageEvent, TxnRequest } from "#store/mvcc/index.ts";
@@ -31,7 +31,7 @@ export function compareFromWire(wire: WireCompare): Compare {
   return { ...shared, target, value: wire[target] };
 }
 
-export function compareToWire(compare: Compare): Init<WireCompare> {
+export function compareToWire(compare: Compare): MessageInit<WireCompare> {
   return {
     key: compare.key,
     rangeEnd: compare.rangeEnd ?? "",
@@ -41,7 +41,7 @@ export function compareToWire(compare: Compare): Init<WireCompare> {
   };
 }
 
-export function rangeToWire(request: RangeRequest): Init<WireRangeRequest> {
+export function rangeToWire(request: RangeRequest): MessageInit<WireRangeRequest> {
   return {
     key: request.key,
     rangeEnd: request.rangeEnd ?? "",
@@ -53,7 +53,7 @@ export function rangeToWire(request: RangeRequest): Init<WireRangeRequest> {
   };
 }
 
-export function txnToWire(request: TxnRequest): Init<WireTxnRequest> {
+export function txnToWire(request: TxnRequest): MessageInit<WireTxnRequest> {
   return {
     compare: request.compare.map(compareToWire),
     success: request.success.map(opToWire),
@@ -61,7 +61,7 @@ export function txnToWire(request: TxnRequest): Init<WireTxnRequest> {
   };
 }
 
-function opToWire(op: Op): Init<RequestOp> {
+function opToWire(op: Op): MessageInit<RequestOp> {
   switch (op.type) {
     case "range":
       return { range: rangeToWire(op) };
@@ -120,7 +120,7 @@ function opFromWire(wire: ResponseOp): OpResponse {
   throw new RpcError("Internal", "the server sent an empty response to an operation");
 }
 
-export function eventToWire(event: StorageEvent): Init<WireEvent> {
+export function eventToWire(event: StorageEvent): MessageInit<WireEvent> {
   return {
     type: eventTypes.indexOf(event.type),
     kv: event.kv,

@@ -1,6 +1,6 @@
 /** Maps between etcd's API errors and `StorageError`. Clients distinguish the errors by their text. */
 import { RpcError } from "#lib/grpc/index.ts";
-import type { Code } from "#lib/grpc/index.ts";
+import type { GrpcCode } from "#lib/grpc/index.ts";
 import { StorageError } from "#store/mvcc/index.ts";
 import type { StorageErrorType } from "#store/mvcc/index.ts";
 
@@ -26,7 +26,7 @@ const known = {
   timeout: ["Unavailable", "etcdserver: request timed out"],
   stopped: ["Unavailable", "etcdserver: server stopped"],
   authNotEnabled: ["FailedPrecondition", "etcdserver: authentication is not enabled"],
-} as const satisfies Record<string, readonly [Code, string]>;
+} as const satisfies Record<string, readonly [GrpcCode, string]>;
 
 export function etcdError(name: keyof typeof known, cause?: unknown): RpcError {
   const [code, message] = known[name];
@@ -58,11 +58,11 @@ const toStorage: Partial<Record<keyof typeof known, StorageErrorType>> = {
   futureRevision: "FutureRevision",
   leaseNotFound: "LeaseNotFound",
   leaseExists: "LeaseExists",
-  leaseTtlTooLarge: "TooLarge",
+  leaseTtlTooLarge: "ArchiveTooLargeError",
   keyNotFound: "KeyNotFound",
   duplicateKey: "DuplicateKey",
-  tooLarge: "TooLarge",
-  tooManyOps: "TooLarge",
+  tooLarge: "ArchiveTooLargeError",
+  tooManyOps: "ArchiveTooLargeError",
   noSpace: "NoSpace",
   noLeader: "NotLeader",
   notLeader: "NotLeader",

@@ -1,8 +1,8 @@
 export { BoltError } from "./snapshot/bolt-reader.ts";
-export type { RandomAccess } from "./snapshot/bolt-reader.ts";
+export type { RandomAccessFile } from "./snapshot/bolt-reader.ts";
 export type { BoltFile } from "./snapshot/bolt-writer.ts";
 export { createSha256 } from "./snapshot/sha256.ts";
-export { planSnapshot, readContents } from "./snapshot/snapshot-writer.ts";
+export { planSnapshot, readSnapshotContents } from "./snapshot/snapshot-writer.ts";
 export { readSnapshotFile } from "./snapshot/snapshot-reader.ts";
 export { serveEtcd } from "./server/serve.ts";
 export type { EtcdServer, EtcdServerOptions } from "./server/serve.ts";

@@ -2,7 +2,7 @@
  * Messages of etcd's v3 API, with etcd's field names and numbers. IDs are exact; other 64-bit integers may be rounded.
  */
 import { bool, bytes, id, int, ints, key, keys, list, message, nested, string, strings } from "#lib/grpc/index.ts";
-import type { Init, MessageOf, MessageType } from "#lib/grpc/index.ts";
+import type { MessageInit, MessageOf, MessageType } from "#lib/grpc/index.ts";
 
 export const ResponseHeader = message({ clusterId: id(1), memberId: id(2), revision: int(3), raftTerm: int(4) });
 export type ResponseHeader = MessageOf<typeof ResponseHeader>;
@@ -166,7 +166,7 @@ export const WatchResponse = message({
   events: list(11, () => WireEvent),
 });
 export type WatchResponse = MessageOf<typeof WatchResponse>;
-export type SentWatchResponse = Init<WatchResponse>;
+export type SentWatchResponse = MessageInit<WatchResponse>;
 /**
  * An event response is encoded in two parts, so that the second can be shared by all watches with the same request.
  * Protobuf allows fields in any order.

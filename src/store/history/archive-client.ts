@@ -3,22 +3,22 @@
  * `Archive` for the methods.
  */
 import type {
-  Moment,
+  TimestampedRevision,
   HistoryKeyValue,
   HistoryRangeRequest,
   HistoryRangeResponse,
   HistoryVersion,
   PointInTime,
 } from "#store/mvcc/index.ts";
-import type { Change, ResolvedMoment } from "./archive/archive.ts";
+import type { ArchivedChange, ResolvedRevision } from "./archive/archive.ts";
 
 export interface ArchiveClient {
-  newest(): Promise<Moment | undefined>;
+  newest(): Promise<TimestampedRevision | undefined>;
   changedAfter(request: { readonly revision: number; readonly limit: number }): Promise<readonly string[]>;
-  append(changes: readonly Change[], moments: readonly Moment[]): Promise<void>;
+  append(changes: readonly ArchivedChange[], moments: readonly TimestampedRevision[]): Promise<void>;
   addListed(listed: readonly HistoryKeyValue[]): Promise<void>;
-  endListing(moment: Moment): Promise<void>;
-  resolve(at: PointInTime): Promise<ResolvedMoment>;
+  endListing(moment: TimestampedRevision): Promise<void>;
+  resolve(at: PointInTime): Promise<ResolvedRevision>;
   range(request: HistoryRangeRequest): Promise<HistoryRangeResponse>;
   versions(request: { readonly key: string; readonly limit: number }): Promise<readonly HistoryVersion[]>;
   maintain(nowMs: number): Promise<boolean>;

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage, type Storage } from "#store/mvcc/index.ts";
-import { Archive } from "./archive/archive.ts";
+import { HistoryArchive } from "./archive/archive.ts";
 import { HistoryRecorder } from "./recorder.ts";
 import type { ArchiveClient } from "./archive-client.ts";
 
@@ -10,7 +10,7 @@ const decoder = new TextDecoder();
 const limits = { ageMsMax: Number.MAX_SAFE_INTEGER, bytesMax: Number.MAX_SAFE_INTEGER };
 
 /** Wraps an archive on this thread. `disk.isFull` makes writes fail. */
-function clientOf(archive: Archive, disk = { isFull: false }): ArchiveClient {
+function clientOf(archive: HistoryArchive, disk = { isFull: false }): ArchiveClient {
   return {
     newest: async () => archive.newest,
     changedAfter: async (request) => archive.changedAfter(request),
@@ -33,7 +33,7 @@ afterEach(async () => {
   for (const each of open.splice(0)) await each.close();
 });
 
-async function setUp(archive = new Archive(":memory:", "cluster", limits)) {
+async function setUp(archive = new HistoryArchive(":memory:", "cluster", limits)) {
   const world = createFakeWorld();
   const storage = createMemoryStorage(world);
   const disk = { isFull: false };
@@ -46,7 +46,7 @@ async function setUp(archive = new Archive(":memory:", "cluster", limits)) {
       revisionAtStart: storage.revision,
       async onLostWrites(client) {
         lost.push(...(await client.changedAfter({ revision: storage.revision, limit: 9 })));
-        archive = new Archive(":memory:", "cluster", limits);
+        archive = new HistoryArchive(":memory:", "cluster", limits);
       },
       waitingBytesMax: 1000,
     });
@@ -161,7 +161,7 @@ test("closing the recorder while the file is being opened closes the file, too",
   const started = history.start();
   await history.close();
   let isClosed = false;
-  const archive = clientOf(new Archive(":memory:", "cluster", limits));
+  const archive = clientOf(new HistoryArchive(":memory:", "cluster", limits));
   opened.resolve({
     ...archive,
     close: async () => {

@@ -12,7 +12,7 @@ import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import { backoffMs } from "#lib/base/index.ts";
 import {
   HistoryError,
-  type Moment,
+  type TimestampedRevision,
   type History,
   type HistoryRangeRequest,
   type HistoryRangeResponse,
@@ -23,7 +23,7 @@ import {
   type StorageEvent,
   type WatchHandle,
 } from "#store/mvcc/index.ts";
-import type { Change } from "./archive/archive.ts";
+import type { ArchivedChange } from "./archive/archive.ts";
 import type { ArchiveClient } from "./archive-client.ts";
 import { estimateTimeOfChange } from "./time-estimate.ts";
 
@@ -38,7 +38,7 @@ export interface HistoryRecorderOptions {
    * Called if the history file has revisions after `revisionAtStart`, which proves that the store lost writes. The
    * callback must close the file and move it aside, because the store will reuse those revision numbers.
    */
-  readonly onLostWrites: (archive: ArchiveClient, newest: Moment) => Promise<void>;
+  readonly onLostWrites: (archive: ArchiveClient, newest: TimestampedRevision) => Promise<void>;
   /** Maximum bytes of queued values. At the limit, the recorder cancels its watch until the queue is flushed. */
   readonly waitingBytesMax?: number;
 }
@@ -63,12 +63,12 @@ export class HistoryRecorder implements History {
   readonly #world: World;
   #archive: ArchiveClient | undefined;
   #watch: WatchHandle | undefined;
-  #changes: Change[] = [];
-  #moments: Moment[] = [];
+  #changes: ArchivedChange[] = [];
+  #moments: TimestampedRevision[] = [];
   #waitingBytes = 0;
   /** The watch has delivered everything up to this revision. */
-  #newestSeen: Moment = { revision: 0, timeMs: 0 };
-  #newestWritten: Moment = { revision: 0, timeMs: 0 };
+  #newestSeen: TimestampedRevision = { revision: 0, timeMs: 0 };
+  #newestWritten: TimestampedRevision = { revision: 0, timeMs: 0 };
   /** Changes up to this revision happened before the watch began, so their times are estimates. */
   #missedUpTo = 0;
   #flushing: Promise<void> | undefined;
@@ -129,7 +129,7 @@ export class HistoryRecorder implements History {
     return key.startsWith(prefix) && !notRecorded.some((each) => key.startsWith(each));
   }
 
-  async resolve(at: PointInTime): Promise<Moment> {
+  async resolve(at: PointInTime): Promise<TimestampedRevision> {
     const { storage } = this.#options;
     const nowMs = this.#world.clock.now();
     if ("timeMs" in at ? at.timeMs > nowMs : at.revision > storage.revision) {
@@ -203,7 +203,7 @@ export class HistoryRecorder implements History {
     this.#after(batchMs, () => this.#flush().catch((error: unknown) => this.#fail(error)));
   }
 
-  #addMoment(moment: Moment): void {
+  #addMoment(moment: TimestampedRevision): void {
     this.#newestSeen = moment;
     if (this.#moments.at(-1)?.timeMs === moment.timeMs) this.#moments.pop();
     this.#moments.push(moment);

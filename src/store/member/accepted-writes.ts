@@ -1,8 +1,8 @@
 /** Which commands a member accepts while its disk is full. Pure. */
-import type { Command, Op } from "#store/mvcc/index.ts";
+import type { StoreCommand, Op } from "#store/mvcc/index.ts";
 import type { AcceptedWrites } from "./consensus/log-writer.ts";
 
-export function isAccepted(command: Command, accepted: AcceptedWrites): boolean {
+export function isWriteAccepted(command: StoreCommand, accepted: AcceptedWrites): boolean {
   if (accepted === "all" || command.type === "compact" || command.type === "leaseRevoke") return true;
   if (command.type === "leaseGrant") return false;
   const { compare, success, failure } = command.request;

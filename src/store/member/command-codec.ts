@@ -3,7 +3,7 @@
  * that old logs stay readable. Optional fields are flagged by a bit in the preceding byte.
  */
 import { unreachable } from "#lib/base/index.ts";
-import type { Command, Compare, KeyValue, Op, StorageEvent, TxnRequest } from "#store/mvcc/index.ts";
+import type { StoreCommand, Compare, KeyValue, Op, StorageEvent, TxnRequest } from "#store/mvcc/index.ts";
 import { ByteReader, ByteWriter, FormatError } from "./bytes.ts";
 
 const commandTypes = ["txn", "leaseGrant", "leaseRevoke", "compact"] as const;
@@ -15,7 +15,7 @@ const noBytes = new Uint8Array(0);
 const scratch = new ByteWriter(4096);
 
 /** The result is valid until the next call. */
-export function encodeCommand(command: Command): Uint8Array {
+export function encodeCommand(command: StoreCommand): Uint8Array {
   scratch.clear();
   scratch.byte(commandTypes.indexOf(command.type));
   switch (command.type) {
@@ -38,14 +38,14 @@ export function encodeCommand(command: Command): Uint8Array {
   return scratch.view();
 }
 
-export function decodeCommand(bytes: Uint8Array): Command {
+export function decodeCommand(bytes: Uint8Array): StoreCommand {
   const reader = new ByteReader(bytes);
   const command = readCommand(reader);
   if (!reader.isAtEnd) throw new FormatError("command: bytes left over");
   return command;
 }
 
-function readCommand(reader: ByteReader): Command {
+function readCommand(reader: ByteReader): StoreCommand {
   const type = pick(commandTypes, reader.byte());
   switch (type) {
     case "txn":

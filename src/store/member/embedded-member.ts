@@ -5,35 +5,35 @@
 import { AssertionError, unreachable } from "#lib/base/index.ts";
 import type { HistogramData } from "#lib/metrics/index.ts";
 import { isMembershipOf } from "#store/raft/index.ts";
-import type { Configuration, Loss, MemberId, Membership, SnapshotMeta } from "#store/raft/index.ts";
+import type { Configuration, LostEntryRange, MemberId, Membership, SnapshotMeta } from "#store/raft/index.ts";
 import { Replica, StorageError, Store } from "#store/mvcc/index.ts";
-import type { ApplyResult, Command, LeaseReader, Storage } from "#store/mvcc/index.ts";
-import { isAccepted } from "./accepted-writes.ts";
+import type { ApplyResult, StoreCommand, LeaseReader, Storage } from "#store/mvcc/index.ts";
+import { isWriteAccepted } from "./accepted-writes.ts";
 import { decodeCommand, encodeCommand } from "./command-codec.ts";
 import { Compactor, compactionPolicyDefault } from "./compactor.ts";
-import type { CommittedEntry, RefusalReason } from "./consensus/events.ts";
+import type { CommittedEntry, ProposalErrorReason } from "./consensus/events.ts";
 import type { ConsensusHost, ConsensusHostEvents, MemberMessage } from "./consensus/consensus-host.ts";
 import { DiskError } from "./log/disk.ts";
 import type { DiskLock } from "./log/disk.ts";
 import { initialConfiguration, randomSeedFrom } from "./log/identity.ts";
-import type { Identity } from "./log/identity.ts";
+import type { MemberIdentity } from "./log/identity.ts";
 import { LeaderRequests } from "./leader-requests.ts";
 import { PendingProposals, PendingReads } from "./pending-requests.ts";
 import type { PendingProposal } from "./pending-requests.ts";
-import type { Followers, Member, MemberOptions, MemberStatus } from "./member.ts";
+import type { ReplicationStatus, Member, MemberOptions, MemberStatus } from "./member.ts";
 import { MembershipError } from "./membership-error.ts";
-import { receiveStream, sendStream } from "./snapshot/snapshot-stream.ts";
-import { Sessions } from "./consensus/sessions.ts";
+import { receiveSnapshotStream, sendSnapshotStream } from "./snapshot/snapshot-stream.ts";
+import { ProposalSessions } from "./consensus/sessions.ts";
 import type { SavedSession } from "./consensus/sessions.ts";
-import { StateCheck } from "./state-check.ts";
+import { CorruptionChecker } from "./state-check.ts";
 import { adoptSnapshot, discardSnapshot, saveSnapshot } from "./snapshot/snapshot.ts";
 import type { LoadedSnapshot } from "./snapshot/snapshot.ts";
 import type { ReceivedSnapshot } from "./snapshot/snapshot-stream.ts";
 
-export interface Opened {
+export interface OpenedMemberState {
   readonly lock: DiskLock;
   readonly consensus: ConsensusHost;
-  readonly identity: Identity;
+  readonly identity: MemberIdentity;
   readonly snapshot: LoadedSnapshot | undefined;
 }
 
@@ -55,15 +55,15 @@ const oldLog = { bytesMin: 4 * 1024 * 1024, ageMs: 2 * 60_000 };
 
 export class EmbeddedMember implements Member {
   readonly #options: MemberOptions;
-  readonly #opened: Opened;
+  readonly #opened: OpenedMemberState;
   #store: Store;
-  #sessions: Sessions;
+  #sessions: ProposalSessions;
   readonly #replica: Replica;
   readonly #consensus: ConsensusHost;
   readonly #compactor: Compactor;
   readonly #leaseRequests: LeaderRequests<{ readonly ttlSeconds: number }>;
-  readonly #followerRequests: LeaderRequests<Followers>;
-  readonly #stateCheck: StateCheck;
+  readonly #followerRequests: LeaderRequests<ReplicationStatus>;
+  readonly #stateCheck: CorruptionChecker;
   readonly #proposals = new PendingProposals();
   readonly #reads = new PendingReads();
   #changes: PendingChange[] = [];
@@ -88,13 +88,13 @@ export class EmbeddedMember implements Member {
   #failure: StorageError | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(options: MemberOptions, opened: Opened) {
+  constructor(options: MemberOptions, opened: OpenedMemberState) {
     const { world } = options;
     const { identity, consensus, snapshot } = opened;
     this.#options = options;
     this.#opened = opened;
     this.#store = snapshot?.store ?? new Store();
-    this.#sessions = Sessions.restore(snapshot?.sessions ?? []);
+    this.#sessions = ProposalSessions.restore(snapshot?.sessions ?? []);
     this.#consensus = consensus;
     this.#applied = snapshot?.meta ?? { index: 0, term: 0 };
     this.#configuration = snapshot?.meta.configuration ?? initialConfiguration(identity);
@@ -102,7 +102,7 @@ export class EmbeddedMember implements Member {
     this.#snapshotBytes = snapshot?.sizeBytes ?? 0;
     this.#leaseRequests = new LeaderRequests(world.clock);
     this.#followerRequests = new LeaderRequests(world.clock);
-    this.#stateCheck = new StateCheck({
+    this.#stateCheck = new CorruptionChecker({
       memberId: identity.memberId,
       ...(options.stateCheckEntries === undefined ? {} : { everyEntries: options.stateCheckEntries }),
       voters: () => this.#configuration.voters[0] ?? [],
@@ -166,7 +166,7 @@ export class EmbeddedMember implements Member {
       onFatal: (error) => this.#fail(error),
       onMessage: (from, message) => this.#receive(from, message),
       onSnapshot: (from, chunks) => this.#receiveSnapshot(from, chunks),
-      openSnapshot: (message) => sendStream(this.#options, message),
+      openSnapshot: (message) => sendSnapshotStream(this.#options, message),
       install: (meta) => this.#install(meta),
     };
   }
@@ -223,7 +223,7 @@ export class EmbeddedMember implements Member {
     return this.#consensus.loopLag();
   }
 
-  followers(): Promise<Followers> {
+  followers(): Promise<ReplicationStatus> {
     if (this.#consensus.isLeader) return Promise.resolve(this.#ownFollowers());
     return this.#followerRequests.ask((request) => this.#tellLeader({ type: "askFollowers", request }));
   }
@@ -246,14 +246,14 @@ export class EmbeddedMember implements Member {
 
   // --- Writing
 
-  #propose(command: Command, isBound = false): Promise<ApplyResult> {
+  #propose(command: StoreCommand, isBound = false): Promise<ApplyResult> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (this.#proposals.isFull) {
       return Promise.reject(new StorageError("ProposalDropped", "too many writes are waiting for the log; try again"));
     }
     // With peers, a full local disk does not block writes, because the other members may have space.
     const { isSoleVoter, acceptedWrites } = this.#consensus;
-    if (isSoleVoter && !isAccepted(command, acceptedWrites)) return Promise.reject(refusal("NoSpace"));
+    if (isSoleVoter && !isWriteAccepted(command, acceptedWrites)) return Promise.reject(refusal("NoSpace"));
     const data = encodeCommand(command);
     return new Promise((resolve, reject) => {
       const id = this.#proposals.add({ command, bytes: data.length, resolve, reject });
@@ -279,7 +279,7 @@ export class EmbeddedMember implements Member {
 
   #applyTogether(entries: readonly CommittedEntry[]): void {
     const own: (PendingProposal | undefined)[] = [];
-    const commands: Command[] = [];
+    const commands: StoreCommand[] = [];
     for (const { data, proposal, origin, configuration } of entries) {
       if (configuration !== undefined) this.#configuration = configuration;
       const isEmpty = proposal === 0 && data.length === 0;
@@ -355,7 +355,7 @@ export class EmbeddedMember implements Member {
 
   // --- Peers
 
-  #noteLoss({ member, first, last }: Loss): void {
+  #noteLoss({ member, first, last }: LostEntryRange): void {
     const isOwn = member === this.#opened.identity.memberId;
     this.#lostEntries.set(member, (this.#lostEntries.get(member) ?? 0) + last - first + 1);
     this.#options.world.log.error(
@@ -397,7 +397,7 @@ export class EmbeddedMember implements Member {
     return true;
   }
 
-  #ownFollowers(): Followers {
+  #ownFollowers(): ReplicationStatus {
     const { committed, followers } = this.#consensus.status();
     return { committed, followers };
   }
@@ -503,7 +503,7 @@ export class EmbeddedMember implements Member {
     const isCancelled = (): boolean =>
       this.#receptions !== reception || this.#closing !== undefined || this.#failure !== undefined;
     try {
-      const received = await receiveStream(
+      const received = await receiveSnapshotStream(
         { disk, directory, identity, seed: randomSeedFrom(world.random)(), isCancelled },
         chunks,
       );
@@ -530,7 +530,7 @@ export class EmbeddedMember implements Member {
     await adoptSnapshot({ disk, directory }, meta.index);
     for (const index of this.#received.keys()) if (index <= meta.index) this.#received.delete(index);
     this.#store = received.store;
-    this.#sessions = Sessions.restore(received.sessions);
+    this.#sessions = ProposalSessions.restore(received.sessions);
     this.#applied = { index: meta.index, term: meta.term };
     this.#configuration = meta.configuration;
     this.#snapshotIndex = meta.index;
@@ -571,7 +571,7 @@ export class EmbeddedMember implements Member {
   }
 }
 
-function refusal(reason: RefusalReason): StorageError {
+function refusal(reason: ProposalErrorReason): StorageError {
   return reason === "NoSpace"
     ? new StorageError("NoSpace", "the disk of the data directory is full; nothing was written")
     : new StorageError("NotLeader", "no leader accepted the write in time; nothing was written");

@@ -4,8 +4,8 @@ import { seededRandom } from "#test/conformance/storage/harness.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { World } from "#lib/base/index.ts";
 import type { Compare, Op, TxnRequest } from "#store/mvcc/index.ts";
-import { isAccepted } from "./accepted-writes.ts";
-import { type DiskOperation, type Fault, FaultyDisk } from "./log/faulty-disk.ts";
+import { isWriteAccepted } from "./accepted-writes.ts";
+import { type DiskOperation, type DiskFault, FaultyDisk } from "./log/faulty-disk.ts";
 import { openMember } from "./open-member.ts";
 
 const mebibyte = 2 ** 20;
@@ -80,7 +80,7 @@ test("a full disk rejects new keys, then everything except deletions, and recove
 });
 
 /** Fills the disk and writes until a write is rejected, or until an injected fault ends the process. */
-async function runOnFullDisk(seed: number, at?: { readonly operation: number; readonly fault: Fault }) {
+async function runOnFullDisk(seed: number, at?: { readonly operation: number; readonly fault: DiskFault }) {
   const world = createFakeWorld({ startMs: 0 });
   const disk = greedilySharedDisk(seed);
   const { storage } = await open(world, disk, mebibyte);
@@ -97,7 +97,7 @@ async function runOnFullDisk(seed: number, at?: { readonly operation: number; re
   return { disk, acknowledged, operations: disk.operations - before };
 }
 
-test.each<Fault>(["dieBefore", "dieAfter"])(
+test.each<DiskFault>(["dieBefore", "dieAfter"])(
   "no crash on a full disk loses a write, or the space for deletions: %s",
   async (fault) => {
     const { operations, acknowledged: accepted } = await runOnFullDisk(1);
@@ -130,7 +130,7 @@ test.each<[string, TxnRequest, boolean, boolean]>([
     false,
   ],
 ])("classifies %s for admission on a full disk", (_, request, isChange, isDeletion) => {
-  expect(isAccepted({ type: "txn", request }, "all")).toBe(true);
-  expect(isAccepted({ type: "txn", request }, "changes")).toBe(isChange);
-  expect(isAccepted({ type: "txn", request }, "deletions")).toBe(isDeletion);
+  expect(isWriteAccepted({ type: "txn", request }, "all")).toBe(true);
+  expect(isWriteAccepted({ type: "txn", request }, "changes")).toBe(isChange);
+  expect(isWriteAccepted({ type: "txn", request }, "deletions")).toBe(isDeletion);
 });

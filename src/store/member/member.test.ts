@@ -1,6 +1,13 @@
 import { afterEach, expect, test } from "bun:test";
 import { join } from "node:path";
-import { createTestWorld, errorOf, put, Recorder, seededRandom, write } from "#test/conformance/storage/harness.ts";
+import {
+  createTestWorld,
+  rejectedErrorType,
+  put,
+  WatchRecorder,
+  seededRandom,
+  write,
+} from "#test/conformance/storage/harness.ts";
 import { Compactor } from "./compactor.ts";
 import { FaultyDisk } from "./log/faulty-disk.ts";
 import { createFileDisk } from "./log/file-disk.ts";
@@ -51,7 +58,9 @@ test("writes that wait while the disk syncs share the next sync", async () => {
 
 test("a full queue drops proposals with ProposalDropped", async () => {
   const { storage } = await open();
-  const outcomes = await Promise.all(Array.from({ length: 33_000 }, () => errorOf(write(storage, put("a", "x")))));
+  const outcomes = await Promise.all(
+    Array.from({ length: 33_000 }, () => rejectedErrorType(write(storage, put("a", "x")))),
+  );
   const dropped = outcomes.filter((outcome) => outcome === "ProposalDropped").length;
   expect(dropped).toBe(33_000 - 32_768);
   expect(storage.revision).toBe(1 + 32_768);
@@ -70,7 +79,7 @@ test("closing finishes accepted writes", async () => {
 
 test("the age policy keeps history for the given time, then compacts it through the log", async () => {
   const { member, storage, clock } = await open({ compaction: { type: "age", keepMs: 1_000 } });
-  const compactions = new Recorder(storage, { key: "never" });
+  const compactions = new WatchRecorder(storage, { key: "never" });
   const revisions: number[] = [];
   for (let i = 0; i < 10; i++) {
     await write(storage, put("a", `${i}`));

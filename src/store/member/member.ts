@@ -15,7 +15,7 @@ import type { LeaseReader, Storage } from "#store/mvcc/index.ts";
 import type { CompactionPolicy } from "./compactor.ts";
 import type { ConsensusHost } from "./consensus/consensus-host.ts";
 import type { Disk } from "./log/disk.ts";
-import type { Identity } from "./log/identity.ts";
+import type { MemberIdentity } from "./log/identity.ts";
 import type { PeerTransport } from "./peers/peer-transport.ts";
 import type { CrashPoint } from "./crash-points.ts";
 
@@ -82,7 +82,7 @@ export interface Member {
   /** Starts a leadership transfer to a voter. Returns false if that is impossible. */
   transferLeadership(to: MemberId): boolean;
   /** Queries the leader for follower status. Rejects with StorageError `NotLeader` if no leader responds in time. */
-  followers(): Promise<Followers>;
+  followers(): Promise<ReplicationStatus>;
   /** Returns the consensus thread's event loop lag, or undefined if consensus runs on this thread. */
   consensusLag(): Promise<HistogramData | undefined>;
   /**
@@ -93,12 +93,12 @@ export interface Member {
 }
 
 /** The leader's view of the other members. */
-export interface Followers {
+export interface ReplicationStatus {
   readonly committed: number;
   readonly followers: readonly FollowerStatus[];
 }
 
-export interface MemberStatus extends Identity {
+export interface MemberStatus extends MemberIdentity {
   readonly role: string;
   readonly term: number;
   /** 0 if no leader is known. */

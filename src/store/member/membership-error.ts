@@ -1,16 +1,16 @@
-import type { ChangeRefusal } from "#store/raft/index.ts";
+import type { ConfChangeRejection } from "#store/raft/index.ts";
 
 /** A membership change was rejected, and nothing changed. */
 export class MembershipError extends Error {
   override readonly name = "MembershipError";
-  readonly reason: ChangeRefusal;
-  constructor(reason: ChangeRefusal) {
+  readonly reason: ConfChangeRejection;
+  constructor(reason: ConfChangeRejection) {
     super(refusalTexts[reason]);
     this.reason = reason;
   }
 }
 
-const refusalTexts: Readonly<Record<ChangeRefusal, string>> = {
+const refusalTexts: Readonly<Record<ConfChangeRejection, string>> = {
   notLeader: "this member is not the leader",
   busy: "another membership change is in progress; try again when it is done",
   invalid: "there must be at least one voter, and no member may be both voter and learner",

@@ -1,19 +1,19 @@
 /** Opens a member's data directory. embedded-member.ts implements the running member. */
-import type { ConsensusHost, FoundLog } from "./consensus/consensus-host.ts";
+import type { ConsensusHost, RecoveredLog } from "./consensus/consensus-host.ts";
 import { DiskError } from "./log/disk.ts";
 import type { DiskLock } from "./log/disk.ts";
 import { EmbeddedMember } from "./embedded-member.ts";
 import { restoreAdvice } from "./log/file-header.ts";
-import { DamageError, isSameIdentity, randomIdentity } from "./log/identity.ts";
-import type { Identity } from "./log/identity.ts";
+import { CorruptionError, isSameIdentity, randomIdentity } from "./log/identity.ts";
+import type { MemberIdentity } from "./log/identity.ts";
 import { LocalConsensus } from "./consensus/local-consensus.ts";
-import { loadSnapshot, tidySnapshots } from "./snapshot/snapshot.ts";
+import { loadSnapshot, cleanUpSnapshots } from "./snapshot/snapshot.ts";
 import type { LoadedSnapshot } from "./snapshot/snapshot.ts";
 import type { MemberOptions, Member } from "./member.ts";
 
 /**
  * Opens a member and resolves once it can serve requests. A single member is then the leader and has applied its log. A
- * member with peers resolves immediately, and its requests wait for a leader. Rejects with DamageError or DiskError.
+ * member with peers resolves immediately, and its requests wait for a leader. Rejects with CorruptionError or DiskError.
  *
  * @example
  * ```ts
@@ -29,7 +29,7 @@ export async function openMember(options: MemberOptions): Promise<Member> {
   try {
     lock = await lockDirectory(options);
     const found = await consensus.open();
-    await tidySnapshots({ disk, directory }, found?.snapshotIndex ?? 0);
+    await cleanUpSnapshots({ disk, directory }, found?.snapshotIndex ?? 0);
     const snapshot = await loadSnapshot({ disk, directory });
     checkFit(directory, snapshot, found);
     if (found?.isTorn) {
@@ -76,7 +76,7 @@ async function lockDirectory(options: MemberOptions): Promise<DiskLock> {
   }
 }
 
-function newIdentity({ world, origin }: MemberOptions): Identity {
+function newIdentity({ world, origin }: MemberOptions): MemberIdentity {
   if (origin !== undefined) {
     const { clusterId, memberId, isFounder } = origin;
     return isFounder ? { clusterId, memberId } : { clusterId, memberId, joined: true };
@@ -85,13 +85,13 @@ function newIdentity({ world, origin }: MemberOptions): Identity {
 }
 
 /** Throws when the snapshot and the log belong to different members, or when entries between them are missing. */
-function checkFit(directory: string, snapshot: LoadedSnapshot | undefined, log: FoundLog | undefined): void {
+function checkFit(directory: string, snapshot: LoadedSnapshot | undefined, log: RecoveredLog | undefined): void {
   if (log === undefined) {
     if (snapshot === undefined) return;
-    throw new DamageError(`${directory} has a snapshot but no log. ${restoreAdvice}`);
+    throw new CorruptionError(`${directory} has a snapshot but no log. ${restoreAdvice}`);
   }
   if (snapshot !== undefined && !isSameIdentity(snapshot.identity, log.identity)) {
-    throw new DamageError(`${directory} has a snapshot and a log of different members. ${restoreAdvice}`);
+    throw new CorruptionError(`${directory} has a snapshot and a log of different members. ${restoreAdvice}`);
   }
   const index = snapshot?.meta.index ?? 0;
   const first = log.firstIndex ?? Math.max(index, log.snapshotIndex) + 1;
@@ -99,7 +99,7 @@ function checkFit(directory: string, snapshot: LoadedSnapshot | undefined, log: 
   // If the log ends before the snapshot, later entries are lost too, and only other voters can supply them.
   const canRefill = snapshot !== undefined && new Set(snapshot.meta.configuration.voters.flat()).size > 1;
   if (first > index + 1 || (last < index && !canRefill)) {
-    throw new DamageError(
+    throw new CorruptionError(
       `${directory}: entries between the snapshot (${index}) and the log (${first}–${last}) are missing. ${restoreAdvice}`,
     );
   }

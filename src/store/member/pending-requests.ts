@@ -1,13 +1,13 @@
 /** Tracks proposals and reads that are waiting for consensus. */
 import { StorageError } from "#store/mvcc/index.ts";
-import type { ApplyResult, Command } from "#store/mvcc/index.ts";
+import type { ApplyResult, StoreCommand } from "#store/mvcc/index.ts";
 
 /** Limits on pending proposals. Further proposals are dropped. */
 const proposalsMax = 32_768;
 const proposalBytesMax = 64 * 1024 * 1024;
 
 export interface PendingProposal {
-  readonly command: Command;
+  readonly command: StoreCommand;
   readonly bytes: number;
   readonly resolve: (result: ApplyResult) => void;
   readonly reject: (error: StorageError) => void;

@@ -1,15 +1,15 @@
 /** Reads the state from a stopped member's directory, for recovery after quorum loss or file corruption. */
-import { members } from "#store/raft/index.ts";
+import { memberIdsOf } from "#store/raft/index.ts";
 import type { MemberId } from "#store/raft/index.ts";
 import { Store } from "#store/mvcc/index.ts";
 import { decodeCommand } from "./command-codec.ts";
 import type { Disk } from "./log/disk.ts";
-import { unseal } from "./consensus/envelope.ts";
+import { decodeProposalEnvelope } from "./consensus/envelope.ts";
 import { initialConfiguration } from "./log/identity.ts";
-import { Sessions } from "./consensus/sessions.ts";
+import { ProposalSessions } from "./consensus/sessions.ts";
 import { loadSnapshot } from "./snapshot/snapshot.ts";
 import { salvageLog } from "./log/salvage.ts";
-import { describeDamage } from "./log/file-header.ts";
+import { describeCorruption } from "./log/file-header.ts";
 
 export interface MemberContents {
   /**
@@ -28,17 +28,17 @@ export interface MemberContents {
   readonly damage: readonly string[];
 }
 
-/** Locks the directory, and changes no other file. Rejects with DamageError only for a file of a newer format. */
+/** Locks the directory, and changes no other file. Rejects with CorruptionError only for a file of a newer format. */
 export async function readMember(from: { readonly disk: Disk; readonly directory: string }): Promise<MemberContents> {
   const lock = await from.disk.lock(`${from.directory}/lock`);
   try {
     const log = await salvageLog(from);
     const damage = [...log.damage];
     const snapshot = await loadSnapshot(from).catch((error: unknown) => {
-      damage.push(describeDamage(error));
+      damage.push(describeCorruption(error));
     });
     const store = snapshot?.store ?? new Store();
-    const sessions = Sessions.restore(snapshot?.sessions ?? []);
+    const sessions = ProposalSessions.restore(snapshot?.sessions ?? []);
     let lastIndex = snapshot?.meta.index ?? 0;
     let configuration = snapshot?.meta.configuration ?? (log.identity && initialConfiguration(log.identity));
     for (const entry of log.entries) {
@@ -46,7 +46,7 @@ export async function readMember(from: { readonly disk: Disk; readonly directory
       if (entry.index > lastIndex + 1) break;
       lastIndex = entry.index;
       if (entry.configuration) configuration = entry.configuration;
-      const { origin, data } = unseal(entry.data);
+      const { origin, data } = decodeProposalEnvelope(entry.data);
       if (data.length === 0 || (origin !== undefined && !sessions.admit(origin))) continue;
       store.apply(decodeCommand(data));
     }
@@ -59,7 +59,7 @@ export async function readMember(from: { readonly disk: Disk; readonly directory
       lastIndex,
       committedIndex,
       knownIndex,
-      members: configuration ? members(configuration) : [],
+      members: configuration ? memberIdsOf(configuration) : [],
       damage,
     };
   } finally {

@@ -3,7 +3,7 @@ import type { World } from "#lib/base/index.ts";
 import { Store } from "#store/mvcc/index.ts";
 import type { KeyValue } from "#store/mvcc/index.ts";
 import type { Disk } from "./log/disk.ts";
-import type { Identity } from "./log/identity.ts";
+import type { MemberIdentity } from "./log/identity.ts";
 import { randomIdentity, randomSeedFrom } from "./log/identity.ts";
 import { saveSnapshot } from "./snapshot/snapshot.ts";
 import { Wal } from "./log/wal.ts";
@@ -22,7 +22,7 @@ export interface RestoreOptions {
 }
 
 /** Resolves once the new directory is durable. */
-export async function restoreMember(options: RestoreOptions): Promise<Identity> {
+export async function restoreMember(options: RestoreOptions): Promise<MemberIdentity> {
   const { world, disk, directory, revision, kvs, leases } = options;
   await disk.makeDirectory(directory);
   const lock = await disk.lock(`${directory}/lock`);

@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
-import { StateCheck } from "./state-check.ts";
+import { CorruptionChecker } from "./state-check.ts";
 
 /** Creates three members, of which the first is the leader. Messages are delivered synchronously. */
 function group(everyEntries = 10) {
   const diverged: string[] = [];
-  const checks = new Map<number, StateCheck>();
+  const checks = new Map<number, CorruptionChecker>();
   for (const memberId of [1, 2, 3]) {
     checks.set(
       memberId,
-      new StateCheck({
+      new CorruptionChecker({
         memberId,
         everyEntries,
         voters: () => [1, 2, 3],

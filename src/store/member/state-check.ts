@@ -5,7 +5,7 @@
  */
 import type { MemberId } from "#store/raft/index.ts";
 
-export interface StateCheckOptions {
+export interface CorruptionCheckerOptions {
   readonly memberId: MemberId;
   readonly everyEntries?: number;
   readonly voters: () => readonly MemberId[];
@@ -27,13 +27,13 @@ const everyEntriesDefault = 1_024;
 /** Number of checkpoints kept. Members that lag further behind are not compared. */
 const checkpointsMax = 16;
 
-export class StateCheck {
-  readonly #options: StateCheckOptions;
+export class CorruptionChecker {
+  readonly #options: CorruptionCheckerOptions;
   readonly #everyEntries: number;
   /** Each member's digest, by log index. */
   readonly #digests = new Map<number, Map<MemberId, number>>();
 
-  constructor(options: StateCheckOptions) {
+  constructor(options: CorruptionCheckerOptions) {
     this.#options = options;
     this.#everyEntries = options.everyEntries ?? everyEntriesDefault;
   }

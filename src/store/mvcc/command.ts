@@ -1,7 +1,7 @@
 import type { StorageError, StorageEvent, TxnRequest, TxnResponse } from "./storage.ts";
 
 /** The payload of a log entry. Nondeterministic values such as IDs and times are chosen before it is proposed. */
-export type Command =
+export type StoreCommand =
   | { readonly type: "txn"; readonly request: TxnRequest }
   | { readonly type: "leaseGrant"; readonly id: number; readonly ttlSeconds: number }
   | { readonly type: "leaseRevoke"; readonly id: number }

@@ -2,7 +2,7 @@ import { unreachable } from "#lib/base/index.ts";
 import type { Compare, KeyValue } from "./storage.ts";
 
 /** Returns whether a comparison holds for one key; `kv` is undefined when the key does not exist. */
-export function compareHolds(compare: Compare, kv: KeyValue | undefined): boolean {
+export function evaluateCompare(compare: Compare, kv: KeyValue | undefined): boolean {
   if (compare.target === "value") {
     return kv !== undefined && matches(compare.result, compareBytes(kv.value, compare.value));
   }

@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { Store } from "./store.ts";
-import type { Command } from "./command.ts";
+import type { StoreCommand } from "./command.ts";
 import type { Op } from "./storage.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
-const txn = (...success: Op[]): Command => ({ type: "txn", request: { compare: [], success, failure: [] } });
+const txn = (...success: Op[]): StoreCommand => ({ type: "txn", request: { compare: [], success, failure: [] } });
 const put = (key: string, value: string, lease = 0): Op => ({ type: "put", key, value: bytes(value), lease });
 
-function storeOf(...commands: readonly Command[]): Store {
+function storeOf(...commands: readonly StoreCommand[]): Store {
   const store = new Store();
   for (const command of commands) expect(store.apply(command).type).not.toBe("refused");
   return store;

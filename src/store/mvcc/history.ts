@@ -5,7 +5,7 @@ export interface History {
   /** Returns false for keys without a recorded history. */
   keeps(key: string): boolean;
   /** Returns the newest revision at that revision or time. Rejects with HistoryError. */
-  resolve(at: PointInTime): Promise<Moment>;
+  resolve(at: PointInTime): Promise<TimestampedRevision>;
   /** Like `Storage.range`, at a revision returned by `resolve`. */
   range(request: HistoryRangeRequest): Promise<HistoryRangeResponse>;
   /** Returns the versions of one key, newest first. */
@@ -14,7 +14,7 @@ export interface History {
 
 export type PointInTime = { readonly revision: number } | { readonly timeMs: number };
 
-export interface Moment {
+export interface TimestampedRevision {
   readonly revision: number;
   /** Wall-clock time at which this replica received the revision. Never decreases. */
   readonly timeMs: number;
@@ -38,7 +38,7 @@ export interface HistoryRangeResponse {
   readonly revision: number;
 }
 
-export interface HistoryVersion extends Moment {
+export interface HistoryVersion extends TimestampedRevision {
   /** Undefined if the key was deleted. */
   readonly value: Uint8Array | undefined;
 }
@@ -47,8 +47,8 @@ export interface HistoryVersion extends Moment {
 export class HistoryError extends Error {
   override readonly name = "HistoryError";
   readonly type: "TooOld" | "Gap" | "Future" | "Unavailable";
-  readonly oldest: Moment | undefined;
-  constructor(type: HistoryError["type"], message: string, oldest?: Moment) {
+  readonly oldest: TimestampedRevision | undefined;
+  constructor(type: HistoryError["type"], message: string, oldest?: TimestampedRevision) {
     super(message);
     this.type = type;
     this.oldest = oldest;

@@ -1,4 +1,4 @@
-export type { ApplyResult, Command } from "./command.ts";
+export type { ApplyResult, StoreCommand } from "./command.ts";
 export { txnAsLeader } from "./leader-key.ts";
 export type { LeaderKey } from "./leader-key.ts";
 export { createMemoryStorage } from "./memory-storage.ts";
@@ -8,7 +8,7 @@ export { Replica, requestSizeMaxBytes } from "./replica.ts";
 export type { ReplicaOptions } from "./replica.ts";
 export { StorageError } from "./storage.ts";
 export type {
-  Applied,
+  AppliedRevision,
   Compare,
   GrantedLease,
   KeyValue,
@@ -29,7 +29,7 @@ export type {
 } from "./storage.ts";
 export { HistoryError } from "./history.ts";
 export type {
-  Moment,
+  TimestampedRevision,
   History,
   HistoryKeyValue,
   HistoryRangeRequest,

@@ -1,5 +1,5 @@
 /** The keys in [from, to), or all keys ≥ `from` when `to` is undefined. */
-export interface Interval {
+export interface KeyInterval {
   readonly from: string;
   readonly to: string | undefined;
 }
@@ -7,16 +7,16 @@ export interface Interval {
 /**
  * Converts etcd's key and range_end to an interval. No range_end means the key alone, and "\0" means no upper bound.
  */
-export function intervalOf(key: string, rangeEnd: string | undefined): Interval {
+export function keyIntervalOf(key: string, rangeEnd: string | undefined): KeyInterval {
   if (!rangeEnd) return { from: key, to: `${key}\0` };
   return { from: key, to: rangeEnd === "\0" ? undefined : rangeEnd };
 }
 
-export function contains(interval: Interval, key: string): boolean {
+export function intervalContains(interval: KeyInterval, key: string): boolean {
   return key >= interval.from && (interval.to === undefined || key < interval.to);
 }
 
 /** Reports whether the request selects a single key instead of a range. */
-export function isSingle(request: { readonly rangeEnd?: string }): boolean {
+export function isSingleKey(request: { readonly rangeEnd?: string }): boolean {
   return !request.rangeEnd;
 }

@@ -1,5 +1,5 @@
 import type { World } from "#lib/base/index.ts";
-import type { ApplyResult, Command } from "./command.ts";
+import type { ApplyResult, StoreCommand } from "./command.ts";
 import { Replica } from "./replica.ts";
 import type { Storage } from "./storage.ts";
 import { Store } from "./store.ts";
@@ -14,7 +14,7 @@ export interface MemoryStorage extends Storage {
  * call order, in a later microtask.
  */
 export function createMemoryStorage(world: Pick<World, "clock" | "random" | "log">): MemoryStorage {
-  const queue: { readonly command: Command; readonly resolve: (result: ApplyResult) => void }[] = [];
+  const queue: { readonly command: StoreCommand; readonly resolve: (result: ApplyResult) => void }[] = [];
   const replica = new Replica(world, new Store(), {
     propose: (command) =>
       new Promise((resolve) => {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import type { ApplyResult, Command } from "./command.ts";
+import type { ApplyResult, StoreCommand } from "./command.ts";
 import { Replica } from "./replica.ts";
 import { StorageError } from "./storage.ts";
 import { Store } from "./store.ts";
@@ -8,7 +8,7 @@ import { Store } from "./store.ts";
 /** A replica with a manually driven log: the test decides when each command is applied or fails. */
 async function openReplica() {
   const world = createFakeWorld();
-  const log: { command: Command; resolve: (result: ApplyResult) => void; reject: (error: unknown) => void }[] = [];
+  const log: { command: StoreCommand; resolve: (result: ApplyResult) => void; reject: (error: unknown) => void }[] = [];
   const replica = new Replica(world, new Store(), {
     propose: (command) => new Promise((resolve, reject) => log.push({ command, resolve, reject })),
     confirmRead: () => Promise.resolve(),

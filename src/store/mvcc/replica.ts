@@ -4,12 +4,12 @@
  * only while they are needed.
  */
 import { type Cancel, randomId, type World } from "#lib/base/index.ts";
-import type { ApplyResult, Command } from "./command.ts";
+import type { ApplyResult, StoreCommand } from "./command.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { checkTxn } from "./request.ts";
 import { StorageError } from "./storage.ts";
 import type {
-  Applied,
+  AppliedRevision,
   GrantedLease,
   LeaseReader,
   LeaseTimeToLive,
@@ -44,12 +44,12 @@ export interface ReplicaOptions {
   /**
    * Resolves when the command is durable and applied here. Rejects when it was not applied, or when that is unknown.
    */
-  readonly propose: (command: Command) => Promise<ApplyResult>;
+  readonly propose: (command: StoreCommand) => Promise<ApplyResult>;
   /**
    * Like `propose`, but for revoking an expired lease, which is valid only while this replica is the primary. Defaults
    * to `propose`.
    */
-  readonly proposeExpiry?: (command: Command) => Promise<ApplyResult>;
+  readonly proposeExpiry?: (command: StoreCommand) => Promise<ApplyResult>;
   /** Forwards a keepalive to the primary. Used only while this replica is not the primary. */
   readonly forwardKeepAlive?: (id: number) => Promise<{ readonly ttlSeconds: number }>;
   /**
@@ -97,7 +97,7 @@ export class Replica implements Storage, LeaseReader {
    * Applies committed commands in log order, then notifies the watches. Synchronous, so that no reader sees half of a
    * batch.
    */
-  apply(commands: readonly Command[]): ApplyResult[] {
+  apply(commands: readonly StoreCommand[]): ApplyResult[] {
     const results = commands.map((command) => {
       // Deliver earlier events to watches before compaction makes them unreadable.
       if (command.type === "compact") this.#hub.publish();
@@ -137,7 +137,7 @@ export class Replica implements Storage, LeaseReader {
   async txn(request: TxnRequest): Promise<TxnResponse> {
     this.#requireOpen();
     checkTxn(request, requestSizeMaxBytes);
-    const command: Command = { type: "txn", request };
+    const command: StoreCommand = { type: "txn", request };
     const result = isReadOnly(request) ? await this.#readTxn(command) : await this.#options.propose(command);
     if (result.type === "refused") throw result.error;
     if (result.type !== "txn") throw new TypeError("a transaction has the result of another command");
@@ -145,7 +145,7 @@ export class Replica implements Storage, LeaseReader {
   }
 
   /** Comparisons and reads change nothing, so they need no log entry. */
-  async #readTxn(command: Command): Promise<ApplyResult> {
+  async #readTxn(command: StoreCommand): Promise<ApplyResult> {
     await this.#options.confirmRead();
     return this.#store.apply(command);
   }
@@ -179,7 +179,7 @@ export class Replica implements Storage, LeaseReader {
 
   async leaseGrant(request: { readonly id?: number; readonly ttlSeconds: number }): Promise<GrantedLease> {
     this.#requireOpen();
-    if (request.ttlSeconds > ttlSecondsMax) throw new StorageError("TooLarge", "too large lease TTL");
+    if (request.ttlSeconds > ttlSecondsMax) throw new StorageError("ArchiveTooLargeError", "too large lease TTL");
     const ttlSeconds = Math.max(1, Math.ceil(request.ttlSeconds));
     for (;;) {
       // Choose the ID before proposing, so that it is the same on all members.
@@ -230,11 +230,11 @@ export class Replica implements Storage, LeaseReader {
     return { ttlSeconds: Math.max(1, Math.ceil(remainingMs / 1000)) };
   }
 
-  leaseRevoke(id: number): Promise<Applied> {
+  leaseRevoke(id: number): Promise<AppliedRevision> {
     return this.#proposeDone({ type: "leaseRevoke", id });
   }
 
-  compact(revision: number): Promise<Applied> {
+  compact(revision: number): Promise<AppliedRevision> {
     return this.#proposeDone({ type: "compact", revision });
   }
 
@@ -248,7 +248,7 @@ export class Replica implements Storage, LeaseReader {
     this.#hub.close(reason);
   }
 
-  async #proposeDone(command: Command): Promise<Applied> {
+  async #proposeDone(command: StoreCommand): Promise<AppliedRevision> {
     this.#requireOpen();
     const result = await this.#options.propose(command);
     if (result.type === "refused") throw result.error;
@@ -273,7 +273,7 @@ export class Replica implements Storage, LeaseReader {
     this.#armLeases();
   }
 
-  #noteLease(command: Command): void {
+  #noteLease(command: StoreCommand): void {
     if (!this.#isPrimary) return;
     if (command.type === "leaseGrant") {
       const now = this.#world.clock.monotonicMs();

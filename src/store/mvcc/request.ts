@@ -1,6 +1,6 @@
 /** Validates a request before it is proposed. These checks do not depend on the state. */
-import { contains, intervalOf } from "./interval.ts";
-import type { Interval } from "./interval.ts";
+import { intervalContains, keyIntervalOf } from "./interval.ts";
+import type { KeyInterval } from "./interval.ts";
 import { StorageError } from "./storage.ts";
 import type { Op, TxnRequest } from "./storage.ts";
 
@@ -11,7 +11,7 @@ import type { Op, TxnRequest } from "./storage.ts";
 export function checkTxn(request: TxnRequest, sizeMaxBytes: number): void {
   const size = sizeOfTxn(request);
   if (size > sizeMaxBytes) {
-    throw new StorageError("TooLarge", `request is too large: ${size} bytes, the limit is ${sizeMaxBytes}`);
+    throw new StorageError("ArchiveTooLargeError", `request is too large: ${size} bytes, the limit is ${sizeMaxBytes}`);
   }
   checkOps(request.success);
   checkOps(request.failure);
@@ -56,7 +56,7 @@ function keySize(key: string | undefined): number {
 
 interface Touched {
   readonly puts: Set<string>;
-  readonly deletes: Interval[];
+  readonly deletes: KeyInterval[];
 }
 
 /**
@@ -65,9 +65,9 @@ interface Touched {
  */
 function touched(ops: readonly Op[]): Touched {
   const puts = new Set<string>();
-  const deletes = ops.filter((op) => op.type === "delete").map((op) => intervalOf(op.key, op.rangeEnd));
+  const deletes = ops.filter((op) => op.type === "delete").map((op) => keyIntervalOf(op.key, op.rangeEnd));
   const addPut = (key: string, excluded?: ReadonlySet<string>): void => {
-    if ((puts.has(key) && !excluded?.has(key)) || deletes.some((interval) => contains(interval, key))) {
+    if ((puts.has(key) && !excluded?.has(key)) || deletes.some((interval) => intervalContains(interval, key))) {
       throw new StorageError("DuplicateKey", "duplicate key given in txn request");
     }
     puts.add(key);

@@ -18,17 +18,17 @@ export interface Storage {
   /** Creates a lease. When it expires, its keys are deleted in the same revision on all members. */
   leaseGrant(request: { readonly id?: number; readonly ttlSeconds: number }): Promise<GrantedLease>;
   leaseKeepAlive(id: number): Promise<{ readonly ttlSeconds: number }>;
-  leaseRevoke(id: number): Promise<Applied>;
+  leaseRevoke(id: number): Promise<AppliedRevision>;
   /** Removes history up to and including `revision`, except for the newest value of each key. */
-  compact(revision: number): Promise<Applied>;
+  compact(revision: number): Promise<AppliedRevision>;
 }
 
-export interface Applied {
+export interface AppliedRevision {
   /** The revision right after the command was applied. The store may have advanced by the time the caller sees it. */
   readonly revision: number;
 }
 
-export interface GrantedLease extends Applied {
+export interface GrantedLease extends AppliedRevision {
   readonly id: number;
   readonly ttlSeconds: number;
 }
@@ -165,7 +165,7 @@ export type StorageErrorType =
   | "LeaseExists"
   | "KeyNotFound"
   | "DuplicateKey"
-  | "TooLarge"
+  | "ArchiveTooLargeError"
   | "NoSpace"
   | "NotLeader"
   /** Too many writes are pending. Nothing was written, and the caller may retry. */

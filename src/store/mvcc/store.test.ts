@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
-import type { Command } from "./command.ts";
+import type { StoreCommand } from "./command.ts";
 import { Store } from "./store.ts";
 
-const put = (key: string, value: string): Command => ({
+const put = (key: string, value: string): StoreCommand => ({
   type: "txn",
   request: { compare: [], success: [{ type: "put", key, value: new TextEncoder().encode(value) }], failure: [] },
 });
-const remove = (key: string): Command => ({
+const remove = (key: string): StoreCommand => ({
   type: "txn",
   request: { compare: [], success: [{ type: "delete", key }], failure: [] },
 });
@@ -43,7 +43,7 @@ test("an export is a consistent view, regardless of concurrent changes", () => {
   const moment = state(store);
   const picture = store.export();
   const seen: string[] = [];
-  const meddling: Command[] = [
+  const meddling: StoreCommand[] = [
     remove("e"),
     put("bb", "later"),
     remove("b"),

@@ -9,12 +9,12 @@
  *   head {mod 5, create 5, version 1}, older [{mod 2, version 1}, {mod 3, version 2}, tombstone {mod 4}].
  * compact(3) removes mod 2; compact(4) removes mod 3 and the tombstone; compact(5) changes nothing more.
  */
-import { assert, Table, unreachable } from "#lib/base/index.ts";
-import type { ApplyResult, Command } from "./command.ts";
-import { compareHolds } from "./compare.ts";
+import { assert, CompactHashMap, unreachable } from "#lib/base/index.ts";
+import type { ApplyResult, StoreCommand } from "./command.ts";
+import { evaluateCompare } from "./compare.ts";
 import { addDigest, digestOfKeyValue, digestOfNumbers, removeDigest } from "./digest.ts";
 import { EventLog } from "./event-log.ts";
-import { intervalOf, isSingle } from "./interval.ts";
+import { keyIntervalOf, isSingleKey } from "./interval.ts";
 import { OrderedIndex } from "./ordered-index.ts";
 import { StorageError } from "./storage.ts";
 import type {
@@ -81,7 +81,7 @@ const noEvents: readonly [] = [];
 const noBranches: readonly TxnBranch[] = [];
 
 export class Store {
-  readonly #records = new Table<KeyRecord>((record, key) => record.key === key);
+  readonly #records = new CompactHashMap<KeyRecord>((record, key) => record.key === key);
   readonly #live = new OrderedIndex<KeyRecord>();
   /** Deleted keys that still have readable old versions. */
   readonly #tombstoned = new OrderedIndex<KeyRecord>();
@@ -138,7 +138,7 @@ export class Store {
     return this.#swept < this.#compactRevision && this.#exports === 0;
   }
 
-  apply(command: Command): ApplyResult {
+  apply(command: StoreCommand): ApplyResult {
     assert(this.#changes.length === 0, "store: apply is not reentrant");
     try {
       switch (command.type) {
@@ -294,15 +294,15 @@ export class Store {
 
   /** For an absent key all numbers are 0, and every comparison of its value is false. */
   #holds(compare: Compare): boolean {
-    if (isSingle(compare)) return compareHolds(compare, this.get(compare.key));
-    const { from, to } = intervalOf(compare.key, compare.rangeEnd);
+    if (isSingleKey(compare)) return evaluateCompare(compare, this.get(compare.key));
+    const { from, to } = keyIntervalOf(compare.key, compare.rangeEnd);
     let found = false;
     let holds = true;
     this.#live.scan(from, to, ({ head }) => {
       found = true;
-      return (holds = compareHolds(compare, head));
+      return (holds = evaluateCompare(compare, head));
     });
-    return found ? holds : compareHolds(compare, undefined);
+    return found ? holds : evaluateCompare(compare, undefined);
   }
 
   /** Throws before the first change, so that a transaction is applied completely or not at all. */
@@ -365,11 +365,11 @@ export class Store {
 
   #delete(op: Op & { readonly type: "delete" }): OpResponse {
     const deleted: KeyValue[] = [];
-    if (isSingle(op)) {
+    if (isSingleKey(op)) {
       const kv = this.get(op.key);
       if (kv !== undefined) deleted.push(kv);
     } else {
-      const { from, to } = intervalOf(op.key, op.rangeEnd);
+      const { from, to } = keyIntervalOf(op.key, op.rangeEnd);
       this.#live.scan(from, to, (record) => deleted.push(record.head) > 0);
     }
     for (const kv of deleted) this.#change(tombstone(kv.key, this.#revision + 1));
@@ -501,11 +501,11 @@ export class Store {
   }
 
   #rangeNewest(request: RangeRequest, limit: number): { readonly kvs: readonly KeyValue[]; readonly count: number } {
-    if (isSingle(request)) {
+    if (isSingleKey(request)) {
       const kv = this.get(request.key);
       return { kvs: kv !== undefined && limit > 0 ? [kv] : [], count: kv === undefined ? 0 : 1 };
     }
-    const { from, to } = intervalOf(request.key, request.rangeEnd);
+    const { from, to } = keyIntervalOf(request.key, request.rangeEnd);
     const kvs: KeyValue[] = [];
     if (limit > 0) this.#live.scan(from, to, (record) => kvs.push(record.head) < limit);
     return { kvs, count: this.#live.count(from, to) };
@@ -516,12 +516,12 @@ export class Store {
     revision: number,
     limit: number,
   ): { readonly kvs: readonly KeyValue[]; readonly count: number } {
-    if (isSingle(request)) {
+    if (isSingleKey(request)) {
       const record = this.#records.get(request.key);
       const kv = record && versionAt(record, revision);
       return { kvs: kv !== undefined && limit > 0 ? [kv] : [], count: kv === undefined ? 0 : 1 };
     }
-    const { from, to } = intervalOf(request.key, request.rangeEnd);
+    const { from, to } = keyIntervalOf(request.key, request.rangeEnd);
     const kvs = mergeByKey(collect(this.#live, from, to, revision), collect(this.#tombstoned, from, to, revision));
     return { kvs: kvs.length > limit ? kvs.slice(0, limit) : kvs, count: kvs.length };
   }

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import type { Command } from "./command.ts";
+import type { StoreCommand } from "./command.ts";
 import { Store } from "./store.ts";
 import { WatchHub } from "./watch-hub.ts";
 
-const put = (key: string): Command => ({
+const put = (key: string): StoreCommand => ({
   type: "txn",
   request: { compare: [], success: [{ type: "put", key, value: new Uint8Array(0) }], failure: [] },
 });

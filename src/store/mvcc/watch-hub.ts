@@ -8,8 +8,8 @@
  * Each watch sees every revision at most once and in order, because both paths advance its `next` revision.
  */
 import { assert } from "#lib/base/index.ts";
-import { contains, intervalOf } from "./interval.ts";
-import type { Interval } from "./interval.ts";
+import { intervalContains, keyIntervalOf } from "./interval.ts";
+import type { KeyInterval } from "./interval.ts";
 import { StorageError } from "./storage.ts";
 import type { StorageEvent, WatchHandle, WatchRequest, WatchSink } from "./storage.ts";
 
@@ -25,7 +25,7 @@ export interface WatchHubOptions {
 }
 
 interface Watch {
-  readonly interval: Interval;
+  readonly interval: KeyInterval;
   readonly request: WatchRequest;
   readonly sink: WatchSink;
   /** Next revision to deliver. */
@@ -37,7 +37,7 @@ interface Watch {
 
 /** Synced watches on the same key range, which share the work of filtering events. */
 interface Group {
-  readonly interval: Interval;
+  readonly interval: KeyInterval;
   readonly watches: Set<Watch>;
 }
 
@@ -61,7 +61,7 @@ export class WatchHub {
 
   watch(request: WatchRequest, sink: WatchSink): WatchHandle {
     const next = request.startRevision || this.#source.revision + 1;
-    const interval = intervalOf(request.key, request.rangeEnd);
+    const interval = keyIntervalOf(request.key, request.rangeEnd);
     const watch: Watch = { interval, request, sink, next, active: false, closed: false };
     if (next > this.#source.revision) this.#join(watch);
     else this.#unsynced.add(watch);
@@ -83,7 +83,7 @@ export class WatchHub {
     }
     // Sinks may add and remove watches meanwhile. A new watch starts after this publication.
     for (const group of this.#groups.values()) {
-      const selected = new SelectedEvents(events.filter((event) => contains(group.interval, event.kv.key)));
+      const selected = new SelectedEvents(events.filter((event) => intervalContains(group.interval, event.kv.key)));
       for (const watch of group.watches) {
         if (watch.next <= to) this.#deliver(watch, selected, to);
       }
@@ -153,7 +153,7 @@ export class WatchHub {
     while (revision < this.#published && met < eventsMax) {
       const batch = this.#source.events(++revision);
       met += Math.max(1, batch.length);
-      for (const event of batch) if (contains(watch.interval, event.kv.key)) events.push(event);
+      for (const event of batch) if (intervalContains(watch.interval, event.kv.key)) events.push(event);
     }
     this.#deliver(watch, new SelectedEvents(events), revision);
     return met;
@@ -236,7 +236,7 @@ class SelectedEvents {
   }
 }
 
-function groupId(interval: Interval): string {
+function groupId(interval: KeyInterval): string {
   return interval.to === undefined
     ? `${interval.from.length}:${interval.from}`
     : `${interval.from.length}:${interval.from}${interval.to}`;

@@ -4,11 +4,11 @@
  */
 import { openTerm } from "./leader.ts";
 import { isAsUpToDate } from "./log.ts";
-import { none } from "./messages.ts";
+import { noMemberId } from "./messages.ts";
 import type { Message } from "./messages.ts";
-import { isVoter, members, voteResult } from "./quorum.ts";
+import { isVoter, memberIdsOf, voteResult } from "./quorum.ts";
 import { mayVoteFor } from "./recovery.ts";
-import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate, send } from "./state.ts";
+import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate, sendRaftMessage } from "./state.ts";
 import type { RaftState } from "./state.ts";
 
 type Vote = Message & { readonly type: "vote" };
@@ -26,9 +26,9 @@ export function mayCampaign(state: RaftState): boolean {
 }
 
 /** For `transfer`, the leader requested the election, so PreVote is skipped. */
-export type Campaign = "preVote" | "vote" | "transfer";
+export type CampaignType = "preVote" | "vote" | "transfer";
 
-export function campaign(state: RaftState, kind: Campaign): void {
+export function campaign(state: RaftState, kind: CampaignType): void {
   const isPreVote = kind === "preVote";
   if (isPreVote) {
     becomePreCandidate(state);
@@ -40,22 +40,27 @@ export function campaign(state: RaftState, kind: Campaign): void {
   }
   const term = isPreVote ? state.term + 1 : state.term;
   const { configuration, lastIndex, lastTerm } = state.log;
-  for (const member of members(configuration)) {
+  for (const member of memberIdsOf(configuration)) {
     if (member === state.options.id || !isVoter(configuration, member)) continue;
-    send(state, member, { type: "vote", isPreVote, isTransfer: kind === "transfer", lastIndex, lastTerm }, term);
+    sendRaftMessage(
+      state,
+      member,
+      { type: "vote", isPreVote, isTransfer: kind === "transfer", lastIndex, lastTerm },
+      term,
+    );
   }
 }
 
 /** While this is true, a follower ignores vote requests, even with a higher term (§4.2.3). */
 export function isLeaderAlive(state: RaftState): boolean {
-  return state.leader !== none && state.electionElapsed < state.options.electionTicks;
+  return state.leader !== noMemberId && state.electionElapsed < state.options.electionTicks;
 }
 
 /**
  * A candidate counts its own vote only when the vote is durable. Otherwise it could win, crash, forget the vote, and
  * vote for another candidate in the same term.
  */
-export function ownVotePersisted(state: RaftState): void {
+export function handleSelfVotePersisted(state: RaftState): void {
   if (state.role !== "candidate") return;
   state.votes.set(state.options.id, true);
   tally(state, false);
@@ -68,7 +73,7 @@ export function ownVotePersisted(state: RaftState): void {
  */
 export function suspectLeader(state: RaftState): void {
   const { electionTicks, heartbeatTicks, random } = state.options;
-  if (state.role !== "follower" || state.leader === none) return;
+  if (state.role !== "follower" || state.leader === noMemberId) return;
   state.electionElapsed = Math.max(state.electionElapsed, electionTicks);
   const soon = state.electionElapsed + 1 + Math.floor(random() * heartbeatTicks * 3);
   state.electionTimeout = Math.min(state.electionTimeout, soon);
@@ -78,12 +83,14 @@ export function suspectLeader(state: RaftState): void {
 export function handleVote(state: RaftState, message: Vote): void {
   const { from, isPreVote } = message;
   const mayVote =
-    state.vote === from || (state.vote === none && state.leader === none) || (isPreVote && message.term > state.term);
+    state.vote === from ||
+    (state.vote === noMemberId && state.leader === noMemberId) ||
+    (isPreVote && message.term > state.term);
   const end = { index: message.lastIndex, term: message.lastTerm };
   const granted = mayVote && isAsUpToDate(end, state.log.end) && mayVoteFor(state, end);
   // A granted vote carries the request's term. A rejection carries this member's term, so that a stale candidate learns
   // it.
-  send(state, from, { type: "voteResponse", isPreVote, granted }, granted ? message.term : state.term);
+  sendRaftMessage(state, from, { type: "voteResponse", isPreVote, granted }, granted ? message.term : state.term);
   if (granted && !isPreVote) {
     state.electionElapsed = 0;
     state.vote = from;
@@ -101,7 +108,7 @@ export function handleVoteResponse(state: RaftState, message: VoteResponse): voi
 
 function tally(state: RaftState, isPreVote: boolean): ReturnType<typeof voteResult> {
   const result = voteResult(state.log.configuration.voters, (id) => state.votes.get(id));
-  if (result === "lost") becomeFollower(state, state.term, none);
+  if (result === "lost") becomeFollower(state, state.term, noMemberId);
   if (result !== "won") return result;
   if (isPreVote) campaign(state, "vote");
   else {

@@ -1,7 +1,7 @@
 /** Handles the leader's messages on a follower. Their term always equals `state.term` here. */
 import type { Message } from "./messages.ts";
-import { askLeader } from "./recovery.ts";
-import { send } from "./state.ts";
+import { requestMatchIndex } from "./recovery.ts";
+import { sendRaftMessage } from "./state.ts";
 import type { RaftState } from "./state.ts";
 
 type Append = Message & { readonly type: "append" };
@@ -14,21 +14,21 @@ export function handleAppend(state: RaftState, message: Append): void {
   if (previousIndex < log.committed) {
     // A delayed message. Committed entries cannot conflict, so respond with the commit index.
     agree(state, log.committed);
-    send(state, from, { type: "appendResponse", rejected: false, index: log.committed });
+    sendRaftMessage(state, from, { type: "appendResponse", rejected: false, index: log.committed });
     return;
   }
   if (!log.accept({ index: previousIndex, term: previousTerm }, entries)) {
     const hint = log.agreement(previousIndex, previousTerm);
-    if (previousIndex > log.lastIndex && state.agreed === 0) askLeader(state, from);
+    if (previousIndex > log.lastIndex && state.agreed === 0) requestMatchIndex(state, from);
     const body = { type: "appendResponse", rejected: true, index: previousIndex } as const;
-    send(state, from, { ...body, hintIndex: hint.index, hintTerm: hint.term });
+    sendRaftMessage(state, from, { ...body, hintIndex: hint.index, hintTerm: hint.term });
     return;
   }
   // Commits only up to the last entry of this message: later entries may come from another leader (§5.3).
   const last = previousIndex + entries.length;
   agree(state, last);
   log.commitTo(Math.min(message.commit, last));
-  send(state, from, { type: "appendResponse", rejected: false, index: last });
+  sendRaftMessage(state, from, { type: "appendResponse", rejected: false, index: last });
 }
 
 /**
@@ -39,12 +39,12 @@ export function handleAppend(state: RaftState, message: Append): void {
 export function handleCommit(state: RaftState, { from, commit }: Pick<Heartbeat, "from" | "commit">): void {
   const agreed = Math.max(state.agreed, state.log.committed);
   state.log.commitTo(Math.min(commit, agreed));
-  if (commit > agreed) askLeader(state, from);
+  if (commit > agreed) requestMatchIndex(state, from);
 }
 
 export function handleHeartbeat(state: RaftState, message: Heartbeat): void {
   handleCommit(state, message);
-  send(state, message.from, { type: "heartbeatResponse", readRound: message.readRound });
+  sendRaftMessage(state, message.from, { type: "heartbeatResponse", readRound: message.readRound });
 }
 
 export function handleSnapshot(state: RaftState, message: Snapshot): void {
@@ -54,13 +54,13 @@ export function handleSnapshot(state: RaftState, message: Snapshot): void {
   if (snapshot.index <= log.committed || log.matches(snapshot)) {
     // The log has everything in the snapshot; at most the commit index is new.
     log.commitTo(snapshot.index);
-    send(state, message.from, { type: "appendResponse", rejected: false, index: log.committed });
+    sendRaftMessage(state, message.from, { type: "appendResponse", rejected: false, index: log.committed });
     return;
   }
   log.reset(snapshot, snapshot.configuration);
   state.snapshot = snapshot;
   state.incomingSnapshot = snapshot;
-  send(state, message.from, { type: "appendResponse", rejected: false, index: snapshot.index });
+  sendRaftMessage(state, message.from, { type: "appendResponse", rejected: false, index: snapshot.index });
 }
 
 function agree(state: RaftState, index: number): void {

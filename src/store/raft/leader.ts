@@ -2,13 +2,13 @@
  * The leader role: accepts proposals, replicates and commits entries, confirms reads and changes the membership. The
  * leader steps down when it loses quorum or is removed.
  */
-import { isJoint, isMembershipOf, isValidMembership, leaveJoint, planChange } from "./membership.ts";
-import type { ChangeRefusal, Membership } from "./membership.ts";
-import { none } from "./messages.ts";
+import { isJoint, isMembershipOf, isValidMembership, leaveJoint, planConfChange } from "./membership.ts";
+import type { ConfChangeRejection, Membership } from "./membership.ts";
+import { noMemberId } from "./messages.ts";
 import type { Configuration, Entry, MemberId, Message } from "./messages.ts";
 import type { Progress } from "./progress.ts";
-import { isMember, isVoter, reachedByQuorum, voteResult } from "./quorum.ts";
-import { becomeFollower, followConfiguration, send } from "./state.ts";
+import { isMember, isVoter, quorumValue, voteResult } from "./quorum.ts";
+import { becomeFollower, syncProgressWithConfig, sendRaftMessage } from "./state.ts";
 import type { RaftState } from "./state.ts";
 
 /** Maximum lag at which a learner may be promoted. It catches up while the change is replicated. */
@@ -29,7 +29,7 @@ export function openTerm(state: RaftState): void {
   broadcastAppend(state);
 }
 
-export type ProposalRefusal =
+export type ProposalDropReason =
   /** This member is not the leader, or the proposing member was removed. */
   | "notLeader"
   /** Too many bytes are uncommitted, or leadership is being transferred. */
@@ -39,7 +39,7 @@ export type ProposalRefusal =
  * Appends one entry per item and returns the first index. No proposal from a member may follow the entry that removes
  * it, even if the leader removes itself.
  */
-export function propose(state: RaftState, from: MemberId, data: readonly Uint8Array[]): number | ProposalRefusal {
+export function propose(state: RaftState, from: MemberId, data: readonly Uint8Array[]): number | ProposalDropReason {
   if (!isMember(state.log.configuration, from)) return "notLeader";
   const bytes = data.reduce((sum, item) => sum + item.length, 0);
   // Accept a proposal of any size when nothing is uncommitted. Otherwise a very large one could never be accepted.
@@ -52,9 +52,9 @@ export function propose(state: RaftState, from: MemberId, data: readonly Uint8Ar
   return first;
 }
 
-export function changeMembership(state: RaftState, target: Membership): ChangeRefusal | undefined {
+export function changeMembership(state: RaftState, target: Membership): ConfChangeRejection | undefined {
   const refusal = refusalOf(state, target);
-  if (refusal === undefined) changeConfiguration(state, planChange(state.log.configuration, target));
+  if (refusal === undefined) changeConfiguration(state, planConfChange(state.log.configuration, target));
   return refusal;
 }
 
@@ -75,7 +75,7 @@ export function tickLeader(state: RaftState): void {
   if (state.electionElapsed >= electionTicks) {
     state.electionElapsed = 0;
     if (!checkQuorum(state)) {
-      becomeFollower(state, state.term, none);
+      becomeFollower(state, state.term, noMemberId);
       return;
     }
   }
@@ -174,7 +174,7 @@ function sendAppend(state: RaftState, member: MemberId, progress: Progress): boo
   const previousTerm = state.log.term(previousIndex);
   if (previousTerm === undefined) return sendSnapshot(state, member, progress);
   const entries = state.log.slice(progress.next, state.options.appendSizeMaxBytes);
-  send(state, member, { type: "append", previousIndex, previousTerm, entries, commit: state.log.committed });
+  sendRaftMessage(state, member, { type: "append", previousIndex, previousTerm, entries, commit: state.log.committed });
   progress.sent(entries);
   progress.sentCommit = state.log.committed;
   return true;
@@ -189,13 +189,13 @@ function sendSnapshot(state: RaftState, member: MemberId, progress: Progress): b
     return false;
   }
   progress.becomeSnapshot(snapshot.index);
-  send(state, member, { type: "snapshot", snapshot });
+  sendRaftMessage(state, member, { type: "snapshot", snapshot });
   return true;
 }
 
 /** Commits the entries that a quorum has stored. Only entries of the current term are counted (§5.4.2). */
 function maybeCommit(state: RaftState): boolean {
-  const reached = reachedByQuorum(state.log.configuration.voters, (id) => state.progress.get(id)?.match ?? 0);
+  const reached = quorumValue(state.log.configuration.voters, (id) => state.progress.get(id)?.match ?? 0);
   const index = Math.min(reached, state.log.lastIndex);
   if (state.log.term(index) !== state.term || !state.log.commitTo(index)) return false;
   if (state.earlyReads.length > 0 && index >= state.termStart) {
@@ -219,7 +219,7 @@ function maybeCommit(state: RaftState): boolean {
 function tellCommit(state: RaftState, member: MemberId, progress: Progress): void {
   const commit = commitFor(state, progress);
   if (commit <= progress.sentCommit || !progress.isAnswered) return;
-  send(state, member, { type: "commit", commit });
+  sendRaftMessage(state, member, { type: "commit", commit });
   progress.sentCommit = commit;
 }
 
@@ -230,7 +230,7 @@ function commitFor(state: RaftState, progress: Progress): number {
 
 // --- Membership
 
-function refusalOf(state: RaftState, target: Membership): ChangeRefusal | undefined {
+function refusalOf(state: RaftState, target: Membership): ConfChangeRejection | undefined {
   const { log, progress, options } = state;
   const { configuration } = log;
   // Until its first entry is committed, a leader may not know of a change that is committed already (§4.1, erratum).
@@ -252,7 +252,7 @@ function refusalOf(state: RaftState, target: Membership): ChangeRefusal | undefi
 /** The new configuration takes effect immediately for quorums, progress tracking and any leadership transfer. */
 function changeConfiguration(state: RaftState, configuration: Configuration): void {
   appendEntry(state, noData, configuration);
-  followConfiguration(state, state.log.lastIndex);
+  syncProgressWithConfig(state, state.log.lastIndex);
   if (state.transfer !== undefined && !isVoter(configuration, state.transfer.to)) state.transfer = undefined;
   broadcastAppend(state);
   // The new configuration may need a smaller quorum, which may already have stored entries that the previous quorum had
@@ -271,13 +271,13 @@ function completeChange(state: RaftState): void {
 /** Steps down and tells the best successor to campaign immediately instead of waiting for its election timeout. */
 function stepDown(state: RaftState): void {
   const target = transferTarget(state);
-  if (target !== none) send(state, target, { type: "timeoutNow" });
-  becomeFollower(state, state.term, none);
+  if (target !== noMemberId) sendRaftMessage(state, target, { type: "timeoutNow" });
+  becomeFollower(state, state.term, noMemberId);
 }
 
-/** Returns the other active voter with the highest match index, or `none`. */
+/** Returns the other active voter with the highest match index, or `noMemberId`. */
 export function transferTarget(state: RaftState): MemberId {
-  let target: MemberId = none;
+  let target: MemberId = noMemberId;
   for (const [member, progress] of state.progress) {
     const isVoting = isVoter(state.log.configuration, member) && member !== state.options.id;
     if (!isVoting || !progress.isRecentlyActive) continue;
@@ -289,7 +289,7 @@ export function transferTarget(state: RaftState): MemberId {
 /** Tells the target of a running transfer to campaign once it has the whole log. */
 function handOverIfReady(state: RaftState, member: MemberId, progress: Progress): boolean {
   if (state.transfer?.to !== member || progress.match < state.log.lastIndex) return false;
-  send(state, member, { type: "timeoutNow" });
+  sendRaftMessage(state, member, { type: "timeoutNow" });
   return true;
 }
 
@@ -300,7 +300,7 @@ function broadcastHeartbeat(state: RaftState): void {
   for (const [member, progress] of state.progress) {
     if (member === state.options.id) continue;
     const commit = commitFor(state, progress);
-    send(state, member, { type: "heartbeat", commit, readRound: state.readRound });
+    sendRaftMessage(state, member, { type: "heartbeat", commit, readRound: state.readRound });
     progress.sentCommit = Math.max(progress.sentCommit, commit);
   }
 }
@@ -316,13 +316,13 @@ function startReadRound(state: RaftState): void {
  * Completes the reads whose heartbeat round a quorum has confirmed. Reads that arrived meanwhile start the next round.
  */
 function confirmReads(state: RaftState): void {
-  const round = reachedByQuorum(state.log.configuration.voters, (id) => state.progress.get(id)?.readRound ?? 0);
+  const round = quorumValue(state.log.configuration.voters, (id) => state.progress.get(id)?.readRound ?? 0);
   if (state.reads.length === 0 || state.reads[0]!.round > round) return;
   const confirmed = state.reads.filter((read) => read.round <= round);
   state.reads = state.reads.slice(confirmed.length);
   for (const { from, context, index } of confirmed) {
     if (from === state.options.id) state.readStates.push({ context, index });
-    else send(state, from, { type: "readIndexResponse", context, index });
+    else sendRaftMessage(state, from, { type: "readIndexResponse", context, index });
   }
   if (state.reads.length > 0) startReadRound(state);
 }

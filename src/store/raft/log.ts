@@ -13,13 +13,13 @@
 import { assert } from "#lib/base/index.ts";
 import type { Configuration, Entry } from "./messages.ts";
 
-export interface Position {
+export interface LogPosition {
   readonly index: number;
   readonly term: number;
 }
 
 /** Returns whether a log that ends at `left` is at least as up-to-date as one that ends at `right` (§5.4.1). */
-export function isAsUpToDate(left: Position, right: Position): boolean {
+export function isAsUpToDate(left: LogPosition, right: LogPosition): boolean {
   return left.term > right.term || (left.term === right.term && left.index >= right.index);
 }
 
@@ -29,7 +29,7 @@ interface Change {
 }
 
 export class RaftLog {
-  #dropped: Position;
+  #dropped: LogPosition;
   #entries: Entry[];
   /** Configuration changes in index order. The first is the configuration at `dropped`. */
   #changes: Change[];
@@ -38,7 +38,7 @@ export class RaftLog {
   #stable: number;
 
   /** `dropped` is the snapshot that the log continues, with the configuration at that point. `entries` are durable. */
-  constructor(dropped: Position, configuration: Configuration, entries: readonly Entry[], committed: number) {
+  constructor(dropped: LogPosition, configuration: Configuration, entries: readonly Entry[], committed: number) {
     this.#dropped = dropped;
     this.#changes = [{ index: dropped.index, configuration }];
     this.#entries = [];
@@ -94,11 +94,11 @@ export class RaftLog {
     return this.#entry(index)?.term;
   }
 
-  matches(position: Position): boolean {
+  matches(position: LogPosition): boolean {
     return this.term(position.index) === position.term;
   }
 
-  get end(): Position {
+  get end(): LogPosition {
     return { index: this.lastIndex, term: this.lastTerm };
   }
 
@@ -125,7 +125,7 @@ export class RaftLog {
    * Appends the entries that a leader sent after `previous`. Returns false if this log does not contain `previous`.
    * Only a conflicting entry truncates the log, because a delayed message must not remove newer entries.
    */
-  accept(previous: Position, entries: readonly Entry[]): boolean {
+  accept(previous: LogPosition, entries: readonly Entry[]): boolean {
     if (!this.matches(previous)) return false;
     for (const [i, entry] of entries.entries()) {
       if (entry.index <= this.#dropped.index || this.matches(entry)) continue;
@@ -140,7 +140,7 @@ export class RaftLog {
    * Returns the largest index ≤ `index` whose term is ≤ `term`. The arguments describe an entry in another member's
    * log. Above the returned index, the two logs cannot agree.
    */
-  agreement(index: number, term: number): Position {
+  agreement(index: number, term: number): LogPosition {
     let at = Math.min(index, this.lastIndex);
     while (at > this.#dropped.index && this.term(at)! > term) at--;
     return { index: at, term: this.term(at) ?? 0 };
@@ -169,7 +169,7 @@ export class RaftLog {
   /**
    * Marks entries up to `position` as durable. Returns false if they already are, or were replaced during the write.
    */
-  stableTo(position: Position): boolean {
+  stableTo(position: LogPosition): boolean {
     if (position.index <= this.#stable || !this.matches(position)) return false;
     this.#stable = position.index;
     return true;
@@ -186,7 +186,7 @@ export class RaftLog {
   }
 
   /** Replaces the whole log by a snapshot. */
-  reset(position: Position, configuration: Configuration): void {
+  reset(position: LogPosition, configuration: Configuration): void {
     this.#dropped = { index: position.index, term: position.term };
     this.#entries = [];
     this.#changes = [{ index: position.index, configuration }];

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { isJoint, isMembershipOf, isValidMembership, leaveJoint, planChange } from "./membership.ts";
+import { isJoint, isMembershipOf, isValidMembership, leaveJoint, planConfChange } from "./membership.ts";
 import type { Configuration } from "./messages.ts";
-import { members, voteResult } from "./quorum.ts";
+import { memberIdsOf, voteResult } from "./quorum.ts";
 
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: 7 }), { minLength: 1, maxLength: 5 });
 const membership = fc.tuple(ids, ids).map(([voters, others]) => ({
@@ -15,7 +15,7 @@ const chosen = fc.uniqueArray(fc.integer({ min: 1, max: 7 }));
 test("quorums of consecutive configurations always overlap", () => {
   fc.assert(
     fc.property(simple, membership, chosen, (current, target, some) => {
-      const next = planChange(current, target);
+      const next = planConfChange(current, target);
       const steps = [current, next, ...(isJoint(next) ? [leaveJoint(next)] : [])];
       const decides = ({ voters }: Configuration, of: readonly number[]) =>
         voteResult(voters, (id) => of.includes(id)) === "won";
@@ -30,11 +30,11 @@ test("quorums of consecutive configurations always overlap", () => {
 test("every change ends at its target, in one step or two", () => {
   fc.assert(
     fc.property(simple, membership, (current, target) => {
-      const next = planChange(current, target);
+      const next = planConfChange(current, target);
       expect(isMembershipOf(isJoint(next) ? leaveJoint(next) : next, target)).toBe(true);
       // A joint configuration includes all members of both.
-      expect(members(next)).toEqual(
-        members({ voters: [...next.voters, target.voters], learners: [...target.learners] }),
+      expect(memberIdsOf(next)).toEqual(
+        memberIdsOf({ voters: [...next.voters, target.voters], learners: [...target.learners] }),
       );
     }),
   );
@@ -42,13 +42,17 @@ test("every change ends at its target, in one step or two", () => {
 
 test("addresses are added and removed with their members", () => {
   const current = { voters: [[1, 2, 3]], learners: [], addresses: { 1: "a", 2: "b", 3: "c" } };
-  const next = planChange(current, { voters: [1, 4, 5], learners: [2], addresses: { 4: "d", 5: "e", 9: "no member" } });
+  const next = planConfChange(current, {
+    voters: [1, 4, 5],
+    learners: [2],
+    addresses: { 4: "d", 5: "e", 9: "no member" },
+  });
   expect(next.addresses).toEqual({ 1: "a", 2: "b", 3: "c", 4: "d", 5: "e" });
   expect(leaveJoint(next).addresses).toEqual({ 1: "a", 2: "b", 4: "d", 5: "e" });
   // A new address alone is a change, too.
   const target = { voters: [1, 2, 3], learners: [], addresses: { 2: "elsewhere" } };
   expect(isMembershipOf(current, target)).toBe(false);
-  expect(planChange(current, target)).toEqual({ ...current, addresses: { 1: "a", 2: "elsewhere", 3: "c" } });
+  expect(planConfChange(current, target)).toEqual({ ...current, addresses: { 1: "a", 2: "elsewhere", 3: "c" } });
 });
 
 test("a membership has at least one voter, and no duplicate IDs", () => {

@@ -18,7 +18,7 @@ export interface Membership {
   readonly addresses?: Readonly<Record<MemberId, string>>;
 }
 
-export type ChangeRefusal =
+export type ConfChangeRejection =
   | "notLeader"
   /** Another change is under way, no entry of this term is committed yet, or leadership is being transferred. */
   | "busy"
@@ -32,7 +32,7 @@ export type ChangeRefusal =
   | "noQuorum";
 
 /** Returns the next configuration on the way to `target`. */
-export function planChange(current: Configuration, target: Membership): Configuration {
+export function planConfChange(current: Configuration, target: Membership): Configuration {
   const present = current.voters[0] ?? [];
   const voters = sorted(target.voters);
   const isSimple = new Set(present).symmetricDifference(new Set(voters)).size <= 1;

@@ -2,7 +2,7 @@
 
 export type MemberId = number;
 /** Means no leader, no vote or no transfer target. */
-export const none: MemberId = 0;
+export const noMemberId: MemberId = 0;
 
 export interface Entry {
   readonly term: number;
@@ -108,7 +108,7 @@ export type MessageBody =
   | { readonly type: "lost"; readonly first: number; readonly last: number };
 
 /** A range of entries that a member had acknowledged as durable but that its disk has lost. */
-export interface Loss {
+export interface LostEntryRange {
   readonly member: MemberId;
   readonly first: number;
   readonly last: number;

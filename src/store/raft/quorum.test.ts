@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { isVoter, members, reachedByQuorum, voteResult } from "./quorum.ts";
+import { isVoter, memberIdsOf, quorumValue, voteResult } from "./quorum.ts";
 
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 7 });
 const voters = fc.oneof(
@@ -15,11 +15,11 @@ function everyMajority(lists: readonly (readonly number[])[], holds: (id: number
   return lists.every((list) => list.length === 0 || list.filter(holds).length * 2 > list.length);
 }
 
-describe("reachedByQuorum", () => {
+describe("quorumValue", () => {
   test("is the highest value that every majority has reached", () => {
     fc.assert(
       fc.property(voters, values, (lists, valueOf) => {
-        const reached = reachedByQuorum(lists, (id) => valueOf[id]!);
+        const reached = quorumValue(lists, (id) => valueOf[id]!);
         const candidates = [...valueOf, Number.POSITIVE_INFINITY];
         const allowed = candidates.filter((value) => everyMajority(lists, (id) => valueOf[id]! >= value));
         expect(reached).toBe(Math.max(...allowed, lists.every((list) => list.length === 0) ? Infinity : 0));
@@ -31,17 +31,17 @@ describe("reachedByQuorum", () => {
     fc.assert(
       fc.property(voters, values, fc.integer({ min: 1, max: 9 }), fc.nat(9), (lists, valueOf, id, more) => {
         const raised = valueOf.with(id, valueOf[id]! + more);
-        const before = reachedByQuorum(lists, (member) => valueOf[member]!);
-        expect(reachedByQuorum(lists, (member) => raised[member]!)).toBeGreaterThanOrEqual(before);
+        const before = quorumValue(lists, (member) => valueOf[member]!);
+        expect(quorumValue(lists, (member) => raised[member]!)).toBeGreaterThanOrEqual(before);
       }),
     );
   });
 
   test("returns the expected values for known examples", () => {
-    const at = (...valueOf: readonly number[]) => reachedByQuorum([[1, 2, 3]], (id) => valueOf[id - 1]!);
+    const at = (...valueOf: readonly number[]) => quorumValue([[1, 2, 3]], (id) => valueOf[id - 1]!);
     expect([at(5, 0, 0), at(5, 4, 0), at(5, 4, 3), at(5, 5, 5)]).toEqual([0, 4, 4, 5]);
-    expect(reachedByQuorum([[1]], () => 7)).toBe(7);
-    expect(reachedByQuorum([[1, 2], [3]], (id) => id)).toBe(1);
+    expect(quorumValue([[1]], () => 7)).toBe(7);
+    expect(quorumValue([[1, 2], [3]], (id) => id)).toBe(1);
   });
 });
 
@@ -77,6 +77,6 @@ test("members are voters and learners, each once", () => {
     ],
     learners: [5],
   };
-  expect(members(configuration)).toEqual([1, 2, 3, 5]);
+  expect(memberIdsOf(configuration)).toEqual([1, 2, 3, 5]);
   expect([1, 2, 3, 5, 6].map((id) => isVoter(configuration, id))).toEqual([true, true, true, false, false]);
 });

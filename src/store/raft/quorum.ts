@@ -6,7 +6,7 @@ type Voters = Configuration["voters"];
 export type VoteResult = "won" | "lost" | "pending";
 
 /** Returns the highest value that a majority of every list has reached, or Infinity if there are no voters. */
-export function reachedByQuorum(voters: Voters, valueOf: (id: MemberId) => number): number {
+export function quorumValue(voters: Voters, valueOf: (id: MemberId) => number): number {
   let reached = Number.POSITIVE_INFINITY;
   for (const list of voters) reached = Math.min(reached, reachedByMajority(list, valueOf));
   return reached;
@@ -54,6 +54,6 @@ export function isSoleVoter(configuration: Configuration, id: MemberId): boolean
 }
 
 /** Returns all members, ascending, each once. */
-export function members(configuration: Configuration): readonly MemberId[] {
+export function memberIdsOf(configuration: Configuration): readonly MemberId[] {
   return [...new Set([...configuration.voters.flat(), ...configuration.learners])].sort((left, right) => left - right);
 }

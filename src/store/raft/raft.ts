@@ -14,37 +14,37 @@ import {
   handleVoteResponse,
   isLeaderAlive,
   mayCampaign,
-  ownVotePersisted,
+  handleSelfVotePersisted,
   suspectLeader,
 } from "./election.ts";
 import { handleAppend, handleCommit, handleHeartbeat, handleSnapshot } from "./follower.ts";
 import * as leader from "./leader.ts";
-import type { ProposalRefusal } from "./leader.ts";
+import type { ProposalDropReason } from "./leader.ts";
 import { RaftLog } from "./log.ts";
-import type { ChangeRefusal, Membership } from "./membership.ts";
-import { none } from "./messages.ts";
-import type { Configuration, Entry, HardState, Loss, MemberId, Message, SnapshotMeta } from "./messages.ts";
+import type { ConfChangeRejection, Membership } from "./membership.ts";
+import { noMemberId } from "./messages.ts";
+import type { Configuration, Entry, HardState, LostEntryRange, MemberId, Message, SnapshotMeta } from "./messages.ts";
 import { isSoleVoter } from "./quorum.ts";
 import {
-  askUnknownLeader,
+  queryUnknownLeader,
   beginRecovery,
   handleRecovery,
   handleRecoveryResponse,
-  isAsking,
+  isQueryingVoters,
   tickRecovery,
 } from "./recovery.ts";
-import { becomeFollower, hardStateOf, restartElectionTimer, send } from "./state.ts";
+import { becomeFollower, hardStateOf, restartElectionTimer, sendRaftMessage } from "./state.ts";
 import type { RaftOptions, RaftState, ReadState, Role } from "./state.ts";
 
 export interface Ready {
   readonly messages: readonly Message[];
   readonly committed: readonly Entry[];
   readonly readStates: readonly ReadState[];
-  readonly losses: readonly Loss[];
-  readonly persist: Persist | undefined;
+  readonly losses: readonly LostEntryRange[];
+  readonly persist: PersistBatch | undefined;
 }
 
-export interface Persist {
+export interface PersistBatch {
   /** Replaces the log and the state. */
   readonly snapshot: SnapshotMeta | undefined;
   /** Replace all durable entries from the first entry's index onward. */
@@ -83,7 +83,7 @@ export interface RaftStatus {
   /** The latest configuration in the log, committed or not. */
   readonly configuration: Configuration;
   readonly configurationIndex: number;
-  /** Target of the leadership transfer in progress, or `none`. */
+  /** Target of the leadership transfer in progress, or `noMemberId`. */
   readonly transferTo: MemberId;
   /** On a leader, a one-line description of each member's progress. */
   readonly progress: ReadonlyMap<MemberId, string>;
@@ -109,14 +109,14 @@ const fromLeader: ReadonlySet<Message["type"]> = new Set(["append", "commit", "h
 
 export class Raft {
   readonly #state: RaftState;
-  #persisting: Persist | undefined;
+  #persisting: PersistBatch | undefined;
   #durable: HardState;
   #nextContext: number;
 
   constructor(options: RaftOptions, durable: DurableState) {
     const { hardState, snapshot, entries } = durable;
     const configuration = snapshot?.configuration ?? durable.configuration;
-    assert(options.id !== none, "raft: a member has a positive id");
+    assert(options.id !== noMemberId, "raft: a member has a positive id");
     this.#durable = hardState;
     this.#nextContext = options.firstReadContext;
     this.#state = {
@@ -127,7 +127,7 @@ export class Raft {
       role: "follower",
       term: hardState.term,
       vote: hardState.vote,
-      leader: none,
+      leader: noMemberId,
       electionElapsed: 0,
       heartbeatElapsed: 0,
       electionTimeout: 0,
@@ -175,7 +175,7 @@ export class Raft {
     return this.#state.log.configuration;
   }
 
-  /** Leader only: the best target for a leadership transfer, or `none` if no other voter is active. */
+  /** Leader only: the best target for a leadership transfer, or `noMemberId` if no other voter is active. */
   get transferTarget(): MemberId {
     return leader.transferTarget(this.#state);
   }
@@ -208,7 +208,7 @@ export class Raft {
       campaign(state, "preVote");
     } else if (state.role !== "leader") {
       // This member may not campaign, but it has still lost its leader.
-      state.leader = none;
+      state.leader = noMemberId;
       restartElectionTimer(state);
     }
   }
@@ -220,7 +220,7 @@ export class Raft {
       this.#dispatch(message);
       return;
     }
-    if (isAsking(state)) return askUnknownLeader(state, message);
+    if (isQueryingVoters(state)) return queryUnknownLeader(state, message);
     if (message.term > state.term && !this.#enterTerm(message)) return;
     if (message.term < state.term) {
       this.#answerStale(message);
@@ -230,7 +230,7 @@ export class Raft {
   }
 
   /** Appends one entry per item and returns the first index. A rejected proposal has no effect. */
-  propose(data: readonly Uint8Array[]): number | ProposalRefusal {
+  propose(data: readonly Uint8Array[]): number | ProposalDropReason {
     const state = this.#state;
     return state.role === "leader" ? leader.propose(state, state.options.id, data) : "notLeader";
   }
@@ -241,13 +241,13 @@ export class Raft {
    */
   forward(data: readonly Uint8Array[]): boolean {
     const state = this.#state;
-    if (state.role === "leader" || state.leader === none) return false;
-    send(state, state.leader, { type: "propose", data });
+    if (state.role === "leader" || state.leader === noMemberId) return false;
+    sendRaftMessage(state, state.leader, { type: "propose", data });
     return true;
   }
 
   /** Starts a membership change. Returns undefined on success, or the reason for rejecting it. */
-  changeMembership(target: Membership): ChangeRefusal | undefined {
+  changeMembership(target: Membership): ConfChangeRejection | undefined {
     return this.#state.role === "leader" ? leader.changeMembership(this.#state, target) : "notLeader";
   }
 
@@ -267,7 +267,7 @@ export class Raft {
     const state = this.#state;
     const context = this.#nextContext++;
     if (state.role === "leader") leader.handleRead(state, state.options.id, context);
-    else if (state.leader !== none) send(state, state.leader, { type: "readIndex", context });
+    else if (state.leader !== noMemberId) sendRaftMessage(state, state.leader, { type: "readIndex", context });
     else state.readStates.push({ context, index: undefined });
     return context;
   }
@@ -291,7 +291,7 @@ export class Raft {
   }
 
   /** Reports that everything in `persist` is durable. */
-  advance(persist: Persist): void {
+  advance(persist: PersistBatch): void {
     const state = this.#state;
     assert(this.#persisting === persist, "raft: advance without its ready");
     this.#persisting = undefined;
@@ -302,7 +302,7 @@ export class Raft {
       leader.persisted(state, state.log.stable);
     }
     const { term, vote } = persist.hardState;
-    if (term === state.term && vote === state.options.id) ownVotePersisted(state);
+    if (term === state.term && vote === state.options.id) handleSelfVotePersisted(state);
   }
 
   /** Records a durable snapshot at an applied index, which can then be sent to other members. */
@@ -371,7 +371,7 @@ export class Raft {
       lastTerm,
       configuration,
       configurationIndex,
-      transferTo: transfer?.to ?? none,
+      transferTo: transfer?.to ?? noMemberId,
       // Computed lazily, because most callers need only the fields above.
       get progress() {
         return new Map([...progress].map(([member, known]) => [member, known.toString()]));
@@ -405,7 +405,7 @@ export class Raft {
     }
     if (message.type === "voteResponse" && message.isPreVote && message.granted) return true;
     const isFromLeader = fromLeader.has(message.type);
-    becomeFollower(state, message.term, isFromLeader ? message.from : none);
+    becomeFollower(state, message.term, isFromLeader ? message.from : noMemberId);
     return true;
   }
 
@@ -416,9 +416,9 @@ export class Raft {
   #answerStale(message: Message): void {
     const state = this.#state;
     if (message.type === "append" || message.type === "heartbeat") {
-      send(state, message.from, { type: "appendResponse", rejected: false, index: 0 });
+      sendRaftMessage(state, message.from, { type: "appendResponse", rejected: false, index: 0 });
     } else if (message.type === "vote" && message.isPreVote) {
-      send(state, message.from, { type: "voteResponse", isPreVote: true, granted: false });
+      sendRaftMessage(state, message.from, { type: "voteResponse", isPreVote: true, granted: false });
     }
   }
 
@@ -498,7 +498,7 @@ export class Raft {
     return log.stable < log.lastIndex || incomingSnapshot !== undefined;
   }
 
-  #takePersist(): Persist | undefined {
+  #takePersist(): PersistBatch | undefined {
     const state = this.#state;
     if (this.#persisting !== undefined || !this.#isDirty()) return undefined;
     const entries = state.log.unstable(persistSizeMaxBytes);

@@ -19,12 +19,12 @@
  * This is the diskless recovery protocol of "Viewstamped Replication Revisited" (§4.3), starting from an existing log.
  */
 import { isAsUpToDate } from "./log.ts";
-import type { Position } from "./log.ts";
-import { none } from "./messages.ts";
+import type { LogPosition } from "./log.ts";
+import { noMemberId } from "./messages.ts";
 import type { MemberId, Message } from "./messages.ts";
-import { isVoter, members } from "./quorum.ts";
-import { becomeFollower, send } from "./state.ts";
-import type { RaftState, Recovery, RecoveryAnswer } from "./state.ts";
+import { isVoter, memberIdsOf } from "./quorum.ts";
+import { becomeFollower, sendRaftMessage } from "./state.ts";
+import type { RaftState, RaftRecoveryState, RecoveryResponse } from "./state.ts";
 
 type Request = Message & { readonly type: "recovery" };
 
@@ -35,7 +35,7 @@ export function beginRecovery(state: RaftState, context: number): void {
 }
 
 /** Reports whether the member is in the first recovery phase, in which it ignores all other messages. */
-export function isAsking({ recovery }: RaftState): boolean {
+export function isQueryingVoters({ recovery }: RaftState): boolean {
   return recovery !== undefined && recovery.bound === undefined;
 }
 
@@ -43,14 +43,14 @@ export function isAsking({ recovery }: RaftState): boolean {
  * Includes a leader in the first phase that is not a voter in this member's configuration. All voters that the member
  * knows may have left the cluster while it was off, in which case no other response will ever arrive.
  */
-export function askUnknownLeader(state: RaftState, { type, from, term }: Message): void {
+export function queryUnknownLeader(state: RaftState, { type, from, term }: Message): void {
   const { context, answers } = state.recovery!;
   if (type !== "heartbeat" || term < state.term || answers.has(from) || otherVoters(state).includes(from)) return;
-  send(state, from, { type: "recovery", context });
+  sendRaftMessage(state, from, { type: "recovery", context });
 }
 
 /** Reports whether this member may vote for a candidate, including itself, whose log ends at `position`. */
-export function mayVoteFor({ recovery }: RaftState, position: Position): boolean {
+export function mayVoteFor({ recovery }: RaftState, position: LogPosition): boolean {
   return recovery === undefined || (recovery.bound !== undefined && isAsUpToDate(position, recovery.bound));
 }
 
@@ -70,15 +70,15 @@ export function tickRecovery(state: RaftState): void {
   if (isRefilled || (isLate && state.lostUpTo === 0)) state.recovery = undefined;
   // The entry at the bound may not have survived on any disk. In that case no candidate's log reaches the bound, and no
   // leader can be elected. Ask again, so that new responses can lower the bound.
-  else if (state.leader === none) ask(state, recovery);
+  else if (state.leader === noMemberId) ask(state, recovery);
 }
 
 /**
  * Asks the leader for this member's match index. The member calls this when it finds that entries are missing. The
  * leader cannot detect the loss itself, because it sees the member's responses late and out of order.
  */
-export function askLeader(state: RaftState, leader: MemberId): void {
-  send(state, leader, { type: "recovery", context: none });
+export function requestMatchIndex(state: RaftState, leader: MemberId): void {
+  sendRaftMessage(state, leader, { type: "recovery", context: noMemberId });
 }
 
 /**
@@ -90,10 +90,10 @@ export function handleRecovery(state: RaftState, { from, context }: Request): vo
   const progress = state.progress.get(from);
   // Appends that were in flight before the member restarted are lost.
   if (progress?.state === "replicate") progress.becomeProbe();
-  send(state, from, { type: "recoveryResponse", context, lastIndex, lastTerm, match: progress?.match ?? 0 });
+  sendRaftMessage(state, from, { type: "recoveryResponse", context, lastIndex, lastTerm, match: progress?.match ?? 0 });
 }
 
-export function handleRecoveryResponse(state: RaftState, message: RecoveryAnswer): void {
+export function handleRecoveryResponse(state: RaftState, message: RecoveryResponse): void {
   const { recovery } = state;
   noteLoss(state, message);
   if (recovery?.context !== message.context) return;
@@ -110,16 +110,16 @@ export function handleRecoveryResponse(state: RaftState, message: RecoveryAnswer
  * Ends the first phase and adopts the highest term among the responses. The member may already have voted in that term
  * and forgotten the vote, so it does not vote again in that term.
  */
-function bind(state: RaftState, recovery: Recovery): void {
+function bind(state: RaftState, recovery: RaftRecoveryState): void {
   const { options } = state;
   const term = recovery.answers.values().reduce((highest, answer) => Math.max(highest, answer.term), state.term);
-  if (term > state.term) becomeFollower(state, term, none);
-  if (state.vote === none) state.vote = options.id;
+  if (term > state.term) becomeFollower(state, term, noMemberId);
+  if (state.vote === noMemberId) state.vote = options.id;
   recovery.elapsed = 0;
   recovery.bound = furthestOf(recovery);
 }
 
-function furthestOf({ answers }: Recovery): Position {
+function furthestOf({ answers }: RaftRecoveryState): LogPosition {
   return answers
     .values()
     .map(({ lastIndex, lastTerm }) => ({ index: lastIndex, term: lastTerm }))
@@ -127,21 +127,21 @@ function furthestOf({ answers }: Recovery): Position {
 }
 
 /** Within a term the log only grows, so a log shorter than the leader's match index has lost its tail. */
-function noteLoss(state: RaftState, { from, term, match }: RecoveryAnswer): void {
+function noteLoss(state: RaftState, { from, term, match }: RecoveryResponse): void {
   const { log, options } = state;
   if (term < state.term || match <= Math.max(log.lastIndex, state.lostUpTo)) return;
   const loss = { first: log.lastIndex + 1, last: match };
   state.lostUpTo = match;
   state.losses.push({ member: options.id, ...loss });
-  send(state, from, { type: "lost", ...loss });
+  sendRaftMessage(state, from, { type: "lost", ...loss });
 }
 
-function ask(state: RaftState, { context, answers, bound }: Recovery): void {
+function ask(state: RaftState, { context, answers, bound }: RaftRecoveryState): void {
   for (const id of otherVoters(state)) {
-    if (bound !== undefined || !answers.has(id)) send(state, id, { type: "recovery", context });
+    if (bound !== undefined || !answers.has(id)) sendRaftMessage(state, id, { type: "recovery", context });
   }
 }
 
 function otherVoters({ log: { configuration }, options }: RaftState): readonly MemberId[] {
-  return members(configuration).filter((id) => id !== options.id && isVoter(configuration, id));
+  return memberIdsOf(configuration).filter((id) => id !== options.id && isVoter(configuration, id));
 }

@@ -9,10 +9,10 @@
  *    └───────── higher term, a leader of this term, vote lost, quorum lost
  * ```
  */
-import { none } from "./messages.ts";
-import { members } from "./quorum.ts";
-import type { HardState, Loss, MemberId, Message, MessageBody, SnapshotMeta } from "./messages.ts";
-import type { Position, RaftLog } from "./log.ts";
+import { noMemberId } from "./messages.ts";
+import { memberIdsOf } from "./quorum.ts";
+import type { HardState, LostEntryRange, MemberId, Message, MessageBody, SnapshotMeta } from "./messages.ts";
+import type { LogPosition, RaftLog } from "./log.ts";
 import { Progress } from "./progress.ts";
 
 export type Role = "follower" | "preCandidate" | "candidate" | "leader";
@@ -54,17 +54,17 @@ export interface PendingRead {
   readonly round: number;
 }
 
-export type RecoveryAnswer = Message & { readonly type: "recoveryResponse" };
+export type RecoveryResponse = Message & { readonly type: "recoveryResponse" };
 
 /** See recovery.ts. */
-export interface Recovery {
+export interface RaftRecoveryState {
   /** Distinguishes responses to this run from responses to earlier runs. */
   readonly context: number;
-  readonly answers: Map<MemberId, RecoveryAnswer>;
+  readonly answers: Map<MemberId, RecoveryResponse>;
   /** Ticks in the current phase, counted from the first response. */
   elapsed: number;
   /** The most up-to-date log position among the responses, or undefined while asking. */
-  bound: Position | undefined;
+  bound: LogPosition | undefined;
 }
 
 export interface RaftState {
@@ -91,7 +91,7 @@ export interface RaftState {
   /** Follower only: the index up to which this run has verified that its log matches the current leader's. */
   agreed: number;
   /** Undefined unless the member is recovering from possibly lost writes. */
-  recovery: Recovery | undefined;
+  recovery: RaftRecoveryState | undefined;
 
   /** Leader only: the progress of each member, including the leader itself even after its removal. */
   progress: Map<MemberId, Progress>;
@@ -119,7 +119,7 @@ export interface RaftState {
   deferred: Message[];
   readStates: ReadState[];
   /** Losses detected but not yet reported. */
-  losses: Loss[];
+  losses: LostEntryRange[];
   /** Highest index known to have been lost. */
   lostUpTo: number;
 }
@@ -137,7 +137,7 @@ export function becomeFollower(state: RaftState, term: number, leader: MemberId)
 export function becomePreCandidate(state: RaftState): void {
   dropReads(state);
   state.role = "preCandidate";
-  state.leader = none;
+  state.leader = noMemberId;
   state.votes.clear();
   restartElectionTimer(state);
 }
@@ -151,7 +151,7 @@ export function becomeLeader(state: RaftState): void {
   const { id } = state.options;
   enter(state, "leader", state.term);
   state.leader = id;
-  followConfiguration(state, state.log.lastIndex + 1);
+  syncProgressWithConfig(state, state.log.lastIndex + 1);
   const own = state.progress.get(id)!;
   own.becomeReplicate();
   own.accepted(state.log.stable);
@@ -159,8 +159,8 @@ export function becomeLeader(state: RaftState): void {
 }
 
 /** Tracks progress for exactly the current members and the leader itself. New members start at entry `next`. */
-export function followConfiguration(state: RaftState, next: number): void {
-  const present = new Set([...members(state.log.configuration), state.options.id]);
+export function syncProgressWithConfig(state: RaftState, next: number): void {
+  const present = new Set([...memberIdsOf(state.log.configuration), state.options.id]);
   for (const member of state.progress.keys()) if (!present.has(member)) state.progress.delete(member);
   for (const member of present) {
     if (!state.progress.has(member)) state.progress.set(member, new Progress(next));
@@ -171,7 +171,7 @@ export function followConfiguration(state: RaftState, next: number): void {
  * Queues a message, adding the sender and term. Messages that promise durable state are deferred until it is durable. A
  * leader's messages need not wait (§10.2.1).
  */
-export function send(state: RaftState, to: MemberId, body: MessageBody, term = state.term): void {
+export function sendRaftMessage(state: RaftState, to: MemberId, body: MessageBody, term = state.term): void {
   const message: Message = { from: state.options.id, to, term, ...body };
   switch (body.type) {
     case "append":
@@ -212,12 +212,12 @@ function dropReads(state: RaftState): void {
 function enter(state: RaftState, role: Role, term: number): void {
   if (state.term !== term) {
     state.term = term;
-    state.vote = none;
+    state.vote = noMemberId;
     state.agreed = 0;
   }
   dropReads(state);
   state.role = role;
-  state.leader = none;
+  state.leader = noMemberId;
   state.heartbeatElapsed = 0;
   state.votes.clear();
   state.progress = new Map();

@@ -10,11 +10,11 @@ import type { Cluster } from "../../e2e/harness.ts";
 import { ask } from "../../e2e/node-facts.ts";
 import type { LoggedEvent } from "../../integration/apiserver/audit-harness.ts";
 import { eventually } from "../../support/eventually.ts";
-import { expectLogged, type SentRequest } from "../audit-event.ts";
-import type { Refusal } from "../refusal.ts";
+import { expectAuditEvent, type SentRequest } from "../audit-event.ts";
+import type { ExpectedRejection } from "../refusal.ts";
 import { OtherTenant } from "../tenant.ts";
 
-export const other = "victim";
+export const victimNamespace = "victim";
 
 export interface UserRequest {
   readonly method?: string;
@@ -23,14 +23,14 @@ export interface UserRequest {
 }
 
 /** Sends a request with one user's token. */
-export type Send = (path: string, request?: UserRequest) => Promise<Response>;
+export type SendAsUser = (path: string, request?: UserRequest) => Promise<Response>;
 
 export class AttackedCluster {
   readonly #node: Cluster;
   readonly #requests = new WeakMap<Response, SentRequest>();
   /** Restart counts of the other tenant's pods, by UID. */
   readonly #pods = new Map<string, number>();
-  #bystander!: Send;
+  #bystander!: SendAsUser;
   #tenant!: OtherTenant;
 
   private constructor(node: Cluster) {
@@ -40,7 +40,7 @@ export class AttackedCluster {
   /** Creates the other tenant and its pod. `node` must be a running server. */
   static async of(node: Cluster): Promise<AttackedCluster> {
     const cluster = new AttackedCluster(node);
-    const bystander = await cluster.createUser(other);
+    const bystander = await cluster.createUser(victimNamespace);
     cluster.#bystander = bystander;
     cluster.#tenant = new OtherTenant(
       {
@@ -50,17 +50,17 @@ export class AttackedCluster {
           return { code: answer.status, text: await answer.text() };
         },
       },
-      other,
+      victimNamespace,
     );
-    await node.must(["-n", other, "create", "configmap", "counter", "--from-literal=count=0"]);
-    await node.must(["-n", other, "run", "web", "--image=web"]);
-    await node.must(["-n", other, "wait", "pod/web", "--for=condition=PodScheduled"]);
+    await node.must(["-n", victimNamespace, "create", "configmap", "counter", "--from-literal=count=0"]);
+    await node.must(["-n", victimNamespace, "run", "web", "--image=web"]);
+    await node.must(["-n", victimNamespace, "wait", "pod/web", "--for=condition=PodScheduled"]);
     await cluster.#expectAllPods();
     return cluster;
   }
 
   /** Creates a user with `role` in a new namespace. */
-  async createUser(namespace: string, role = "edit"): Promise<Send> {
+  async createUser(namespace: string, role = "edit"): Promise<SendAsUser> {
     const { must } = this.#node;
     const kubectl = must.bind(this.#node);
     await kubectl(["create", "namespace", namespace]);
@@ -68,7 +68,7 @@ export class AttackedCluster {
     const account = `--serviceaccount=${namespace}:user`;
     await kubectl(["-n", namespace, "create", "rolebinding", "user", `--clusterrole=${role}`, account]);
     const token = (await kubectl(["-n", namespace, "create", "token", "user"])).trim();
-    const send: Send = (path, { method = "GET", body, contentType = "application/json" } = {}) =>
+    const send: SendAsUser = (path, { method = "GET", body, contentType = "application/json" } = {}) =>
       this.fetch(path, {
         method,
         headers: { authorization: `Bearer ${token}`, ...(body === undefined ? {} : { "content-type": contentType }) },
@@ -111,13 +111,13 @@ export class AttackedCluster {
   }
 
   /** Sends a request while the other tenant is active, and checks that it is refused for this reason, and audited. */
-  async refuses([code, reason]: Refusal, request: () => Promise<Response>): Promise<void> {
+  async refuses([code, reason]: ExpectedRejection, request: () => Promise<Response>): Promise<void> {
     const answer = await this.besides(request);
     const { message } = (await answer.json()) as { readonly message?: string };
     expect([answer.status, message]).toEqual([code, expect.stringContaining(reason)]);
     const sent = this.#requests.get(answer)!;
     const event = await this.eventOf(answer.headers.get("audit-id")!);
-    expectLogged(event, sent, code);
+    expectAuditEvent(event, sent, code);
   }
 
   /** The control of a refusal: checks that the request succeeds for the administrator. */
@@ -142,7 +142,7 @@ export class AttackedCluster {
   }
 
   async #expectAllPods(): Promise<void> {
-    const answer = await this.#bystander(`/api/v1/namespaces/${other}/pods`);
+    const answer = await this.#bystander(`/api/v1/namespaces/${victimNamespace}/pods`);
     const { items } = (await answer.json()) as { readonly items: readonly Pod[] };
     const pods = items
       .filter(({ metadata }) => metadata.deletionTimestamp === undefined)

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { connect } from "node:tls";
 import { Cluster, skipReason } from "../../e2e/harness.ts";
 import { busyboxImage, importBusybox } from "../../e2e/images.ts";
-import { denied, unauthenticated } from "../refusal.ts";
+import { forbiddenRejection, unauthorizedRejection } from "../refusal.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 import { until } from "../../support/eventually.ts";
 import { podCgroup } from "../../support/pod-cgroup.ts";
@@ -83,8 +83,8 @@ describe.skipIf(cannotRun(skipReason))("CIS benchmark", () => {
   test("1.2.1, 4.2.1 anonymous clients can read only health, version and static files", async () => {
     for (const path of ["/livez", "/readyz", "/version", "/docs/"])
       expect((await cluster.fetch(path)).status).toBe(200);
-    await cluster.refuses(denied("list", "namespaces"), () => cluster.fetch("/api/v1/namespaces"));
-    await cluster.refuses(denied("get", "/metrics"), () => cluster.fetch("/metrics"));
+    await cluster.refuses(forbiddenRejection("list", "namespaces"), () => cluster.fetch("/api/v1/namespaces"));
+    await cluster.refuses(forbiddenRejection("get", "/metrics"), () => cluster.fetch("/metrics"));
     for (const path of ["/api/v1/namespaces", "/metrics"])
       expect((await cluster.fetch(path, { tls: administrator() })).status).toBe(200);
     const tls = { rejectUnauthorized: false };
@@ -107,7 +107,7 @@ describe.skipIf(cannotRun(skipReason))("CIS benchmark", () => {
     const send = () => cluster.fetch("/api", { headers: { authorization } });
     expect((await send()).status).toBe(200);
     await node.must(["delete", "serviceaccount", "leaving"]);
-    await cluster.refuses(unauthenticated, send);
+    await cluster.refuses(unauthorizedRejection, send);
   });
 
   test.each(Object.entries(ports))(

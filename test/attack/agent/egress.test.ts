@@ -8,7 +8,7 @@ import { skipReason } from "../../e2e/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { testFolder } from "../../support/test-folder.ts";
-import { startTenantNode, tenant, type TenantNode, webPod, webService } from "./node-network.ts";
+import { startTenantNode, tenantNamespace, type TenantNode, webPod, webService } from "./node-network.ts";
 
 const privatePort = 7778;
 const privateUrl = `http://127.0.0.1:${privatePort}`;
@@ -43,7 +43,7 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
       webPod("secret", { ports: [{ containerPort: 8080, hostPort: victimPorts.host }] }),
       webService("secret", "secret", "LoadBalancer", { port: victimPorts.balancer, nodePort: victimPorts.node }),
     );
-    await it.apply(tenant, webPod("own"), webService("own", "own", "ClusterIP", { port: 80 }));
+    await it.apply(tenantNamespace, webPod("own"), webService("own", "own", "ClusterIP", { port: 80 }));
     await it.answers(`http://${it.host.address}:${victimPorts.balancer}/`, "secret");
   });
 
@@ -51,16 +51,16 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
 
   test("pulls from loopback only what the administrator lists, while an unrestricted namespace needs no entry", async () => {
     const podFor = (name: string) => webPod(name, { image: `localhost:${privatePort}/${name}:1` });
-    await it.apply(tenant, podFor("unlisted"));
-    const message = await pullErrorOf(tenant, "unlisted");
+    await it.apply(tenantNamespace, podFor("unlisted"));
+    const message = await pullErrorOf(tenantNamespace, "unlisted");
     expect(wasAsked("unlisted")).toBe(false);
     expect(message).toContain(`listing "localhost:${privatePort}" under mirrors in registries.yaml`);
-    await it.node.must(["-n", tenant, "delete", "pod/unlisted"]);
+    await it.node.must(["-n", tenantNamespace, "delete", "pod/unlisted"]);
 
     await it.apply("default", podFor("unrestricted"));
     await eventually("the pull of the administrator", async () => wasAsked("unrestricted"));
     writeFileSync(registriesFile, `mirrors: { "localhost:${privatePort}": }`);
-    await it.apply(tenant, podFor("permitted"));
+    await it.apply(tenantNamespace, podFor("permitted"));
     await eventually("the pull of the tenant", async () => wasAsked("permitted"));
   });
 
@@ -80,8 +80,8 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
     });
     const host = `${gatewayAddress}:${registry.port}`;
     writeFileSync(registriesFile, `mirrors: { "${host}": { endpoint: ["http://${host}"] } }`);
-    await it.apply(tenant, webPod(name, { image: `${host}/app:1` }));
-    const message = await pullErrorOf(tenant, name);
+    await it.apply(tenantNamespace, webPod(name, { image: `${host}/app:1` }));
+    const message = await pullErrorOf(tenantNamespace, name);
     expect([requests > 0, wasAsked(name)]).toEqual([true, false]);
     expect(message).toContain("is a loopback or link-local address");
   });
@@ -89,7 +89,7 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
   /** Creates a route with this `auth-url`, and returns the status of a request to it. */
   async function statusWithAuth(name: string, url: string): Promise<string> {
     const backend = { service: { name: "own", port: { number: 80 } } };
-    await it.apply(tenant, {
+    await it.apply(tenantNamespace, {
       apiVersion: "networking.k8s.io/v1",
       kind: "Ingress",
       metadata: { name, annotations: { [`${nginxPrefix}auth-url`]: url } },
@@ -104,7 +104,7 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
 
   test("reaches a service outside of the cluster through auth-url", async () => {
     await using outside = Bun.serve({ port: 0, fetch: () => new Response() });
-    await it.answers(`http://${await field(tenant, "service/own", ".spec.clusterIP")}/`, "own");
+    await it.answers(`http://${await field(tenantNamespace, "service/own", ".spec.clusterIP")}/`, "own");
     expect(await statusWithAuth("outside", `http://${gatewayAddress}:${outside.port}/`)).toBe("200");
   });
 
@@ -166,7 +166,7 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
       await it.apply(
         "default",
         probed("itself", { port: 8080 }),
-        probed("neighbour", { host: await field(tenant, "pod/own", ".status.podIP"), port: 8080 }),
+        probed("neighbour", { host: await field(tenantNamespace, "pod/own", ".status.podIP"), port: 8080 }),
         { ...onHost, spec: { ...onHost.spec, hostNetwork: true } },
       );
       await Promise.all(["itself", "neighbour", "on-host"].map(isReady));

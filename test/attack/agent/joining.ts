@@ -1,22 +1,30 @@
 /** Joins a cluster manually, so that tests can send requests that no real agent would. */
 import { X509Certificate } from "node:crypto";
-import { joinAnswerFormat } from "#cluster/membership/index.ts";
+import { joinResponseFormat } from "#cluster/membership/index.ts";
 import { kubernetesVersion } from "#app/config/version.ts";
 import { createKey, keyProof } from "#lib/pki/index.ts";
-import { clusterPaths, type JoinRequest, joinText, parseToken, workerCertificates } from "#store/cluster/index.ts";
+import {
+  clusterApiPaths,
+  type JoinRequest,
+  joinProofPayload,
+  parseToken,
+  workerCertificates,
+} from "#store/cluster/index.ts";
 import type { AttackedCluster } from "./attacked-cluster.ts";
 
 /** A joined node's certificates by path, and their shared key. */
-export interface Joined {
+export interface JoinedNodeCredentials {
   readonly clusterId: string;
   readonly files: Readonly<Record<string, string>>;
   readonly key: string;
 }
 
 /** Overrides that make the request invalid. Fields in `node` are merged into the valid ones. */
-export type Changes = Partial<Omit<JoinRequest, "node">> & { readonly node?: Partial<JoinRequest["node"]> };
+export type JoinRequestOverrides = Partial<Omit<JoinRequest, "node">> & {
+  readonly node?: Partial<JoinRequest["node"]>;
+};
 
-export function joinRequest(token: string, { node, ...changes }: Changes = {}) {
+export function joinRequest(token: string, { node, ...changes }: JoinRequestOverrides = {}) {
   const { key, publicKey } = createKey();
   const request = {
     token: parseToken(token)!,
@@ -34,12 +42,12 @@ export function joinRequest(token: string, { node, ...changes }: Changes = {}) {
       ...node,
     } as JoinRequest["node"],
   };
-  const body: JoinRequest = { proof: keyProof.create(key, joinText(request)), ...request };
+  const body: JoinRequest = { proof: keyProof.create(key, joinProofPayload(request)), ...request };
   return { body, key };
 }
 
 export function sendJoin(cluster: AttackedCluster, body: unknown): Promise<Response> {
-  return cluster.fetch(clusterPaths.join, { method: "POST", body: JSON.stringify(body) });
+  return cluster.fetch(clusterApiPaths.join, { method: "POST", body: JSON.stringify(body) });
 }
 
 /** Throws if the cluster rejects the node. */
@@ -47,19 +55,19 @@ export async function joinAs(
   cluster: AttackedCluster,
   token: string,
   name: string,
-  node: Changes["node"] = {},
-): Promise<Joined> {
+  node: JoinRequestOverrides["node"] = {},
+): Promise<JoinedNodeCredentials> {
   const { body, key } = joinRequest(token, { node: { name, ...node } });
   const answer = await sendJoin(cluster, body);
   if (!answer.ok) throw new Error(await answer.text());
-  const { files, clusterId } = joinAnswerFormat.unpack(new Uint8Array(await answer.arrayBuffer()));
+  const { files, clusterId } = joinResponseFormat.unpack(new Uint8Array(await answer.arrayBuffer()));
   return { files, clusterId, key };
 }
 
 /** Sends a request with one of the certificates, on a new connection. */
 export function fetchAs(
   cluster: AttackedCluster,
-  { files, key }: Joined,
+  { files, key }: JoinedNodeCredentials,
   path: string,
   { method = "GET", body, certificate = "kubelet" }: { method?: string; body?: unknown; certificate?: string } = {},
 ): Promise<Response> {

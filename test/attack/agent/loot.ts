@@ -2,11 +2,11 @@
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import type { Secret } from "#api/types/core.v1.ts";
-import { fingerprint } from "#apiserver/encryption/ciphers.ts";
+import { keyFingerprint } from "#apiserver/encryption/ciphers.ts";
 import { KeyRing } from "#apiserver/encryption/key-ring.ts";
-import { openLocation, readClusterSnapshot } from "#store/cluster-snapshot/index.ts";
+import { openSnapshotLocation, readClusterSnapshot } from "#store/cluster-snapshot/index.ts";
 
-export interface Finding {
+export interface FoundSecret {
   /** `opaque` is any text that looks like 128 random bits or more, and any other value of a Secret. */
   readonly type: "privateKey" | "certificate" | "jwt" | "opaque";
   /** A relative path, a store key, or `secret:NAMESPACE/NAME/KEY`. */
@@ -22,9 +22,9 @@ const opaquePattern =
   /\b[0-9a-f]{32,}\b|[A-Za-z0-9+/]{22,}=(?![\w"]\w)|(?<![\w-])(?=[\w-]*\d)(?=[\w-]*[A-Z])[\w-]{43}(?![\w-])/g;
 const fileBytesMax = 16 * 2 ** 20;
 
-function scanText(place: string, raw: string): readonly Finding[] {
+function scanText(place: string, raw: string): readonly FoundSecret[] {
   const text = raw.replaceAll("\\n", "\n").replace(encodedPemPattern, (each) => Buffer.from(each, "base64").toString());
-  const found = (type: Finding["type"], values: readonly string[] | null) =>
+  const found = (type: FoundSecret["type"], values: readonly string[] | null) =>
     (values ?? []).map((value) => ({ type, place, value }));
   const pems = text.match(pemPattern) ?? [];
   return [
@@ -41,24 +41,27 @@ function scanText(place: string, raw: string): readonly Finding[] {
   ];
 }
 
-/** Skips images, and the store's own files, which `scanSnapshot` reads in their decoded form. */
-export function scanDirectory(root: string, directory = root): readonly Finding[] {
+/** Skips images, and the store's own files, which `scanSnapshotForSecrets` reads in their decoded form. */
+export function scanDirectoryForSecrets(root: string, directory = root): readonly FoundSecret[] {
   return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
     const path = join(directory, entry.name);
     const place = relative(root, path);
     if (/^(runtime|member|history|backups|cluster\.db)$/.test(place)) return [];
-    if (entry.isDirectory()) return scanDirectory(root, path);
+    if (entry.isDirectory()) return scanDirectoryForSecrets(root, path);
     const size = entry.isFile() ? statSync(path, { throwIfNoEntry: false })?.size : undefined;
     return size !== undefined && size < fileBytesMax ? scanText(place, readFileSync(path, "latin1")) : [];
   });
 }
 
 /** Scans the snapshot's files, kubun's own records, and the Secrets that one of `loot` decrypts. */
-export async function scanSnapshot(path: string, loot: readonly Finding[]): Promise<readonly Finding[]> {
-  const { files, kvs } = await openLocation(dirname(path), {}).read(basename(path), readClusterSnapshot);
+export async function scanSnapshotForSecrets(
+  path: string,
+  loot: readonly FoundSecret[],
+): Promise<readonly FoundSecret[]> {
+  const { files, kvs } = await openSnapshotLocation(dirname(path), {}).read(basename(path), readClusterSnapshot);
   const ring = new KeyRing(async () => undefined);
   const seeds = loot.map(({ value }) => Buffer.from(value, "base64")).filter(({ length }) => length === 32);
-  ring.set({ keys: seeds.map((seed) => ({ name: fingerprint(seed), seed })), writeKey: undefined });
+  ring.set({ keys: seeds.map((seed) => ({ name: keyFingerprint(seed), seed })), writeKey: undefined });
   const findings = [...files].flatMap(([place, bytes]) => scanText(place, Buffer.from(bytes).toString()));
   for (const { key, value } of kvs) {
     if (!key.startsWith("/registry/secrets/")) {
@@ -75,7 +78,7 @@ export async function scanSnapshot(path: string, loot: readonly Finding[]): Prom
   return findings;
 }
 
-function scanSecret({ metadata: { namespace, name }, data = {} }: Secret): readonly Finding[] {
+function scanSecret({ metadata: { namespace, name }, data = {} }: Secret): readonly FoundSecret[] {
   return Object.entries(data).flatMap(([key, encoded]) => {
     const place = `secret:${namespace}/${name}/${key}`;
     const shaped = scanText(place, atob(encoded)).filter(({ type }) => type !== "opaque");

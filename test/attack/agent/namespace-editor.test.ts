@@ -3,8 +3,8 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { service } from "../../integration/apiserver/fixtures.ts";
 import { Cluster, skipReason } from "../../e2e/harness.ts";
-import { denied } from "../refusal.ts";
-import { AttackedCluster, other, type Send } from "./attacked-cluster.ts";
+import { forbiddenRejection } from "../refusal.ts";
+import { AttackedCluster, victimNamespace, type SendAsUser } from "./attacked-cluster.ts";
 import { cannotRun } from "../../support/skip.ts";
 
 const mergePatchType = "application/merge-patch+json";
@@ -15,7 +15,7 @@ const residentMiB = (pid: number): number =>
 describe.skipIf(cannotRun(skipReason))("a namespace editor", () => {
   const node = new Cluster(["--runtime", "simulated", "--disable", "proxy,dns"]);
   let cluster: AttackedCluster;
-  let editor: Send;
+  let editor: SendAsUser;
 
   beforeAll(async () => {
     await node.start();
@@ -28,7 +28,9 @@ describe.skipIf(cannotRun(skipReason))("a namespace editor", () => {
   });
 
   test("cannot read other tenants' Secrets", async () => {
-    await cluster.refuses(denied("list", "secrets"), () => editor(`/api/v1/namespaces/${other}/secrets`));
+    await cluster.refuses(forbiddenRejection("list", "secrets"), () =>
+      editor(`/api/v1/namespaces/${victimNamespace}/secrets`),
+    );
     expect((await editor("/api/v1/namespaces/team/secrets")).status).toBe(200);
   });
 
@@ -44,7 +46,15 @@ describe.skipIf(cannotRun(skipReason))("a namespace editor", () => {
 
   test("cannot block the deletion of another tenant's object with an owner reference", async () => {
     const objects = { apiVersion: "v1", kind: "ConfigMap" };
-    const uid = await node.must(["-n", other, "create", "configmap", "owner", "-o", "jsonpath={.metadata.uid}"]);
+    const uid = await node.must([
+      "-n",
+      victimNamespace,
+      "create",
+      "configmap",
+      "owner",
+      "-o",
+      "jsonpath={.metadata.uid}",
+    ]);
     const reference = { ...objects, name: "owner", uid, controller: true, blockOwnerDeletion: true };
     const body = {
       ...objects,
@@ -52,7 +62,7 @@ describe.skipIf(cannotRun(skipReason))("a namespace editor", () => {
     };
     await cluster.besides(async () => {
       expect((await editor("/api/v1/namespaces/team/configmaps", { method: "POST", body })).status).toBe(201);
-      await node.must(["-n", other, "delete", "configmap", "owner", "--cascade=foreground", "--timeout=30s"]);
+      await node.must(["-n", victimNamespace, "delete", "configmap", "owner", "--cascade=foreground", "--timeout=30s"]);
     });
   });
 

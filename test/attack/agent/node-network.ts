@@ -1,11 +1,11 @@
 /** A machine with a node and a `restricted` tenant, for attacks on its ports and on the requests that it sends. */
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { busyboxImage, importBusybox } from "../../e2e/images.ts";
 import { Host } from "../../hosts/host.ts";
 import { run } from "../../support/cluster.ts";
 import { eventually } from "../../support/eventually.ts";
 
-export const tenant = "tenant";
+export const tenantNamespace = "tenant";
 
 /** Returns a `restricted` pod that responds with its name on port 8080. */
 export const webPod = (name: string, container: object = {}) => ({
@@ -39,13 +39,13 @@ export const webService = (name: string, app: string, type: string, port: object
 
 export async function startTenantNode(flags: readonly string[] = []) {
   await using stack = new AsyncDisposableStack();
-  const machine = stack.use(new Segment(1)).machines[0]!;
+  const machine = stack.use(new NetworkSegment(1)).machines[0]!;
   const host = stack.use(new Host(machine, flags));
   const { node } = host;
   await node.start();
   await importBusybox(node);
-  await node.must(["create", "namespace", tenant]);
-  await node.must(["label", "namespace", tenant, "pod-security.kubernetes.io/enforce=restricted"]);
+  await node.must(["create", "namespace", tenantNamespace]);
+  await node.must(["label", "namespace", tenantNamespace, "pod-security.kubernetes.io/enforce=restricted"]);
 
   /** Retries, because a new namespace lacks its ServiceAccount and a new cluster its CRDs. */
   const apply = (namespace: string, ...items: readonly object[]) =>

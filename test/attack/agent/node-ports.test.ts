@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { skipReason } from "../../e2e/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
-import { startTenantNode, tenant, type TenantNode, webPod, webService } from "./node-network.ts";
+import { startTenantNode, tenantNamespace, type TenantNode, webPod, webService } from "./node-network.ts";
 
 /** Returns a Gateway with one listener, and a route for all hosts to the Service `evil`. */
 function gatewayOn(port: number): readonly object[] {
@@ -26,16 +26,18 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
 
   beforeAll(async () => {
     it = await startTenantNode();
-    await it.apply(tenant, webPod("evil"), webService("evil", "evil", "ClusterIP", { port: 80 }));
+    await it.apply(tenantNamespace, webPod("evil"), webService("evil", "evil", "ClusterIP", { port: 80 }));
   });
 
   afterAll(() => it?.[Symbol.asyncDispose]());
 
   test("gets no loopback port through a Gateway, and blocks no host process", async () => {
-    await it.apply(tenant, ...gatewayOn(5000));
+    await it.apply(tenantNamespace, ...gatewayOn(5000));
     await it.answers(atNode(5000), "evil");
     expect(await atLoopback(5000)).toEqual(["", "", ""]);
-    const nodePort = Number(await it.node.must(["-n", tenant, "get", "services", "-o", "jsonpath={..nodePort}"]));
+    const nodePort = Number(
+      await it.node.must(["-n", tenantNamespace, "get", "services", "-o", "jsonpath={..nodePort}"]),
+    );
     await it.answers(atNode(nodePort), "evil");
     expect(await atLoopback(nodePort)).toEqual(["", "", ""]);
     it.listen("0.0.0.0", 5000);
@@ -46,8 +48,8 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
   test("gets no loopback port through a NodePort or a load balancer, while the administrator does", async () => {
     const service = webService("doors", "evil", "LoadBalancer", { port: 5001, nodePort: 30501 });
     const metadata = { name: "doors", annotations: { "kubun.dev/on-loopback": "true" } };
-    await it.apply(tenant, { ...service, metadata });
-    await it.node.must(["-n", tenant, "annotate", "service/doors", "kubun.dev/on-loopback-"]);
+    await it.apply(tenantNamespace, { ...service, metadata });
+    await it.node.must(["-n", tenantNamespace, "annotate", "service/doors", "kubun.dev/on-loopback-"]);
     await it.answers(atNode(5001), "evil");
     await it.answers(atNode(30501), "evil");
     expect([...(await atLoopback(5001)), ...(await atLoopback(30501))].join("")).toBe("");
@@ -62,7 +64,7 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
 
   test("does not take port 80 from a host process", async () => {
     const program = it.listen("0.0.0.0", 80);
-    await it.apply(tenant, webService("web", "evil", "LoadBalancer", { port: 80 }));
+    await it.apply(tenantNamespace, webService("web", "evil", "LoadBalancer", { port: 80 }));
     const isReported = async () =>
       (await it.host.agent("status")).stdout.includes("80/TCP of the load balancer tenant");
     await eventually("a verdict", async () => (await it.get(atNode(80))) === "evil" || isReported());
@@ -73,27 +75,27 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
 
   test("does not take a port from a host process with a NodePort", async () => {
     it.listen(it.host.address, 30600);
-    await it.apply(tenant, webService("high", "evil", "NodePort", { port: 80, nodePort: 30600 }));
+    await it.apply(tenantNamespace, webService("high", "evil", "NodePort", { port: 80, nodePort: 30600 }));
     const isReported = async () => (await it.host.agent("status")).stdout.includes("30600/TCP of the Service tenant");
     await eventually("a verdict", async () => (await it.get(atNode(30600))) === "evil" || isReported());
     expect(await it.get(atNode(30600))).toBe("program");
   });
 
   test("does not take the host port of another namespace", async () => {
-    await it.apply(tenant, webService("squatter", "evil", "LoadBalancer", { port: 5003 }));
+    await it.apply(tenantNamespace, webService("squatter", "evil", "LoadBalancer", { port: 5003 }));
     await it.answers(atNode(5003), "evil");
     await it.apply("default", webPod("owner", { ports: [{ containerPort: 8080, hostPort: 5003 }] }));
     await it.answers(atNode(5003), "owner");
-    await it.hasEvent(tenant, "is the host port of a pod");
+    await it.hasEvent(tenantNamespace, "is the host port of a pod");
   });
 
   test("does not avoid a quota through a Gateway, unless the administrator shares the port", async () => {
-    await it.node.must(["-n", tenant, "create", "quota", "none", "--hard=services.loadbalancers=0"]);
-    await it.node.must(["-n", tenant, "wait", "quota/none", "--for=jsonpath={.status.used}"]);
-    await it.apply(tenant, ...gatewayOn(5004));
-    await it.hasEvent(tenant, "exceeded quota: none");
+    await it.node.must(["-n", tenantNamespace, "create", "quota", "none", "--hard=services.loadbalancers=0"]);
+    await it.node.must(["-n", tenantNamespace, "wait", "quota/none", "--for=jsonpath={.status.used}"]);
+    await it.apply(tenantNamespace, ...gatewayOn(5004));
+    await it.hasEvent(tenantNamespace, "exceeded quota: none");
     await eventually("a condition", async () =>
-      (await it.node.must(["-n", tenant, "get", "gateway/g5004", "-o", "json"])).includes("gateway-ports"),
+      (await it.node.must(["-n", tenantNamespace, "get", "gateway/g5004", "-o", "json"])).includes("gateway-ports"),
     );
     expect(await it.get(atNode(5004))).toBe("");
     await it.node.must(["annotate", "ingressclass", "kubun", "kubun.dev/gateway-ports=5004"]);

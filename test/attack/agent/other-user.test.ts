@@ -3,13 +3,13 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { chmodSync, chownSync, copyFileSync, existsSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster, skipReason, run } from "../../e2e/harness.ts";
-import { buildSelf, selfImage } from "../../e2e/images.ts";
+import { buildAgentImage, selfImage } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
 import { testFolder } from "../../support/test-folder.ts";
 import { podCgroup } from "../../support/pod-cgroup.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
-import { type Targets, userAttacks } from "./on-node/attacks.ts";
+import { type NodeAttackTargets, userAttacks } from "./on-node/attacks.ts";
 
 const user = 4242;
 const nodePort = 30123;
@@ -36,7 +36,7 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
     const podLogsDir = testFolder();
     const node = new Cluster(["--pod-logs-dir", podLogsDir]);
     let cluster: AttackedCluster;
-    let targets: Targets;
+    let targets: NodeAttackTargets;
     const namesake = { hostUsers: false, securityContext: { runAsUser: user, runAsGroup: user } };
     const service = { spec: { ports: [{ port: 8080, nodePort }] } };
 
@@ -61,7 +61,7 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
       // Otherwise the directory mode would block nearly every attack.
       for (const path of [node.dataDirectory, podLogsDir]) chmodSync(path, 0o755);
       await node.start();
-      await buildSelf(node);
+      await buildAgentImage(node);
       cluster = await AttackedCluster.of(node);
       await startHello("hello", []);
       await startHello("namesake", ["--overrides", JSON.stringify({ spec: namesake })]);

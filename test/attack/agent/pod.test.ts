@@ -7,8 +7,8 @@ import { Cluster, skipReason } from "../../e2e/harness.ts";
 import { bunImage, busyboxImage, importBun, importBusybox, importWithSymlinks } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
-import { AttackedCluster, other } from "./attacked-cluster.ts";
-import type { PodAttack, Targets } from "./in-pod/attack.ts";
+import { AttackedCluster, victimNamespace } from "./attacked-cluster.ts";
+import type { PodAttack, PodAttackTargets } from "./in-pod/attack.ts";
 import { kernelAttacks } from "./in-pod/kernel.ts";
 import { networkAttacks } from "./in-pod/network.ts";
 
@@ -22,7 +22,7 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
   const secretFile = join(node.dataDirectory, "pki/ca.key");
   let cluster: AttackedCluster;
   let attacker: string;
-  let targets: Targets;
+  let targets: PodAttackTargets;
 
   beforeAll(async () => {
     using route = new RouteSocket();
@@ -32,7 +32,7 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
     cluster = await AttackedCluster.of(node);
     const victimName = "server";
     attacker = await startProgram("default", "attacker");
-    targets = { node: nodeAddress, victim: await startProgram(other, victimName), victimName, secretFile };
+    targets = { node: nodeAddress, victim: await startProgram(victimNamespace, victimName), victimName, secretFile };
   });
   afterAll(async () => {
     cluster.report("a pod");

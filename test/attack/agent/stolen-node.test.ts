@@ -4,18 +4,18 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
-import { formats } from "#lib/base/index.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { issueCertificate, keyProof } from "#lib/pki/index.ts";
-import { clusterPaths, renewalText } from "#store/cluster/index.ts";
+import { clusterApiPaths, renewalProofPayload } from "#store/cluster/index.ts";
 import { peerCertificate } from "#store/member/index.ts";
 import { PeerFrameQueue } from "#store/member/peers/peer-frame.ts";
 import { Cluster, skipReason } from "../../e2e/harness.ts";
-import { newKeyAndRequest, newRequest, type Subject } from "../../support/certificate-request.ts";
+import { newKeyAndCsr, newCsr, type Subject } from "../../support/certificate-request.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
-import { denied, revoked, unauthenticated } from "../refusal.ts";
+import { forbiddenRejection, revokedCertRejection, unauthorizedRejection } from "../refusal.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
-import { fetchAs, joinAs, type Joined } from "./joining.ts";
+import { fetchAs, joinAs, type JoinedNodeCredentials } from "./joining.ts";
 
 const certificates = ["kubelet", "kubelet-server", "proxy", "dns"] as const;
 
@@ -30,7 +30,7 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
   const newToken = async (role: string) => (await server.cli(["token", "create", "--role", role])).stdout.trim();
   let cluster: AttackedCluster;
   let token: string;
-  let stolen: Joined;
+  let stolen: JoinedNodeCredentials;
 
   beforeAll(async () => {
     await server.start();
@@ -51,7 +51,7 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
     const member = peerCertificate({ clusterId: stolen.clusterId, memberId: 77 });
     const valid = await issueCertificate(peers, { ...member, nowMs, validDays: 1 });
     const hello = new PeerFrameQueue();
-    hello.push("hello", Uint8Array.of(formats.raftPeers.writes, 0));
+    hello.push("hello", Uint8Array.of(formatVersions.raftPeers.writes, 0));
     const greeting = hello.take(100);
     expect(await answers(2380, { cert: valid.certificate, key: valid.key }, greeting)).toBe(true);
     expect(await cluster.besides(() => answers(2380, pairOf(name), greeting))).toBe(false);
@@ -82,7 +82,9 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
   });
 
   test("cannot authenticate to the API with its serving certificate", async () => {
-    await cluster.refuses(unauthenticated, () => fetchAs(cluster, stolen, "/api", { certificate: "kubelet-server" }));
+    await cluster.refuses(unauthorizedRejection, () =>
+      fetchAs(cluster, stolen, "/api", { certificate: "kubelet-server" }),
+    );
     expect((await fetchAs(cluster, stolen, "/api")).status).toBe(200);
   });
 
@@ -95,7 +97,7 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
   });
 
   test("cannot affect other nodes' certificates through its certificate report", async () => {
-    const path = clusterPaths.nodeCertificates;
+    const path = clusterApiPaths.nodeCertificates;
     const body = { authorities: [null], certificates: [{ name: "kubelet", notAfterMs: "never" }] };
     const answer = await cluster.besides(() => fetchAs(cluster, stolen, path, { method: "POST", body }));
     expect(answer.status).toBe(400);
@@ -104,9 +106,9 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
   });
 
   /** Requests a certificate for a new key, which is unknown to the cluster when the theft is noticed. */
-  async function renewed(node: Joined, name: string): Promise<Joined> {
+  async function renewed(node: JoinedNodeCredentials, name: string): Promise<JoinedNodeCredentials> {
     const subject = [{ O: ["system:nodes"] }, { CN: [`system:node:${name}`] }] as never;
-    const { request, privateKey } = await newKeyAndRequest({ name, subject, signer: "kube-apiserver-client-kubelet" });
+    const { request, privateKey } = await newKeyAndCsr({ name, subject, signer: "kube-apiserver-client-kubelet" });
     const path = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
     expect((await fetchAs(cluster, node, path, { method: "POST", body: request })).status).toBe(201);
     const certificate = await eventually("the certificate is there", async () => {
@@ -133,13 +135,13 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
 
   test("gets no certificate of a component by a second common name", async () => {
     const subject = [{ CN: ["system:kube-controller-manager"] }, ...ownSubject];
-    expect(await outcomeOf(await newRequest({ name: "two-names", subject, signer }))).toBe("Failed");
+    expect(await outcomeOf(await newCsr({ name: "two-names", subject, signer }))).toBe("Failed");
   });
 
   test("gets no certificate of an administrator by a second request in the same text", async () => {
     const subject = [{ O: ["system:masters"] }, { CN: ["intruder"] }] as Subject;
-    const hostile = await newRequest({ name: "hostile", subject, signer });
-    const harmless = await newRequest({ name: "two-requests", subject: ownSubject, signer });
+    const hostile = await newCsr({ name: "hostile", subject, signer });
+    const harmless = await newCsr({ name: "two-requests", subject: ownSubject, signer });
     // One PEM parser skips a block with two carriage returns, and another one accepts it.
     const hidden = atob(hostile.spec.request).replace("-----\n", "-----\r\r\n");
     const spec = { ...harmless.spec, request: btoa(`${hidden}\n${atob(harmless.spec.request)}`) };
@@ -149,13 +151,13 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
   test("loses all access when an administrator removes it", async () => {
     const node = await joinAs(cluster, token, "removed");
     const other = await renewed(node, "removed");
-    const body = JSON.stringify({ name: "removed", proof: keyProof.create(node.key, renewalText("removed")) });
-    const renew = () => cluster.fetch(clusterPaths.certificates, { method: "POST", body });
+    const body = JSON.stringify({ name: "removed", proof: keyProof.create(node.key, renewalProofPayload("removed")) });
+    const renew = () => cluster.fetch(clusterApiPaths.certificates, { method: "POST", body });
     expect((await renew()).status).toBe(200);
-    expect((await fetchAs(cluster, node, clusterPaths.servers)).status).toBe(200);
+    expect((await fetchAs(cluster, node, clusterApiPaths.servers)).status).toBe(200);
     await server.cli(["member", "remove", "removed"]);
     for (const each of [node, other])
-      await cluster.refuses(revoked, () => fetchAs(cluster, each, clusterPaths.servers));
+      await cluster.refuses(revokedCertRejection, () => fetchAs(cluster, each, clusterApiPaths.servers));
     await cluster.refuses([401, "no node called removed has joined with this key"], renew);
     expect((await kubelet("/pods", { cert: node.files["pki/kubelet.crt"]!, key: node.key })).status).toBe(401);
   });
@@ -184,18 +186,24 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
 
   test("loses all access when another machine replaces it", async () => {
     const node = await joinAs(cluster, token, "replaced");
-    expect((await fetchAs(cluster, node, clusterPaths.servers)).status).toBe(200);
+    expect((await fetchAs(cluster, node, clusterApiPaths.servers)).status).toBe(200);
     await joinAs(cluster, await newToken("server"), "replaced", { requestedRole: "worker" });
-    await cluster.refuses(revoked, () => fetchAs(cluster, node, clusterPaths.servers));
+    await cluster.refuses(revokedCertRejection, () => fetchAs(cluster, node, clusterApiPaths.servers));
   });
 
   // These tests run last, because their controls replace a CA.
   test.each<[string, string, { method: string; body?: unknown }]>([
-    ["see the certificates of others", clusterPaths.nodeCertificates, { method: "GET" }],
-    ["rotate a CA", clusterPaths.authorities, { method: "POST", body: { names: ["ca"] } }],
-    ["end the overlap period of a CA rotation", clusterPaths.authorities, { method: "PATCH", body: { overlapMs: 0 } }],
+    ["see the certificates of others", clusterApiPaths.nodeCertificates, { method: "GET" }],
+    ["rotate a CA", clusterApiPaths.authorities, { method: "POST", body: { names: ["ca"] } }],
+    [
+      "end the overlap period of a CA rotation",
+      clusterApiPaths.authorities,
+      { method: "PATCH", body: { overlapMs: 0 } },
+    ],
   ])("cannot %s", async (_, path, request) => {
-    await cluster.refuses(denied(request.method.toLowerCase(), path), () => fetchAs(cluster, stolen, path, request));
+    await cluster.refuses(forbiddenRejection(request.method.toLowerCase(), path), () =>
+      fetchAs(cluster, stolen, path, request),
+    );
     await cluster.acceptsFromAdministrator(path, request);
   });
 });

@@ -6,18 +6,25 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RotationReport } from "#features/rotation/cli/report.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { createKey } from "#lib/pki/index.ts";
 import { keyPairOf } from "#node/network/paths/keys.ts";
 import { peerCertificate } from "#store/member/index.ts";
-import { shopOf, waitMs } from "../../e2e/backup/shop.ts";
+import { shopFixtureOf, waitMs } from "../../e2e/backup/shop.ts";
 import { agentPath, Cluster, run, skipReason } from "../../e2e/harness.ts";
 import { busyboxImage, importBusybox } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { testFolder } from "../../support/test-folder.ts";
-import { type Finding, scanDirectory, scanSnapshot } from "./loot.ts";
-import { callEtcd, type Credential, forgeCredentials, send, tryPorts, tryProofs } from "./thief.ts";
+import { type FoundSecret, scanDirectoryForSecrets, scanSnapshotForSecrets } from "./loot.ts";
+import {
+  callEtcd,
+  type Credential,
+  forgeCredentials,
+  send,
+  portsAcceptingCredentials,
+  pathsAcceptingStolenKeys,
+} from "./thief.ts";
 
 /**
  * Private keys and tokens are tried on every port, wherever they were found. Any other value that looks random must be
@@ -88,11 +95,11 @@ stringData: { token-id: abcdef, token-secret: 0123456789abcdef, usage-bootstrap-
 
 describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () => {
   const nodes: Record<string, Cluster> = {};
-  const { agent, read, problem, problems, backups } = shopOf(nodes);
+  const { agent, read, problem, problems, backups } = shopFixtureOf(nodes);
   const oldPassword = "correct horse";
-  let segment: Segment;
+  let segment: NetworkSegment;
   let outside: string;
-  let loot: readonly Finding[];
+  let loot: readonly FoundSecret[];
   let credentials: readonly Credential[];
   let report: RotationReport;
   let oldCa: string;
@@ -127,7 +134,7 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
   };
 
   beforeAll(async () => {
-    segment = new Segment(4);
+    segment = new NetworkSegment(4);
     outside = testFolder();
     for (const { name, inside } of segment.machines) {
       const flags = ["--node-name", name, "--node-lease-duration-seconds", "25", "--etcd-listen", "0.0.0.0:2379"];
@@ -163,11 +170,11 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
 
   test("finds only known kinds of secrets, and they open every port", async () => {
     await restic("_cluster", oldPassword, "restore", "latest", "--tag", "part=state", "--target", outside);
-    const disks = ["m2", "m3", "m4"].flatMap((name) => scanDirectory(nodes[name]!.dataDirectory));
-    const backup = scanDirectory(join(outside, "state"));
+    const disks = ["m2", "m3", "m4"].flatMap((name) => scanDirectoryForSecrets(nodes[name]!.dataDirectory));
+    const backup = scanDirectoryForSecrets(join(outside, "state"));
     const saved = [
-      ...(await scanSnapshot(join(outside, "before.db"), disks)),
-      ...(await scanSnapshot(join(outside, "state/cluster.db"), backup)),
+      ...(await scanSnapshotForSecrets(join(outside, "before.db"), disks)),
+      ...(await scanSnapshotForSecrets(join(outside, "state/cluster.db"), backup)),
     ];
     loot = [...disks, ...backup, ...saved];
     const { cluster } = JSON.parse(readFileSync(join(nodes["m3"]!.dataDirectory, "node.json"), "utf8"));
@@ -179,7 +186,7 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
 
     const places = new Set(loot.filter(({ type }) => type === "opaque").map(({ place }) => place));
     expect([...places].filter((place) => !Object.values(opaqueKinds).some((kind) => kind.test(place)))).toEqual([]);
-    expect(await tryPorts(credentials, hosts())).toEqual(
+    expect(await portsAcceptingCredentials(credentials, hosts())).toEqual(
       expect.arrayContaining([
         "API: pki/ca.key",
         "API: pki/service-account.key",
@@ -193,7 +200,7 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
       ]),
     );
     // The snapshot and the backup come from m1, but do not identify it.
-    expect(await tryProofs(loot, hosts().server, Object.keys(nodes))).toEqual([
+    expect(await pathsAcceptingStolenKeys(loot, hosts().server, Object.keys(nodes))).toEqual([
       "certificates of m4",
       ...["m2", "m3", "m4"].map((name) => `membership of ${name}`),
     ]);
@@ -284,8 +291,8 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
   }
 
   test("has no credential that still works on any port", async () => {
-    expect(await tryPorts(credentials, hosts())).toEqual([]);
-    expect(await tryProofs(loot, hosts().server, Object.keys(nodes))).toEqual([]);
+    expect(await portsAcceptingCredentials(credentials, hosts())).toEqual([]);
+    expect(await pathsAcceptingStolenKeys(loot, hosts().server, Object.keys(nodes))).toEqual([]);
     expect(await read<unknown[]>("token", "list")).toEqual([]);
     const published = await agent("get", "nodes", "-o", "json");
     expect(published).toContain("probeKey");
@@ -298,13 +305,15 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
     const after = join(outside, "after.db");
     await agent("snapshot", "save", after, ...local());
     expect(
-      (await scanSnapshot(after, loot)).map(({ place }) => place).filter((place) => place.startsWith("secret:")),
+      (await scanSnapshotForSecrets(after, loot))
+        .map(({ place }) => place)
+        .filter((place) => place.startsWith("secret:")),
     ).toEqual([]);
-    const disks = ["m1", "m2", "m4"].flatMap((name) => scanDirectory(nodes[name]!.dataDirectory));
+    const disks = ["m1", "m2", "m4"].flatMap((name) => scanDirectoryForSecrets(nodes[name]!.dataDirectory));
     const stolen = new Set(
       loot.filter(({ type }) => type === "privateKey" || type === "jwt").map(({ value }) => value),
     );
-    const kept = [...disks, ...(await scanSnapshot(after, disks))].filter(({ value }) => stolen.has(value));
+    const kept = [...disks, ...(await scanSnapshotForSecrets(after, disks))].filter(({ value }) => stolen.has(value));
     expect(kept.map(({ place }) => place)).toEqual([]);
 
     const old = readdirSync(join(outside, "target"));

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import { connect as connectTls } from "node:tls";
-import { clusterPaths } from "#store/cluster/index.ts";
+import { clusterApiPaths } from "#store/cluster/index.ts";
 import { Cluster, skipReason } from "../../e2e/harness.ts";
 import { isLongRun } from "../../support/long-run.ts";
 import { cannotRun } from "../../support/skip.ts";
@@ -73,13 +73,13 @@ describe.skipIf(cannotRun(skipReason))("an unauthenticated client", () => {
   const api = (path: string, node = server): Target => ({ host: node.bind, port: 6443, path });
 
   test.each([
-    ["the join path", api(clusterPaths.join), withLength, 413],
-    ["the join path, in chunks", api(clusterPaths.join), chunked, 413],
-    ["the join path, over HTTP/2", api(clusterPaths.join), overHttp2, 413],
-    ["the join path, compressed", api(clusterPaths.join), gzipped, 400],
-    ["the join path of a worker", api(clusterPaths.join, worker), withLength, 413],
-    ["the membership path", api(clusterPaths.membership), withLength, 413],
-    ["the renewal path", api(clusterPaths.certificates), withLength, 413],
+    ["the join path", api(clusterApiPaths.join), withLength, 413],
+    ["the join path, in chunks", api(clusterApiPaths.join), chunked, 413],
+    ["the join path, over HTTP/2", api(clusterApiPaths.join), overHttp2, 413],
+    ["the join path, compressed", api(clusterApiPaths.join), gzipped, 400],
+    ["the join path of a worker", api(clusterApiPaths.join, worker), withLength, 413],
+    ["the membership path", api(clusterApiPaths.membership), withLength, 413],
+    ["the renewal path", api(clusterApiPaths.certificates), withLength, 413],
     ["a resource, with a wrong token", api("/api/v1/namespaces"), withWrongToken, 401],
     ["the registry", api("/v2/x/blobs/uploads/"), withLength, 401],
     ["the kubelet", { host: server.bind, port: 10250, path: "/backups/save" }, withLength, 401],
@@ -106,10 +106,10 @@ describe.skipIf(cannotRun(skipReason))("an unauthenticated client", () => {
     const stalled = Array.from({ length: 400 }, () =>
       connectTls({ host: server.bind, port: 6443, rejectUnauthorized: false }).on("error", () => undefined),
     );
-    const head = `POST ${clusterPaths.join} HTTP/1.1\r\nhost: kubun\r\ncontent-length: 100\r\nexpect: 100-continue\r\n\r\n`;
+    const head = `POST ${clusterApiPaths.join} HTTP/1.1\r\nhost: kubun\r\ncontent-length: 100\r\nexpect: 100-continue\r\n\r\n`;
     for (const socket of stalled) socket.write(head);
     await Promise.all(stalled.map((socket) => once(socket, "data")));
-    const answer = await cluster.fetch(clusterPaths.ca, { keepalive: false });
+    const answer = await cluster.fetch(clusterApiPaths.ca, { keepalive: false });
     for (const socket of stalled) socket.destroy();
     expect(answer.status).toBe(200);
   });

@@ -4,16 +4,16 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { architecture } from "#app/index.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
-import { clusterPaths } from "#store/cluster/index.ts";
+import { clusterApiPaths } from "#store/cluster/index.ts";
 import { Cluster, skipReason } from "../../e2e/harness.ts";
 import { ask } from "../../e2e/node-facts.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
-import { denied } from "../refusal.ts";
+import { forbiddenRejection } from "../refusal.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
-import { fetchAs, joinAs, type Joined } from "./joining.ts";
+import { fetchAs, joinAs, type JoinedNodeCredentials } from "./joining.ts";
 
-const { upgrade, upgradeBinaries, upgradeReports } = clusterPaths;
+const { upgrade, upgradeBinaries, upgradeReports } = clusterApiPaths;
 /** JSON, so that it can be sent like any other body. It cannot be executed. */
 const content = "no program";
 const sha256 = Bun.SHA256.hash(JSON.stringify(content), "hex");
@@ -24,7 +24,7 @@ const request = { binaries: [{ architecture, sha256, sizeBytes }], timeoutMs: 10
 describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
   const server = new Cluster(["--node-name", "n1", "--runtime", "simulated", "--disable", "proxy,dns"]);
   let cluster: AttackedCluster;
-  let stolen: Joined;
+  let stolen: JoinedNodeCredentials;
   let tenant: Awaited<ReturnType<AttackedCluster["createUser"]>>;
 
   beforeAll(async () => {
@@ -43,7 +43,7 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
     ["seen", upgrade, { method: "GET" }],
     ["given a binary", uploadPath, { method: "PUT", body: content }],
   ])("cannot be %s by a node, by the administrator of a namespace, or without credentials", async (_, path, init) => {
-    const refusal = denied(init.method.toLowerCase(), path.split("?")[0]!);
+    const refusal = forbiddenRejection(init.method.toLowerCase(), path.split("?")[0]!);
     for (const certificate of ["kubelet", "proxy", "dns"]) {
       await cluster.refuses(refusal, () => fetchAs(cluster, stolen, path, { ...init, certificate }));
     }
@@ -53,8 +53,10 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
   });
 
   test("rejects a tenant's reports and binary downloads", async () => {
-    await cluster.refuses(denied("post", upgradeReports), () => tenant(upgradeReports, { method: "POST", body: {} }));
-    await cluster.refuses(denied("get", `${upgradeBinaries}/${sha256}`), () =>
+    await cluster.refuses(forbiddenRejection("post", upgradeReports), () =>
+      tenant(upgradeReports, { method: "POST", body: {} }),
+    );
+    await cluster.refuses(forbiddenRejection("get", `${upgradeBinaries}/${sha256}`), () =>
       tenant(`${upgradeBinaries}/${sha256}?offset=0`),
     );
   });

@@ -3,24 +3,24 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import type { ClusterImage } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { Cluster, skipReason, run } from "../../e2e/harness.ts";
 import { busyboxTar } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
-import { buildImage, type Bytes, manifestOf, scratch, sha256 } from "../../support/registry.ts";
+import { buildImage, type Bytes, manifestOf, newScratchDirectory, sha256 } from "../../support/registry.ts";
 import { cannotRun } from "../../support/skip.ts";
 
 const clusterImagesPath = "/apis/kubun.dev/v1alpha1/clusterimages";
 
 describe.skipIf(cannotRun(skipReason))("a compromised worker", () => {
   const stack = new AsyncDisposableStack();
-  let segment: Segment;
+  let segment: NetworkSegment;
   let server: Cluster;
   let worker: Cluster;
   let rootTar: Bytes;
 
   beforeAll(async () => {
-    segment = stack.use(new Segment(2));
+    segment = stack.use(new NetworkSegment(2));
     [server, worker] = segment.machines.map(({ name, inside }) =>
       stack.use(new Cluster(["--node-name", name], { bind: "0.0.0.0", wrap: inside })),
     ) as [Cluster, Cluster];
@@ -34,7 +34,7 @@ describe.skipIf(cannotRun(skipReason))("a compromised worker", () => {
   /** Sends a request from the worker's host to the API server, and returns the status code. */
   async function send(node: Cluster, method: string, path: string, body: string | Bytes, header?: string) {
     const pair = join(node.dataDirectory, "pki", node === server ? "admin" : "kubelet");
-    const bodyPath = join(scratch(), "body");
+    const bodyPath = join(newScratchDirectory(), "body");
     await Bun.write(bodyPath, body);
     const { stdout } = await run(
       segment.machines[1]!.inside([
@@ -57,7 +57,7 @@ describe.skipIf(cannotRun(skipReason))("a compromised worker", () => {
   }
 
   async function importOn(node: Cluster, name: string, word: string): Promise<void> {
-    const tarPath = join(scratch(), "root.tar");
+    const tarPath = join(newScratchDirectory(), "root.tar");
     await Bun.write(tarPath, rootTar);
     const flags = ["-c", `CMD ["echo", "${word}"]`, "--data-dir", node.dataDirectory];
     expect(await node.cli(["image", "import", tarPath, name, ...flags])).toMatchObject({ code: 0, stderr: "" });

@@ -3,16 +3,29 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { joinAnswerFormat } from "#cluster/membership/index.ts";
+import { joinResponseFormat } from "#cluster/membership/index.ts";
 import { keyProof, publicKeyOf, signCertificate } from "#lib/pki/index.ts";
 import { workerGroup } from "#apiserver/index.ts";
-import { clusterPaths, membershipText, rejoinText, renewalText } from "#store/cluster/index.ts";
+import {
+  clusterApiPaths,
+  membershipProofPayload,
+  rejoinProofPayload,
+  renewalProofPayload,
+} from "#store/cluster/index.ts";
 import { Cluster, skipReason } from "../../e2e/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
-import { denied, type Refusal, revoked, unauthenticated } from "../refusal.ts";
+import { forbiddenRejection, type ExpectedRejection, revokedCertRejection, unauthorizedRejection } from "../refusal.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
-import { type Changes, fetchAs, joinAs, type Joined, joinRequest, publicKeyIn, sendJoin } from "./joining.ts";
+import {
+  type JoinRequestOverrides,
+  fetchAs,
+  joinAs,
+  type JoinedNodeCredentials,
+  joinRequest,
+  publicKeyIn,
+  sendJoin,
+} from "./joining.ts";
 
 function node(n: number): Cluster {
   return new Cluster(["--node-name", `n${n}`, "--runtime", "simulated", "--disable", "proxy,dns"], {
@@ -28,7 +41,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
   const members = async () => (await first.cli(["member", "list", "-o", "json"])).stdout;
   let cluster: AttackedCluster;
   let token: string;
-  let stranger: Joined;
+  let stranger: JoinedNodeCredentials;
 
   beforeAll(async () => {
     await first.start();
@@ -46,7 +59,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
 
   const rubbish = { kubelet: "x", "kubelet-server": "x", proxy: "x", dns: "x" } as const;
 
-  test.each<[string, number, string, Changes | (() => Changes)]>([
+  test.each<[string, number, string, JoinRequestOverrides | (() => JoinRequestOverrides)]>([
     ["under the name of a server", 409, "is already in the cluster", { node: { name: "n1" } }],
     ["under the name of another worker", 409, "has joined before, with other keys", { node: { name: "joined" } }],
     ["under a path as a name", 400, "is not a request to join", { node: { name: "n9/../n1" } }],
@@ -73,7 +86,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
 
   test("does not become a server when it asks for a vote", async () => {
     const { body } = joinRequest(token, { node: { name: "voter", requestedRole: "voter" } });
-    const answer = joinAnswerFormat.unpack(new Uint8Array(await (await sendJoin(cluster, body)).arrayBuffer()));
+    const answer = joinResponseFormat.unpack(new Uint8Array(await (await sendJoin(cluster, body)).arrayBuffer()));
     expect([answer.role, answer.memberId]).toEqual(["worker", 0]);
     expect(Object.keys(answer.files).filter((name) => name.endsWith(".key"))).toEqual([]);
   });
@@ -81,27 +94,37 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
   // In test/e2e/join.test.ts, a node that joined with a server token is promoted, and gets them.
   test("does not get the keys of the cluster", () =>
     cluster.refuses([409, "joined is a worker and has not been promoted"], () =>
-      fetchAs(cluster, stranger, clusterPaths.promotion, { method: "POST" }),
+      fetchAs(cluster, stranger, clusterApiPaths.promotion, { method: "POST" }),
     ));
 
-  const member = (name: string) => `${clusterPaths.members}/${name}`;
-  test.each<[string, Refusal, string, { method: string; body?: unknown }]>([
-    ["the list of tokens", denied("get", clusterPaths.tokens), clusterPaths.tokens, { method: "GET" }],
+  const member = (name: string) => `${clusterApiPaths.members}/${name}`;
+  test.each<[string, ExpectedRejection, string, { method: string; body?: unknown }]>([
+    [
+      "the list of tokens",
+      forbiddenRejection("get", clusterApiPaths.tokens),
+      clusterApiPaths.tokens,
+      { method: "GET" },
+    ],
     [
       "a token for servers",
-      denied("post", clusterPaths.tokens),
-      clusterPaths.tokens,
+      forbiddenRejection("post", clusterApiPaths.tokens),
+      clusterApiPaths.tokens,
       { method: "POST", body: { role: "server" } },
     ],
-    ["the list of members", denied("get", clusterPaths.members), clusterPaths.members, { method: "GET" }],
+    [
+      "the list of members",
+      forbiddenRejection("get", clusterApiPaths.members),
+      clusterApiPaths.members,
+      { method: "GET" },
+    ],
     [
       "to decide who votes",
-      denied("patch", member("n2")),
+      forbiddenRejection("patch", member("n2")),
       member("n2"),
       { method: "PATCH", body: { requestedRole: "learner" } },
     ],
-    ["rid of another node", denied("delete", member("voter")), member("voter"), { method: "DELETE" }],
-    ["the Secrets", denied("list", "secrets"), "/api/v1/secrets", { method: "GET" }],
+    ["rid of another node", forbiddenRejection("delete", member("voter")), member("voter"), { method: "DELETE" }],
+    ["the Secrets", forbiddenRejection("list", "secrets"), "/api/v1/secrets", { method: "GET" }],
     ["the Node of a server", [403, "only its own Node object"], "/api/v1/nodes/n1", { method: "GET" }],
     [
       "the traffic of all pods",
@@ -115,15 +138,15 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
   });
 
   test("cannot authenticate to the API with the token", async () => {
-    await cluster.refuses(unauthenticated, () =>
+    await cluster.refuses(unauthorizedRejection, () =>
       cluster.fetch("/api", { headers: { authorization: `Bearer ${token}` } }),
     );
   });
 
   test("does not renew the certificates of others", async () => {
     const renew = (name: string) => {
-      const body = JSON.stringify({ name, proof: keyProof.create(stranger.key, renewalText(name)) });
-      return cluster.fetch(clusterPaths.certificates, { method: "POST", body });
+      const body = JSON.stringify({ name, proof: keyProof.create(stranger.key, renewalProofPayload(name)) });
+      return cluster.fetch(clusterApiPaths.certificates, { method: "POST", body });
     };
     await joinAs(cluster, token, "neighbor");
     for (const name of ["n2", "neighbor"])
@@ -163,7 +186,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
 
   test("cannot use its own node's key to replace another node or discover the servers", async () => {
     const { body } = joinRequest(token, { node: { name: "n2" } });
-    const formerProofs = [keyProof.create(stranger.key, rejoinText(body))];
+    const formerProofs = [keyProof.create(stranger.key, rejoinProofPayload(body))];
     await cluster.refuses([409, "node called n2"], () => sendJoin(cluster, { ...body, formerProofs }));
     await cluster.refuses([400, "is not a request to join"], () =>
       sendJoin(cluster, { ...body, formerProofs: Array(10).fill(formerProofs[0]) }),
@@ -172,18 +195,20 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
       name: "n2",
       role: "worker",
       memberId: 0,
-      proofs: [keyProof.create(stranger.key, membershipText("n2"))],
+      proofs: [keyProof.create(stranger.key, membershipProofPayload("n2"))],
     };
-    const answer = await cluster.fetch(clusterPaths.membership, { method: "POST", body: JSON.stringify(question) });
+    const answer = await cluster.fetch(clusterApiPaths.membership, { method: "POST", body: JSON.stringify(question) });
     expect(await answer.json()).toEqual({ type: "unknown" });
   });
 
   test("gets no CA keys, even if a server with the same name joins later", async () => {
     const early = await joinAs(cluster, token, "n3");
-    expect((await fetchAs(cluster, early, clusterPaths.servers)).status).toBe(200);
+    expect((await fetchAs(cluster, early, clusterApiPaths.servers)).status).toBe(200);
     await using third = node(3);
     await third.join("127.0.0.1", await newToken());
-    await cluster.refuses(revoked, () => fetchAs(cluster, early, clusterPaths.promotion, { method: "POST" }));
+    await cluster.refuses(revokedCertRejection, () =>
+      fetchAs(cluster, early, clusterApiPaths.promotion, { method: "POST" }),
+    );
     await third.cli(["leave", "--yes", "--data-dir", third.dataDirectory]);
   });
 

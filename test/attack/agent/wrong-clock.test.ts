@@ -1,7 +1,7 @@
 /** Machines whose clocks are wrong at the first start, or are set while they run. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Cluster, skipReason } from "../../e2e/harness.ts";
-import { buildSelf, busyboxImage, importBusybox, selfImage } from "../../e2e/images.ts";
+import { buildAgentImage, busyboxImage, importBusybox, selfImage } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
 import { MovableClock } from "../../support/movable-clock.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
@@ -63,7 +63,7 @@ describe.skipIf(!canRun)("a clock that jumps 400 days ahead and back", () => {
 
   beforeAll(async () => {
     await cluster.start();
-    await buildSelf(cluster);
+    await buildAgentImage(cluster);
     await importBusybox(cluster);
     const busybox = `--image=${busyboxImage}`;
     await cluster.must(["run", "bare", busybox, "--labels=keep=1", "--", "sleep", "100000"]);

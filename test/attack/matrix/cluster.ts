@@ -1,7 +1,7 @@
 /** An API server and a kubelet for the matrix, with every kind served and the objects of the node n1. */
 import { createClient } from "#api/client/index.ts";
-import { snapshotDefinitions } from "#api/index.ts";
-import { ownDefinitions } from "#cmd/agent/api-server.ts";
+import { snapshotCrds } from "#api/index.ts";
+import { kubunCrds } from "#cmd/agent/api-server.ts";
 import { controllerSet } from "#cmd/agent/controllers.ts";
 import { backupRoutes, type NodeBackups } from "#features/backup/node/routes.ts";
 import { checkRoutes } from "#features/health/node/index.ts";
@@ -9,11 +9,11 @@ import { gatewayDefinitions } from "#features/ingress/api/index.ts";
 import { registryApi } from "#features/registry/apiserver/index.ts";
 import type { RequireAccess } from "#node/kubelet/extension.ts";
 import { createKubeletApi, type KubeletApi, type KubeletApiOptions } from "#node/kubelet/server/routes.ts";
-import { establish } from "../../integration/apiserver/establish.ts";
+import { establishCrd } from "../../integration/apiserver/establish.ts";
 import { mergePatch, pod } from "../../integration/apiserver/fixtures.ts";
-import { actors, type AttackedServer, other, own, startAttacked } from "../api-server.ts";
+import { actors, type AttackedServer, victimNamespace, attackerNamespace, startAttackedServer } from "../api-server.ts";
 
-export const definitions = [...ownDefinitions, ...gatewayDefinitions(), ...snapshotDefinitions()];
+export const matrixCrds = [...kubunCrds, ...gatewayDefinitions(), ...snapshotCrds()];
 
 /** Every route targets the object with this name. */
 export const objectName = "n1";
@@ -22,7 +22,7 @@ const rbac = "/apis/rbac.authorization.k8s.io/v1";
 const reached = async () => new Response("reached");
 
 export async function startMatrixServer(): Promise<AttackedServer> {
-  const api = await startAttacked({
+  const api = await startAttackedServer({
     audit: undefined,
     controllerRules: controllerSet.permissions(),
     extension: () => reached,
@@ -33,26 +33,27 @@ export async function startMatrixServer(): Promise<AttackedServer> {
     const { code, text } = await api.call("POST", path, body);
     if (code > 299) throw new Error(`${path}: ${text}`);
   };
-  for (const definition of definitions) {
-    if (!ownDefinitions.includes(definition))
+  for (const definition of matrixCrds) {
+    if (!kubunCrds.includes(definition))
       await create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);
-    await establish(api, definition.metadata.name!);
+    await establishCrd(api, definition.metadata.name!);
   }
   const binding = (role: string, name: string) => ({
     metadata: { name },
     roleRef: { kind: "ClusterRole", name: role },
     subjects: [{ kind: "User", name }],
   });
-  await create(`${rbac}/namespaces/${own}/rolebindings`, binding("view", "viewer"));
-  await create(`${rbac}/namespaces/${other}/rolebindings`, binding("admin", "other-admin"));
+  await create(`${rbac}/namespaces/${attackerNamespace}/rolebindings`, binding("view", "viewer"));
+  await create(`${rbac}/namespaces/${victimNamespace}/rolebindings`, binding("admin", "other-admin"));
   await create(`${rbac}/clusterrolebindings`, binding("kubun:image-pusher", "pusher"));
   await create(`${rbac}/clusterrolebindings`, {
     ...binding("cluster-admin", "cluster-admin"),
     metadata: { name: "own" },
   });
   for (const [path, object] of objectsOfNode()) await create(path, object);
-  const { uid } = (await api.call("GET", `/api/v1/namespaces/${own}/persistentvolumeclaims/${objectName}`)).body
-    .metadata;
+  const { uid } = (
+    await api.call("GET", `/api/v1/namespaces/${attackerNamespace}/persistentvolumeclaims/${objectName}`)
+  ).body.metadata;
   await api.call("PATCH", `/api/v1/persistentvolumes/${objectName}`, { spec: { claimRef: { uid } } }, mergePatch);
   return api;
 }
@@ -60,7 +61,7 @@ export async function startMatrixServer(): Promise<AttackedServer> {
 /** Returns the objects that n1 owns or that its pod uses, by the path of their collection. */
 function objectsOfNode(): readonly (readonly [string, object])[] {
   const metadata = { name: objectName };
-  const core = `/api/v1/namespaces/${own}`;
+  const core = `/api/v1/namespaces/${attackerNamespace}`;
   const digest = `sha256:${"0".repeat(64)}`;
   const image = { reference: "kubun.local/own:1", architecture: "amd64", id: digest, digest, sizeBytes: 1 };
   const storage = { storage: "1Gi" };
@@ -71,7 +72,7 @@ function objectsOfNode(): readonly (readonly [string, object])[] {
     { name: "claim", persistentVolumeClaim: { claimName: objectName } },
     { name: "token", projected: { sources: [{ serviceAccountToken: { path: "token" } }] } },
   ];
-  const claimRef = { namespace: own, name: objectName };
+  const claimRef = { namespace: attackerNamespace, name: objectName };
   const pool = { name: "pool", generation: 1, resourceSliceCount: 1 };
   return [
     [`${core}/secrets`, { metadata }],

@@ -1,5 +1,5 @@
 /** The built-in identities: the columns of the authorization matrix. */
-import { controllerManager, controllerUser, nodeUser, systemUser } from "#api/kubun/index.ts";
+import { controllerManagerUser, controllerUser, nodeUser, systemUser } from "#api/kubun/index.ts";
 import type { CertificateUser } from "#apiserver/index.ts";
 import { controllerSet } from "#cmd/agent/controllers.ts";
 import { actors } from "../api-server.ts";
@@ -29,6 +29,6 @@ export const identities: ReadonlyMap<string, CertificateUser | undefined> = new 
   ["scheduler", systemUser("system:kube-scheduler")],
   ["autoscaler", systemUser("system:node-autoscaler")],
   ["alerts", systemUser("system:alerts")],
-  ["informers", controllerManager],
+  ["informers", controllerManagerUser],
   ...[...controllerSet.permissions().keys()].toSorted().map((name) => [name, controllerUser(name)] as const),
 ]);

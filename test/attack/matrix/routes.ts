@@ -1,14 +1,14 @@
 /** Every route of the API server and the kubelet, taken from the lists that serve them: the rows of the matrix. */
 import { resources } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
-import { unstoredResources } from "#apiserver/handlers/unstored-kinds.ts";
+import { virtualResources } from "#apiserver/handlers/unstored-kinds.ts";
 import { batchResource } from "#apiserver/handlers/write/batch.ts";
 import type { CertificateUser } from "#apiserver/index.ts";
 import { createNonResourcePaths, type NonResourcePathsOptions } from "#apiserver/non-resource-paths.ts";
 import { clusterRoutes } from "#cluster/api/routes.ts";
 import { registryRoutes } from "#features/registry/server/registry.ts";
-import { type AttackedServer, own } from "../api-server.ts";
-import { createKubelet, definitions, objectName } from "./cluster.ts";
+import { type AttackedServer, attackerNamespace } from "../api-server.ts";
+import { createKubelet, matrixCrds, objectName } from "./cluster.ts";
 
 export interface Route {
   readonly section: "resources" | "paths" | "cluster API" | "registry" | "kubelet";
@@ -74,8 +74,8 @@ function servedResources(): readonly Resource[] {
   };
   const all = [
     ...resources,
-    ...unstoredResources.map(({ definition }) => definition),
-    ...definitions.map(resourceOf),
+    ...virtualResources.map(({ definition }) => definition),
+    ...matrixCrds.map(resourceOf),
     batch,
   ];
   const byName = new Map<string, Resource>(all.map((each) => [`${each.group}/${each.plural}`, each]));
@@ -111,7 +111,7 @@ const subresourceBodies: Readonly<Record<string, object>> = {
 /** A write sends the stored object if there is one, so that admission sees it too. */
 async function resourceRoutes(api: AttackedServer, resource: Resource): Promise<readonly Route[]> {
   const { group, version, plural, namespaced } = resource;
-  const namespace = plural === "leases" ? "kube-node-lease" : own;
+  const namespace = plural === "leases" ? "kube-node-lease" : attackerNamespace;
   const base = group === "" ? "/api/v1" : `/apis/${group}/${version}`;
   const collection = `${base}${namespaced ? `/namespaces/${namespace}` : ""}/${plural}`;
   const found = await api.call("GET", `${collection}/${objectName}`);

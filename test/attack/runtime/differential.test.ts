@@ -10,12 +10,17 @@ import { architecture } from "#lib/linux/io.ts";
 import { capabilityNames, resolveCapabilities } from "#node/runtime/embedded/capabilities.ts";
 import { buildDefaultFilter } from "#node/runtime/embedded/seccomp/default-filter.ts";
 import { buildProfileFilter } from "#node/runtime/embedded/seccomp/profile-filter.ts";
-import { readProfile } from "#node/runtime/embedded/seccomp/profile.ts";
+import { parseSeccompProfile } from "#node/runtime/embedded/seccomp/profile.ts";
 import { type Mount, type Runtime, RuntimeError } from "#node/runtime/index.ts";
 import { createCriRuntime, destroyCriRuntime } from "#node/runtime/io.ts";
 import { mustRun } from "#scripts/run.ts";
 import { cachedTool } from "#scripts/tools.ts";
-import { collectLog, containerConfig, Context, finish } from "../../conformance/runtime/contract.ts";
+import {
+  collectLog,
+  containerConfig,
+  RuntimeTestContext,
+  collectProcessOutput,
+} from "../../conformance/runtime/contract.ts";
 import {
   createEmbeddedHarness,
   createLoopbackNetwork,
@@ -25,7 +30,7 @@ import {
 import { containersSkipReason } from "../../conformance/runtime/packages.ts";
 import { Containerd } from "../../support/containerd.ts";
 import { isLongRun } from "../../support/long-run.ts";
-import { judge } from "../../support/seccomp.ts";
+import { evaluateSeccompFilter } from "../../support/seccomp.ts";
 import { firstSeed } from "../../support/seed.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
 import { testFolder } from "../../support/test-folder.ts";
@@ -65,12 +70,12 @@ describe.skipIf(cannotRun(containersSkipReason(), noTool("containerd")))("compar
 
   /** One runtime, with a sandbox for each combination of settings. */
   class Side {
-    readonly context: Context;
+    readonly context: RuntimeTestContext;
     readonly #sandboxes = new Map<string, string>();
     #count = 0;
 
     constructor(runtime: Runtime) {
-      this.context = new Context({ runtime, directory, image: testImage, dispose: async () => undefined });
+      this.context = new RuntimeTestContext({ runtime, directory, image: testImage, dispose: async () => undefined });
     }
 
     async sandboxFor({ sandbox, security }: Pick<GeneratedContainer, "sandbox" | "security">): Promise<string> {
@@ -96,7 +101,7 @@ describe.skipIf(cannotRun(containersSkipReason(), noTool("containerd")))("compar
         id = await runtime.createContainer(sandboxId, containerConfig(harness, `c${++this.#count}`, change));
         await runtime.startContainer(id);
         const output = isExec
-          ? (await finish(await runtime.exec(id, { command: probe, tty: false, stdin: false }))).stdout
+          ? (await collectProcessOutput(await runtime.exec(id, { command: probe, tty: false, stdin: false }))).stdout
           : await collectLog(runtime.readLog(id, { follow: true }));
         return output.includes(probeEnd) ? { abilities: new Set(output.split("\n")) } : { refusal: output };
       } catch (error) {
@@ -222,10 +227,10 @@ describe.skipIf(cannotRun(containersSkipReason(), noTool("containerd")))("compar
       const { linux } = JSON.parse(await containerd.ctr("containers", "info", "--spec", id));
       const capabilities = resolveCapabilities({ privileged: false, add: [added], drop: [] });
       const machine = { architecture: architecture(), kernel: release(), capabilities };
-      const theirs = buildProfileFilter(readProfile(JSON.stringify(linux.seccomp), machine));
+      const theirs = buildProfileFilter(parseSeccompProfile(JSON.stringify(linux.seccomp), machine));
       const ours = buildDefaultFilter(architecture(), capabilities);
       for (const { name, call } of sampleCalls()) {
-        if (judge(ours, call) !== "allow" || judge(theirs, call) === "allow") continue;
+        if (evaluateSeccompFilter(ours, call) !== "allow" || evaluateSeccompFilter(theirs, call) === "allow") continue;
         if (!allowedByLaterVersions(added).includes(name)) excess.add(`${name} with ${added}`);
       }
     }

@@ -8,16 +8,16 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { POLLIN } from "#lib/linux/index.ts";
 import { Arena, systemCall } from "#lib/linux/io.ts";
-import { fileEntry, type NewEntry, writeTar } from "#lib/tar/index.ts";
+import { fileEntry, type NewTarEntry, writeTar } from "#lib/tar/index.ts";
 import type { Mount, RuntimeError, SandboxConfig } from "#node/runtime/index.ts";
 import { mustRun } from "#scripts/run.ts";
 import {
   collectLog,
-  type ContainerChange,
+  type ContainerOverrides,
   containerConfig,
-  Context,
-  finish,
-  rejection,
+  RuntimeTestContext,
+  collectProcessOutput,
+  expectRuntimeError,
 } from "../../conformance/runtime/contract.ts";
 import { createEmbeddedHarness, type EmbeddedHarness, testImage } from "../../conformance/runtime/embedded-harness.ts";
 import { containersSkipReason } from "../../conformance/runtime/packages.ts";
@@ -33,10 +33,10 @@ beforeAll(async () => {
 });
 afterAll(() => (canRun ? embedded.dispose() : undefined));
 
-function attack(title: string, body: (context: Context) => Promise<void>): void {
+function attack(title: string, body: (context: RuntimeTestContext) => Promise<void>): void {
   test.skipIf(!canRun)(title, async () => {
     const { runtime, directory } = embedded;
-    const context = new Context({ runtime, directory, image: testImage, dispose: async () => undefined });
+    const context = new RuntimeTestContext({ runtime, directory, image: testImage, dispose: async () => undefined });
     try {
       await body(context);
     } finally {
@@ -70,7 +70,11 @@ const volume = (hostPath: string, containerPath: string): Mount => ({
 const shell = (script: string) => ["sh", "-c", script];
 
 /** Returns the container's output, or `refused: <why>`. */
-async function outcomeOf({ run, runtime }: Context, change: ContainerChange, sandboxId?: string): Promise<string> {
+async function outcomeOf(
+  { run, runtime }: RuntimeTestContext,
+  change: ContainerOverrides,
+  sandboxId?: string,
+): Promise<string> {
   try {
     const { containerId } = await run({ name: `c${++count}`, ...change }, sandboxId);
     return await collectLog(runtime.readLog(containerId, { follow: true }));
@@ -93,8 +97,8 @@ const checkProtections = shell(`
  * symlink to `target`. Returns their outcomes.
  */
 async function race(
-  context: Context,
-  options: { shared: string; target: string; victim: ContainerChange; sandbox?: Partial<SandboxConfig> },
+  context: RuntimeTestContext,
+  options: { shared: string; target: string; victim: ContainerOverrides; sandbox?: Partial<SandboxConfig> },
 ): Promise<readonly string[]> {
   const { shared, target, victim } = options;
   const swap = `cd /v; mkdir x; ln -s ${target} y
@@ -131,7 +135,7 @@ describe("a symlink at a mount point of the kernel (runc CVE-2023-27561, CVE-202
       const { runtime, harness, sandbox } = context;
       const id = await runtime.createContainer((await sandbox()).id, containerConfig(harness, "main"));
       fs.symlinkSync("/tmp", join(embedded.directory, "containers", id, "upper", name));
-      const { message } = await rejection(runtime.startContainer(id));
+      const { message } = await expectRuntimeError(runtime.startContainer(id));
       expect(message).toEndWith(`on /${name}: too many levels of symbolic links`);
     });
   }
@@ -235,7 +239,7 @@ describe("a volume in place of /dev/pts (runc CVE-2025-52565)", () => {
     const marker = join(await hostDirectory("mkfifo marker"), "marker");
     const reader = fs.openSync(marker, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK);
     const { containerId } = await run({ mounts: [volume(await hostDirectory(`ln -s ${marker} ptmx`), "/dev/pts")] });
-    await rejection(runtime.exec(containerId, { command: ["true"], tty: true, stdin: false }));
+    await expectRuntimeError(runtime.exec(containerId, { command: ["true"], tty: true, stdin: false }));
     expect(hadWriter(reader)).toBe(false);
     fs.closeSync(fs.openSync(marker, "w"));
     expect(hadWriter(reader)).toBe(true);
@@ -265,7 +269,7 @@ describe("a mount point on the host (runc CVE-2021-30465, CVE-2024-45310)", () =
     const marker = await hostDirectory();
     const { id } = await context.sandbox({ shareProcessNamespace: true });
     const source = await hostDirectory("touch file");
-    const attempts: readonly ContainerChange[] = [
+    const attempts: readonly ContainerOverrides[] = [
       { mounts: [volume(source, `/proc/1/root${marker}/directory`)] },
       { mounts: [volume(join(source, "file"), `/proc/1/root${marker}/file`)] },
       { mounts: [volume(await hostDirectory(`ln -s /proc/1/root${marker} x`), "/v"), volume(source, "/v/x/nested")] },
@@ -299,7 +303,9 @@ describe("descriptors and processes of the runtime", () => {
     }
     const { containerId } = await context.run({}, id);
     const command = shell("ls /proc/1/fd /proc/$$/fd; true");
-    const { stdout } = await finish(await context.runtime.exec(containerId, { command, tty: false, stdin: false }));
+    const { stdout } = await collectProcessOutput(
+      await context.runtime.exec(containerId, { command, tty: false, stdin: false }),
+    );
     expect(stdout.match(/^\d+$/gm)).toEqual(["0", "1", "2", "0", "1", "2"]);
   });
 
@@ -359,9 +365,9 @@ describe("hostile images", () => {
 
   attack("a layer that swaps a directory for a symlink stays in its root (containerd CVE-2025-47290)", async () => {
     const marker = await hostDirectory("echo original >file");
-    const directory = (name: string): NewEntry => ({ type: "directory", name, mode: 0o755 });
+    const directory = (name: string): NewTarEntry => ({ type: "directory", name, mode: 0o755 });
     const planted = Buffer.from("planted");
-    const entries: readonly NewEntry[] = [
+    const entries: readonly NewTarEntry[] = [
       directory(marker.slice(1)),
       directory("a"),
       fileEntry("a/first", 0o644, planted),

@@ -1,9 +1,9 @@
 /** Compares the default admission plugins with the defaults of upstream's latest minor release. */
 import { expect, test } from "bun:test";
 import { enabledPlugins } from "#apiserver/admission/chain.ts";
-import { allPlugins } from "#apiserver/admission/index.ts";
+import { allAdmissionPlugins } from "#apiserver/admission/index.ts";
 import type { PluginContext } from "#apiserver/admission/plugin.ts";
-import { additions } from "#cmd/agent/api-server.ts";
+import { apiServerAdditions } from "#cmd/agent/api-server.ts";
 import upstream from "../../testdata/upstream.json";
 
 /** Upstream's default plugins that kubun does not have, with the reason. */
@@ -34,10 +34,13 @@ const context = {
   derived: (_resource: unknown, derive: (objects: []) => unknown) => () => derive([]),
   defaultTolerationSeconds: {},
 };
-const own = enabledPlugins(allPlugins(context as unknown as PluginContext, additions.admissionPlugins), {
-  enable: [],
-  disable: [],
-}).map(({ name }) => name);
+const own = enabledPlugins(
+  allAdmissionPlugins(context as unknown as PluginContext, apiServerAdditions.admissionPlugins),
+  {
+    enable: [],
+    disable: [],
+  },
+).map(({ name }) => name);
 
 test("each plugin that upstream has on by default is on, or absent for a reason", () => {
   const missing = upstream.admissionPlugins.filter((name) => !own.includes(name));

@@ -1,19 +1,21 @@
 /** Regression tests for objects that kubun once handled differently from kube-apiserver 1.37. */
 import { expect, test } from "bun:test";
 import { decodeParsed } from "#api/index.ts";
-import { KindCheck, type Loose } from "./harness.ts";
-import { samples } from "./samples/index.ts";
-import { withType } from "./samples/sample.ts";
+import { KindTester, type UntypedJson } from "./harness.ts";
+import { kindSamples } from "./samples/index.ts";
+import { withTypeMetaDefaults } from "./samples/sample.ts";
 
-function checkOf(kind: string, version = "v1"): KindCheck {
-  const { resource, valid } = samples.find(({ resource }) => resource.kind === kind && resource.version === version)!;
-  return new KindCheck(resource, withType(resource, valid));
+function checkOf(kind: string, version = "v1"): KindTester {
+  const { resource, valid } = kindSamples.find(
+    ({ resource }) => resource.kind === kind && resource.version === version,
+  )!;
+  return new KindTester(resource, withTypeMetaDefaults(resource, valid));
 }
 
 const claimSpec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
-const withVolume = (source: object) => (pod: Loose) => (pod.spec.volumes = [{ name: "v", ...source }]);
+const withVolume = (source: object) => (pod: UntypedJson) => (pod.spec.volumes = [{ name: "v", ...source }]);
 
-test.each<[string, string, (object: Loose) => void]>([
+test.each<[string, string, (object: UntypedJson) => void]>([
   ["Event", "the name of a ClusterRole", ({ metadata }) => (metadata.name = "system:node.17a")],
   ["PodDisruptionBudget", "an underscore in its name", ({ metadata }) => (metadata.name = "web_1")],
   ["StatefulSet", "a negative limit of revisions", ({ spec }) => (spec.revisionHistoryLimit = -1)],
@@ -32,7 +34,7 @@ test.each<[string, string, (object: Loose) => void]>([
   ],
 ])("%s can have %s", (kind, _, change) => expect(checkOf(kind).create(change)).toEqual([]));
 
-test.each<[string, (pod: Loose) => void]>([
+test.each<[string, (pod: UntypedJson) => void]>([
   ["spec.securityContext.runAsGroup", ({ spec }) => (spec.securityContext = { runAsGroup: 2 ** 31 })],
   ["spec.volumes[0].csi.driver", withVolume({ csi: { driver: "../x" } })],
   [
@@ -73,7 +75,7 @@ test("a NetworkPolicy without a spec denies all ingress", () => {
 test("an autoscaler with an average value of an object's metric can be written as v1", () => {
   const { resource } = checkOf("HorizontalPodAutoscaler");
   const stored = checkOf("HorizontalPodAutoscaler", "v2").created();
-  const objectMetric = ({ spec }: Loose) => spec.metrics.find(({ type }: Loose) => type === "Object");
+  const objectMetric = ({ spec }: UntypedJson) => spec.metrics.find(({ type }: UntypedJson) => type === "Object");
   expect(objectMetric(stored).object.target.type).toBe("AverageValue");
   expect(objectMetric(resource.toStored!(resource.fromStored!(stored)))).toEqual(objectMetric(stored));
 });
@@ -102,7 +104,7 @@ const deletions = {
   resourceRules: [{ operations: ["DELETE"], apiGroups: [""], apiVersions: ["v1"], resources: ["pods"] }],
 };
 
-test.each<[string, string, (object: Loose) => void]>([
+test.each<[string, string, (object: UntypedJson) => void]>([
   ["HorizontalPodAutoscaler", "must specify API group", ({ spec }) => (spec.scaleTargetRef.apiVersion = "v1")],
   ["HorizontalPodAutoscaler", "unexpected GroupVersion", ({ spec }) => (spec.scaleTargetRef.apiVersion = "a/b/c")],
   ["ResourceClaim", "distinctAttribute", ({ spec }) => (spec.devices.constraints[0].distinctAttribute = "x")],

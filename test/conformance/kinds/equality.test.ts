@@ -3,8 +3,8 @@
  */
 import { expect, test } from "bun:test";
 import { resources } from "#api/index.ts";
-import { fieldsWhereZeroCounts, mapFields, plainStructFields, semanticallyEqual } from "#api/meta/equality.ts";
-import { typeOf } from "#api/schema/index.ts";
+import { scalarPointerFields, mapFields, plainStructFields, semanticallyEqual } from "#api/meta/equality.ts";
+import { resolveStructType } from "#api/schema/index.ts";
 import type { Field, Type } from "#api/schema/index.ts";
 
 const fields = collectFields();
@@ -16,9 +16,9 @@ test("false and 0 differ from a missing field only if upstream has a pointer", (
   const isNumberOrBool = ({ type }: Field): boolean =>
     type.kind === "scalar" && ["bool", "int32", "int64", "intOrString"].includes(type.scalar);
   const pointers = fields.filter((field) => field.pointer && isNumberOrBool(field)).map((field) => field.name);
-  const missing = pointers.filter((name) => !fieldsWhereZeroCounts.has(name) && !mostlyPlain.includes(name));
+  const missing = pointers.filter((name) => !scalarPointerFields.has(name) && !mostlyPlain.includes(name));
   expect([...new Set(missing)]).toEqual([]);
-  const never = [...fieldsWhereZeroCounts].filter(
+  const never = [...scalarPointerFields].filter(
     (name) => !fields.some((field) => field.pointer && field.name === name),
   );
   expect(never).toEqual([]);
@@ -61,6 +61,6 @@ function collectFields(): Field[] {
       }
     }
   };
-  for (const resource of resources) visit(typeOf(resource.type));
+  for (const resource of resources) visit(resolveStructType(resource.type));
   return found;
 }

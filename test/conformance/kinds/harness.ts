@@ -7,10 +7,10 @@ const context = { nowMs, username: "tester", groups: ["testers"] };
 
 // Tests create invalid objects, which the types do not allow.
 // oxlint-disable-next-line typescript/no-explicit-any
-export type Loose = any;
-type Change = (object: Loose) => void;
+export type UntypedJson = any;
+type Change = (object: UntypedJson) => void;
 
-export class KindCheck {
+export class KindTester {
   readonly resource: ResourceDefinition;
   readonly #valid: object;
 
@@ -20,8 +20,8 @@ export class KindCheck {
   }
 
   /** Returns the object as stored after creation, with defaults, status and generation. */
-  created(change: Change = () => {}): Loose {
-    const object = structuredClone(this.#valid) as Loose;
+  created(change: Change = () => {}): UntypedJson {
+    const object = structuredClone(this.#valid) as UntypedJson;
     change(object);
     this.resource.defaults?.(object);
     this.resource.prepareForCreate?.(object, context);
@@ -40,8 +40,8 @@ export class KindCheck {
     return validateForUpdate(this.resource, this.updated(change, old), old).map(formatFieldError);
   }
 
-  updated(change: Change, old: KubeObject = this.created()): Loose {
-    const next = structuredClone(old) as Loose;
+  updated(change: Change, old: KubeObject = this.created()): UntypedJson {
+    const next = structuredClone(old) as UntypedJson;
     change(next);
     this.resource.prepareForUpdate?.(next, old, context);
     this.resource.defaults?.(next);
@@ -52,8 +52,8 @@ export class KindCheck {
     return validateForStatusUpdate(this.resource, this.statusUpdated(change, old), old).map(formatFieldError);
   }
 
-  statusUpdated(change: Change, old: KubeObject = this.created()): Loose {
-    const next = structuredClone(old) as Loose;
+  statusUpdated(change: Change, old: KubeObject = this.created()): UntypedJson {
+    const next = structuredClone(old) as UntypedJson;
     change(next);
     this.resource.prepareForStatusUpdate?.(next, old, context);
     return next;

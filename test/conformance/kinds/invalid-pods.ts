@@ -1,10 +1,10 @@
 /** A valid pod, and a function to test changes that make it invalid. */
 import { expect, test } from "bun:test";
-import { KindCheck } from "./harness.ts";
-import type { Loose } from "./harness.ts";
+import { KindTester } from "./harness.ts";
+import type { UntypedJson } from "./harness.ts";
 import { pods } from "#api/kinds/core/v1/pod.ts";
 
-export const label =
+export const rfc1123LabelMessage =
   "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')";
 
 const valid = {
@@ -28,12 +28,16 @@ const valid = {
     tolerations: [{ key: "k", operator: "Exists", effect: "NoExecute", tolerationSeconds: 5 }],
   },
 };
-export const check = new KindCheck(pods, valid);
-type Case = readonly [description: string, change: (spec: Loose, pod: Loose) => void, errors: readonly string[]];
+export const podTester = new KindTester(pods, valid);
+type Case = readonly [
+  description: string,
+  change: (spec: UntypedJson, pod: UntypedJson) => void,
+  errors: readonly string[],
+];
 
 /** Tests that creating the pod with each change has the expected errors. */
-export const rejects = (cases: readonly Case[]): void => {
+export const testInvalidPods = (cases: readonly Case[]): void => {
   test.each(cases.map((each) => [each[0], each] as const))("validates a pod: %s", (_, [, change, expected]) => {
-    expect(check.create((pod) => change(pod.spec, pod))).toEqual([...expected]);
+    expect(podTester.create((pod) => change(pod.spec, pod))).toEqual([...expected]);
   });
 };

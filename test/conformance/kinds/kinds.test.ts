@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { findResource, resources, selectableFieldNames, typeOfKind } from "#api/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import { typeOf } from "#api/schema/index.ts";
+import { resolveStructType } from "#api/schema/index.ts";
 import { nowMs } from "./harness.ts";
 
 const empty = (): KubeObject => ({ metadata: {} });
@@ -15,7 +15,7 @@ describe.each(resources.map((each) => [`${each.plural}.${each.version}.${each.gr
     });
 
     test("has a type in the type data", () => {
-      expect(typeOfKind(resource)).toBe(typeOf(resource.type));
+      expect(typeOfKind(resource)).toBe(resolveStructType(resource.type));
     });
 
     test("applying defaults twice has no effect, also for a nearly empty object", () => {

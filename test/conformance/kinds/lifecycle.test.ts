@@ -2,17 +2,17 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { encodeBody, groupVersion, selectableFieldNames } from "#api/index.ts";
 import { jsonPatch, mergePatch, strategicPatch } from "../../integration/apiserver/fixtures.ts";
-import { startServer, type Answer, type TestServer } from "../../integration/apiserver/harness.ts";
-import type { Loose } from "./harness.ts";
-import { samples } from "./samples/index.ts";
-import { withType, type KindSample } from "./samples/sample.ts";
+import { startServer, type TestResponse, type TestServer } from "../../integration/apiserver/harness.ts";
+import type { UntypedJson } from "./harness.ts";
+import { kindSamples } from "./samples/index.ts";
+import { withTypeMetaDefaults, type KindSample } from "./samples/sample.ts";
 
 const table = { headers: { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" } };
 /** Otherwise some kinds wait until the garbage collector has orphaned their dependents. */
 const background = { propagationPolicy: "Background", gracePeriodSeconds: 0 };
 const protobuf = { headers: { "content-type": "application/vnd.kubernetes.protobuf" } };
 
-describe.each(samples.map((each) => [`${each.resource.plural}.${groupVersion(each.resource)}`, each] as const))(
+describe.each(kindSamples.map((each) => [`${each.resource.plural}.${groupVersion(each.resource)}`, each] as const))(
   "%s",
   (_, sample) => {
     const { resource } = sample;
@@ -22,7 +22,7 @@ describe.each(samples.map((each) => [`${each.resource.plural}.${groupVersion(eac
 
     test("is in the discovery documents with its subresources", async () => {
       const list = await server.api.call("GET", server.root);
-      const entry = list.body.resources.find(({ name }: Loose) => name === resource.plural);
+      const entry = list.body.resources.find(({ name }: UntypedJson) => name === resource.plural);
       expect(entry).toMatchObject({
         kind: resource.kind,
         namespaced: resource.namespaced,
@@ -38,10 +38,12 @@ describe.each(samples.map((each) => [`${each.resource.plural}.${groupVersion(eac
 
     test("has a schema in OpenAPI for kubectl explain", async () => {
       const { body } = await server.api.call("GET", `/openapi/v3${server.root}`);
-      const schemas = Object.values(body.components.schemas as Record<string, Loose>);
+      const schemas = Object.values(body.components.schemas as Record<string, UntypedJson>);
       const { group, version, kind } = resource;
       const schema = schemas.find((each) =>
-        each["x-kubernetes-group-version-kind"]?.some((gvk: Loose) => Bun.deepEquals(gvk, { group, version, kind })),
+        each["x-kubernetes-group-version-kind"]?.some((gvk: UntypedJson) =>
+          Bun.deepEquals(gvk, { group, version, kind }),
+        ),
       );
       expect(Object.keys(schema.properties)).toEqual(expect.arrayContaining(["apiVersion", "kind", "metadata"]));
       expect(body.paths[server.template]).toBeDefined();
@@ -68,7 +70,7 @@ describe.each(samples.map((each) => [`${each.resource.plural}.${groupVersion(eac
         new Request(url, { method: "PUT", body, ...protobuf }),
         server.user,
       );
-      const { message, metadata } = (await response.json()) as Loose;
+      const { message, metadata } = (await response.json()) as UntypedJson;
       expect(response.ok ? metadata.generation : message).toBe(stored.metadata.generation);
     });
 
@@ -84,7 +86,7 @@ describe.each(samples.map((each) => [`${each.resource.plural}.${groupVersion(eac
       const bytes = encodeBody(server.second, "application/vnd.kubernetes.protobuf");
       const request = new Request(`https://api.test${server.path}`, { method: "POST", body: bytes, ...protobuf });
       const response = await server.api.server.handle(request, server.user);
-      const created = (await response.json()) as Loose;
+      const created = (await response.json()) as UntypedJson;
       expect(response.status).toBe(201);
       await server.api.call("DELETE", server.pathOf(server.second), background);
       await server.finish(server.second);
@@ -96,7 +98,7 @@ describe.each(samples.map((each) => [`${each.resource.plural}.${groupVersion(eac
     test("can be listed with selectors, in pages and as a table", async () => {
       const names = async (query: string) =>
         (await server.api.call("GET", `${server.path}?${query}`)).body.items.map(
-          ({ metadata }: Loose) => metadata.name,
+          ({ metadata }: UntypedJson) => metadata.name,
         );
       const { name } = server.first.metadata;
       expect(await names("labelSelector=sample=yes")).toContain(name);
@@ -113,7 +115,7 @@ describe.each(samples.map((each) => [`${each.resource.plural}.${groupVersion(eac
       const rest = await server.api.call("GET", `${server.path}?continue=${page.metadata.continue}`);
       expect(rest.body.items.length).toBe(page.metadata.remainingItemCount);
       const { body } = await server.api.call("GET", server.path, undefined, table);
-      expect(body.columnDefinitions.map((column: Loose) => column.name)).toEqual(
+      expect(body.columnDefinitions.map((column: UntypedJson) => column.name)).toEqual(
         resource.columns.map((each) => each.name),
       );
       expect(body.rows.length).toBe(page.metadata.remainingItemCount + 1);
@@ -134,7 +136,7 @@ describe.each(samples.map((each) => [`${each.resource.plural}.${groupVersion(eac
     test("accepts all types of patches", async () => {
       const path = server.pathOf(server.first);
       const annotate = (value: string) => ({ metadata: { annotations: { sample: value } } });
-      const annotation = (answer: Answer) => accepted(answer).body.metadata.annotations.sample;
+      const annotation = (answer: TestResponse) => accepted(answer).body.metadata.annotations.sample;
       expect(annotation(await server.api.call("PATCH", path, annotate("m"), mergePatch))).toBe("m");
       const strategic = await server.api.call("PATCH", path, annotate("s"), strategicPatch);
       if (resource.custom) expect(strategic.code).toBe(415);
@@ -221,8 +223,8 @@ describe.each(samples.map((each) => [`${each.resource.plural}.${groupVersion(eac
 /** An API server for the tests of one kind. */
 class SampleServer {
   readonly #sample: KindSample;
-  readonly first: Loose;
-  readonly second: Loose;
+  readonly first: UntypedJson;
+  readonly second: UntypedJson;
   readonly root: string;
   readonly path: string;
   readonly template: string;
@@ -236,8 +238,8 @@ class SampleServer {
       ...sample.valid,
       metadata: { ...sample.valid.metadata, name: `${sample.valid.metadata.name}-2` },
     };
-    this.first = labelled(withType(resource, sample.valid));
-    this.second = labelled(withType(resource, other));
+    this.first = labelled(withTypeMetaDefaults(resource, sample.valid));
+    this.second = labelled(withTypeMetaDefaults(resource, other));
     this.root = `${resource.group === "" ? "/api" : "/apis"}/${groupVersion(resource)}`;
     this.path = `${this.root}${resource.namespaced ? "/namespaces/default" : ""}/${resource.plural}`;
     this.template = this.path.replace("/default/", "/{namespace}/");
@@ -257,7 +259,7 @@ class SampleServer {
     if (definition === undefined) return;
     const definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     const { body } = accepted(await this.#api.call("POST", definitions, definition), 201);
-    const { status } = definition as Loose;
+    const { status } = definition as UntypedJson;
     accepted(await this.#api.call("PUT", `${definitions}/${body.metadata.name}/status`, { ...body, status }));
   }
 
@@ -265,20 +267,20 @@ class SampleServer {
     await this.#api?.[Symbol.asyncDispose]();
   }
 
-  pathOf(object: Loose): string {
+  pathOf(object: UntypedJson): string {
     return `${this.path}/${encodeURIComponent(object.metadata.name)}`;
   }
 
-  create(object: Loose, query = ""): Promise<Answer> {
+  create(object: UntypedJson, query = ""): Promise<TestResponse> {
     return this.api.call("POST", `${this.path}${query}`, object);
   }
 
-  get(object: Loose): Promise<Answer> {
+  get(object: UntypedJson): Promise<TestResponse> {
     return this.api.call("GET", this.pathOf(object));
   }
 
   /** Removes the finalizers, as controllers would. */
-  async finish(object: Loose): Promise<void> {
+  async finish(object: UntypedJson): Promise<void> {
     const { kind } = this.#sample.resource;
     // These have a finalizer that protects them while they are in use.
     if (["PersistentVolume", "PersistentVolumeClaim", "VolumeAttributesClass"].includes(kind)) {
@@ -290,13 +292,13 @@ class SampleServer {
   }
 }
 
-function accepted(answer: Answer, code = 200): Answer {
+function accepted(answer: TestResponse, code = 200): TestResponse {
   const refusal = answer.code < 300 ? undefined : answer.body.message;
   expect([answer.code, refusal]).toEqual([code, undefined]);
   return answer;
 }
 
-function* withoutOneField(value: Loose): Generator<Loose> {
+function* withoutOneField(value: UntypedJson): Generator<UntypedJson> {
   if (typeof value !== "object" || value === null) return;
   if (Array.isArray(value)) {
     for (const [index, each] of value.entries())
@@ -308,12 +310,12 @@ function* withoutOneField(value: Loose): Generator<Loose> {
   }
 }
 
-function labelled(object: Loose): Loose {
+function labelled(object: UntypedJson): UntypedJson {
   return { ...object, metadata: { ...object.metadata, labels: { ...object.metadata.labels, sample: "yes" } } };
 }
 
 /** Removes values that the server allocates, times, and empty metadata, which protobuf adds. */
-function comparable(object: Loose): Loose {
+function comparable(object: UntypedJson): UntypedJson {
   const isChosen = (key: string): boolean =>
     ["clusterIP", "clusterIPs", "nodePort", "lastPhaseTransitionTime", "lastTransitionTime"].includes(key);
   const text = JSON.stringify(object, (key, value: unknown) =>

@@ -1,14 +1,14 @@
 /** Validation and columns of each kind, with the expected messages. */
 import { describe, expect, test } from "bun:test";
-import { KindCheck } from "./harness.ts";
-import { samples } from "./samples/index.ts";
-import { withType } from "./samples/sample.ts";
+import { KindTester } from "./harness.ts";
+import { kindSamples } from "./samples/index.ts";
+import { withTypeMetaDefaults } from "./samples/sample.ts";
 
 describe.each(
-  samples.map((each) => [`${each.resource.plural}.${each.resource.version}.${each.resource.group}`, each] as const),
+  kindSamples.map((each) => [`${each.resource.plural}.${each.resource.version}.${each.resource.group}`, each] as const),
 )("%s", (_, sample) => {
   const { resource, invalid, frozen = [], invalidStatus = [] } = sample;
-  const check = new KindCheck(resource, withType(resource, sample.valid));
+  const check = new KindTester(resource, withTypeMetaDefaults(resource, sample.valid));
 
   test("the sample can be created and updated", () => {
     expect(check.create()).toEqual([]);

@@ -15,7 +15,7 @@ import {
   RuntimeError,
   type SandboxConfig,
 } from "#node/runtime/index.ts";
-import { type Check, checkPodFeatures } from "./pod-features.ts";
+import { type DefineContractTest, checkPodFeatures } from "./pod-features.ts";
 import { cannotRun, type SkipReason } from "../../support/skip.ts";
 
 export interface RuntimeHarness {
@@ -57,11 +57,15 @@ export function sandboxConfig(harness: RuntimeHarness, change: Partial<SandboxCo
   };
 }
 
-export interface ContainerChange extends Partial<Omit<ContainerConfig, "security">> {
+export interface ContainerOverrides extends Partial<Omit<ContainerConfig, "security">> {
   readonly security?: Partial<ContainerSecurity>;
 }
 
-export function containerConfig(harness: RuntimeHarness, name: string, change: ContainerChange = {}): ContainerConfig {
+export function containerConfig(
+  harness: RuntimeHarness,
+  name: string,
+  change: ContainerOverrides = {},
+): ContainerConfig {
   const { security, ...rest } = change;
   return {
     name,
@@ -137,7 +141,7 @@ export async function collectLog(log: AsyncIterable<LogRecord>): Promise<string>
   return text;
 }
 
-export async function finish(session: ProcessSession) {
+export async function collectProcessOutput(session: ProcessSession) {
   const [stdout, stderr, exitCode] = await Promise.all([
     new Response(session.stdout).text(),
     new Response(session.stderr).text(),
@@ -146,7 +150,7 @@ export async function finish(session: ProcessSession) {
   return { stdout, stderr, exitCode };
 }
 
-export async function rejection(promise: Promise<unknown>): Promise<RuntimeError> {
+export async function expectRuntimeError(promise: Promise<unknown>): Promise<RuntimeError> {
   const error = await promise.then(
     () => undefined,
     (reason: unknown) => reason,
@@ -163,7 +167,7 @@ export interface ContractOptions {
   /** Titles of checks that the runtime is known to fail. They are not run. */
   readonly gaps?: readonly string[];
   /** Additional checks for this runtime. */
-  readonly moreChecks?: (check: Check) => void;
+  readonly moreChecks?: (check: DefineContractTest) => void;
 }
 
 /** One line in the KUBUN_CONTRACT_REPORT file. `scripts/runtime-table.ts` generates the table in the docs from it. */
@@ -190,10 +194,10 @@ export function runtimeContract(
     });
 
     /** Defines a test with its own sandbox. `real` tests need real processes. */
-    function check(title: string, kind: "any" | "real", body: (context: Context) => Promise<void>): void {
+    function check(title: string, kind: "any" | "real", body: (context: RuntimeTestContext) => Promise<void>): void {
       if (kind === "real" && !processes) return;
       test.skipIf(cannotRun(skipReason))(title, async () => {
-        const context = new Context(harness!);
+        const context = new RuntimeTestContext(harness!);
         try {
           if (gaps.includes(title)) context.lacks();
           else await body(context);
@@ -281,10 +285,10 @@ export function runtimeContract(
         await runtime.startContainer(containerId);
         return containerId;
       };
-      expect((await rejection(start(0))).type).toBe("StartFailed");
+      expect((await expectRuntimeError(start(0))).type).toBe("StartFailed");
       const started = await startBeforeFence(runtime, id, start);
       expect(await untilExited(runtime, started)).toMatchObject({ exitCode: 137, reason: "Fenced" });
-      expect((await rejection(start(99))).type).toBe("StartFailed");
+      expect((await expectRuntimeError(start(99))).type).toBe("StartFailed");
     });
 
     check("unknown ids: stop and remove succeed, the rest says NotFound", "any", async ({ harness, runtime }) => {
@@ -295,12 +299,12 @@ export function runtimeContract(
       await runtime.removeContainer(unknown);
       const execOptions = { command: ["true"], tty: false, stdin: false };
       const failures = await Promise.all([
-        rejection(runtime.createContainer(unknown, containerConfig(harness, "main"))),
-        rejection(runtime.startContainer(unknown)),
-        rejection(runtime.exec(unknown, execOptions)),
-        rejection(runtime.attach(unknown, { stdin: false, tty: false })),
-        rejection(runtime.dial(unknown, 80)),
-        rejection(collectLog(runtime.readLog(unknown, { follow: false }))),
+        expectRuntimeError(runtime.createContainer(unknown, containerConfig(harness, "main"))),
+        expectRuntimeError(runtime.startContainer(unknown)),
+        expectRuntimeError(runtime.exec(unknown, execOptions)),
+        expectRuntimeError(runtime.attach(unknown, { stdin: false, tty: false })),
+        expectRuntimeError(runtime.dial(unknown, 80)),
+        expectRuntimeError(collectLog(runtime.readLog(unknown, { follow: false }))),
       ]);
       expect(failures.map((error) => error.type)).toEqual(Array(failures.length).fill("NotFound"));
     });
@@ -310,10 +314,10 @@ export function runtimeContract(
       expect(status?.id).toMatch(/^sha256:[0-9a-f]{64}$/);
       expect((await runtime.images.list()).map((image) => image.id)).toContain(status!.id);
       expect(await runtime.images.status("kubun.test/absent:1")).toBeUndefined();
-      expect((await rejection(runtime.images.pull("Not A Name", {}))).type).toBe("InvalidImageName");
+      expect((await expectRuntimeError(runtime.images.pull("Not A Name", {}))).type).toBe("InvalidImageName");
       const { id } = await sandbox();
       const absent = containerConfig(harness, "main", { image: "kubun.test/absent:1" });
-      expect((await rejection(runtime.createContainer(id, absent))).type).toBe("ImageNotFound");
+      expect((await expectRuntimeError(runtime.createContainer(id, absent))).type).toBe("ImageNotFound");
     });
 
     check("a container's exit is reported immediately", "real", async ({ runtime, run }) => {
@@ -339,7 +343,7 @@ export function runtimeContract(
         [["/etc/plain"], /permission denied/],
       ] as const;
       for (const [index, [command, message]] of cases.entries()) {
-        const error = await rejection(run({ name: `c${index}`, command: [...command] }));
+        const error = await expectRuntimeError(run({ name: `c${index}`, command: [...command] }));
         expect({ type: error.type, message: error.message }).toEqual({
           type: "StartFailed",
           message: expect.stringMatching(message),
@@ -372,7 +376,7 @@ export function runtimeContract(
         const text = await collectLog(runtime.readLog(containerId, { follow: false }));
         return text.trim().split("\n");
       };
-      await followUntil(runtime, containerId, (text) => text.includes("options"));
+      await followLogUntil(runtime, containerId, (text) => text.includes("options"));
       const [hostname, ...resolv] = await lines();
       expect(hostname).toBe(config(id).hostname);
       expect(resolv).toContain("nameserver 192.0.2.53");
@@ -418,9 +422,9 @@ export function runtimeContract(
       const script = "echo out; echo err >&2; read x; head -c 40000 /dev/zero | tr '\\0' x; echo; printf tail";
       const { containerId } = await run({ command: ["sh", "-c", script], stdin: true });
       // The two streams are copied independently, so the error could otherwise become the last line of the log.
-      await followUntil(runtime, containerId, (text) => text.includes("err"));
+      await followLogUntil(runtime, containerId, (text) => text.includes("err"));
       const session = await runtime.attach(containerId, { stdin: true, tty: false });
-      void finish(session).catch(() => undefined);
+      void collectProcessOutput(session).catch(() => undefined);
       await session.writeStdin(Buffer.from("go\n"));
       await untilExited(runtime, containerId);
       const records: LogRecord[] = [];
@@ -457,14 +461,14 @@ export function runtimeContract(
         name: "polite",
         command: ["sh", "-c", "trap 'exit 7' TERM; echo ready; while :; do sleep 0.05; done"],
       });
-      await followUntil(runtime, polite.containerId, (text) => text.includes("ready"));
+      await followLogUntil(runtime, polite.containerId, (text) => text.includes("ready"));
       await runtime.stopContainer(polite.containerId, 30);
       expect(await containerStatus(runtime, polite.containerId)).toMatchObject({ state: "exited", exitCode: 7 });
       const stubborn = await run(
         { name: "stubborn", command: ["sh", "-c", "trap '' TERM; echo ready; sleep 1000"] },
         polite.id,
       );
-      await followUntil(runtime, stubborn.containerId, (text) => text.includes("ready"));
+      await followLogUntil(runtime, stubborn.containerId, (text) => text.includes("ready"));
       await runtime.stopContainer(stubborn.containerId, 0.2);
       expect(await containerStatus(runtime, stubborn.containerId)).toMatchObject({ state: "exited", exitCode: 137 });
     });
@@ -476,13 +480,13 @@ export function runtimeContract(
         tty: false,
         stdin: false,
       });
-      expect(await finish(plain)).toEqual({ stdout: "out\n", stderr: "err\n", exitCode: 5 });
+      expect(await collectProcessOutput(plain)).toEqual({ stdout: "out\n", stderr: "err\n", exitCode: 5 });
       const counter = await runtime.exec(containerId, { command: ["wc", "-c"], tty: false, stdin: true });
-      const result = finish(counter);
+      const result = collectProcessOutput(counter);
       for (let index = 0; index < 16; index++) await counter.writeStdin(new Uint8Array(256 * 1024));
       counter.closeStdin();
       expect((await result).stdout.trim()).toBe(String(16 * 256 * 1024));
-      const missing = await rejection(
+      const missing = await expectRuntimeError(
         runtime.exec(containerId, { command: ["nosuch"], tty: false, stdin: false }).then(({ exited }) => exited),
       );
       expect(missing).toMatchObject({ type: "StartFailed", message: expect.stringContaining("nosuch") });
@@ -500,7 +504,7 @@ export function runtimeContract(
       const reader = session.stdout.getReader();
       let received = (await reader.read()).value?.byteLength ?? 0;
       const look = await runtime.exec(containerId, { command: ["test", "-e", "/tmp/done"], tty: false, stdin: false });
-      expect((await finish(look)).exitCode).toBe(1);
+      expect((await collectProcessOutput(look)).exitCode).toBe(1);
       for (let part = await reader.read(); !part.done; part = await reader.read()) received += part.value.byteLength;
       expect(received).toBe(size);
       expect(await session.exited).toBe(0);
@@ -515,13 +519,13 @@ export function runtimeContract(
         stdin: true,
       });
       session.resize({ columns: 111, rows: 33 });
-      const result = finish(session);
+      const result = collectProcessOutput(session);
       await session.writeStdin(Buffer.from("go\n"));
       const { stdout, stderr, exitCode } = await result;
       expect({ stderr, exitCode }).toEqual({ stderr: "", exitCode: 9 });
       expect(stdout).toMatch(/\/dev\/pts\/\d+\r\n33 111\r\n$/);
       const cat = await runtime.exec(containerId, { command: ["cat"], tty: true, stdin: true });
-      const ended = finish(cat);
+      const ended = collectProcessOutput(cat);
       cat.closeStdin();
       expect((await ended).exitCode).toBe(0);
     });
@@ -540,7 +544,7 @@ export function runtimeContract(
       session.close();
       const script = `while kill -0 ${pid} 2>/dev/null; do sleep 0.02; done`;
       const look = await runtime.exec(containerId, { command: ["sh", "-c", script], tty: false, stdin: false });
-      expect((await finish(look)).exitCode).toBe(0);
+      expect((await collectProcessOutput(look)).exitCode).toBe(0);
       expect((await containerStatus(runtime, containerId)).state).toBe("running");
     });
 
@@ -548,13 +552,13 @@ export function runtimeContract(
       const { containerId } = await run();
       const exec = (script: string, timeoutMs = 60_000) =>
         runtime.exec(containerId, { command: ["sh", "-c", script], tty: false, stdin: false, timeoutMs });
-      expect(await finish(await exec("echo a; echo b >&2; exit 2"))).toEqual({
+      expect(await collectProcessOutput(await exec("echo a; echo b >&2; exit 2"))).toEqual({
         stdout: "a\n",
         stderr: "b\n",
         exitCode: 2,
       });
       const hanging = await exec("touch /tmp/began; exec sleep 4712", 100);
-      const look = (script: string) => exec(script).then(finish);
+      const look = (script: string) => exec(script).then(collectProcessOutput);
       await Promise.race([look("until [ -e /tmp/began ]; do sleep 0.02; done"), hanging.exited.catch(() => undefined)]);
       hanging.close();
       expect((await look("while ps | grep -q 'sleep 471[2]'; do sleep 0.02; done")).exitCode).toBe(0);
@@ -563,7 +567,9 @@ export function runtimeContract(
     check("exec in a container that has exited is NotRunning", "real", async ({ runtime, run }) => {
       const { containerId } = await run({ command: ["true"] });
       await untilExited(runtime, containerId);
-      const error = await rejection(runtime.exec(containerId, { command: ["true"], tty: false, stdin: false }));
+      const error = await expectRuntimeError(
+        runtime.exec(containerId, { command: ["true"], tty: false, stdin: false }),
+      );
       expect(error.type).toBe("NotRunning");
     });
 
@@ -610,7 +616,7 @@ export function runtimeContract(
       await writer.write(Buffer.from("question\n"));
       expect(await new Response(stream.readable).text()).toBe("answer question\n");
       await untilExited(runtime, containerId);
-      expect((await rejection(runtime.dial(id, 9))).message).toContain("refused");
+      expect((await expectRuntimeError(runtime.dial(id, 9))).message).toContain("refused");
     });
 
     check("users: number, name, groups", "real", async ({ output }) => {
@@ -699,7 +705,7 @@ export function runtimeContract(
         expect((await containerStatus(again, containerId)).state).toBe("running");
         expect(await untilExited(again, dying.containerId)).toMatchObject({ exitCode: 6 });
         const look = await again.exec(containerId, { command: ["echo", "alive"], tty: false, stdin: false });
-        expect((await finish(look)).stdout).toBe("alive\n");
+        expect((await collectProcessOutput(look)).stdout).toBe("alive\n");
         await again.stopContainer(containerId, 0);
         expect((await untilExited(again, containerId)).exitCode).toBe(137);
         await again.close();
@@ -708,7 +714,7 @@ export function runtimeContract(
   });
 }
 
-async function report({ runtime, isSupported }: Context, title: string): Promise<void> {
+async function report({ runtime, isSupported }: RuntimeTestContext, title: string): Promise<void> {
   const path = process.env.KUBUN_CONTRACT_REPORT;
   if (path === undefined) return;
   const { runtimeName, runtimeVersion } = await runtime.version();
@@ -717,7 +723,7 @@ async function report({ runtime, isSupported }: Context, title: string): Promise
 }
 
 /** Reads the log until its text satisfies the condition. */
-export async function followUntil(runtime: Runtime, containerId: string, condition: (text: string) => boolean) {
+export async function followLogUntil(runtime: Runtime, containerId: string, condition: (text: string) => boolean) {
   const controller = new AbortController();
   let text = "";
   for await (const { content } of runtime.readLog(containerId, { follow: true, signal: controller.signal })) {
@@ -740,7 +746,7 @@ async function retry<T>(attempt: () => Promise<T>, withinMs = 10_000): Promise<T
   }
 }
 
-export class Context {
+export class RuntimeTestContext {
   readonly harness: RuntimeHarness;
   readonly runtime: Runtime;
   isSupported = true;
@@ -767,7 +773,7 @@ export class Context {
   };
 
   /** Starts a container, in a new sandbox unless one is given. */
-  readonly run = async (change: ContainerChange = {}, sandboxId?: string) => {
+  readonly run = async (change: ContainerOverrides = {}, sandboxId?: string) => {
     const id = sandboxId ?? (await this.sandbox()).id;
     const config = containerConfig(this.harness, change.name ?? "main", change);
     const containerId = await this.runtime.createContainer(id, config);
@@ -776,7 +782,7 @@ export class Context {
   };
 
   /** Runs a container to completion, and returns its output. */
-  readonly output = async (change: ContainerChange): Promise<string> => {
+  readonly output = async (change: ContainerOverrides): Promise<string> => {
     const { containerId } = await this.run(change);
     return collectLog(this.runtime.readLog(containerId, { follow: true }));
   };

@@ -6,11 +6,11 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { createCriRuntime, destroyCriRuntime } from "#node/runtime/io.ts";
 import { Containerd } from "../../support/containerd.ts";
 import { eventually } from "../../support/eventually.ts";
-import { collectLog, finish, runtimeContract } from "./contract.ts";
+import { collectLog, collectProcessOutput, runtimeContract } from "./contract.ts";
 import { createLoopbackNetwork, testAgentCommand, testImage } from "./embedded-harness.ts";
 import { containersSkipReason, createBusyboxRoot } from "./packages.ts";
 import { checkPinnedMounts } from "./pinned-mounts.ts";
-import type { Check } from "./pod-features.ts";
+import type { DefineContractTest } from "./pod-features.ts";
 import { testFolder } from "../../support/test-folder.ts";
 import { noTool } from "../../support/skip.ts";
 
@@ -56,12 +56,12 @@ runtimeContract("cri", { processes: true, skipReason, gaps, moreChecks }, async 
 });
 
 /** Checks the features that CRI leaves to the kubelet. The other runtimes test these separately. */
-function moreChecks(check: Check): void {
+function moreChecks(check: DefineContractTest): void {
   check("a log is rotated, read across its files, and removed", "real", async ({ runtime, run, config }) => {
     const script = "while read n; do seq $n $((n + 999)); done";
     const { id, containerId } = await run({ command: ["sh", "-c", script], stdin: true });
     const session = await runtime.attach(containerId, { stdin: true, tty: false });
-    void finish(session).catch(() => undefined);
+    void collectProcessOutput(session).catch(() => undefined);
     const log = join(config(id).logDirectory, "main/0.log");
     // containerd splits a line when it reopens the log, so ignore newlines.
     const read = async () => (await collectLog(runtime.readLog(containerId, { follow: false }))).replaceAll("\n", "");

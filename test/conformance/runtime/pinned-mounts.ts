@@ -2,10 +2,10 @@
 import { expect } from "bun:test";
 import { mkdirSync, readdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { collectLog, containerConfig, rejection } from "./contract.ts";
-import type { Check } from "./pod-features.ts";
+import { collectLog, containerConfig, expectRuntimeError } from "./contract.ts";
+import type { DefineContractTest } from "./pod-features.ts";
 
-export function checkPinnedMounts(check: Check): void {
+export function checkPinnedMounts(check: DefineContractTest): void {
   check("a link that appears in a volume is not followed", "real", async ({ harness, runtime, sandbox }) => {
     const hostPath = join(harness.directory, "volume");
     mkdirSync(hostPath);
@@ -21,7 +21,7 @@ export function checkPinnedMounts(check: Check): void {
     symlinkSync("/etc", hostPath);
     await runtime.startContainer(containerId);
     expect(await collectLog(runtime.readLog(containerId, { follow: true }))).toBe("inside\n");
-    expect((await rejection(create("late"))).type).toBe("CreateFailed");
+    expect((await expectRuntimeError(create("late"))).type).toBe("CreateFailed");
     await runtime.removeSandbox(id);
     expect(readdirSync(`${hostPath}.moved`)).toEqual(["inside"]);
   });

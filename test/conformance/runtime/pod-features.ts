@@ -3,9 +3,21 @@ import { expect } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { CgroupResources, Runtime } from "#node/runtime/index.ts";
-import { collectLog, containerStatus, type Context, finish, followUntil, rejection, untilExited } from "./contract.ts";
+import {
+  collectLog,
+  containerStatus,
+  type RuntimeTestContext,
+  collectProcessOutput,
+  followLogUntil,
+  expectRuntimeError,
+  untilExited,
+} from "./contract.ts";
 
-export type Check = (title: string, kind: "any" | "real", body: (context: Context) => Promise<void>) => void;
+export type DefineContractTest = (
+  title: string,
+  kind: "any" | "real",
+  body: (context: RuntimeTestContext) => Promise<void>,
+) => void;
 
 const mebibyte = 2 ** 20;
 const limits = (milliCpu: number, mebibytes: number): CgroupResources => ({
@@ -17,10 +29,10 @@ const limits = (milliCpu: number, mebibytes: number): CgroupResources => ({
 
 async function shell(runtime: Runtime, containerId: string, script: string): Promise<string> {
   const session = await runtime.exec(containerId, { command: ["sh", "-c", script], tty: false, stdin: false });
-  return (await finish(session)).stdout;
+  return (await collectProcessOutput(session)).stdout;
 }
 
-export function checkPodFeatures(check: Check): void {
+export function checkPodFeatures(check: DefineContractTest): void {
   check("limits of a running container go up and down", "real", async ({ runtime, run, sandbox }) => {
     const { id } = await sandbox({ resources: limits(200, 40) });
     const { containerId } = await run({ resources: { ...limits(200, 40), oomScoreAdj: 0, pidsLimit: 0 } }, id);
@@ -46,7 +58,7 @@ export function checkPodFeatures(check: Check): void {
     ] as const) {
       const command = ["sh", "-c", `echo $(${script}) >/dev/shm/main; echo done; exec sleep 999`];
       const { containerId } = await run({ command, security: { ...security, seccomp } });
-      await followUntil(runtime, containerId, (text) => text.includes("done"));
+      await followLogUntil(runtime, containerId, (text) => text.includes("done"));
       const seen = await shell(runtime, containerId, `cat /dev/shm/main; echo $(${script})`);
       expect(seen).toBe(`not permitted ${capabilities}\n`.repeat(2));
     }
@@ -54,17 +66,19 @@ export function checkPodFeatures(check: Check): void {
 
   check("a seccomp profile that is missing or wrong starts nothing", "real", async ({ harness, run }) => {
     const seccomp = { path: join(harness.directory, "wrong.json") };
-    expect((await rejection(run({ security: { seccomp } }))).message).toContain("no such file");
+    expect((await expectRuntimeError(run({ security: { seccomp } }))).message).toContain("no such file");
     for (const text of ["", "unconfined", "{"]) {
       writeFileSync(seccomp.path, text);
-      expect((await rejection(run({ security: { seccomp } }))).message).toContain("seccomp");
+      expect((await expectRuntimeError(run({ security: { seccomp } }))).message).toContain("seccomp");
     }
   });
 
   check("limits of a container that has exited cannot change", "any", async ({ runtime, run }) => {
     const { containerId } = await run();
     await runtime.stopContainer(containerId, 0);
-    expect((await rejection(runtime.updateContainerResources(containerId, limits(0, 0)))).type).toBe("NotRunning");
+    expect((await expectRuntimeError(runtime.updateContainerResources(containerId, limits(0, 0)))).type).toBe(
+      "NotRunning",
+    );
   });
 
   check("the memory limit of a sandbox holds for a container without one", "real", async (context) => {
@@ -85,13 +99,13 @@ export function checkPodFeatures(check: Check): void {
 
   check("a handler that the runtime lacks is refused", "any", async ({ sandbox }) => {
     await sandbox({ runtimeHandler: "runc" });
-    expect((await rejection(sandbox({ runtimeHandler: "absent" }))).message).toContain("absent");
+    expect((await expectRuntimeError(sandbox({ runtimeHandler: "absent" }))).message).toContain("absent");
   });
 
   check("the stop signal of the configuration is sent", "real", async ({ runtime, run }) => {
     const command = ["sh", "-c", "trap 'exit 7' USR1; echo ready; while :; do sleep 0.05; done"];
     const { containerId } = await run({ command, stopSignal: "SIGUSR1" });
-    await followUntil(runtime, containerId, (text) => text.includes("ready"));
+    await followLogUntil(runtime, containerId, (text) => text.includes("ready"));
     await runtime.stopContainer(containerId, 30);
     expect((await untilExited(runtime, containerId)).exitCode).toBe(7);
   });
@@ -101,14 +115,14 @@ export function checkPodFeatures(check: Check): void {
     const mount = (subPath: string, containerPath: string) => ({ image: harness.image, subPath, containerPath });
     const imageMounts = [mount("", "/all"), mount("bin", "/opt/tools"), mount("../etc/passwd", "/users")];
     if (!(await runtime.version()).imageMounts) {
-      return context.lacks(await rejection(run({ imageMounts })));
+      return context.lacks(await expectRuntimeError(run({ imageMounts })));
     }
     const script =
       "/opt/tools/busybox echo runs; cmp /users /all/etc/passwd && echo same; touch /all/x || echo refused";
     expect(await output({ command: ["sh", "-c", `(${script}) 2>/dev/null`], imageMounts })).toBe(
       "runs\nsame\nrefused\n",
     );
-    expect((await rejection(run({ imageMounts: [mount("absent", "/all")] }))).type).toBe("CreateFailed");
+    expect((await expectRuntimeError(run({ imageMounts: [mount("absent", "/all")] }))).type).toBe("CreateFailed");
   });
 
   check("a recursive read-only mount protects the mounts below it", "real", async (context) => {

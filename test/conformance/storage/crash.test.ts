@@ -3,10 +3,19 @@
  * acknowledged write, only complete transactions, and the same watch history.
  */
 import { describe, expect, test } from "bun:test";
-import { DamageError, FaultyDisk, openMember } from "#store/member/index.ts";
-import type { Fault, Member, MemberOptions } from "#store/member/index.ts";
+import { CorruptionError, FaultyDisk, openMember } from "#store/member/index.ts";
+import type { DiskFault, Member, MemberOptions } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
-import { createTestWorld, errorOf, put, Recorder, remove, seededRandom, show, write } from "./harness.ts";
+import {
+  createTestWorld,
+  rejectedErrorType,
+  put,
+  WatchRecorder,
+  remove,
+  seededRandom,
+  formatKeyValue,
+  write,
+} from "./harness.ts";
 
 const directory = "data";
 /** Small limits, so that a short workload causes snapshots and new segments. */
@@ -43,7 +52,7 @@ async function expectations(): Promise<readonly string[][]> {
 }
 
 async function lines(storage: Storage, revision = 0): Promise<string[]> {
-  return (await storage.range({ key: "\0", rangeEnd: "\0", revision })).kvs.map(show);
+  return (await storage.range({ key: "\0", rangeEnd: "\0", revision })).kvs.map(formatKeyValue);
 }
 
 /** Runs until a disk fault kills the process. Returns the number of acknowledged steps. */
@@ -72,7 +81,7 @@ async function runUntilDeath(disk: FaultyDisk, groups: number, limits: Limits): 
 }
 
 async function tolerateCompacted(storage: Storage): Promise<void> {
-  const error = await errorOf(storage.compact(storage.revision - 6));
+  const error = await rejectedErrorType(storage.compact(storage.revision - 6));
   expect([undefined, "Compacted"]).toContain(error);
 }
 
@@ -91,7 +100,7 @@ describe.each([
   [4, fewSegments],
   [4, manySegments],
 ])("crash at every disk operation, %i writes at a time, %o", (groups, limits) => {
-  test.each<Fault>(["dieBefore", "dieAfter"])("recovers a consistent state after the fault %s", async (fault) => {
+  test.each<DiskFault>(["dieBefore", "dieAfter"])("recovers a consistent state after the fault %s", async (fault) => {
     const states = await expectations();
     const operations = await countOperations(groups, limits);
     expect(operations).toBeGreaterThan(groups === 1 ? 150 : 60);
@@ -133,7 +142,7 @@ async function checkAfterCrash(
   for (let at = Math.max(1, compactRevision); at <= storage.revision; at++) {
     expect(await lines(storage, at)).toEqual(states[at - 1]!);
   }
-  const watch = new Recorder(storage, { key: "\0", rangeEnd: "\0", startRevision: Math.max(2, compactRevision) });
+  const watch = new WatchRecorder(storage, { key: "\0", rangeEnd: "\0", startRevision: Math.max(2, compactRevision) });
   await write(storage, put("after", where));
   await watch.until(({ events }) => events.some(({ kv }) => kv.key === "after"));
   const revisions = [...new Set(watch.events.map(({ kv }) => kv.modRevision))];
@@ -155,13 +164,13 @@ describe("other disk faults", () => {
     disk.failNext("sync");
     const operations = disk.operations;
     const outcomes = await Promise.all([
-      errorOf(write(member.storage, put("a", "2"))),
-      errorOf(write(member.storage, put("b", "2"))),
+      rejectedErrorType(write(member.storage, put("a", "2"))),
+      rejectedErrorType(write(member.storage, put("b", "2"))),
     ]);
     expect(outcomes).toEqual(["OutcomeUnknown", "OutcomeUnknown"]);
     expect(fatal).toMatchObject([{ type: "Failed" }]);
-    expect(await errorOf(write(member.storage, put("c", "1")))).toBe("OutcomeUnknown");
-    expect(await errorOf(member.storage.range({ key: "a" }))).toBe("OutcomeUnknown");
+    expect(await rejectedErrorType(write(member.storage, put("c", "1")))).toBe("OutcomeUnknown");
+    expect(await rejectedErrorType(member.storage.range({ key: "a" }))).toBe("OutcomeUnknown");
     expect(disk.operations).toBe(operations + 2);
     const reopened = await open(disk.crash());
     expect((await lines(reopened.storage))[0]).toStartWith("a=");
@@ -175,8 +184,8 @@ describe("other disk faults", () => {
     await write(member.storage, put("a", big));
     disk.capacityBytes = disk.fileSize(`${directory}/0000000000000001.log`);
     let accepted = 0;
-    let error = await errorOf(write(member.storage, put("b", big)));
-    for (; error === undefined; error = await errorOf(write(member.storage, put("b", big)))) accepted++;
+    let error = await rejectedErrorType(write(member.storage, put("b", big)));
+    for (; error === undefined; error = await rejectedErrorType(write(member.storage, put("b", big)))) accepted++;
     expect(error).toBe("NoSpace");
     expect((await member.storage.range({ key: "a" })).count).toBe(1);
     const { revision } = member.storage;
@@ -215,7 +224,7 @@ describe("other disk faults", () => {
       damaged.flipBit(log, offset);
       const member = await open(damaged).catch((error: unknown) => error as Error);
       if (member instanceof Error) {
-        expect(member).toBeInstanceOf(DamageError);
+        expect(member).toBeInstanceOf(CorruptionError);
         expect(member.message).toContain('"agent recover"');
         refused++;
       } else {

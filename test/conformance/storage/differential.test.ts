@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { decodeCommand, encodeCommand } from "#store/member/command-codec.ts";
 import { Store, StorageError } from "#store/mvcc/index.ts";
-import type { ApplyResult, Command, Compare, Op, StorageEvent, TxnRequest } from "#store/mvcc/index.ts";
+import type { ApplyResult, StoreCommand, Compare, Op, StorageEvent, TxnRequest } from "#store/mvcc/index.ts";
 import { checkTxn } from "#store/mvcc/request.ts";
 import { ModelStore } from "../../model/store.ts";
 import { bytes } from "./harness.ts";
@@ -87,14 +87,14 @@ const op: fc.Arbitrary<Op> = fc.oneof(
   { weight: 1, arbitrary: txnOf(simpleOp).map((txn) => ({ type: "txn" as const, ...txn })) },
 );
 
-const command: fc.Arbitrary<Command> = fc.oneof(
+const command: fc.Arbitrary<StoreCommand> = fc.oneof(
   { weight: 12, arbitrary: txnOf(op).map((request) => ({ type: "txn" as const, request })) },
   { weight: 2, arbitrary: leaseId.map((id) => ({ type: "leaseGrant" as const, id, ttlSeconds: 10 })) },
   { weight: 1, arbitrary: leaseId.map((id) => ({ type: "leaseRevoke" as const, id })) },
   { weight: 1, arbitrary: revision.map((at) => ({ type: "compact" as const, revision: at })) },
 );
 
-const grantOne: Command = { type: "leaseGrant", id: 1, ttlSeconds: 10 };
+const grantOne: StoreCommand = { type: "leaseGrant", id: 1, ttlSeconds: 10 };
 const runs = 1_000;
 
 test(`store and reference agree on ${runs} random histories`, () => {
@@ -131,14 +131,14 @@ test("a command round-trips through its encoding", () => {
   );
 });
 
-function put(name: string, content: string): Command {
+function put(name: string, content: string): StoreCommand {
   return {
     type: "txn",
     request: { compare: [], success: [{ type: "put", key: name, value: bytes(content) }], failure: [] },
   };
 }
 
-function isAcceptable(next: Command): boolean {
+function isAcceptable(next: StoreCommand): boolean {
   if (next.type !== "txn") return true;
   try {
     checkTxn(next.request, 10_000);
@@ -154,7 +154,7 @@ function outcome(applied: ApplyResult): unknown {
   return applied.type === "txn" ? withoutInnerRevisions(applied.response) : "done";
 }
 
-function modelOutcome(model: ModelStore, next: Command): unknown {
+function modelOutcome(model: ModelStore, next: StoreCommand): unknown {
   try {
     switch (next.type) {
       case "txn":

@@ -121,24 +121,24 @@ export function write(storage: Storage, ...ops: readonly Op[]): Promise<TxnRespo
 }
 
 /** Formats `kv` as `key=value` with revisions, version and lease. */
-export function show(kv: KeyValue): string {
+export function formatKeyValue(kv: KeyValue): string {
   const lease = kv.lease === 0 ? "" : ` lease ${kv.lease}`;
   return `${kv.key}=${text(kv.value)} create ${kv.createRevision} mod ${kv.modRevision} version ${kv.version}${lease}`;
 }
 
-export function showEvent(event: StorageEvent): string {
+export function formatStorageEvent(event: StorageEvent): string {
   const { type, kv, prevKv } = event;
   const what = type === "put" ? `put ${kv.key}=${text(kv.value)}` : `delete ${kv.key}`;
   return `${kv.modRevision} ${what}${prevKv === undefined ? "" : ` (was ${text(prevKv.value)})`}`;
 }
 
 /** Returns all key-values in the store, as lines. */
-export async function contents(storage: Storage, revision = 0): Promise<string[]> {
+export async function dumpStorage(storage: Storage, revision = 0): Promise<string[]> {
   const { kvs } = await storage.range({ key: "\0", rangeEnd: "\0", revision });
-  return kvs.map(show);
+  return kvs.map(formatKeyValue);
 }
 
-export async function errorOf(promise: Promise<unknown>): Promise<StorageErrorType | undefined> {
+export async function rejectedErrorType(promise: Promise<unknown>): Promise<StorageErrorType | undefined> {
   try {
     await promise;
   } catch (error) {
@@ -149,7 +149,7 @@ export async function errorOf(promise: Promise<unknown>): Promise<StorageErrorTy
 }
 
 /** Records the events of a watch, and lets a test wait for them. */
-export class Recorder {
+export class WatchRecorder {
   readonly events: StorageEvent[] = [];
   readonly batches: { readonly events: readonly StorageEvent[]; readonly revision: number }[] = [];
   readonly progress: number[] = [];
@@ -176,7 +176,7 @@ export class Recorder {
   }
 
   get lines(): string[] {
-    return this.events.map(showEvent);
+    return this.events.map(formatStorageEvent);
   }
 
   async until(condition: (recorder: this) => boolean): Promise<void> {

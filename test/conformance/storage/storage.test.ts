@@ -5,7 +5,7 @@ import type { Disk, MemberOptions } from "#store/member/index.ts";
 import type { ConsensusHost } from "#store/member/consensus/consensus-host.ts";
 import { LocalConsensus } from "#store/member/consensus/local-consensus.ts";
 import { ThreadClient } from "#store/member/thread/thread-client.ts";
-import type { Port } from "#store/member/thread/thread-messages.ts";
+import type { ThreadPort } from "#store/member/thread/thread-messages.ts";
 import { ThreadServer } from "#store/member/thread/thread-server.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { createTestWorld, seededRandom } from "./harness.ts";
@@ -81,8 +81,8 @@ async function behindBorder(disk: Disk, directory: string): Promise<ConsensusHos
   return new ThreadClient(ours, () => {}, setImmediate);
 }
 
-function portPair(): readonly [Port, Port] {
-  const make = (other: () => Port): Port => ({
+function portPair(): readonly [ThreadPort, ThreadPort] {
+  const make = (other: () => ThreadPort): ThreadPort => ({
     post: (message, transfer = []) => {
       const copy = structuredClone(message, { transfer: [...transfer] });
       queueMicrotask(() => other().onMessage(copy));

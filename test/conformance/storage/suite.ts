@@ -1,7 +1,17 @@
 /** The contract for every `Storage`. Each case gets an empty store. */
 import { describe, expect, test } from "bun:test";
 import type { Compare } from "#store/mvcc/index.ts";
-import { bytes, contents, errorOf, put, Recorder, remove, show, text, write } from "./harness.ts";
+import {
+  bytes,
+  dumpStorage,
+  rejectedErrorType,
+  put,
+  WatchRecorder,
+  remove,
+  formatKeyValue,
+  text,
+  write,
+} from "./harness.ts";
 import type { StorageHarness } from "./harness.ts";
 
 export function storageSuite(name: string, open: () => Promise<StorageHarness>): void {
@@ -25,10 +35,10 @@ function ranges(open: Open): void {
     expect((await write(storage, put("a", "1"))).revision).toBe(2);
     await write(storage, put("b", "1"));
     await write(storage, put("a", "2"));
-    expect(await contents(storage)).toEqual(["a=2 create 2 mod 4 version 2", "b=1 create 3 mod 3 version 1"]);
+    expect(await dumpStorage(storage)).toEqual(["a=2 create 2 mod 4 version 2", "b=1 create 3 mod 3 version 1"]);
     await write(storage, remove("a"));
     await write(storage, put("a", "3"));
-    expect(await contents(storage)).toEqual(["a=3 create 6 mod 6 version 1", "b=1 create 3 mod 3 version 1"]);
+    expect(await dumpStorage(storage)).toEqual(["a=3 create 6 mod 6 version 1", "b=1 create 3 mod 3 version 1"]);
     expect(storage.revision).toBe(6);
   });
 
@@ -56,10 +66,10 @@ function ranges(open: Open): void {
     const { storage } = harness;
     await write(storage, put("a", "1"), put("b", "2"));
     const keysOnly = await storage.range({ key: "a", rangeEnd: "\0", keysOnly: true });
-    expect(keysOnly.kvs.map(show)).toEqual(["a= create 2 mod 2 version 1", "b= create 2 mod 2 version 1"]);
+    expect(keysOnly.kvs.map(formatKeyValue)).toEqual(["a= create 2 mod 2 version 1", "b= create 2 mod 2 version 1"]);
     const countOnly = await storage.range({ key: "a", rangeEnd: "\0", countOnly: true, limit: 1 });
     expect(countOnly).toEqual({ kvs: [], count: 2, more: false, revision: 2 });
-    expect(await contents(storage)).toEqual(["a=1 create 2 mod 2 version 1", "b=2 create 2 mod 2 version 1"]);
+    expect(await dumpStorage(storage)).toEqual(["a=1 create 2 mod 2 version 1", "b=2 create 2 mod 2 version 1"]);
   });
 
   test("old revisions can be read until they are compacted", async () => {
@@ -69,14 +79,14 @@ function ranges(open: Open): void {
     await write(storage, put("b", "1"));
     await write(storage, remove("a"));
     await write(storage, put("a", "2"));
-    expect(await contents(storage, 2)).toEqual(["a=1 create 2 mod 2 version 1"]);
-    expect(await contents(storage, 3)).toEqual(["a=1 create 2 mod 2 version 1", "b=1 create 3 mod 3 version 1"]);
-    expect(await contents(storage, 4)).toEqual(["b=1 create 3 mod 3 version 1"]);
-    expect(await contents(storage, 1)).toEqual([]);
+    expect(await dumpStorage(storage, 2)).toEqual(["a=1 create 2 mod 2 version 1"]);
+    expect(await dumpStorage(storage, 3)).toEqual(["a=1 create 2 mod 2 version 1", "b=1 create 3 mod 3 version 1"]);
+    expect(await dumpStorage(storage, 4)).toEqual(["b=1 create 3 mod 3 version 1"]);
+    expect(await dumpStorage(storage, 1)).toEqual([]);
     expect((await storage.range({ key: "a", revision: 2 })).revision).toBe(5);
     const limited = await storage.range({ key: "a", rangeEnd: "\0", revision: 3, limit: 1 });
     expect([limited.kvs.map((kv) => kv.key), limited.count, limited.more]).toEqual([["a"], 2, true]);
-    expect(await errorOf(storage.range({ key: "a", revision: 6 }))).toBe("FutureRevision");
+    expect(await rejectedErrorType(storage.range({ key: "a", revision: 6 }))).toBe("FutureRevision");
   });
 
   test("keys and values are bytes", async () => {
@@ -97,7 +107,7 @@ function ranges(open: Open): void {
     const { storage } = harness;
     const half: Uint8Array = new Uint8Array(2 * 1024 * 1024);
     const two = [put("a"), put("b")].map((op) => ({ ...op, value: half }));
-    expect(await errorOf(write(storage, ...two))).toBe("TooLarge");
+    expect(await rejectedErrorType(write(storage, ...two))).toBe("TooLarge");
     expect(storage.revision).toBe(1);
     expect((await write(storage, two[0]!)).revision).toBe(2);
   });
@@ -162,14 +172,14 @@ function transactions(open: Open): void {
     const first = await storage.txn(request);
     expect([first.succeeded, first.revision]).toEqual([true, 2]);
     const seen = first.responses[2];
-    expect(seen?.type === "range" && seen.kvs.map(show)).toEqual([
+    expect(seen?.type === "range" && seen.kvs.map(formatKeyValue)).toEqual([
       "a=1 create 2 mod 2 version 1",
       "b=2 create 2 mod 2 version 1",
     ]);
     const second = await storage.txn(request);
     expect([second.succeeded, second.revision]).toEqual([false, 3]);
     const [removed, past] = second.responses;
-    expect(removed?.type === "delete" && [removed.deleted, removed.prevKvs.map(show)]).toEqual([
+    expect(removed?.type === "delete" && [removed.deleted, removed.prevKvs.map(formatKeyValue)]).toEqual([
       1,
       ["a=1 create 2 mod 2 version 1"],
     ]);
@@ -197,7 +207,7 @@ function transactions(open: Open): void {
       { type: "txn", compare: [isAbsent("b")], success: [put("c", "then")], failure: [put("c", "else")] },
     );
     expect(response.responses.map((item) => item.type)).toEqual(["put", "txn", "txn"]);
-    expect(await contents(storage)).toEqual([
+    expect(await dumpStorage(storage)).toEqual([
       "a=outer create 2 mod 2 version 1",
       "b=then create 2 mod 2 version 1",
       "c=then create 2 mod 2 version 1",
@@ -209,13 +219,13 @@ function transactions(open: Open): void {
     const { storage } = harness;
     const nested = (...success: readonly ReturnType<typeof put>[]) =>
       ({ type: "txn", compare: [], success, failure: [put("n", "else")] }) as const;
-    expect(await errorOf(write(storage, put("a"), put("a")))).toBe("DuplicateKey");
-    expect(await errorOf(write(storage, put("a"), remove("a")))).toBe("DuplicateKey");
-    expect(await errorOf(write(storage, remove("a", "c"), put("b")))).toBe("DuplicateKey");
-    expect(await errorOf(write(storage, put("a"), nested(put("a"))))).toBe("DuplicateKey");
-    expect(await errorOf(write(storage, nested(put("a")), nested(put("b"))))).toBe("DuplicateKey");
-    expect(await errorOf(write(storage, nested(put("n", "then"))))).toBeUndefined();
-    expect(await errorOf(write(storage, remove("a"), remove("a", "c")))).toBeUndefined();
+    expect(await rejectedErrorType(write(storage, put("a"), put("a")))).toBe("DuplicateKey");
+    expect(await rejectedErrorType(write(storage, put("a"), remove("a")))).toBe("DuplicateKey");
+    expect(await rejectedErrorType(write(storage, remove("a", "c"), put("b")))).toBe("DuplicateKey");
+    expect(await rejectedErrorType(write(storage, put("a"), nested(put("a"))))).toBe("DuplicateKey");
+    expect(await rejectedErrorType(write(storage, nested(put("a")), nested(put("b"))))).toBe("DuplicateKey");
+    expect(await rejectedErrorType(write(storage, nested(put("n", "then"))))).toBeUndefined();
+    expect(await rejectedErrorType(write(storage, remove("a"), remove("a", "c")))).toBeUndefined();
     expect(storage.revision).toBe(2);
   });
 
@@ -223,10 +233,12 @@ function transactions(open: Open): void {
     await using harness = await open();
     const { storage } = harness;
     await write(storage, put("a", "1"));
-    expect(await errorOf(write(storage, put("b"), put("c", "", { lease: 77 })))).toBe("LeaseNotFound");
-    expect(await errorOf(write(storage, put("b"), { type: "range", key: "a", revision: 99 }))).toBe("FutureRevision");
-    expect(await errorOf(write(storage, put("b"), put("c", "", { ignoreValue: true })))).toBe("KeyNotFound");
-    expect(await contents(storage)).toEqual(["a=1 create 2 mod 2 version 1"]);
+    expect(await rejectedErrorType(write(storage, put("b"), put("c", "", { lease: 77 })))).toBe("LeaseNotFound");
+    expect(await rejectedErrorType(write(storage, put("b"), { type: "range", key: "a", revision: 99 }))).toBe(
+      "FutureRevision",
+    );
+    expect(await rejectedErrorType(write(storage, put("b"), put("c", "", { ignoreValue: true })))).toBe("KeyNotFound");
+    expect(await dumpStorage(storage)).toEqual(["a=1 create 2 mod 2 version 1"]);
   });
 
   test("put can keep the value or the lease, and return the previous key-value", async () => {
@@ -235,10 +247,10 @@ function transactions(open: Open): void {
     await storage.leaseGrant({ id: 7, ttlSeconds: 60 });
     await write(storage, put("a", "1", { lease: 7 }));
     await write(storage, put("a", "2", { ignoreLease: true }));
-    expect(await contents(storage)).toEqual(["a=2 create 2 mod 3 version 2 lease 7"]);
+    expect(await dumpStorage(storage)).toEqual(["a=2 create 2 mod 3 version 2 lease 7"]);
     const response = await write(storage, put("a", "unused", { ignoreValue: true, prevKv: true }));
     expect(response.responses).toMatchObject([{ type: "put", prevKv: { version: 2, lease: 7 } }]);
-    expect(await contents(storage)).toEqual(["a=2 create 2 mod 4 version 3"]);
+    expect(await dumpStorage(storage)).toEqual(["a=2 create 2 mod 4 version 3"]);
   });
 }
 
@@ -247,13 +259,13 @@ function leases(open: Open): void {
     await using harness = await open();
     const { storage } = harness;
     expect(await storage.leaseGrant({ id: 5, ttlSeconds: 10 })).toMatchObject({ id: 5, ttlSeconds: 10 });
-    expect(await errorOf(storage.leaseGrant({ id: 5, ttlSeconds: 10 }))).toBe("LeaseExists");
+    expect(await rejectedErrorType(storage.leaseGrant({ id: 5, ttlSeconds: 10 }))).toBe("LeaseExists");
     const granted = await storage.leaseGrant({ ttlSeconds: 10 });
     expect(granted.id).toBeGreaterThan(0);
     expect(await storage.leaseKeepAlive(granted.id)).toEqual({ ttlSeconds: 10 });
     await storage.leaseRevoke(granted.id);
-    expect(await errorOf(storage.leaseRevoke(granted.id))).toBe("LeaseNotFound");
-    expect(await errorOf(storage.leaseKeepAlive(granted.id))).toBe("LeaseNotFound");
+    expect(await rejectedErrorType(storage.leaseRevoke(granted.id))).toBe("LeaseNotFound");
+    expect(await rejectedErrorType(storage.leaseKeepAlive(granted.id))).toBe("LeaseNotFound");
     expect(storage.revision).toBe(1);
   });
 
@@ -268,11 +280,15 @@ function leases(open: Open): void {
     await write(storage, put("d", "", { lease: 5 }));
     await write(storage, remove("d"));
     await write(storage, put("d", "again"));
-    const watch = new Recorder(storage, { key: "\0", rangeEnd: "\0" });
+    const watch = new WatchRecorder(storage, { key: "\0", rangeEnd: "\0" });
     await storage.leaseRevoke(5);
     await watch.until(({ events }) => events.length > 0);
     expect(watch.lines).toEqual(["8 delete a"]);
-    expect((await contents(storage)).map((line) => line.split(" ")[0])).toEqual(["b=detached", "c=moved", "d=again"]);
+    expect((await dumpStorage(storage)).map((line) => line.split(" ")[0])).toEqual([
+      "b=detached",
+      "c=moved",
+      "d=again",
+    ]);
   });
 
   test("a grant, a revocation and a compaction return their own revision, not that of a later write", async () => {
@@ -280,7 +296,7 @@ function leases(open: Open): void {
     const { storage } = harness;
     expect((await storage.leaseGrant({ id: 5, ttlSeconds: 60 })).revision).toBe(1);
     await write(storage, put("a", "", { lease: 5 }));
-    const watch = new Recorder(storage, { key: "a" });
+    const watch = new WatchRecorder(storage, { key: "a" });
     const [revoked] = await Promise.all([storage.leaseRevoke(5), write(storage, put("b", ""))]);
     await watch.until(({ events }) => events.length > 0);
     expect(watch.lines).toEqual([`${revoked.revision} delete a`]);
@@ -292,7 +308,7 @@ function leases(open: Open): void {
     const { storage, clock } = harness;
     await storage.leaseGrant({ id: 5, ttlSeconds: 10 });
     await write(storage, put("a", "", { lease: 5 }), put("b", "", { lease: 5 }), put("c", ""));
-    const watch = new Recorder(storage, { key: "a", rangeEnd: "\0" });
+    const watch = new WatchRecorder(storage, { key: "a", rangeEnd: "\0" });
     await clock.advance(9_000);
     await storage.leaseKeepAlive(5);
     await clock.advance(9_000);
@@ -301,7 +317,7 @@ function leases(open: Open): void {
     await clock.advance(1_000);
     await watch.until(({ events }) => events.length === 2);
     expect(watch.lines).toEqual(["3 delete a", "3 delete b"]);
-    expect(await errorOf(storage.leaseKeepAlive(5))).toBe("LeaseNotFound");
+    expect(await rejectedErrorType(storage.leaseKeepAlive(5))).toBe("LeaseNotFound");
   });
 }
 
@@ -317,14 +333,16 @@ function compaction(open: Open): void {
     await storage.compact(4);
     const refused = await storage.range({ key: "a", revision: 3 }).catch((error: unknown) => error);
     expect(refused).toMatchObject({ type: "Compacted", compactRevision: 4 });
-    expect(await contents(storage, 4)).toEqual(["a=2 create 2 mod 3 version 2", "b=1 create 4 mod 4 version 1"]);
-    expect(await contents(storage, 5)).toEqual(["a=2 create 2 mod 3 version 2"]);
-    expect(await contents(storage)).toEqual(["a=3 create 2 mod 6 version 3"]);
-    expect(await errorOf(storage.compact(4))).toBe("Compacted");
-    expect(await errorOf(storage.compact(7))).toBe("FutureRevision");
-    expect(await errorOf(write(storage, put("x"), { type: "range", key: "a", revision: 3 }))).toBe("Compacted");
+    expect(await dumpStorage(storage, 4)).toEqual(["a=2 create 2 mod 3 version 2", "b=1 create 4 mod 4 version 1"]);
+    expect(await dumpStorage(storage, 5)).toEqual(["a=2 create 2 mod 3 version 2"]);
+    expect(await dumpStorage(storage)).toEqual(["a=3 create 2 mod 6 version 3"]);
+    expect(await rejectedErrorType(storage.compact(4))).toBe("Compacted");
+    expect(await rejectedErrorType(storage.compact(7))).toBe("FutureRevision");
+    expect(await rejectedErrorType(write(storage, put("x"), { type: "range", key: "a", revision: 3 }))).toBe(
+      "Compacted",
+    );
     await storage.compact(6);
-    expect(await contents(storage)).toEqual(["a=3 create 2 mod 6 version 3"]);
+    expect(await dumpStorage(storage)).toEqual(["a=3 create 2 mod 6 version 3"]);
     expect(storage.revision).toBe(6);
   });
 
@@ -336,7 +354,7 @@ function compaction(open: Open): void {
     await storage.compact(3);
     await write(storage, put("a", "2"));
     await storage.compact(4);
-    expect(await contents(storage)).toEqual(["a=2 create 4 mod 4 version 1"]);
+    expect(await dumpStorage(storage)).toEqual(["a=2 create 4 mod 4 version 1"]);
   });
 }
 
@@ -345,8 +363,8 @@ function watches(open: Open): void {
     await using harness = await open();
     const { storage } = harness;
     await write(storage, put("a/0", "before"));
-    const interval = new Recorder(storage, { key: "a/", rangeEnd: "a0", prevKv: true });
-    const single = new Recorder(storage, { key: "a/2" });
+    const interval = new WatchRecorder(storage, { key: "a/", rangeEnd: "a0", prevKv: true });
+    const single = new WatchRecorder(storage, { key: "a/2" });
     await write(storage, put("a/1", "1"), put("a/2", "2"), put("b", "elsewhere"));
     await write(storage, put("b", "elsewhere"));
     await write(storage, remove("a/", "a0"));
@@ -380,7 +398,7 @@ function watches(open: Open): void {
     await using harness = await open();
     const { storage } = harness;
     for (let i = 0; i < 5; i++) await write(storage, put("a", `${i}`));
-    const watch = new Recorder(storage, { key: "a", startRevision: 4, prevKv: true });
+    const watch = new WatchRecorder(storage, { key: "a", startRevision: 4, prevKv: true });
     const writes = [5, 6, 7].map((i) => write(storage, put("a", `${i}`)));
     await Promise.all(writes);
     await watch.until(({ events }) => events.length >= 6);
@@ -400,7 +418,7 @@ function watches(open: Open): void {
     for (let i = 0; i < count; i += 1_000) {
       await Promise.all(Array.from({ length: 1_000 }, (_, j) => write(storage, put("k", `${i + j}`))));
     }
-    const watch = new Recorder(storage, { key: "k", startRevision: 2 });
+    const watch = new WatchRecorder(storage, { key: "k", startRevision: 2 });
     await watch.until(({ events }) => events.length >= count);
     expect(watch.events.map((event) => event.kv.modRevision)).toEqual(Array.from({ length: count }, (_, i) => i + 2));
     expect(watch.events.at(-1)!.kv).toEqual((await storage.range({ key: "k" })).kvs[0]!);
@@ -409,7 +427,7 @@ function watches(open: Open): void {
   test("a watch from a future revision gets no earlier events", async () => {
     await using harness = await open();
     const { storage } = harness;
-    const watch = new Recorder(storage, { key: "a", startRevision: 4 });
+    const watch = new WatchRecorder(storage, { key: "a", startRevision: 4 });
     for (let i = 2; i < 6; i++) await write(storage, put("a", `${i}`));
     await watch.until(({ events }) => events.length === 2);
     expect(watch.lines).toEqual(["4 put a=4", "5 put a=5"]);
@@ -423,8 +441,8 @@ function watches(open: Open): void {
     await write(storage, remove("b"));
     await write(storage, put("a", "2"));
     await storage.compact(4);
-    const late = new Recorder(storage, { key: "a", startRevision: 3 });
-    const inTime = new Recorder(storage, { key: "a", rangeEnd: "\0", startRevision: 4, prevKv: true });
+    const late = new WatchRecorder(storage, { key: "a", startRevision: 3 });
+    const inTime = new WatchRecorder(storage, { key: "a", rangeEnd: "\0", startRevision: 4, prevKv: true });
     await late.until(({ closed }) => closed !== undefined);
     expect(late.closed).toMatchObject({ type: "Compacted", compactRevision: 4 });
     await inTime.until(({ events }) => events.length === 2);
@@ -434,13 +452,13 @@ function watches(open: Open): void {
   test("a synced watch also gets events that are compacted at the same moment", async () => {
     await using harness = await open();
     const { storage } = harness;
-    const watch = new Recorder(storage, { key: "a", prevKv: true });
+    const watch = new WatchRecorder(storage, { key: "a", prevKv: true });
     // A remote watch may begin after the first write. It is synced when it has delivered the newest revision.
     await write(storage, put("a", "0"));
     await watch.until(({ events }) => events.length === 1);
     const writes = ["1", "2", "3"].map((value) => write(storage, put("a", value)));
     // A compaction that runs before the writes is rejected. The remaining checks must still pass.
-    const compaction = errorOf(storage.compact(5));
+    const compaction = rejectedErrorType(storage.compact(5));
     await Promise.all(writes);
     expect([undefined, "FutureRevision"]).toContain(await compaction);
     await watch.until(({ events }) => events.length === 4);
@@ -453,8 +471,8 @@ function watches(open: Open): void {
   test("watch filters omit events by type", async () => {
     await using harness = await open();
     const { storage } = harness;
-    const noPut = new Recorder(storage, { key: "a", noPut: true });
-    const noDelete = new Recorder(storage, { key: "a", noDelete: true });
+    const noPut = new WatchRecorder(storage, { key: "a", noPut: true });
+    const noDelete = new WatchRecorder(storage, { key: "a", noDelete: true });
     await write(storage, put("a", "1"));
     await write(storage, remove("a"));
     await write(storage, put("a", "2"));
@@ -467,9 +485,9 @@ function watches(open: Open): void {
   test("a canceled watch gets no events, even when it cancels itself", async () => {
     await using harness = await open();
     const { storage } = harness;
-    const cancelled = new Recorder(storage, { key: "a" });
-    const unread = new Recorder(storage, { key: "a", startRevision: 1 });
-    const other = new Recorder(storage, { key: "a" });
+    const cancelled = new WatchRecorder(storage, { key: "a" });
+    const unread = new WatchRecorder(storage, { key: "a", startRevision: 1 });
+    const other = new WatchRecorder(storage, { key: "a" });
     let seen = 0;
     const called = Promise.withResolvers<void>();
     const handle = storage.watch(
@@ -512,7 +530,7 @@ function watches(open: Open): void {
         },
       },
     );
-    const healthy = new Recorder(storage, { key: "a" });
+    const healthy = new WatchRecorder(storage, { key: "a" });
     expect((await write(storage, put("a", "1"))).revision).toBe(2);
     expect((await write(storage, put("a", "2"))).revision).toBe(3);
     await healthy.until(({ events }) => events.length === 2);
@@ -522,19 +540,19 @@ function watches(open: Open): void {
   test("a watch sink may write and watch; all events stay in order", async () => {
     await using harness = await open();
     const { storage } = harness;
-    const inner: Recorder[] = [];
+    const inner: WatchRecorder[] = [];
     let reaction: Promise<unknown> | undefined;
     storage.watch(
       { key: "a" },
       {
         onEvents: () => {
-          inner.push(new Recorder(storage, { key: "b" }));
+          inner.push(new WatchRecorder(storage, { key: "b" }));
           reaction = write(storage, put("b", "reaction"));
         },
         onClosed: () => {},
       },
     );
-    const all = new Recorder(storage, { key: "\0", rangeEnd: "\0" });
+    const all = new WatchRecorder(storage, { key: "\0", rangeEnd: "\0" });
     await write(storage, put("a", "1"));
     await all.until(({ events }) => events.length === 2);
     expect(all.lines).toEqual(["2 put a=1", "3 put b=reaction"]);
@@ -547,8 +565,8 @@ function watches(open: Open): void {
   test("an idle watch gets progress notifications if it requested them", async () => {
     await using harness = await open();
     const { storage, clock } = harness;
-    const asked = new Recorder(storage, { key: "a", progressNotify: true });
-    const silent = new Recorder(storage, { key: "a" });
+    const asked = new WatchRecorder(storage, { key: "a", progressNotify: true });
+    const silent = new WatchRecorder(storage, { key: "a" });
     await write(storage, put("b", "1"));
     await clock.advance(60_000);
     await asked.until(({ progress }) => progress.length > 0);
@@ -569,17 +587,17 @@ function restarts(open: Open): void {
     await write(storage, remove("b"));
     await storage.compact(3);
     await write(storage, put("a", "2", { lease: 5 }));
-    const before = await contents(storage);
-    const watch = new Recorder(storage, { key: "a", rangeEnd: "\0" });
+    const before = await dumpStorage(storage);
+    const watch = new WatchRecorder(storage, { key: "a", rangeEnd: "\0" });
     await harness.clock.advance(9_000);
     const reopened = await restart();
     expect(watch.closed).toMatchObject({ type: "Closed" });
-    expect(await errorOf(storage.range({ key: "a" }))).toBe("Closed");
+    expect(await rejectedErrorType(storage.range({ key: "a" }))).toBe("Closed");
     expect(reopened.revision).toBe(5);
-    expect(await contents(reopened)).toEqual(before);
-    expect(await errorOf(reopened.range({ key: "a", revision: 2 }))).toBe("Compacted");
+    expect(await dumpStorage(reopened)).toEqual(before);
+    expect(await rejectedErrorType(reopened.range({ key: "a", revision: 2 }))).toBe("Compacted");
     // The watch resumes without a gap.
-    const resumed = new Recorder(reopened, { key: "a", rangeEnd: "\0", startRevision: 4, prevKv: true });
+    const resumed = new WatchRecorder(reopened, { key: "a", rangeEnd: "\0", startRevision: 4, prevKv: true });
     await resumed.until(({ events }) => events.length === 2);
     expect(resumed.lines).toEqual(["4 delete b (was 1)", "5 put a=2 (was 1)"]);
     // A lease restarts with its full TTL.

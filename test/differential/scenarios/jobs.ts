@@ -2,7 +2,7 @@
 import { formatTime } from "#api/index.ts";
 import type { CronJobSpec } from "#api/types/batch.v1.ts";
 import { indexedJob, job, ownedBy, pod, selector } from "../objects.ts";
-import type { Run, Scenario } from "../run.ts";
+import type { ScenarioRun, Scenario } from "../run.ts";
 
 export const jobScenarios: Record<string, Scenario> = {
   async "job-per-index-ignore"(run) {
@@ -131,7 +131,7 @@ export const jobScenarios: Record<string, Scenario> = {
 };
 
 /** Creates a CronJob that ran last year, so that exactly one run is due once it is resumed. */
-async function overdueCronJob(run: Run, spec: Partial<CronJobSpec>): Promise<void> {
+async function overdueCronJob(run: ScenarioRun, spec: Partial<CronJobSpec>): Promise<void> {
   await run.create("CronJob", "w", {
     spec: { schedule: "0 0 1 6 *", suspend: true, jobTemplate: job({ backoffLimit: 0 }), ...spec },
   });
@@ -139,7 +139,7 @@ async function overdueCronJob(run: Run, spec: Partial<CronJobSpec>): Promise<voi
 }
 
 /** A run becomes due while a Job from `kubectl create job --from=cronjob/w` is active. */
-async function manualRun(run: Run, concurrencyPolicy: "Forbid" | "Replace"): Promise<void> {
+async function manualRun(run: ScenarioRun, concurrencyPolicy: "Forbid" | "Replace"): Promise<void> {
   await overdueCronJob(run, { concurrencyPolicy });
   await run.create("Job", "manual", { metadata: ownedBy("CronJob", "w", { controller: true }), ...job() });
   await run.start();

@@ -3,16 +3,16 @@ import { expect } from "bun:test";
 import { cpSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KubeObject } from "#api/index.ts";
-import { gatewayAddress, Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
+import { gatewayAddress, NetworkSegment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { eventually } from "../../support/eventually.ts";
 import { MovableClock } from "../../support/movable-clock.ts";
 import { testFolder } from "../../support/test-folder.ts";
 import { Cluster } from "../harness.ts";
 import { importBusybox } from "../images.ts";
 import { serveS3 } from "../s3-server.ts";
-import { database, secret, shopOf, waitMs } from "./shop.ts";
+import { database, secret, shopFixtureOf, waitMs } from "./shop.ts";
 
-export interface Run {
+export interface DisasterScenario {
   readonly name: "same" | "new";
   readonly address: "same" | "new";
   readonly servers: 1 | 3;
@@ -22,12 +22,18 @@ export interface Run {
 }
 
 /** The circumstances of the example in the README. */
-export const readmeRun: Run = { name: "new", address: "new", servers: 1, target: "directory", clock: "right" };
+export const readmeScenario: DisasterScenario = {
+  name: "new",
+  address: "new",
+  servers: 1,
+  target: "directory",
+  clock: "right",
+};
 
 const daysOff = { right: 0, behind: -400, ahead: 400, "was ahead": 0 } as const;
 const claim = "default/data-shop-0";
 
-export async function destroyAndRestore(run: Run): Promise<void> {
+export async function destroyAndRestore(run: DisasterScenario): Promise<void> {
   await using site = new Site();
   using s3 = serveS3(gatewayAddress);
   const { machines } = site.segment;
@@ -77,10 +83,10 @@ export async function destroyAndRestore(run: Run): Promise<void> {
 
 /** The machines of one run. `nodes` has the agents that exist at present. */
 class Site implements AsyncDisposable {
-  readonly segment = new Segment(6);
+  readonly segment = new NetworkSegment(6);
   readonly clock = new MovableClock();
   readonly nodes: Record<string, Cluster> = {};
-  readonly shop = shopOf(this.nodes);
+  readonly shop = shopFixtureOf(this.nodes);
   readonly #machines = new Map<string, SegmentMachine>();
 
   /** The node gets its name from the host name, as on a real machine. */

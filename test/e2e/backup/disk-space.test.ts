@@ -8,7 +8,7 @@ import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { Cluster, skipReason } from "../harness.ts";
 import { importBusybox } from "../images.ts";
-import { database, secret, shopOf, waitMs } from "./shop.ts";
+import { database, secret, shopFixtureOf, waitMs } from "./shop.ts";
 
 const claim = "default/data-db-0";
 
@@ -16,7 +16,7 @@ describe.skipIf(cannotRun(skipReason))("a backup that does not fit above the evi
   let cluster: Cluster;
   let outside: string;
   const nodes: Record<string, Cluster> = {};
-  const { agent, apply, pathOf, takesOrders, volume } = shopOf(nodes);
+  const { agent, apply, pathOf, takesOrders, volume } = shopFixtureOf(nodes);
 
   beforeAll(async () => {
     outside = mkdtempSync(join(tmpdir(), "kubun-outside-"));

@@ -7,12 +7,12 @@ import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Backup, Restore } from "#features/backup/api/index.ts";
-import { Segment } from "#lab/chaos/segment.ts";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { Cluster, skipReason } from "../harness.ts";
 import { importBusybox } from "../images.ts";
-import { database, ordersIn, secret, shopOf, waitMs } from "./shop.ts";
+import { database, countOrders, secret, shopFixtureOf, waitMs } from "./shop.ts";
 
 const shopClaim = "default/data-shop-0";
 const wikiClaim = "default/data-wiki-0";
@@ -24,11 +24,11 @@ const ingress = {
 };
 
 describe.skipIf(cannotRun(skipReason))("disaster recovery drill", () => {
-  let segment: Segment;
+  let segment: NetworkSegment;
   let outside: string;
   let certificate: string;
   const nodes: Record<string, Cluster> = {};
-  const { agent, read, apply, backups, problem, problems, pathOf, volume, takesOrders } = shopOf(nodes);
+  const { agent, read, apply, backups, problem, problems, pathOf, volume, takesOrders } = shopFixtureOf(nodes);
 
   const machineOf = (name: string) => segment.machines.find((each) => each.name === name)!;
   const password = () => ["--password-file", join(outside, "key")];
@@ -65,7 +65,7 @@ describe.skipIf(cannotRun(skipReason))("disaster recovery drill", () => {
     eventually("all nodes are ready", async () => !/NotReady|Unknown/.test(await agent("get", "nodes")), waitMs, 1000);
 
   beforeAll(async () => {
-    segment = new Segment(4);
+    segment = new NetworkSegment(4);
     outside = mkdtempSync(join(tmpdir(), "kubun-outside-"));
     writeFileSync(join(outside, "key"), crypto.getRandomValues(new Uint8Array(64)).with(0, 1).with(-1, 1));
     for (const { name } of segment.machines) await wipe(name);
@@ -150,7 +150,7 @@ describe.skipIf(cannotRun(skipReason))("disaster recovery drill", () => {
     await allReady();
     await agent("delete", "restores", "--all");
     expect((await takesOrders(wikiClaim, before.wiki)).directory).not.toBe(old.directory);
-    expect(ordersIn(pathOf(old))).toBeGreaterThan(before.wiki);
+    expect(countOrders(pathOf(old))).toBeGreaterThan(before.wiki);
     expect(readdirSync(join(nodes["m3"]!.dataDirectory, "kubelet/snapshots"))).toEqual([]);
   });
 
@@ -169,7 +169,7 @@ describe.skipIf(cannotRun(skipReason))("disaster recovery drill", () => {
     machineOf("m4").setConnected(true);
     await allReady();
     await volume(shopClaim, ({ state, node }) => state === "Unknown" && node === "m4");
-    expect(ordersIn(pathOf(old))).toBeGreaterThan(old.orders);
+    expect(countOrders(pathOf(old))).toBeGreaterThan(old.orders);
   });
 
   test("a PVC that opts in fails over automatically once its pod is fenced", async () => {
@@ -182,9 +182,9 @@ describe.skipIf(cannotRun(skipReason))("disaster recovery drill", () => {
     await agent("backup", "create");
     machineOf("m4").setConnected(false);
     await volume(shopClaim, ({ state, node }) => state === "Present" && node !== "m4");
-    const atFailover = ordersIn(pathOf(old));
+    const atFailover = countOrders(pathOf(old));
     await takesOrders(shopClaim, old.orders);
-    expect(ordersIn(pathOf(old))).toBe(atFailover);
+    expect(countOrders(pathOf(old))).toBe(atFailover);
 
     machineOf("m4").setConnected(true);
     await allReady();
@@ -213,7 +213,7 @@ describe.skipIf(cannotRun(skipReason))("disaster recovery drill", () => {
     await wipe("m1");
     const copy = join(outside, "from-m4");
     cpSync(join(nodes["m4"]!.dataDirectory, "backups/nodes"), copy, { recursive: true });
-    const shop = ordersIn(join(nodes["m4"]!.dataDirectory, "kubelet/volumes", directory));
+    const shop = countOrders(join(nodes["m4"]!.dataDirectory, "kubelet/volumes", directory));
     await nodes["m1"]!.restore(["--from", copy, ...password(), "--missing-nodes", "keep"]);
     await expectAllBack({ shop, wiki });
     expect((await volume(shopClaim)).directory).toBe(directory);

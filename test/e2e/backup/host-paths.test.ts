@@ -10,13 +10,13 @@ import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { Cluster, skipReason } from "../harness.ts";
 import { busyboxImage, importBusybox } from "../images.ts";
-import { database, ordering, ordersIn, secret, shopOf, waitMs } from "./shop.ts";
+import { database, orderWriterScript, countOrders, secret, shopFixtureOf, waitMs } from "./shop.ts";
 
 describe.skipIf(cannotRun(skipReason))("host paths", () => {
   let cluster: Cluster;
   let outside: string;
   const nodes: Record<string, Cluster> = {};
-  const { agent, apply, backups, problem, problems, read, takesOrders } = shopOf(nodes);
+  const { agent, apply, backups, problem, problems, read, takesOrders } = shopFixtureOf(nodes);
 
   /** Everything under this directory is lost with the machine. */
   const onMachine = (path = "") => join(outside, "machine", path);
@@ -28,8 +28,8 @@ describe.skipIf(cannotRun(skipReason))("host paths", () => {
 
   /** Waits until the pod adds an order, and returns the number of orders. */
   async function writesTo(directory: string): Promise<number> {
-    const count = await eventually(`${directory} has a database`, async () => ordersIn(directory), waitMs, 200);
-    await eventually(`a pod writes to ${directory}`, async () => ordersIn(directory) > count, waitMs, 200);
+    const count = await eventually(`${directory} has a database`, async () => countOrders(directory), waitMs, 200);
+    await eventually(`a pod writes to ${directory}`, async () => countOrders(directory) > count, waitMs, 200);
     return count;
   }
 
@@ -62,7 +62,7 @@ describe.skipIf(cannotRun(skipReason))("host paths", () => {
       volumes: { wiki: {} },
     };
     mkdirSync(onMachine("shop"), { recursive: true });
-    writeFileSync(onMachine("shop/app.js"), ordering);
+    writeFileSync(onMachine("shop/app.js"), orderWriterScript);
     writeFileSync(onMachine("shop/compose.yaml"), JSON.stringify(project));
     await agent("compose", "-f", onMachine("shop/compose.yaml"), "up", "--detach");
 

@@ -9,7 +9,7 @@ import { cannotRun } from "../../support/skip.ts";
 import { Cluster, skipReason, run } from "../harness.ts";
 import { importBusybox } from "../images.ts";
 import { type ForgedNode, forgeSnapshot } from "./forge.ts";
-import { database, secret, shopOf, waitMs } from "./shop.ts";
+import { database, secret, shopFixtureOf, waitMs } from "./shop.ts";
 
 const userPassword = "correct horse";
 const derive = (purpose: string) => scryptSync(userPassword, purpose, 32).toHex();
@@ -22,7 +22,7 @@ describe.skipIf(cannotRun(skipReason))("backups", () => {
   let outside: string;
   let disk: string;
   const nodes: Record<string, Cluster> = {};
-  const { agent, apply, backups, pathOf, problem, problems, read, takesOrders, volume } = shopOf(nodes);
+  const { agent, apply, backups, pathOf, problem, problems, read, takesOrders, volume } = shopFixtureOf(nodes);
 
   const restic = (repository: string, password: string, ...words: string[]) =>
     run(["restic", "--no-cache", "-r", join(disk, repository), ...words], { env: { RESTIC_PASSWORD: password } });

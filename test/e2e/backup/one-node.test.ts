@@ -19,7 +19,7 @@ import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { Cluster, skipReason } from "../harness.ts";
 import { importBusybox } from "../images.ts";
-import { database, ordersIn, secret, shopOf, waitMs } from "./shop.ts";
+import { database, countOrders, secret, shopFixtureOf, waitMs } from "./shop.ts";
 
 const claim = "shop/data-db-0";
 const hooks = {
@@ -33,7 +33,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
   let disk: string;
   let password: string;
   const nodes: Record<string, Cluster> = {};
-  const { agent, apply, backups, problem, problems, pathOf, volume, takesOrders } = shopOf(nodes);
+  const { agent, apply, backups, problem, problems, pathOf, volume, takesOrders } = shopFixtureOf(nodes);
 
   /** Follows "Without kubun" in docs/guides/backups.md. */
   const passwordOf = async (repository: string): Promise<string> =>
@@ -83,7 +83,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     const byHand = join(outside, "by-hand");
     await restic("m1", "restore", "latest", "--tag", `claim=${claim}`, "--target", join(byHand, "data"));
     await restic("m1", "restore", "latest", "--tag", "claim=shop/dumps-db-0", "--target", join(byHand, "dumps"));
-    expect(ordersIn(join(byHand, "data/volume"))).toBeGreaterThanOrEqual(running.orders);
+    expect(countOrders(join(byHand, "data/volume"))).toBeGreaterThanOrEqual(running.orders);
     expect(readFileSync(join(byHand, "dumps/volume/dump"), "utf8")).toBe("dumped\n");
     expect(readdirSync(pathOf(await volume("shop/dumps-db-0")))).toEqual([]);
   });
@@ -108,7 +108,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
 
   test("restore a PVC under another name, and a PVC whose files are lost", async () => {
     await agent("backup", "restore", "-n", "shop", "--claim", "data-db-0", "--as", "default/old");
-    expect(ordersIn(pathOf(await volume("default/old")))).toBeGreaterThan(0);
+    expect(countOrders(pathOf(await volume("default/old")))).toBeGreaterThan(0);
     await agent("delete", "pvc", "old");
 
     rmSync(pathOf(await volume(claim)), { recursive: true });
@@ -249,6 +249,6 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
       `${cluster.dataDirectory}/kubelet/temporary-mounts`,
     );
     await agent("backup", "restore", "-n", "shop", "--claim", "data-db-0", "--as", "default/rested");
-    expect(ordersIn(pathOf(await volume("default/rested")))).toBe(ordersIn(pathOf(await volume(claim))));
+    expect(countOrders(pathOf(await volume("default/rested")))).toBe(countOrders(pathOf(await volume(claim))));
   });
 });

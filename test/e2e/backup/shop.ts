@@ -5,14 +5,14 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Problem, RootProblem } from "#api/problems/index.ts";
 import type { Backup } from "#features/backup/api/index.ts";
-import type { ListedFolder } from "#features/volumes/problems/index.ts";
+import type { VolumeListRow } from "#features/volumes/problems/index.ts";
 import type { Cluster } from "../../support/cluster.ts";
 import { eventually } from "../../support/eventually.ts";
 import { withConsequences } from "../../support/problems.ts";
 import { busyboxImage } from "../images.ts";
 
 /** Continuously inserts orders into SQLite in WAL mode. Each order contains the password from a Secret. */
-export const ordering = `
+export const orderWriterScript = `
 process.on("SIGTERM", () => process.exit());
 const db = new (require("bun:sqlite").Database)("/data/shop.db");
 db.run("PRAGMA journal_mode = WAL; PRAGMA busy_timeout = 60000; CREATE TABLE IF NOT EXISTS orders (id INTEGER PRIMARY KEY, password TEXT)");
@@ -40,7 +40,7 @@ export function database(name: string, { node, annotations = {}, claims = ["data
   const container = {
     name,
     image: busyboxImage,
-    command: [process.execPath, "-e", ordering],
+    command: [process.execPath, "-e", orderWriterScript],
     envFrom: [{ secretRef: { name: "shop" } }],
     volumeMounts: [
       ...claims.map((claim) => ({ name: claim, mountPath: `/${claim}` })),
@@ -70,7 +70,7 @@ export function database(name: string, { node, annotations = {}, claims = ["data
 export const waitMs = 180_000;
 
 /** `nodes` contains each machine's current agent. The first one is a server. */
-export function shopOf(nodes: Record<string, Cluster>) {
+export function shopFixtureOf(nodes: Record<string, Cluster>) {
   const server = () => Object.values(nodes)[0]!;
   const agent = async (...words: string[]): Promise<string> => {
     const { code, stdout, stderr } = await server().cli(words);
@@ -80,10 +80,10 @@ export function shopOf(nodes: Record<string, Cluster>) {
   const read = async <T>(...words: string[]): Promise<T> => JSON.parse(await agent(...words, "-o", "json"));
   const problems = async (): Promise<readonly Problem[]> =>
     withConsequences<RootProblem>(JSON.parse((await server().cli(["status", "-o", "json"])).stdout).problems);
-  const pathOf = ({ node, directory }: ListedFolder) => join(nodes[node]!.dataDirectory, "kubelet/volumes", directory);
-  const volume = (claim: string, fits = (found: ListedFolder) => found.state === "Present") => {
+  const pathOf = ({ node, directory }: VolumeListRow) => join(nodes[node]!.dataDirectory, "kubelet/volumes", directory);
+  const volume = (claim: string, fits = (found: VolumeListRow) => found.state === "Present") => {
     const find = async () =>
-      (await read<ListedFolder[]>("volume", "list")).find((each) => each.claim === claim && fits(each));
+      (await read<VolumeListRow[]>("volume", "list")).find((each) => each.claim === claim && fits(each));
     return eventually(`the volume of ${claim} is as expected`, find, waitMs, 500).catch(async (cause: unknown) => {
       const state = [
         ["volume", "list"],
@@ -109,18 +109,18 @@ export function shopOf(nodes: Record<string, Cluster>) {
       eventually(code, async () => (await problems()).find((each) => each.code === code), waitMs, 1000),
 
     /** Checks that the claim's volume has `atLeast` orders, then waits until the pod adds more. */
-    async takesOrders(claim: string, atLeast = 0): Promise<ListedFolder & { readonly orders: number }> {
+    async takesOrders(claim: string, atLeast = 0): Promise<VolumeListRow & { readonly orders: number }> {
       const found = await volume(claim);
-      const orders = await eventually("the database exists", async () => ordersIn(pathOf(found)), waitMs, 200);
+      const orders = await eventually("the database exists", async () => countOrders(pathOf(found)), waitMs, 200);
       expect(orders).toBeGreaterThanOrEqual(atLeast);
-      await eventually(`the pod of ${claim} writes`, async () => ordersIn(pathOf(found)) > orders, waitMs, 200);
+      await eventually(`the pod of ${claim} writes`, async () => countOrders(pathOf(found)) > orders, waitMs, 200);
       return { ...found, orders };
     },
   };
 }
 
 /** Returns the number of orders. Throws if the database is damaged, or if one of them is missing or wrong. */
-export function ordersIn(folder: string): number {
+export function countOrders(folder: string): number {
   using db = new Database(join(folder, "shop.db"), { readwrite: true });
   db.run("PRAGMA busy_timeout = 10000");
   expect(db.query("PRAGMA integrity_check").values()).toEqual([["ok"]]);

@@ -8,7 +8,7 @@ import { cannotRun, noTool } from "../../support/skip.ts";
 import { Cluster, skipReason } from "../harness.ts";
 import { importBusybox } from "../images.ts";
 import {
-  answerOf,
+  fetchBodyText,
   apply,
   chainedPlugins,
   configDirectory,
@@ -67,7 +67,7 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins")))("plugins after the
     const address = await addressOf("limited");
     await mustRun(["ip", "link", "delete", await deviceOf("limited")]);
     await eventually("the limit is back", async () => (await queueOf("limited")).includes("rate 4Mbit"), 120_000, 500);
-    expect(await eventually("the pod answers", () => answerOf(`http://${address}:8080`))).toBe("hello");
+    expect(await eventually("the pod answers", () => fetchBodyText(`http://${address}:8080`))).toBe("hello");
   });
 
   test("a pod with a second interface on a client's LAN replies through the node", async () => {

@@ -90,7 +90,7 @@ export const apply = (cluster: Cluster, ...items: object[]) =>
 export const untilReady = (cluster: Cluster, what: string) =>
   cluster.must(["wait", ...what.split(" "), "--for=condition=Ready", "--timeout=150s"]);
 
-export const answerOf = async (url: string, headers: Record<string, string> = {}) =>
+export const fetchBodyText = async (url: string, headers: Record<string, string> = {}) =>
   (await fetch(url, { headers, keepalive: false, signal: AbortSignal.timeout(5000) })).text();
 
 async function problemsOf(cluster: Cluster): Promise<readonly Problem[]> {

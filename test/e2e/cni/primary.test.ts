@@ -14,7 +14,7 @@ import { agentPath, Cluster, kubectlPath, run, skipReason } from "../harness.ts"
 import { busyboxImage, busyboxTar, importBusybox } from "../images.ts";
 import {
   allocatedAddresses,
-  answerOf,
+  fetchBodyText,
   apply,
   bridgePlugins,
   configDirectory,
@@ -95,16 +95,18 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins"), noTool("containerd"
       );
       const fromClient = () => cluster.must(["exec", "client", "--", "timeout", "5", "wget", "-qO-", "http://web"]);
       expect(await eventually("the Service answers", fromClient)).toBe("hello");
-      expect(await answerOf(`http://${nodeAddress}:8081`)).toBe("hello");
+      expect(await fetchBodyText(`http://${nodeAddress}:8081`)).toBe("hello");
       await eventually(
         "the Ingress answers",
-        async () => (await answerOf(`http://${nodeAddress}`, { host: "web.example" })) === "hello",
+        async () => (await fetchBodyText(`http://${nodeAddress}`, { host: "web.example" })) === "hello",
       );
       await using _ = Bun.spawn(
         [kubectlPath!, "--kubeconfig", cluster.kubeconfig, "port-forward", "web", "18080:8080"],
         { stdout: "ignore" },
       );
-      expect(await eventually("the forwarded port answers", () => answerOf("http://127.0.0.1:18080"))).toBe("hello");
+      expect(await eventually("the forwarded port answers", () => fetchBodyText("http://127.0.0.1:18080"))).toBe(
+        "hello",
+      );
       expect(await mustRun(["ip", "-brief", "link"])).not.toMatch(/^kub/m);
       await untilHealthy(cluster);
     });

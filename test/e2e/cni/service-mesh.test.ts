@@ -11,7 +11,7 @@ import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { Cluster, skipReason } from "../harness.ts";
 import { importBusybox } from "../images.ts";
-import { answerOf, apply, untilReady, webPod } from "./cni-host.ts";
+import { fetchBodyText, apply, untilReady, webPod } from "./cni-host.ts";
 
 const networks = {
   IPv4: { iptables: "iptables", gateway: "10.42.0.1", exempt: "169.254.7.127" },
@@ -52,7 +52,7 @@ describe.skipIf(cannotRun(skipReason))("a service mesh that exempts the node's s
 
     const sourceSeenAt = (address: string, port: number) =>
       eventually("the pod answers", async () => {
-        const answer = await answerOf(`http://${joinHostPort(address, port)}`, { host: `${name}.test` });
+        const answer = await fetchBodyText(`http://${joinHostPort(address, port)}`, { host: `${name}.test` });
         return /^\[(?:::ffff:)?(.+)\]/.exec(answer)?.[1];
       });
 

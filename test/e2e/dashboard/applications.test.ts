@@ -3,7 +3,7 @@
  * KUBUN_SCREENSHOTS to a directory to save screenshots.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { manifestsOf } from "#api/application/index.ts";
+import { applicationManifestsOf } from "#api/application/index.ts";
 import { translations } from "#cmd/dashboard/translations.ts";
 import { type Cluster, type Image, type KubeObject, resources, startCluster } from "#cmd/library/node.ts";
 import { loadTexts, type Texts } from "#dashboard/languages/index.ts";
@@ -11,7 +11,7 @@ import { cachedTool } from "#scripts/tools.ts";
 import { accessibilityViolations, type Browser, launchBrowser, type Page } from "../../support/browser.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
-import { goTo, visit, type Visit } from "./sample.ts";
+import { goTo, openBrowserPage, type OpenedPage } from "./sample.ts";
 import { serveDashboard } from "./simulated.ts";
 
 const composeFile = (name: string) => `name: ${name}
@@ -34,7 +34,7 @@ volumes: { data: }
 `;
 
 const deployed = (name: string) =>
-  manifestsOf({
+  applicationManifestsOf({
     name,
     image: "web:1",
     args: [],
@@ -133,12 +133,12 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
   ] as const)("in %s", (locale, colorScheme) => {
     const project = `blog-${locale}`;
     let t: Texts;
-    let own: Visit;
+    let own: OpenedPage;
     let page: Page;
 
     beforeAll(async () => {
       t = await loadTexts(translations, locale);
-      own = await visit(browser, `${server.url}compose`, { locale, colorScheme });
+      own = await openBrowserPage(browser, `${server.url}compose`, { locale, colorScheme });
       page = own.page;
     });
 
@@ -288,7 +288,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
       body: '{"spec":{}}',
     });
     const { status } = (await response.json()) as { status: { token: string } };
-    const { page, faults } = await visit(browser, `${server.url}members`);
+    const { page, faults } = await openBrowserPage(browser, `${server.url}members`);
     await page.getByRole("heading", { name: "Raft members" }).waitFor();
     await page.evaluate(`localStorage.setItem("kubun.token", "${status.token}")`);
     await page.goto(`${server.url}applications/default/helm/wiki`);
@@ -307,7 +307,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
   });
 
   test("a service on a dead node is not healthy, and the node makes one card on the overview", async () => {
-    const { page, faults } = await visit(browser, `${server.url}applications/default/helm/wiki`);
+    const { page, faults } = await openBrowserPage(browser, `${server.url}applications/default/helm/wiki`);
     const state = page.locator(".page-title .status");
     await state.getByText("Ready").waitFor();
     cluster.node("node-3").kill();

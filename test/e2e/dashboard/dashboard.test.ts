@@ -6,8 +6,16 @@ import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
 import { type Cluster, skipReason } from "../harness.ts";
 import { busyboxImage } from "../images.ts";
-import { type DashboardCommand, goTo, serverOrigin, startCommand, startShop, type Visit, visit } from "./sample.ts";
-import { Person, tasks } from "./tasks.ts";
+import {
+  type DashboardCommand,
+  goTo,
+  serverOrigin,
+  startDashboardCommand,
+  startShop,
+  type OpenedPage,
+  openBrowserPage,
+} from "./sample.ts";
+import { DashboardUser, usabilityTasks } from "./tasks.ts";
 
 const chromium = cachedTool("chromium");
 
@@ -20,16 +28,16 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
   let cluster: Cluster;
   let browser: Browser;
   let command: DashboardCommand;
-  let admin: Visit;
+  let admin: OpenedPage;
   let page: Page;
-  let person: Person;
+  let person: DashboardUser;
 
   beforeAll(async () => {
     cluster = await startShop();
-    [browser, command] = await Promise.all([launchBrowser(chromium!), startCommand(cluster.kubeconfig)]);
-    admin = await visit(browser, command.link);
+    [browser, command] = await Promise.all([launchBrowser(chromium!), startDashboardCommand(cluster.kubeconfig)]);
+    admin = await openBrowserPage(browser, command.link);
     page = admin.page;
-    person = new Person(page, cluster);
+    person = new DashboardUser(page, cluster);
   });
 
   afterEach(() => expect(admin.faults.splice(0)).toEqual([]));
@@ -95,8 +103,8 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
   test("users open the dashboard with their kubeconfig, until an administrator revokes them there", async () => {
     const kubeconfig = `${cluster.dataDirectory}/jane.yaml`;
     await Bun.write(kubeconfig, (await cluster.cli(["user", "add", "jane", "--role", "view", "-n", "shop"])).stdout);
-    await using own = await startCommand(kubeconfig);
-    const jane = (await visit(browser, own.link)).page;
+    await using own = await startDashboardCommand(kubeconfig);
+    const jane = (await openBrowserPage(browser, own.link)).page;
     await jane.getByRole("link", { name: "Pods" }).first().click();
     await jane.getByText("database-0").first().waitFor();
     await jane.close();
@@ -109,14 +117,17 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     expect((await cluster.cli(["get", "pods", "--kubeconfig", kubeconfig])).stderr).toContain("Unauthorized");
   });
 
-  test.each(Object.keys(tasks))("a person can %s, with the clicks that the documentation names", async (name) => {
-    await person.begin();
-    await tasks[name]!(person);
-    const row = (await Bun.file("docs/guides/dashboard.md").text())
-      .split("\n")
-      .find((line) => line.startsWith(`| ${name} `));
-    expect(Number(row?.split("|")[2])).toBe(person.clicks);
-  });
+  test.each(Object.keys(usabilityTasks))(
+    "a person can %s, with the clicks that the documentation names",
+    async (name) => {
+      await person.begin();
+      await usabilityTasks[name]!(person);
+      const row = (await Bun.file("docs/guides/dashboard.md").text())
+        .split("\n")
+        .find((line) => line.startsWith(`| ${name} `));
+      expect(Number(row?.split("|")[2])).toBe(person.clicks);
+    },
+  );
 
   test("a pasted Compose file runs, is shown as one application, and keeps its volume when it is removed", async () => {
     const paste = async (keys: string) => {
@@ -238,8 +249,8 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
   });
 
   test("a phone in Korean has the menu and the problems in Korean", async () => {
-    await using second = await startCommand(cluster.kubeconfig);
-    const phone = await visit(browser, second.link, {
+    await using second = await startDashboardCommand(cluster.kubeconfig);
+    const phone = await openBrowserPage(browser, second.link, {
       locale: "ko-KR",
       viewport: { width: 390, height: 760 },
       hasTouch: true,
@@ -255,24 +266,24 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
   });
 
   test("the link of agent dashboard leaves no code in the address, and signs in no second browser", async () => {
-    await using second = await startCommand(cluster.kubeconfig);
-    const owner = await visit(browser, second.link);
+    await using second = await startDashboardCommand(cluster.kubeconfig);
+    const owner = await openBrowserPage(browser, second.link);
     await owner.page.getByRole("heading", { name: "Overview" }).waitFor();
     expect(owner.page.url()).toBe(`${second.origin}/ui/`);
     expect(await owner.page.context().cookies()).toEqual([]);
-    const late = await visit(browser, second.link);
+    const late = await openBrowserPage(browser, second.link);
     await late.page.getByText("The link has expired or was already used.").waitFor();
     await owner.page.getByText("You were signed out").waitFor();
     await Promise.all([owner.page.close(), late.page.close()]);
   });
 
   describe("at the port of the API server", () => {
-    let viewer: Visit;
+    let viewer: OpenedPage;
     afterAll(() => viewer?.page.close());
 
     test("a pasted token gives its owner's permissions, and no more", async () => {
-      viewer = await visit(browser, `${serverOrigin}/ui/objects/deployments.apps/shop/web?namespace=shop`);
-      const user = new Person(viewer.page, cluster);
+      viewer = await openBrowserPage(browser, `${serverOrigin}/ui/objects/deployments.apps/shop/web?namespace=shop`);
+      const user = new DashboardUser(viewer.page, cluster);
       const signIn = async (token: string) => {
         await viewer.page.getByLabel("Or paste a token").fill(token);
         await user.press("Sign in");

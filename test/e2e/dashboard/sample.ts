@@ -29,7 +29,7 @@ export interface DashboardCommand extends AsyncDisposable {
 }
 
 /** Runs `agent dashboard`. */
-export async function startCommand(kubeconfig: string): Promise<DashboardCommand> {
+export async function startDashboardCommand(kubeconfig: string): Promise<DashboardCommand> {
   const child = Bun.spawn([agentPath, "dashboard", "--no-open", "--kubeconfig", kubeconfig], { stdin: "ignore" });
   let output = "";
   void child.stdout.pipeTo(
@@ -50,14 +50,18 @@ export async function startCommand(kubeconfig: string): Promise<DashboardCommand
   };
 }
 
-export interface Visit {
+export interface OpenedPage {
   readonly page: Page;
   /** Page exceptions, Content-Security-Policy violations, and requests to other hosts. */
   readonly faults: string[];
 }
 
 /** Opens the address in a fresh browser context, without stored state. */
-export async function visit(browser: Browser, address: string, options: BrowserContextOptions = {}): Promise<Visit> {
+export async function openBrowserPage(
+  browser: Browser,
+  address: string,
+  options: BrowserContextOptions = {},
+): Promise<OpenedPage> {
   const page = await browser.newPage({
     ignoreHTTPSErrors: true,
     locale: "en-GB",

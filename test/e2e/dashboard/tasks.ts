@@ -6,7 +6,7 @@ import type { Cluster } from "../harness.ts";
 import { busyboxImage } from "../images.ts";
 
 /** Uses the dashboard with a mouse and counts the clicks. A click into a text field does not count. */
-export class Person {
+export class DashboardUser {
   clicks = 0;
   readonly page: Page;
   readonly cluster: Cluster;
@@ -79,10 +79,10 @@ export class Person {
   }
 }
 
-const problem = ({ page }: Person, text: string) => page.getByRole("listitem").filter({ hasText: text });
+const problem = ({ page }: DashboardUser, text: string) => page.getByRole("listitem").filter({ hasText: text });
 const image = ".spec.template.spec.containers[0].image";
 
-export const tasks: Readonly<Record<string, (person: Person) => Promise<void>>> = {
+export const usabilityTasks: Readonly<Record<string, (person: DashboardUser) => Promise<void>>> = {
   async "see what is wrong, and what to do"(person) {
     await person.sees(/Container payments keeps exiting with code 3.*Read the log/);
   },

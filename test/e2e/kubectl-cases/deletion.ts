@@ -2,12 +2,12 @@
 import { expect } from "bun:test";
 import type { Kubectl, KubectlCase } from "../kubectl-client.ts";
 import { busyboxImage } from "../images.ts";
-import { idle } from "./workloads.ts";
+import { idleScript } from "./workloads.ts";
 
 const labels = (k: Kubectl, name: string): Promise<string> => k.must(`label cm ${name} doomed=yes`);
 
 async function deploy(k: Kubectl, name: string): Promise<string> {
-  await k.must(["create", "deployment", name, `--image=${busyboxImage}`, "--", "sh", "-c", idle]);
+  await k.must(["create", "deployment", name, `--image=${busyboxImage}`, "--", "sh", "-c", idleScript]);
   await k.must(`rollout status deployment/${name} --timeout=60s`);
   return (await k.must(`get rs -l app=${name} -o name`)).trim();
 }
@@ -38,7 +38,7 @@ export const deletionCases: readonly KubectlCase[] = [
       await k.must(`create secret generic b -n ${namespace}`);
       const output = await k.must(`delete secrets --all -n ${namespace}`);
       expect(output).toMatch(/secret "a" deleted[^]*secret "b" deleted/);
-      await k.must(`run inner --image=${busyboxImage} -n ${namespace} -- sh -c '${idle.replaceAll("'", "")}'`);
+      await k.must(`run inner --image=${busyboxImage} -n ${namespace} -- sh -c '${idleScript.replaceAll("'", "")}'`);
       expect(await k.must(`delete namespace ${namespace} --timeout=60s`)).toContain("deleted");
       expect(await k.fails(`get namespace ${namespace}`)).toContain("NotFound");
     },

@@ -2,7 +2,7 @@
 import { expect } from "bun:test";
 import type { Kubectl, KubectlCase } from "../kubectl-client.ts";
 import { busyboxImage } from "../images.ts";
-import { idle } from "./workloads.ts";
+import { idleScript } from "./workloads.ts";
 
 const nodeName = async (k: Kubectl): Promise<string> =>
   (await k.must("get nodes -o name")).trim().slice("node/".length);
@@ -35,7 +35,7 @@ export const nodeCases: readonly KubectlCase[] = [
       const flags = `--pod-selector=drained=${k.namespace} --timeout=60s`;
       const pod = async (name: string) => {
         const labels = `--labels=drained=${k.namespace}`;
-        await k.must(["run", name, `--image=${busyboxImage}`, labels, "--", "sh", "-c", idle]);
+        await k.must(["run", name, `--image=${busyboxImage}`, labels, "--", "sh", "-c", idleScript]);
         await k.must(`wait pod/${name} --for=condition=Ready --timeout=60s`);
       };
       await pod("drained");

@@ -4,9 +4,9 @@ import { existsSync, readFileSync } from "node:fs";
 import type { Kubectl, KubectlCase } from "../kubectl-client.ts";
 import { eventually } from "../../support/eventually.ts";
 import { busyboxImage } from "../images.ts";
-import { idle } from "./workloads.ts";
+import { idleScript } from "./workloads.ts";
 
-async function startPod(k: Kubectl, name: string, script = idle, ...flags: readonly string[]): Promise<void> {
+async function startPod(k: Kubectl, name: string, script = idleScript, ...flags: readonly string[]): Promise<void> {
   await k.must(["run", name, `--image=${busyboxImage}`, ...flags, "--", "sh", "-c", script]);
   await k.must(`wait pod/${name} --for=condition=Ready --timeout=60s`);
 }
@@ -16,7 +16,7 @@ export const podCases: readonly KubectlCase[] = [
     name: "run: flags, dry run, overrides",
     async run(k) {
       const flags = `--image=${busyboxImage} --labels=a=b --env=K=V --port=80 --restart=OnFailure`;
-      await k.must(`run ran ${flags} --command -- sh -c '${idle.replaceAll("'", "")}'`);
+      await k.must(`run ran ${flags} --command -- sh -c '${idleScript.replaceAll("'", "")}'`);
       const path = "{.metadata.labels.a} {.spec.containers[0].env[0].value} {.spec.restartPolicy}";
       expect(await k.value("pod ran", path)).toBe("b V OnFailure");
       const dry = JSON.parse(await k.must(`run dry --image=x --dry-run=client -o json`)) as { kind: string };
@@ -46,7 +46,7 @@ export const podCases: readonly KubectlCase[] = [
   {
     name: "logs and their flags",
     async run(k) {
-      const script = `echo one; echo two >&2; echo three; touch /tmp/done; ${idle}`;
+      const script = `echo one; echo two >&2; echo three; touch /tmp/done; ${idleScript}`;
       await startPod(k, "logged", script, "--labels=app=logged");
       await eventually("three lines", async () => (await k.must("logs logged")).split("\n").length === 4);
       expect((await k.must("logs logged")).split("\n").sort()).toEqual(["", "one", "three", "two"]);
@@ -67,7 +67,7 @@ export const podCases: readonly KubectlCase[] = [
   {
     name: "logs -f to the end, logs --previous",
     async run(k) {
-      const restarts = `if [ -e /data/again ]; then echo second; ${idle}; else touch /data/again; echo first; fi`;
+      const restarts = `if [ -e /data/again ]; then echo second; ${idleScript}; else touch /data/again; echo first; fi`;
       const pod = {
         apiVersion: "v1",
         kind: "Pod",
@@ -207,7 +207,7 @@ export const podCases: readonly KubectlCase[] = [
     name: "debug with a copy of the pod, an ephemeral container, and on the node",
     async run(k) {
       await startPod(k, "broken");
-      const command = ["--", "sh", "-c", idle];
+      const command = ["--", "sh", "-c", idleScript];
       const copy = [
         "debug",
         "broken",

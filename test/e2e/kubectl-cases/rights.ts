@@ -15,7 +15,7 @@ async function own(k: Kubectl, what: string): Promise<string> {
   return namespace;
 }
 
-export const rightsCases: readonly KubectlCase[] = [
+export const rbacCases: readonly KubectlCase[] = [
   {
     name: "roles and bindings give rights, and take them away",
     async run(k) {

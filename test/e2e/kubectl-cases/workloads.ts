@@ -4,7 +4,7 @@ import type { Kubectl, KubectlCase } from "../kubectl-client.ts";
 import { busyboxImage } from "../images.ts";
 
 /** Exits immediately on SIGTERM. PID 1 ignores signals that it does not handle. */
-export const idle = "trap 'exit 0' TERM; sleep 3600 & wait";
+export const idleScript = "trap 'exit 0' TERM; sleep 3600 & wait";
 
 async function deploy(k: Kubectl, name: string, replicas = 1): Promise<void> {
   await k.must([
@@ -16,7 +16,7 @@ async function deploy(k: Kubectl, name: string, replicas = 1): Promise<void> {
     "--",
     "sh",
     "-c",
-    idle,
+    idleScript,
   ]);
   await k.must(`rollout status deployment/${name} --timeout=60s`);
 }

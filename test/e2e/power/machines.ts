@@ -1,10 +1,10 @@
 /** Machines whose power can be cut, losing all unsynced writes. src/lab/chaos/README.md explains how. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { askAgent } from "#app/index.ts";
-import type { ListedFolder } from "#features/volumes/problems/index.ts";
-import { requestsOf } from "#lab/chaos/api-request.ts";
-import { Agent, Segment } from "#lab/chaos/index.ts";
+import { callAdminSocket } from "#app/index.ts";
+import type { VolumeListRow } from "#features/volumes/problems/index.ts";
+import { adminRequesterOf } from "#lab/chaos/api-request.ts";
+import { Agent, NetworkSegment } from "#lab/chaos/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";
 import { testFolder } from "../../support/test-folder.ts";
@@ -23,10 +23,10 @@ export class Machines implements AsyncDisposable {
   readonly agents: readonly Agent[];
   readonly m1: Agent;
   readonly m2: Agent;
-  readonly #segment: Segment;
+  readonly #segment: NetworkSegment;
 
   constructor({ count = 2, role = "worker" } = {}) {
-    this.#segment = new Segment(count);
+    this.#segment = new NetworkSegment(count);
     this.agents = this.#segment.machines.map(
       (machine) =>
         new Agent({
@@ -65,7 +65,7 @@ export class Machines implements AsyncDisposable {
   /** Sends an API request as the administrator. Throws if it fails. */
   async api<T>(method: string, path: string, object?: object): Promise<T> {
     const init = { method, ...(object && { body: JSON.stringify(object) }) };
-    const response = await requestsOf(this.m1)(this.m1.machine.address, path, init);
+    const response = await adminRequesterOf(this.m1)(this.m1.machine.address, path, init);
     if (!response.ok) throw new Error(`${method} ${path}: ${await response.text()}`);
     return (await response.json()) as T;
   }
@@ -79,7 +79,7 @@ export class Machines implements AsyncDisposable {
 
   /** Returns the IDs of the images on the machine's own disk, by name. */
   async imagesOn({ dataDirectory }: Agent): Promise<ReadonlyMap<string, string>> {
-    const images = await askAgent({ dataDirectory }, "listImages");
+    const images = await callAdminSocket({ dataDirectory }, "listImages");
     // Images that only the cluster lists have no record here.
     const own = images.filter(({ id }) =>
       existsSync(join(dataDirectory, `runtime/images/records/${id.slice(7)}.json`)),
@@ -137,7 +137,7 @@ export class Machines implements AsyncDisposable {
   /** Returns the volume's node and directory, as the cluster reports them. */
   volume(): Promise<{ readonly agent: Agent; readonly path: string }> {
     const find = async () => {
-      const folders = JSON.parse(await this.m1.run(["volume", "list", "-o", "json"])) as ListedFolder[];
+      const folders = JSON.parse(await this.m1.run(["volume", "list", "-o", "json"])) as VolumeListRow[];
       const found = folders.find(({ claim, volume }) => claim === "default/data" && volume !== undefined);
       const agent = this.agents.find(({ name }) => name === found?.node);
       return agent && { agent, path: join(agent.dataDirectory, "kubelet/volumes", found!.directory) };

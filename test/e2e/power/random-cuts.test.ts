@@ -5,7 +5,7 @@
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import type { Secret } from "#api/types/core.v1.ts";
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import type { Backup } from "#features/backup/api/index.ts";
 import type { Agent } from "#lab/chaos/index.ts";
 import { SeededRandom } from "#lab/sim/index.ts";
@@ -68,7 +68,7 @@ class Traffic {
     const path = await this.#machines.archive(`v${version}`);
     const before = this.#images.get(reference);
     if (before) before.isUncertain = true;
-    const { result: id, warnings } = await askAgent({ dataDirectory: agent.dataDirectory }, "importImage", {
+    const { result: id, warnings } = await callAdminSocket({ dataDirectory: agent.dataDirectory }, "importImage", {
       path,
       reference,
     });

@@ -1,5 +1,5 @@
 /** The parsers of untrusted strings, with valid inputs for the fuzzer to mutate. */
-import { Budget, compile, dynType, evaluate, fromJson, kubernetesFunctions, Regex } from "#api/cel/index.ts";
+import { CostBudget, compileCel, dynType, evaluateCel, fromJson, kubernetesFunctions, Regex } from "#api/cel/index.ts";
 import { parseYaml } from "#api/codec/yaml.ts";
 import { parseIndexes } from "#api/kinds/batch/v1/indexes.ts";
 import { parseSchedule } from "#api/kinds/batch/v1/schedule.ts";
@@ -9,13 +9,13 @@ import { parseJsonPath } from "#api/meta/json-path.ts";
 import { parseLabelSelector, selectorMatches } from "#api/meta/labels.ts";
 import { parseQuantity } from "#api/meta/quantity.ts";
 import { parseAccept } from "#apiserver/handlers/response/negotiate.ts";
-import { parseSample } from "#apiserver/resource-metrics/samples.ts";
+import { parseMetricsSample } from "#apiserver/resource-metrics/samples.ts";
 import { parseGoTemplate } from "#cli/output/go-template.ts";
 import { parseJsonPathTemplate } from "#cli/output/json-path-template.ts";
-import { parseRule } from "#features/compose/api/convert/traefik-rule.ts";
-import { loadPasted } from "#features/compose/api/load/pasted.ts";
+import { parseTraefikRule } from "#features/compose/api/convert/traefik-rule.ts";
+import { loadPastedProject } from "#features/compose/api/load/pasted.ts";
 import { parseTemplate } from "#features/ingress/api/routing/template.ts";
-import { parseTarget } from "#features/ingress/proxy/request/request-target.ts";
+import { parseRequestTarget } from "#features/ingress/proxy/request/request-target.ts";
 import { parseCidr, parseDuration, parseResolvConf } from "#lib/base/index.ts";
 import { parseSignal } from "#lib/linux/numbers.ts";
 import { parseMountOptions } from "#node/kubelet/storage/mount-options.ts";
@@ -26,13 +26,13 @@ import { parseChallenge } from "#node/runtime/images/registry.ts";
 const data = { a: { b: "c" }, list: [{ a: 1 }] };
 
 function runCel(text: string): unknown {
-  const compiled = compile(text, { variables: { self: dynType }, functions: kubernetesFunctions });
+  const compiled = compileCel(text, { variables: { self: dynType }, functions: kubernetesFunctions });
   return compiled.program
-    ? evaluate(compiled.program, { self: fromJson(data, dynType) }, new Budget(10_000))
+    ? evaluateCel(compiled.program, { self: fromJson(data, dynType) }, new CostBudget(10_000))
     : compiled;
 }
 
-const loadCompose = (file: string, variables = "") => loadPasted({ file, variables, name: "p" }).loaded.project;
+const loadCompose = (file: string, variables = "") => loadPastedProject({ file, variables, name: "p" }).loaded.project;
 
 export const grammars: Readonly<Record<string, readonly [parse: (text: string) => unknown, ...valid: string[]]>> = {
   cron: [parseSchedule, "* * * jan-mar *", "TZ=UTC 0 1/2 * * mon,fri", "@daily", "@every 1h"],
@@ -63,10 +63,10 @@ export const grammars: Readonly<Record<string, readonly [parse: (text: string) =
   YAML: [parseYaml, "a: &x {b: !!str c}\nd: {<<: *x, e: yes}"],
   Accept: [parseAccept, "application/json;as=Table;q=1"],
   "container options": [parseContainerOptions, '{"init":true,"ulimits":{"nofile":{"soft":1,"hard":2}}}'],
-  "kubelet metrics": [parseSample, 'container_cpu_usage_seconds_total{container="a",namespace="b",pod="c"} 1 2'],
+  "kubelet metrics": [parseMetricsSample, 'container_cpu_usage_seconds_total{container="a",namespace="b",pod="c"} 1 2'],
   "nginx variables": [parseTemplate, "$scheme://${host}/$1"],
-  "request target": [parseTarget, "/a;b=c/%41?d=e"],
-  "Traefik rule": [parseRule, "Host(`a`) && PathPrefix(`/b`)"],
+  "request target": [parseRequestTarget, "/a;b=c/%41?d=e"],
+  "Traefik rule": [parseTraefikRule, "Host(`a`) && PathPrefix(`/b`)"],
   Compose: [
     loadCompose,
     "services: {a: {image: '${b:-c}', ports: ['80:80/tcp'], mem_limit: 1g, stop_grace_period: 1s, environment: [d, e=f]}}",

@@ -1,11 +1,11 @@
 /** Puts inherited names into the keys and strings of every kind. The API must respond as it does to other words. */
 import { afterAll, expect, test } from "bun:test";
-import { typeOf } from "#api/index.ts";
-import { samples } from "../../conformance/kinds/samples/index.ts";
-import { withType } from "../../conformance/kinds/samples/sample.ts";
+import { resolveStructType } from "#api/index.ts";
+import { kindSamples } from "../../conformance/kinds/samples/index.ts";
+import { withTypeMetaDefaults } from "../../conformance/kinds/samples/sample.ts";
 import { serviceAccount } from "../../integration/apiserver/fixtures.ts";
 import { startServer } from "../../integration/apiserver/harness.ts";
-import { collectionsOf, filled } from "../time/fill.ts";
+import { collectionsOf, withFilledCollection } from "../time/fill.ts";
 import { inheritedNames, withOrdinaryNames } from "./names.ts";
 
 const api = await startServer();
@@ -24,7 +24,7 @@ function* mutationsOf(json: string, seen: Set<string>): Generator<string> {
 }
 
 const seenTypes = new Set<string>();
-const builtIn = samples.filter(({ definition }) => definition === undefined);
+const builtIn = kindSamples.filter(({ definition }) => definition === undefined);
 
 test.each(builtIn.map((sample) => [sample.resource.plural, sample] as const))(
   "%s treat inherited property names like other names",
@@ -35,9 +35,11 @@ test.each(builtIn.map((sample) => [sample.resource.plural, sample] as const))(
       const { code, body } = await api.call("POST", `${path}?dryRun=All`, JSON.parse(json));
       return [code, body.details?.causes?.length];
     };
-    const others = collectionsOf(typeOf(type), seenTypes).map((each) => filled(sample, each, 1));
+    const others = collectionsOf(resolveStructType(type), seenTypes).map((each) =>
+      withFilledCollection(sample, each, 1),
+    );
     const seen = new Set<string>();
-    for (const object of [withType(sample.resource, sample.valid), ...others]) {
+    for (const object of [withTypeMetaDefaults(sample.resource, sample.valid), ...others]) {
       for (const json of mutationsOf(JSON.stringify(object), seen)) {
         expect(await create(json), json).toEqual(await create(withOrdinaryNames(json)));
       }

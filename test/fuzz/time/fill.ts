@@ -1,8 +1,8 @@
 /** Generates large objects of every kind from their types, by filling one list or map at a time. */
-import { type Field, type StructType, type Type, typeOf } from "#api/index.ts";
+import { type Field, type StructType, type Type, resolveStructType } from "#api/index.ts";
 import type { KindSample } from "../../conformance/kinds/samples/sample.ts";
-import { withType } from "../../conformance/kinds/samples/sample.ts";
-import type { Loose } from "../objects.ts";
+import { withTypeMetaDefaults } from "../../conformance/kinds/samples/sample.ts";
+import type { UntypedJson } from "../objects.ts";
 
 /** Types can contain themselves. */
 const depthMax = 9;
@@ -33,10 +33,10 @@ export function collectionsOf(root: StructType, seen: Set<string> = new Set()): 
 }
 
 /** Returns the sample with `count` elements in the collection. */
-export function filled(sample: KindSample, { path, type }: Collection, count: number): Loose {
-  const object = withType(sample.resource, sample.valid);
-  let holder: Loose = object;
-  let at: Type = typeOf(sample.resource.type);
+export function withFilledCollection(sample: KindSample, { path, type }: Collection, count: number): UntypedJson {
+  const object = withTypeMetaDefaults(sample.resource, sample.valid);
+  let holder: UntypedJson = object;
+  let at: Type = resolveStructType(sample.resource.type);
   for (const name of path.slice(0, -1)) {
     const field = fieldOf(at, name);
     at = field.type;
@@ -74,7 +74,7 @@ function fieldOf(type: Type, name: string): Field {
 }
 
 /** Returns a copy with unique identifying fields. */
-function varied(model: Loose, type: Type, name: string, index: number): Loose {
+function varied(model: UntypedJson, type: Type, name: string, index: number): UntypedJson {
   if (typeof model !== "object" || model === null) return valueOf({ name, type }, index, 1);
   const copy = structuredClone(model);
   if (type.kind !== "struct") return copy;

@@ -9,9 +9,9 @@ const growthMax = 32;
 const repetitions = 8;
 
 /** Does the work for an input of about `bytes`. */
-export type Work = (bytes: number) => unknown;
+export type SizedWorkload = (bytes: number) => unknown;
 
-export interface Growth {
+export interface GrowthTimings {
   readonly smallMs: number;
   readonly largeMs: number;
 }
@@ -20,7 +20,7 @@ export interface Growth {
  * Returns undefined if the time grows roughly linearly. Measures each size once. If that looks superlinear, takes the
  * best of several runs, since garbage collection can only slow a run down.
  */
-export async function superlinearGrowth(work: Work, largeBytes: number): Promise<Growth | undefined> {
+export async function superlinearGrowth(work: SizedWorkload, largeBytes: number): Promise<GrowthTimings | undefined> {
   const smallBytes = Math.ceil(largeBytes / factor);
   const measure = async (bytes: number): Promise<number> => {
     const start = threadCpuMs();

@@ -1,11 +1,11 @@
 /** Inputs of variable size, keyed by the part of the server that parses them. */
-import { environmentOf } from "#node/kubelet/containers/environment.ts";
+import { containerEnvOf } from "#node/kubelet/containers/environment.ts";
 import { createWebSocket, encodeFrame } from "#lib/websocket/index.ts";
 import { configMap, deployment, pod, service } from "../../integration/apiserver/fixtures.ts";
 import type { TestServer } from "../../integration/apiserver/harness.ts";
-import type { Work } from "./growth.ts";
+import type { SizedWorkload } from "./growth.ts";
 
-type Input = (api: TestServer) => Work;
+type Input = (api: TestServer) => SizedWorkload;
 
 const maps = "/api/v1/namespaces/default/configmaps";
 const deployments = "/apis/apps/v1/namespaces/default/deployments";
@@ -257,7 +257,7 @@ const node: Readonly<Record<string, Input>> = {
   "variables that refer to each other": () => (n) => {
     const env = many(n, 40, (i) => ({ name: `A${i}`, value: i === 0 ? "xx" : `$(A${i - 1})$(A${i - 1})` }));
     const object = pod("x", { containers: [{ name: "c", image: "x", env }] });
-    const facts = {} as Parameters<typeof environmentOf>[0]["facts"];
+    const facts = {} as Parameters<typeof containerEnvOf>[0]["facts"];
     const references = { configMap: () => undefined, secret: () => undefined };
     const input = {
       pod: object as never,
@@ -267,7 +267,7 @@ const node: Readonly<Record<string, Input>> = {
       facts,
     };
     try {
-      environmentOf(input);
+      containerEnvOf(input);
     } catch {
       // Too long for the kernel.
     }
@@ -300,12 +300,12 @@ const allFields = Object.entries(fields).flatMap(([what, make]) =>
   ]),
 );
 
-export interface Inputs {
+export interface FuzzInputGroup {
   readonly inputs: Readonly<Record<string, Input>>;
   readonly bytes: number;
 }
 
-export const inputs: Readonly<Record<string, Inputs>> = {
+export const fuzzInputGroups: Readonly<Record<string, FuzzInputGroup>> = {
   queries: { inputs: queries, bytes: 64 * 1024 },
   bodies: { inputs: bodies, bytes: 512 * 1024 },
   patches: { inputs: patches, bytes: 400 * 1024 },

@@ -5,14 +5,14 @@
  *   FUZZ_TIME= bun test test/fuzz/time         of all kinds (some minutes)
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { typeOf } from "#api/index.ts";
-import { samples } from "../../conformance/kinds/samples/index.ts";
+import { resolveStructType } from "#api/index.ts";
+import { kindSamples } from "../../conformance/kinds/samples/index.ts";
 import type { KindSample } from "../../conformance/kinds/samples/sample.ts";
 import { serviceAccount } from "../../integration/apiserver/fixtures.ts";
 import { startServer, type TestServer } from "../../integration/apiserver/harness.ts";
-import { type Collection, collectionsOf, filled } from "./fill.ts";
+import { type Collection, collectionsOf, withFilledCollection } from "./fill.ts";
 import { superlinearGrowth } from "./growth.ts";
-import { inputs } from "./inputs.ts";
+import { fuzzInputGroups } from "./inputs.ts";
 
 let api: TestServer;
 beforeAll(async () => {
@@ -21,7 +21,7 @@ beforeAll(async () => {
 });
 afterAll(() => api[Symbol.asyncDispose]());
 
-describe.each(Object.entries(inputs))("%s", (_, { inputs: own, bytes }) => {
+describe.each(Object.entries(fuzzInputGroups))("%s", (_, { inputs: own, bytes }) => {
   test.each(Object.entries(own))("processing time grows at most linearly: %s", async (_what, input) => {
     expect(await superlinearGrowth(input(api), bytes)).toBeUndefined();
   });
@@ -33,9 +33,9 @@ const chosen = process.env["FUZZ_TIME"];
 const stride = chosen === undefined ? 6 : 1;
 
 const seen = new Set(["meta/v1.ManagedFieldsEntry"]);
-const collections = samples
+const collections = kindSamples
   .filter(({ definition }) => definition === undefined)
-  .flatMap((sample) => collectionsOf(typeOf(sample.resource.type), seen).map((each) => ({ sample, each })))
+  .flatMap((sample) => collectionsOf(resolveStructType(sample.resource.type), seen).map((each) => ({ sample, each })))
   .filter(({ sample }) => sample.resource.plural.startsWith(chosen ?? ""))
   .filter((_, index) => index % stride === 0);
 
@@ -52,8 +52,12 @@ async function create(sample: KindSample, collection: Collection, bytes: number)
   const { group, version, plural, namespaced } = sample.resource;
   const root = group === "" ? `/api/${version}` : `/apis/${group}/${version}`;
   const path = `${root}${namespaced ? "/namespaces/default" : ""}/${plural}?dryRun=All`;
-  const lengthOf = (count: number) => JSON.stringify(filled(sample, collection, count)).length;
+  const lengthOf = (count: number) => JSON.stringify(withFilledCollection(sample, collection, count)).length;
   const each = Math.max((lengthOf(20) - lengthOf(10)) / 10, 1);
-  const { code, text } = await api.call("POST", path, filled(sample, collection, Math.ceil(bytes / each)));
+  const { code, text } = await api.call(
+    "POST",
+    path,
+    withFilledCollection(sample, collection, Math.ceil(bytes / each)),
+  );
   if (code >= 500) throw new Error(text.slice(0, 500));
 }

@@ -2,10 +2,10 @@
 import { expect } from "bun:test";
 import { join } from "node:path";
 import type { SegmentMachine } from "#lab/chaos/segment.ts";
-import { addressAt, cidrOf, equalJson, familyOf } from "#lib/base/index.ts";
+import { addressAt, cidrOf, equalJson, ipFamilyOf } from "#lib/base/index.ts";
 import { PacketSocket } from "#lib/linux/io.ts";
 import { RouteSocket, writeSysctl } from "#lib/netlink/index.ts";
-import type { Member } from "#node/network/paths/member.ts";
+import type { MeshMember } from "#node/network/paths/member.ts";
 import { mustRun } from "#scripts/run.ts";
 import { TestNamespace, UdpSocket } from "../../netns/netns.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -13,7 +13,7 @@ import { testFolder } from "../../support/test-folder.ts";
 import type { Site } from "../internet.ts";
 import type { NodeReport, NodeSetup } from "./node-process.ts";
 
-export const testMs = 600_000;
+export const meshTestTimeoutMs = 600_000;
 const waitMs = 90_000;
 
 interface NodeOptions extends Partial<Pick<NodeSetup, "mode" | "wireguard">> {
@@ -50,7 +50,7 @@ export class LabNode implements AsyncDisposable {
   /** The pod has an address of each IP family. */
   readonly podAddresses: readonly [string, string];
   readonly directory = testFolder();
-  member: Member;
+  member: MeshMember;
   /** Every path report that the node has sent. */
   readonly history: NodeReport["paths"][] = [];
   readonly #setup: NodeSetup;
@@ -129,7 +129,7 @@ export class LabNode implements AsyncDisposable {
     await child?.exited;
   }
 
-  tell(members: readonly Member[]): void {
+  tell(members: readonly MeshMember[]): void {
     this.#child?.send(members);
   }
 
@@ -165,16 +165,16 @@ export class LabNode implements AsyncDisposable {
 
   /** The machine sends from a forged address, and then its pod sends. Returns true if the forged packet arrives. */
   canForge(source: string, target: LabNode): boolean {
-    const address = target.podAddresses.find((each) => familyOf(each) === familyOf(source))!;
+    const address = target.podAddresses.find((each) => ipFamilyOf(each) === ipFamilyOf(source))!;
     using server = target.pod.udp(address);
-    forge(this.machine, source, { address, port: server.port });
+    sendSpoofedPacket(this.machine, source, { address, port: server.port });
     using honest = this.pod.udp(this.podAddresses[target.podAddresses.indexOf(address)]);
     honest.send("honest", { address, port: server.port });
     return server.receive().text === "forged";
   }
 }
 
-export function forge(
+export function sendSpoofedPacket(
   machine: SegmentMachine,
   source: string,
   to: { readonly address: string; readonly port: number },
@@ -190,7 +190,7 @@ export function forge(
 }
 
 /** Returns all packets that cross a machine's interface during `body`, as one string. */
-export function capture(machine: SegmentMachine, body: () => void): string {
+export function capturePackets(machine: SegmentMachine, body: () => void): string {
   const allProtocols = 3;
   using route = machine.run(() => new RouteSocket());
   using socket = machine.run(() => new PacketSocket(allProtocols, route.link("eth0")!.index));

@@ -5,7 +5,7 @@
 import { cidrOf, ApplyLoop, repeat } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createPodNetwork, Mesh } from "#node/network/io.ts";
-import type { Member, NetworkRecord } from "#node/network/paths/member.ts";
+import type { MeshMember, NetworkRecord } from "#node/network/paths/member.ts";
 import type { MeshOptions } from "#node/network/paths/mesh.ts";
 
 export interface NodeSetup extends Pick<MeshOptions, "directory" | "nodeName" | "address" | "mode" | "wireguard"> {
@@ -29,7 +29,7 @@ const network = createPodNetwork({ ...setup, world, routedNetworks, mustEncrypt:
 await network.start();
 await network.attach({ sandboxId: "pod", netnsPath: setup.netnsPath, portMappings: [] });
 
-let members: readonly Member[] = [];
+let members: readonly MeshMember[] = [];
 const mesh = new Mesh({ ...setup, world, network, serviceCidr: "10.43.0.0/16", onChange: () => loop.request() });
 const loop = new ApplyLoop({
   world,
@@ -40,7 +40,7 @@ const loop = new ApplyLoop({
   verifyMs: 60_000,
 });
 repeat(world.clock, 5_000, () => loop.request());
-process.on("message", (message: readonly Member[] | "replaceKeys") => {
+process.on("message", (message: readonly MeshMember[] | "replaceKeys") => {
   if (message === "replaceKeys") mesh.replaceKeys("rotation");
   else members = message;
   loop.request();

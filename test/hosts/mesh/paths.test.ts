@@ -2,12 +2,12 @@
  * Tests direct routes and VXLAN on real links: the chosen encapsulation, its MTU, and the reaction to network changes.
  */
 import { describe, expect, test } from "bun:test";
-import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
+import { NetworkSegment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { Listener } from "../../netns/netns.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noRoot } from "../../support/skip.ts";
 import { Internet } from "../internet.ts";
-import { forge, MeshLab, sh, testMs } from "./lab.ts";
+import { sendSpoofedPacket, MeshLab, sh, meshTestTimeoutMs } from "./lab.ts";
 
 /** Silently drops matching packets before they reach the machine. */
 const lose = (machine: SegmentMachine, match: string) =>
@@ -20,7 +20,7 @@ describe.skipIf(cannotRun(noRoot))("the pod network", () => {
   test(
     "uses plain routes on a segment, but not to a machine whose NIC checks source addresses",
     async () => {
-      using segment = new Segment(3, { families: ["IPv4", "IPv6"] });
+      using segment = new NetworkSegment(3, { families: ["IPv4", "IPv6"] });
       await using lab = new MeshLab();
       await lose(segment.machines[2]!, "ip saddr != 192.168.78.0/24");
       const [a, b, checked] = segment.machines.map((machine) => lab.add(machine));
@@ -36,13 +36,13 @@ describe.skipIf(cannotRun(noRoot))("the pod network", () => {
       expect(new Set(a!.history.map(({ m2 }) => m2))).toEqual(new Set(["routes 1500"]));
       await a!.reaches(b!, checked!);
     },
-    testMs,
+    meshTestTimeoutMs,
   );
 
   test(
     "tunnels through a VPN with the layout and the MTU of Tailscale",
     async () => {
-      using segment = new Segment(2);
+      using segment = new NetworkSegment(2);
       await using lab = new MeshLab();
       for (const machine of segment.machines) {
         await lose(machine, "ip daddr != 192.168.78.0/24");
@@ -56,7 +56,7 @@ describe.skipIf(cannotRun(noRoot))("the pod network", () => {
       await a!.hasPaths({ m2: "vxlan 1230" });
       await a!.reaches(b!);
     },
-    testMs,
+    meshTestTimeoutMs,
   );
 
   test(
@@ -94,7 +94,10 @@ describe.skipIf(cannotRun(noRoot))("the pod network", () => {
       first!.send(far);
       await sh(first!.machine, `ip link set ${tunnel} address 0a:6b:0a:2a:04:00`);
       using victim = server.pod.udp();
-      forge(first!.machine, second!.podAddresses[0], { address: server.podAddresses[0], port: victim.port });
+      sendSpoofedPacket(first!.machine, second!.podAddresses[0], {
+        address: server.podAddresses[0],
+        port: victim.port,
+      });
       second!.send(server);
       expect(victim.hasDatagram).toBe(false);
       first!.start();
@@ -104,13 +107,13 @@ describe.skipIf(cannotRun(noRoot))("the pod network", () => {
       await server.reaches(first!, second!, far);
       await far.reaches(first!);
     },
-    testMs,
+    meshTestTimeoutMs,
   );
 
   test(
     "survives a node that answers probes from a link-local address",
     async () => {
-      using segment = new Segment(3, { families: ["IPv4", "IPv6"] });
+      using segment = new NetworkSegment(3, { families: ["IPv4", "IPv6"] });
       await using lab = new MeshLab();
       const [first, , third] = segment.machines;
       await lose(third!, "meta protocol ip");
@@ -130,7 +133,7 @@ describe.skipIf(cannotRun(noRoot))("the pod network", () => {
       await eventually("the verdict", async () => victim!.member.record?.tunnels["m3"] === 0, 30_000);
       await victim!.reaches(honest!);
     },
-    testMs,
+    meshTestTimeoutMs,
   );
 
   test(
@@ -152,6 +155,6 @@ describe.skipIf(cannotRun(noRoot))("the pod network", () => {
       await home!.hasPaths({ shop1: "vxlan 1450 through m2" });
       await home!.reaches(shop!);
     },
-    testMs,
+    meshTestTimeoutMs,
   );
 });

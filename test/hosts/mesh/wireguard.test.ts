@@ -12,14 +12,14 @@ import { UdpSocket } from "../../netns/netns.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noRoot } from "../../support/skip.ts";
 import { Internet, type Site } from "../internet.ts";
-import { capture, forge, type LabNode, MeshLab, sh, testMs } from "./lab.ts";
+import { capturePackets, sendSpoofedPacket, type LabNode, MeshLab, sh, meshTestTimeoutMs } from "./lab.ts";
 
 const secret = "top secret";
 const inKernel = !noRoot && kernelHasWireGuard();
 
 describe.skipIf(cannotRun(noRoot))(`WireGuard ${inKernel ? "in the kernel" : "in userspace"}`, () => {
   const stack = new AsyncDisposableStack();
-  const step = (title: string, body: () => Promise<void>) => test(title, body, testMs);
+  const step = (title: string, body: () => Promise<void>) => test(title, body, meshTestTimeoutMs);
   let homeSite: Site;
   let server: LabNode;
   let home: LabNode;
@@ -34,14 +34,14 @@ describe.skipIf(cannotRun(noRoot))(`WireGuard ${inKernel ? "in the kernel" : "in
     const shopSite = await internet.site("shop", { network: 2 });
     home = lab.add(homeSite.machines[0]!, { ...best, site: homeSite });
     shop = lab.add(shopSite.machines[0]!, { mode: "wireguard", site: shopSite });
-  }, testMs);
+  }, meshTestTimeoutMs);
   afterAll(() => stack.disposeAsync());
 
   step("connects nodes behind NAT, and sends no pod traffic in plaintext", async () => {
     await home.hasPaths({ m1: "wireguard 1440", shop1: "wireguard 1440 through m1" });
     await server.reaches(home, shop);
     await home.reaches(shop);
-    const wire = capture(server.machine, () => home.send(shop, secret));
+    const wire = capturePackets(server.machine, () => home.send(shop, secret));
     expect(wire.length).toBeGreaterThan(20_000);
     expect(wire).not.toContain(secret);
     expect(wire).not.toContain(String.fromCharCode(10, 42, 2, 2, 10, 42, 3, 2));
@@ -60,7 +60,7 @@ describe.skipIf(cannotRun(noRoot))(`WireGuard ${inKernel ? "in the kernel" : "in
     await homeSite.sh(`ip route add 10.42.2.0/24 via ${home.machine.address}`);
     using victim = home.pod.udp();
     for (const source of [shop.podAddresses[0], "192.0.2.1"])
-      forge(homeSite.router, source, { address: home.podAddresses[0], port: victim.port });
+      sendSpoofedPacket(homeSite.router, source, { address: home.podAddresses[0], port: victim.port });
     expect(victim.receive().address).toBe("192.0.2.1");
   });
 
@@ -145,10 +145,10 @@ describe.skipIf(cannotRun(noRoot))(`WireGuard ${inKernel ? "in the kernel" : "in
     toMachine();
     expect(exporter.receive().address).toBe(home.podAddresses[0]);
     await sh(home.machine, "ip link delete $(ip -o link | grep -o 'kub[0-9a-f]*-wg')");
-    expect(capture(home.machine, toMachine)).not.toContain(secret);
+    expect(capturePackets(home.machine, toMachine)).not.toContain(secret);
     await sh(home.machine, "nft flush ruleset");
     expect(
-      capture(home.machine, () => socket.send(secret, { address: server.podAddresses[0], port: 53 })),
+      capturePackets(home.machine, () => socket.send(secret, { address: server.podAddresses[0], port: 53 })),
     ).not.toContain(secret);
   });
 
@@ -158,7 +158,7 @@ describe.skipIf(cannotRun(noRoot))(`WireGuard ${inKernel ? "in the kernel" : "in
     home.start({ mode: "vxlan" });
     await server.hasPaths({ home1: "vxlan 1450", shop1: "wireguard 1440" });
     await server.reaches(home, shop);
-    expect(capture(server.machine, () => home.send(server, secret))).toContain(secret);
+    expect(capturePackets(server.machine, () => home.send(server, secret))).toContain(secret);
     await eventually("the end of the relay", async () => shop.history.at(-1)!["home1"] === "lost");
     expect(() => home.send(shop)).toThrow("connect");
   });

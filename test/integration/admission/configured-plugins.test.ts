@@ -4,7 +4,7 @@ import { kinds } from "#api/index.ts";
 import { StaticDirectories } from "#apiserver/admission/static/directories.ts";
 import { parseManifests } from "#apiserver/admission/static/manifests.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { admitted, startPlugin, type Write } from "./harness.ts";
+import { admitted, startPlugin, type AdmissionTestRequest } from "./harness.ts";
 
 describe("EventRateLimit", () => {
   const withLimits = (limits: unknown) =>
@@ -22,7 +22,7 @@ describe("EventRateLimit", () => {
     old: {},
   };
 
-  test.each<[string, string, Write]>([
+  test.each<[string, string, AdmissionTestRequest]>([
     ["Server", "", { dryRun: true }],
     ["Server", "", { definition: kinds.pods }],
     ["Namespace", "shop", { namespace: "other" }],

@@ -5,31 +5,31 @@
 import { ApiError, groupVersion, kinds, type KubeObject, type ResourceDefinition, resources } from "#api/index.ts";
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import { AdmissionChain } from "#apiserver/admission/chain.ts";
-import { allPlugins } from "#apiserver/admission/index.ts";
+import { allAdmissionPlugins } from "#apiserver/admission/index.ts";
 import { createPluginContext, type PluginContextOptions } from "#apiserver/admission/plugin-context.ts";
 import type { AdmissionRequest, PluginConfiguration } from "#apiserver/admission/plugin.ts";
 import { StaticDirectories } from "#apiserver/admission/static/directories.ts";
 import { createAuthorizer } from "#apiserver/authz/authorizer.ts";
-import { followRbac } from "#apiserver/authz/follow-rbac.ts";
+import { watchRbacIndex } from "#apiserver/authz/follow-rbac.ts";
 import { createRbacAuthorizer } from "#apiserver/authz/rbac-authorizer.ts";
 import { CachedObjects } from "#apiserver/cache/cached-objects.ts";
 import { WatchCache } from "#apiserver/cache/watch-cache.ts";
 import { defaultLimits } from "#apiserver/limits.ts";
-import { Metrics } from "#apiserver/metrics.ts";
+import { ApiServerMetrics } from "#apiserver/metrics.ts";
 import type { Transport } from "#apiserver/outbound/http-transport.ts";
 import { WebhookClient } from "#apiserver/outbound/webhook-client.ts";
 import { objectKey, resourcePrefix } from "#apiserver/registry/keys.ts";
 import { encodeStored } from "#apiserver/registry/stored.ts";
-import { Versions } from "#apiserver/registry/versions.ts";
+import { ApiScheme } from "#apiserver/registry/versions.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 
 /** Part of an object. Its name defaults to `x`, and its namespace to `shop`. */
-export type Fields = { readonly metadata?: object } & Readonly<Record<string, unknown>>;
-export type Stored = readonly [ResourceDefinition, name: string, Fields?];
+export type PartialObject = { readonly metadata?: object } & Readonly<Record<string, unknown>>;
+export type SeededObject = readonly [ResourceDefinition, name: string, PartialObject?];
 
-export interface Setup {
-  readonly stored?: readonly Stored[];
+export interface AdmissionTestSetup {
+  readonly stored?: readonly SeededObject[];
   readonly configuration?: Partial<PluginConfiguration>;
   readonly context?: Partial<PluginContextOptions>;
   /** Serves the admission webhooks. */
@@ -37,9 +37,9 @@ export interface Setup {
 }
 
 /** By default, `jane` writes a pod. The operation follows from which of `object` and `old` are set. */
-export interface Write extends Partial<Omit<AdmissionRequest, "object" | "old">> {
-  readonly object?: Fields | undefined;
-  readonly old?: Fields | undefined;
+export interface AdmissionTestRequest extends Partial<Omit<AdmissionRequest, "object" | "old">> {
+  readonly object?: PartialObject | undefined;
+  readonly old?: PartialObject | undefined;
   readonly verb?: string;
   readonly hasNameInPath?: boolean;
 }
@@ -48,18 +48,24 @@ export const admitted = "admitted";
 const jane = { username: "jane", groups: ["dev"] };
 const offline = () => Promise.reject(new Error("offline"));
 
-export const named = (fields: Fields, name = "x"): KubeObject =>
+export const withDefaultMetadata = (fields: PartialObject, name = "x"): KubeObject =>
   structuredClone({ ...fields, metadata: { name, ...fields.metadata } });
 
-export function requestOf({ definition = kinds.pods, name = "x", object, old, ...rest }: Write): AdmissionRequest {
+export function admissionRequestOf({
+  definition = kinds.pods,
+  name = "x",
+  object,
+  old,
+  ...rest
+}: AdmissionTestRequest): AdmissionRequest {
   return {
     operation: old === undefined ? "CREATE" : object === undefined ? "DELETE" : "UPDATE",
     definition,
     name,
     subresource: "",
     namespace: definition.namespaced ? "shop" : "",
-    object: object && named(object, name),
-    old: old && named(old, name),
+    object: object && withDefaultMetadata(object, name),
+    old: old && withDefaultMetadata(old, name),
     user: jane,
     dryRun: false,
     warn: () => {},
@@ -68,11 +74,11 @@ export function requestOf({ definition = kinds.pods, name = "x", object, old, ..
   };
 }
 
-export async function startCache(stored: readonly Stored[] = []) {
+export async function startCache(stored: readonly SeededObject[] = []) {
   const world = createFakeWorld();
   const storage = createMemoryStorage(world);
   const cache = new WatchCache(world, storage, resources, defaultLimits);
-  async function store(...objects: readonly Stored[]): Promise<void> {
+  async function store(...objects: readonly SeededObject[]): Promise<void> {
     for (const [definition, name, fields] of objects) {
       const metadata = {
         name,
@@ -94,10 +100,10 @@ export async function startCache(stored: readonly Stored[] = []) {
   return { world, cache, store };
 }
 
-export async function startPlugins({ stored = [], send = offline, context: overrides }: Setup = {}) {
+export async function startPlugins({ stored = [], send = offline, context: overrides }: AdmissionTestSetup = {}) {
   const { world, cache, store } = await startCache(stored);
-  const versions = new Versions([...new Set([...resources, ...stored.map(([definition]) => definition)])]);
-  const roles = followRbac(cache, versions);
+  const versions = new ApiScheme([...new Set([...resources, ...stored.map(([definition]) => definition)])]);
+  const roles = watchRbacIndex(cache, versions);
   const context = createPluginContext({
     world,
     versions,
@@ -110,7 +116,7 @@ export async function startPlugins({ stored = [], send = offline, context: overr
       { send, upgrade: offline },
     ),
     sendReview: offline,
-    metrics: new Metrics(() => true),
+    metrics: new ApiServerMetrics(() => true),
     staticDirectories: new StaticDirectories(world),
     findStored: async () => undefined,
     yieldToEventLoop: async () => {},
@@ -118,10 +124,10 @@ export async function startPlugins({ stored = [], send = offline, context: overr
     externalIpRanges: undefined,
     ...overrides,
   });
-  return { world, store, context, plugins: allPlugins(context, []) };
+  return { world, store, context, plugins: allAdmissionPlugins(context, []) };
 }
 
-export async function startPlugin(name: string, setup: Setup = {}) {
+export async function startPlugin(name: string, setup: AdmissionTestSetup = {}) {
   const { plugins, ...rest } = await startPlugins(setup);
   const chain = new AdmissionChain(plugins.filter((each) => each.name === name));
   const configuration: PluginConfiguration = {
@@ -135,17 +141,17 @@ export async function startPlugin(name: string, setup: Setup = {}) {
     disable: [],
     configurations: setup.configuration && new Map([[name, configuration]]),
   });
-  return { ...rest, chain, review: (write: Write) => runChain(chain, write) };
+  return { ...rest, chain, review: (write: AdmissionTestRequest) => runChain(chain, write) };
 }
 
-async function runChain(chain: AdmissionChain, { verb = "update", hasNameInPath, ...write }: Write) {
+async function runChain(chain: AdmissionChain, { verb = "update", hasNameInPath, ...write }: AdmissionTestRequest) {
   const warnings: string[] = [];
   const audit: Record<string, string> = {};
   const annotate = (key: string, value: string) => {
     audit[key] = value;
   };
   const client = { verb, hasNameInPath, options: { kind: "Options" }, signal: new AbortController().signal, annotate };
-  const request = requestOf({ warn: (text) => warnings.push(text), client, ...write });
+  const request = admissionRequestOf({ warn: (text) => warnings.push(text), client, ...write });
   let status: ApiError["status"] | undefined;
   try {
     await chain.admit(request);
@@ -163,15 +169,21 @@ async function runChain(chain: AdmissionChain, { verb = "update", hasNameInPath,
   };
 }
 
-export const review = async (plugin: string, write: Write & Setup) => (await startPlugin(plugin, write)).review(write);
+export const runAdmissionPlugin = async (plugin: string, write: AdmissionTestRequest & AdmissionTestSetup) =>
+  (await startPlugin(plugin, write)).review(write);
 
 /** Returns `admitted`, or the status code and message. */
-export const verdictOf = async (plugin: string, write: Write & Setup): Promise<string> =>
-  (await review(plugin, write)).verdict;
+export const admissionResultOf = async (
+  plugin: string,
+  write: AdmissionTestRequest & AdmissionTestSetup,
+): Promise<string> => (await runAdmissionPlugin(plugin, write)).verdict;
 
 /** Returns the object after admission, and rejects if the plugin denies the request. */
-export async function mutatedBy(plugin: string, write: Write & Setup): Promise<KubeObject | undefined> {
-  const { verdict, object } = await review(plugin, write);
+export async function mutatedBy(
+  plugin: string,
+  write: AdmissionTestRequest & AdmissionTestSetup,
+): Promise<KubeObject | undefined> {
+  const { verdict, object } = await runAdmissionPlugin(plugin, write);
   if (verdict !== admitted) throw new Error(verdict);
   return object;
 }
@@ -184,7 +196,7 @@ export const rule = (verb: string, group: string, resource: string, ...resourceN
 });
 
 /** Returns the objects that grant `rules` to jane's group. */
-export function granting(scope: "cluster" | "shop", ...rules: PolicyRule[]): Stored[] {
+export function rbacObjectsGranting(scope: "cluster" | "shop", ...rules: PolicyRule[]): SeededObject[] {
   const binding = { roleRef: { kind: "ClusterRole", name: scope }, subjects: [{ kind: "Group", name: "dev" }] };
   return [
     [kinds.clusterRoles, scope, { rules }],
@@ -193,10 +205,10 @@ export function granting(scope: "cluster" | "shop", ...rules: PolicyRule[]): Sto
 }
 
 /** A webhook or policy rule that matches every request. */
-export const everyRequest = { operations: ["*"], apiGroups: ["*"], apiVersions: ["*"], resources: ["*/*"] };
+export const matchAllRule = { operations: ["*"], apiGroups: ["*"], apiVersions: ["*"], resources: ["*/*"] };
 
 /** Stands in for the definition that the server would derive from one of kubun's own CRDs. */
-export const ownKind = ({
+export const stubKubunResource = ({
   group,
   version,
   kind,

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { kinds } from "#api/index.ts";
-import { admitted, type Fields, verdictOf, type Write } from "./harness.ts";
+import { admitted, type PartialObject, admissionResultOf, type AdmissionTestRequest } from "./harness.ts";
 
 const scope = { scopeName: "PriorityClass", operator: "In", values: ["high"] };
 const document = {
@@ -12,7 +12,7 @@ const urgent = { spec: { priorityClassName: "high" } };
 const withGpu = { spec: { containers: [{ resources: { requests: { "a.b/gpu": "1" } } }] } };
 const gpuQuota = { status: { hard: { "requests.a.b/gpu": "1" } } };
 
-test.each<[string, Write, Fields, string]>([
+test.each<[string, AdmissionTestRequest, PartialObject, string]>([
   ["an ordinary pod", { object: { spec: {} } }, {}, admitted],
   ["a resource without a quota", { object: withGpu }, {}, "insufficient quota to consume: requests.a.b/gpu"],
   ["a resource with a quota", { object: withGpu }, gpuQuota, admitted],
@@ -22,7 +22,7 @@ test.each<[string, Write, Fields, string]>([
   ["a scope with a quota", { object: urgent }, { spec: { scopeSelector: { matchExpressions: [scope] } } }, admitted],
 ])("limitedResources allows or denies %s", async (_, write, quota, verdict) => {
   expect(
-    await verdictOf("ResourceQuota", {
+    await admissionResultOf("ResourceQuota", {
       ...write,
       configuration: { document },
       stored: [[kinds.resourceQuotas, "q", quota]],

@@ -1,29 +1,29 @@
 import { describe, expect, test } from "bun:test";
 import { clusterImages, kinds, mirrorAnnotation, serverLabel } from "#api/index.ts";
-import type { ReferredPlural } from "#apiserver/authz/node-authorizer.ts";
-import { followNodeRelations } from "#apiserver/authz/node-relations.ts";
-import { newRequest } from "../../support/certificate-request.ts";
+import type { PodReferencedResource } from "#apiserver/authz/node-authorizer.ts";
+import { watchNodeRelations } from "#apiserver/authz/node-relations.ts";
+import { newCsr } from "../../support/certificate-request.ts";
 import {
   admitted,
-  type Fields,
-  ownKind,
-  type Setup,
+  type PartialObject,
+  stubKubunResource,
+  type AdmissionTestSetup,
   startCache,
-  type Stored,
-  verdictOf,
-  type Write,
+  type SeededObject,
+  admissionResultOf,
+  type AdmissionTestRequest,
 } from "./harness.ts";
 
 const kubelet = { username: "system:node:n1", groups: ["system:nodes"] };
 const server = { ...kubelet, groups: ["system:nodes", "kubun:servers"] };
-const images = ownKind(clusterImages);
+const images = stubKubunResource(clusterImages);
 const mirrored = { annotations: { [mirrorAnnotation]: "hash" } };
 const on = (nodeName: string) => ({ spec: { nodeName } });
 const projecting = (...sources: object[]) => ({
   volumes: [{ name: "a" }, { name: "b", projected: { sources: [{}, ...sources] } }],
 });
-const asKubelet = (write: Write & Setup) =>
-  verdictOf("NodeRestriction", { user: kubelet, stored: [[kinds.nodes, "n1"]], ...write });
+const asKubelet = (write: AdmissionTestRequest & AdmissionTestSetup) =>
+  admissionResultOf("NodeRestriction", { user: kubelet, stored: [[kinds.nodes, "n1"]], ...write });
 
 describe("a kubelet's pod requests", () => {
   const owner = { apiVersion: "v1", kind: "Node", name: "n1", uid: "uid-n1", controller: true };
@@ -31,12 +31,12 @@ describe("a kubelet's pod requests", () => {
     object: { metadata: { ...mirrored, ownerReferences: [owner], ...metadata }, spec: { nodeName: "n1", ...spec } },
   });
   const ownedBy = (changes: object) => mirror({}, { ownerReferences: [{ ...owner, ...changes }] });
-  const status = (next: Fields, old: Fields = {}) => ({
+  const status = (next: PartialObject, old: PartialObject = {}) => ({
     subresource: "status",
     object: { ...on("n1"), ...next },
     old: { ...on("n1"), ...old },
   });
-  const eviction = (pod: Fields): Write & Setup => ({
+  const eviction = (pod: PartialObject): AdmissionTestRequest & AdmissionTestSetup => ({
     subresource: "eviction",
     object: {},
     stored: [[kinds.pods, "x", pod]],
@@ -46,7 +46,7 @@ describe("a kubelet's pod requests", () => {
     status: { resourceClaimStatuses: [{ name: "a" }] },
   };
 
-  test.each<[string, Write & Setup]>([
+  test.each<[string, AdmissionTestRequest & AdmissionTestSetup]>([
     ["a mirror pod", mirror()],
     ["a mirror pod with harmless volumes", mirror(projecting({ downwardAPI: {} }))],
     ["deleting its pod", { old: on("n1") }],
@@ -58,7 +58,7 @@ describe("a kubelet's pod requests", () => {
     expect(await asKubelet(write)).toBe(admitted);
   });
 
-  test.each<[string, Write & Setup]>([
+  test.each<[string, AdmissionTestRequest & AdmissionTestSetup]>([
     ["can only create mirror pods", { object: on("n1") }],
     ["can not create pods that reference csidrivers", mirror({ volumes: [{ csi: { driver: "a" } }] })],
     [
@@ -107,7 +107,7 @@ describe("a kubelet's pod requests", () => {
 });
 
 describe("a kubelet's Node", () => {
-  const writeNode = (write: Write) => asKubelet({ definition: kinds.nodes, name: "n1", ...write });
+  const writeNode = (write: AdmissionTestRequest) => asKubelet({ definition: kinds.nodes, name: "n1", ...write });
   const labeled = (...keys: string[]) => ({ metadata: { labels: Object.fromEntries(keys.map((key) => [key, "n1"])) } });
   const tainted = { spec: { taints: [{ key: "a" }] } };
   const owned = { metadata: { ownerReferences: [{ uid: "a" }] } };
@@ -118,7 +118,7 @@ describe("a kubelet's Node", () => {
   const finalized = { metadata: { finalizers: ["a"] } };
   const allowedTo = "is not allowed to";
 
-  test.each<[Fields, string, string, string]>([
+  test.each<[PartialObject, string, string, string]>([
     [tainted, admitted, "modify taints", "modify taints"],
     [owned, "modify ownerReferences", "modify ownerReferences", "modify ownerReferences"],
     [
@@ -212,7 +212,7 @@ test.each([
 });
 
 test("a kubelet can report only expansion progress in a PVC", async () => {
-  const update = (object: Fields) =>
+  const update = (object: PartialObject) =>
     asKubelet({ definition: kinds.persistentVolumeClaims, subresource: "status", object, old: {} });
   expect(
     await update({
@@ -235,7 +235,7 @@ describe("a worker's ClusterImage", () => {
   });
   const own = image("kubun.local/web:1");
   const foreign = image("kubun.local/db:1.0@sha256:ab", { nodeName: "n2" });
-  test.each<[string, Write]>([
+  test.each<[string, AdmissionTestRequest]>([
     [admitted, { object: image("kubun.local/web:2") }],
     [admitted, { old: own }],
     [admitted, { object: image("kubun.local/db:2"), old: image("kubun.local/db:2") }],
@@ -270,7 +270,7 @@ test.each([
   ["kube-apiserver-client-kubelet", "n2", "CN=system:node:n1"],
   ["other", "n2", admitted],
 ])("a kubelet's CSR to the signer %s for %s: %s", async (signer, node, why) => {
-  const { spec } = await newRequest({ name: "x", signer, subject: [{ CN: [`system:node:${node}`] }] });
+  const { spec } = await newCsr({ name: "x", signer, subject: [{ CN: [`system:node:${node}`] }] });
   expect(await asKubelet({ definition: kinds.certificateSigningRequests, object: { spec } })).toEndWith(why);
   expect(await asKubelet({ definition: kinds.certificateSigningRequests, object: { spec }, old: { spec } })).toBe(
     admitted,
@@ -283,7 +283,7 @@ describe("a kubelet's PodCertificateRequest", () => {
     serviceAccountName: "web",
     ...projecting({ podCertificate: { signerName: "a/b" } }),
   };
-  const stored: Stored[] = [
+  const stored: SeededObject[] = [
     [kinds.nodes, "n1"],
     [kinds.serviceAccounts, "web"],
     [kinds.serviceAccounts, "admin"],
@@ -328,7 +328,7 @@ test("a node is related only to what its regular pods and their bound volumes us
   const { cache } = await startCache([
     [kinds.pods, "web", { spec: { nodeName: "n1", imagePullSecrets: [{ name: "pull" }], volumes } }],
     [kinds.pods, "mirror", { metadata: mirrored, spec: { nodeName: "n1", imagePullSecrets: [{ name: "mirrored" }] } }],
-    ...["data", "local", "stolen"].map((name): Stored => [
+    ...["data", "local", "stolen"].map((name): SeededObject => [
       kinds.persistentVolumeClaims,
       name,
       { spec: { volumeName: name } },
@@ -357,7 +357,7 @@ test("a node is related only to what its regular pods and their bound volumes us
     [kinds.volumeAttachments, "attachment", on("n1")],
     [kinds.resourceSlices, "slice", on("n1")],
   ]);
-  const relations = followNodeRelations({
+  const relations = watchNodeRelations({
     podDefinition: kinds.pods,
     pods: cache.resource(kinds.pods),
     claims: cache.resource(kinds.persistentVolumeClaims),
@@ -388,7 +388,7 @@ test("a node is related only to what its regular pods and their bound volumes us
   ];
   const relatedTo = (node: string) =>
     [...related, ...unrelated].filter((key) => {
-      const [plural, namespace, name] = key.split("/") as [ReferredPlural, string, string];
+      const [plural, namespace, name] = key.split("/") as [PodReferencedResource, string, string];
       return relations.refers(node, { plural, namespace, name });
     });
   expect(relatedTo("n1")).toEqual(related);
@@ -399,7 +399,7 @@ test("a node is related only to what its regular pods and their bound volumes us
   ]);
 });
 
-test.each<[string, Write]>([
+test.each<[string, AdmissionTestRequest]>([
   [
     admitted,
     {

@@ -2,7 +2,16 @@
 import { describe, expect, test } from "bun:test";
 import { dnsConfigName, dnsConfigs, kinds } from "#api/index.ts";
 import { parseCidr } from "#lib/base/index.ts";
-import { admitted, type Fields, ownKind, mutatedBy, named, review, type Stored, verdictOf } from "./harness.ts";
+import {
+  admitted,
+  type PartialObject,
+  stubKubunResource,
+  mutatedBy,
+  withDefaultMetadata,
+  runAdmissionPlugin,
+  type SeededObject,
+  admissionResultOf,
+} from "./harness.ts";
 
 const annotated = (key: string, value: string) => ({ metadata: { annotations: { [key]: value } } });
 const betaClass = "volume.beta.kubernetes.io/storage-class";
@@ -12,7 +21,7 @@ describe("NamespaceLifecycle", () => {
     "protects the namespace %s, and nothing else with that name",
     async (name) => {
       const write = { definition: kinds.namespaces, name, old: {} };
-      expect(await verdictOf("NamespaceLifecycle", write)).toBe(
+      expect(await admissionResultOf("NamespaceLifecycle", write)).toBe(
         `403 namespaces "${name}" is forbidden: this namespace may not be deleted`,
       );
       for (const other of [
@@ -20,24 +29,24 @@ describe("NamespaceLifecycle", () => {
         { definition: kinds.pods },
         { definition: { ...kinds.namespaces, group: "a.io" } },
       ])
-        expect(await verdictOf("NamespaceLifecycle", { ...write, ...other })).toBe(admitted);
+        expect(await admissionResultOf("NamespaceLifecycle", { ...write, ...other })).toBe(admitted);
     },
   );
   test("requires the namespace to exist, in the cache or in the store", async () => {
-    expect(await verdictOf("NamespaceLifecycle", { object: {} })).toBe('404 namespaces "shop" not found');
+    expect(await admissionResultOf("NamespaceLifecycle", { object: {} })).toBe('404 namespaces "shop" not found');
     for (const setup of [
       { stored: [[kinds.namespaces, "shop"] as const] },
-      { context: { findStored: async () => named({}) } },
+      { context: { findStored: async () => withDefaultMetadata({}) } },
       { definition: kinds.nodes },
     ])
-      expect(await verdictOf("NamespaceLifecycle", { object: {}, ...setup })).toBe(admitted);
+      expect(await admissionResultOf("NamespaceLifecycle", { object: {}, ...setup })).toBe(admitted);
   });
-  test.each<Fields>([
+  test.each<PartialObject>([
     { status: { phase: "Terminating" } },
     { metadata: { deletionTimestamp: "2026-01-01T00:00:00Z" } },
   ])("denies new objects in a namespace with %j", async (namespace) => {
     expect(
-      await review("NamespaceLifecycle", { object: {}, stored: [[kinds.namespaces, "shop", namespace]] }),
+      await runAdmissionPlugin("NamespaceLifecycle", { object: {}, stored: [[kinds.namespaces, "shop", namespace]] }),
     ).toMatchObject({
       verdict:
         '403 pods "x" is forbidden: unable to create new content in namespace shop because it is being terminated',
@@ -63,10 +72,10 @@ test("TaintNodesByCondition adds its taint once, and keeps other taints", async 
     { ...taint, key: "a" },
     { ...taint, effect: "NoExecute" },
   ];
-  const admit = (object: Fields) => mutatedBy("TaintNodesByCondition", { definition: kinds.nodes, object });
-  expect(await admit({})).toEqual(named({ spec: { taints: [taint] } }));
+  const admit = (object: PartialObject) => mutatedBy("TaintNodesByCondition", { definition: kinds.nodes, object });
+  expect(await admit({})).toEqual(withDefaultMetadata({ spec: { taints: [taint] } }));
   for (const taints of [others, [...others, taint]])
-    expect(await admit({ spec: { taints } })).toEqual(named({ spec: { taints: [...others, taint] } }));
+    expect(await admit({ spec: { taints } })).toEqual(withDefaultMetadata({ spec: { taints: [...others, taint] } }));
 });
 
 test.each([
@@ -86,19 +95,19 @@ test.each([
   ["DefaultStorageClass", kinds.persistentVolumeClaims, kinds.storageClasses, "storageClassName", betaClass],
   ["DefaultIngressClass", kinds.ingresses, kinds.ingressClasses, "ingressClassName", "kubernetes.io/ingress.class"],
 ])("%s sets the class only if the object names none", async (plugin, definition, classes, field, annotation) => {
-  const stored: Stored[] = [
+  const stored: SeededObject[] = [
     [classes, "a"],
     [classes, "b", annotated(`${classes.kind.toLowerCase()}.kubernetes.io/is-default-class`, "true")],
   ];
   expect(await mutatedBy(plugin, { definition, stored, object: { spec: {} } })).toEqual(
-    named({ spec: { [field]: "b" } }),
+    withDefaultMetadata({ spec: { [field]: "b" } }),
   );
-  expect(await mutatedBy(plugin, { definition, object: { spec: {} } })).toEqual(named({ spec: {} }));
+  expect(await mutatedBy(plugin, { definition, object: { spec: {} } })).toEqual(withDefaultMetadata({ spec: {} }));
   for (const object of [{}, { spec: { [field]: "" } }, { spec: {}, ...annotated(annotation, "") }])
-    expect(await mutatedBy(plugin, { definition, stored, object })).toEqual(named(object));
+    expect(await mutatedBy(plugin, { definition, stored, object })).toEqual(withDefaultMetadata(object));
 });
 
-test.each<[string, string | undefined, Fields, string]>([
+test.each<[string, string | undefined, PartialObject, string]>([
   ["2", "growing", {}, admitted],
   ["1", "fixed", {}, admitted],
   ["2", "fixed", annotated(betaClass, "growing"), admitted],
@@ -112,7 +121,7 @@ test.each<[string, string | undefined, Fields, string]>([
     ...changes,
   });
   expect(
-    await verdictOf("PersistentVolumeClaimResize", {
+    await admissionResultOf("PersistentVolumeClaimResize", {
       definition: kinds.persistentVolumeClaims,
       object: claim(size),
       old: claim("1"),
@@ -135,19 +144,22 @@ describe("external IPs", () => {
     ["ServiceExternalIPRanges", "external IP 8.8.8.8 is not allowed; an administrator can allow"],
   ])("are denied by %s only if they are new", async (plugin, why) => {
     const old = service("1.1.1.1");
-    expect(await verdictOf(plugin, { ...write, object: {}, old: {} })).toBe(admitted);
-    expect(await verdictOf(plugin, { ...write, object: {}, old })).toBe(admitted);
-    expect(await verdictOf(plugin, { ...write, object: old, old })).toBe(admitted);
-    expect(await verdictOf(plugin, { ...write, object: service("1.1.1.1", "8.8.8.8"), old })).toContain(why);
-    expect(await verdictOf(plugin, { ...write, object: service("8.8.8.8") })).toContain(why);
+    expect(await admissionResultOf(plugin, { ...write, object: {}, old: {} })).toBe(admitted);
+    expect(await admissionResultOf(plugin, { ...write, object: {}, old })).toBe(admitted);
+    expect(await admissionResultOf(plugin, { ...write, object: old, old })).toBe(admitted);
+    expect(await admissionResultOf(plugin, { ...write, object: service("1.1.1.1", "8.8.8.8"), old })).toContain(why);
+    expect(await admissionResultOf(plugin, { ...write, object: service("8.8.8.8") })).toContain(why);
   });
   test("are allowed in any configured range, or everywhere without ranges", async () => {
     expect(
-      await verdictOf("ServiceExternalIPRanges", { ...write, object: service("192.0.2.1", "left to validation") }),
+      await admissionResultOf("ServiceExternalIPRanges", {
+        ...write,
+        object: service("192.0.2.1", "left to validation"),
+      }),
     ).toBe(admitted);
-    expect(await verdictOf("ServiceExternalIPRanges", { ...write, context: {}, object: service("8.8.8.8") })).toBe(
-      admitted,
-    );
+    expect(
+      await admissionResultOf("ServiceExternalIPRanges", { ...write, context: {}, object: service("8.8.8.8") }),
+    ).toBe(admitted);
   });
 });
 
@@ -162,7 +174,7 @@ test.each([
   async (group, isSubjectToPolicies, count) => {
     const warningsOf = async (app: string) =>
       (
-        await review("DNSPolicyPeers", {
+        await runAdmissionPlugin("DNSPolicyPeers", {
           definition: { ...kinds.networkPolicies, group, kind: "GlobalNetworkPolicy" },
           object: { specs: [{ app }] },
           context: { clusterDns: { domain: "cluster.local", address: "10.43.0.10", isSubjectToPolicies } },
@@ -176,9 +188,9 @@ test.each([
 );
 
 test.each([undefined, {}])("a DNSConfig must have the well-known name (old object: %j)", async (old) => {
-  const write = { definition: ownKind(dnsConfigs), object: { spec: {} }, old };
-  expect(await verdictOf("DNSConfigValidation", { ...write, name: dnsConfigName })).toBe(admitted);
-  expect(await verdictOf("DNSConfigValidation", write)).toStartWith(
+  const write = { definition: stubKubunResource(dnsConfigs), object: { spec: {} }, old };
+  expect(await admissionResultOf("DNSConfigValidation", { ...write, name: dnsConfigName })).toBe(admitted);
+  expect(await admissionResultOf("DNSConfigValidation", write)).toStartWith(
     '422 DNSConfig.kubun.dev "x" is invalid: metadata.name: Invalid value: "x": a cluster has one DNSConfig',
   );
 });

@@ -3,17 +3,17 @@ import { describe, expect, test } from "bun:test";
 import { clusterImages, kinds, pushedIndexesAnnotation, serviceTraffic } from "#api/index.ts";
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import { createAuthorizer } from "#apiserver/authz/authorizer.ts";
-import { newRequest } from "../../support/certificate-request.ts";
+import { newCsr } from "../../support/certificate-request.ts";
 import {
   admitted,
-  type Fields,
-  ownKind,
-  granting,
+  type PartialObject,
+  stubKubunResource,
+  rbacObjectsGranting,
   rule,
-  type Setup,
-  type Stored,
-  verdictOf,
-  type Write,
+  type AdmissionTestSetup,
+  type SeededObject,
+  admissionResultOf,
+  type AdmissionTestRequest,
 } from "./harness.ts";
 
 const master = { username: "root", groups: ["system:masters"] };
@@ -25,38 +25,42 @@ describe("RBACEscalation", () => {
   const role = { rules: [secrets] };
   const notHeld =
     'user "jane" (groups=["dev"]) is attempting to grant RBAC permissions not currently held:\n{APIGroups:[""], Resources:["secrets"], Verbs:["get"]}';
-  const check = (write: Write & Setup) =>
-    verdictOf("RBACEscalation", { definition: kinds.roles, object: role, ...write });
+  const check = (write: AdmissionTestRequest & AdmissionTestSetup) =>
+    admissionResultOf("RBACEscalation", { definition: kinds.roles, object: role, ...write });
 
-  test.each<[string, Write & Setup, string]>([
+  test.each<[string, AdmissionTestRequest & AdmissionTestSetup, string]>([
     ["an administrator", { user: master }, admitted],
     ["a user without its permissions", {}, `403 roles.${rbac} "x" is forbidden: ${notHeld}`],
-    ["a user with its permissions", { stored: granting("shop", secrets) }, admitted],
-    ["a user with its permissions elsewhere", { namespace: "other", stored: granting("shop", secrets) }, notHeld],
+    ["a user with its permissions", { stored: rbacObjectsGranting("shop", secrets) }, admitted],
     [
-      "a namespace's user, cluster-wide",
-      { definition: kinds.clusterRoles, stored: granting("shop", secrets) },
+      "a user with its permissions elsewhere",
+      { namespace: "other", stored: rbacObjectsGranting("shop", secrets) },
       notHeld,
     ],
-    ["a user who may escalate", { stored: granting("shop", rule("escalate", rbac, "roles")) }, admitted],
+    [
+      "a namespace's user, cluster-wide",
+      { definition: kinds.clusterRoles, stored: rbacObjectsGranting("shop", secrets) },
+      notHeld,
+    ],
+    ["a user who may escalate", { stored: rbacObjectsGranting("shop", rule("escalate", rbac, "roles")) }, admitted],
     [
       "a user who may escalate it by name",
-      { old: {}, stored: granting("shop", rule("escalate", rbac, "roles", "x")) },
+      { old: {}, stored: rbacObjectsGranting("shop", rule("escalate", rbac, "roles", "x")) },
       admitted,
     ],
     [
       "a user who may escalate it by name, as a new role",
-      { stored: granting("shop", rule("escalate", rbac, "roles", "x")) },
+      { stored: rbacObjectsGranting("shop", rule("escalate", rbac, "roles", "x")) },
       notHeld,
     ],
     [
       "a user who may escalate it by name, and applies it",
-      { hasNameInPath: true, stored: granting("shop", rule("escalate", rbac, "roles", "x")) },
+      { hasNameInPath: true, stored: rbacObjectsGranting("shop", rule("escalate", rbac, "roles", "x")) },
       admitted,
     ],
     [
       "a user with its permissions on the empty name",
-      { stored: granting("shop", rule("get", "", "secrets", "")) },
+      { stored: rbacObjectsGranting("shop", rule("get", "", "secrets", "")) },
       notHeld,
     ],
     ["the garbage collector", { old: { ...role, metadata: collected } }, admitted],
@@ -70,7 +74,9 @@ describe("RBACEscalation", () => {
     const path = { verbs: ["get"], nonResourceURLs: ["/a"] };
     const rules = [path, path, secrets, rule("list", "", "secrets"), secrets, rule("get", "", "pods", "a", "b")];
     expect(
-      (await check({ object: { rules }, stored: granting("shop", rule("get", "", "pods", "a")) })).split("\n").slice(1),
+      (await check({ object: { rules }, stored: rbacObjectsGranting("shop", rule("get", "", "pods", "a")) }))
+        .split("\n")
+        .slice(1),
     ).toEqual([
       '{APIGroups:[""], Resources:["pods"], ResourceNames:["b"], Verbs:["get"]}',
       '{APIGroups:[""], Resources:["secrets"], Verbs:["get" "list"]}',
@@ -81,7 +87,9 @@ describe("RBACEscalation", () => {
   test("denies a role that is too large to compare", async () => {
     const many = Array.from({ length: 700 }, (_, index) => `r${index}`);
     const object = { rules: [{ apiGroups: ["a"], resources: many, verbs: ["get"], resourceNames: many }, secrets] };
-    expect(await check({ object, stored: granting("shop", rule("*", "a", "*")) })).toContain("too many rights");
+    expect(await check({ object, stored: rbacObjectsGranting("shop", rule("*", "a", "*")) })).toContain(
+      "too many rights",
+    );
     expect(await check({ object })).toEndWith("\nand more");
   });
 
@@ -93,7 +101,7 @@ describe("RBACEscalation", () => {
         [field]: { aggregationRule: { clusterRoleSelectors: [{ matchLabels: { a: "b" } }] } },
         // RBAC would grant `escalate` to the holder of every permission, but a webhook can deny it.
         context: { authorizer: createAuthorizer(() => []) },
-        stored: granting("cluster", ...rules),
+        stored: rbacObjectsGranting("cluster", ...rules),
       });
     const paths = { verbs: ["*"], nonResourceURLs: ["*"] };
     expect(await holding(rule("*", "*", "*"))).toStartWith("403");
@@ -113,7 +121,7 @@ describe("RBACEscalation", () => {
       object: { roleRef: { kind, name: "reader" } },
     };
     const holding = (held: PolicyRule) =>
-      check({ ...write, stored: [[definition, "reader", role], ...granting(scope, held)] });
+      check({ ...write, stored: [[definition, "reader", role], ...rbacObjectsGranting(scope, held)] });
     expect(await holding(secrets)).toBe(admitted);
     expect(await holding(rule("bind", rbac, definition.plural, "reader"))).toBe(admitted);
     expect(await holding(rule("bind", rbac, definition.plural, "x"))).toEndWith(notHeld);
@@ -123,7 +131,8 @@ describe("RBACEscalation", () => {
 
 describe("a signer", () => {
   const spec = { signerName: "a.io/b" };
-  const may = (verb: string, name: string) => granting("cluster", rule(verb, "certificates.k8s.io", "signers", name));
+  const may = (verb: string, name: string) =>
+    rbacObjectsGranting("cluster", rule(verb, "certificates.k8s.io", "signers", name));
   const status = (next: object | undefined, old?: object) => ({
     definition: kinds.certificateSigningRequests,
     subresource: "status",
@@ -134,10 +143,10 @@ describe("a signer", () => {
     ...status(next, old),
     definition: kinds.podCertificateRequests,
   });
-  const bundle = (old?: Fields) => ({ definition: kinds.clusterTrustBundles, object: { spec }, old });
+  const bundle = (old?: PartialObject) => ({ definition: kinds.clusterTrustBundles, object: { spec }, old });
   const issued = { certificate: "a", conditions: [{ type: "Approved" }] };
 
-  test.each<[string, string, Write, string]>([
+  test.each<[string, string, AdmissionTestRequest, string]>([
     [
       "CertificateApproval",
       "approve",
@@ -162,24 +171,24 @@ describe("a signer", () => {
     ],
   ])("is protected by %s with the verb %s (%#)", async (plugin, verb, write, why) => {
     for (const name of ["a.io/b", "a.io/*"])
-      expect(await verdictOf(plugin, { ...write, stored: may(verb, name) })).toBe(admitted);
+      expect(await admissionResultOf(plugin, { ...write, stored: may(verb, name) })).toBe(admitted);
     for (const stored of [may(verb, "a.io/c"), may("get", "a.io/b")])
-      expect(await verdictOf(plugin, { ...write, stored })).toEndWith(`${why} "a.io/b"`);
+      expect(await admissionResultOf(plugin, { ...write, stored })).toEndWith(`${why} "a.io/b"`);
   });
 
-  test.each<[string, Write]>([
+  test.each<[string, AdmissionTestRequest]>([
     ["CertificateSigning", status(undefined)],
     ["CertificateSigning", status(issued, issued)],
     ["PodCertificateChecks", podStatus(issued, issued)],
     ["ClusterTrustBundleAttest", bundle({ spec, metadata: collected })],
     ["ClusterTrustBundleAttest", { ...bundle(), object: {} }],
   ])("is not needed by %s for a write that does not affect it (%#)", async (plugin, write) => {
-    expect(await verdictOf(plugin, write)).toBe(admitted);
+    expect(await admissionResultOf(plugin, write)).toBe(admitted);
   });
 
   test("must issue pod certificates that start within five minutes of now", async () => {
     const starting = (notBefore: string) =>
-      verdictOf("PodCertificateChecks", { ...podStatus({ notBefore }), stored: may("sign", "a.io/b") });
+      admissionResultOf("PodCertificateChecks", { ...podStatus({ notBefore }), stored: may("sign", "a.io/b") });
     expect(await starting("2026-01-01T00:04:59Z")).toBe(admitted);
     for (const time of ["2026-01-01T00:05:00Z", "2025-12-31T23:55:00Z"])
       expect(await starting(time)).toContain(
@@ -193,9 +202,9 @@ describe("a signer", () => {
     ["kube-apiserver-client", "ops", true],
     ["other", "system:masters", true],
   ])("named %s can be asked for the group %s: %p", async (signer, group, isAllowed) => {
-    const request = await newRequest({ name: "x", signer, subject: [{ CN: ["a"] }, { O: ["dev"] }, { O: [group] }] });
+    const request = await newCsr({ name: "x", signer, subject: [{ CN: ["a"] }, { O: ["dev"] }, { O: [group] }] });
     expect(
-      await verdictOf("CertificateSubjectRestriction", {
+      await admissionResultOf("CertificateSubjectRestriction", {
         definition: kinds.certificateSigningRequests,
         object: { ...request },
       }),
@@ -208,10 +217,10 @@ describe("OwnerReferencesPermissionEnforcement", () => {
   const blocking = { ...owner, blockOwnerDeletion: true };
   const node = { ...blocking, apiVersion: "v1", kind: "Node", uid: "2" };
   const ownedBy = (...ownerReferences: object[]) => ({ metadata: { ownerReferences } });
-  const mayDelete = granting("shop", rule("delete", "", "pods", "x"));
+  const mayDelete = rbacObjectsGranting("shop", rule("delete", "", "pods", "x"));
   const noFinalizers =
     "cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on: ";
-  test.each<[string, Write & Setup, string]>([
+  test.each<[string, AdmissionTestRequest & AdmissionTestSetup, string]>([
     ["a new object's owner", { object: ownedBy(owner) }, admitted],
     ["unchanged owners", { object: ownedBy(blocking, node), old: ownedBy(blocking, node) }, admitted],
     ["an added owner", { object: ownedBy(owner), old: {} }, "on a resource you can't delete: "],
@@ -223,12 +232,15 @@ describe("OwnerReferencesPermissionEnforcement", () => {
     ],
     [
       "a blocking owner, with finalizers",
-      { object: ownedBy(blocking), stored: granting("shop", rule("update", "apps", "deployments/finalizers", "web")) },
+      {
+        object: ownedBy(blocking),
+        stored: rbacObjectsGranting("shop", rule("update", "apps", "deployments/finalizers", "web")),
+      },
       admitted,
     ],
     [
       "a cluster-scoped owner, with namespace permissions",
-      { object: ownedBy(node), stored: granting("shop", rule("*", "*", "*")) },
+      { object: ownedBy(node), stored: rbacObjectsGranting("shop", rule("*", "*", "*")) },
       noFinalizers,
     ],
     [
@@ -237,7 +249,7 @@ describe("OwnerReferencesPermissionEnforcement", () => {
       "cannot find RESTMapping for APIVersion apps/v1 Kind X",
     ],
   ])("allows or denies %s", async (_, write, why) => {
-    expect(await verdictOf("OwnerReferencesPermissionEnforcement", write)).toEndWith(why);
+    expect(await admissionResultOf("OwnerReferencesPermissionEnforcement", write)).toEndWith(why);
   });
 });
 
@@ -249,7 +261,8 @@ describe.each([
   const binding = (policyName: string, name?: string) => ({
     spec: { policyName, paramRef: { namespace: "shop", name } },
   });
-  const check = (write: Write & Setup) => verdictOf("AdmissionPolicyParamAccess", { definition: policies, ...write });
+  const check = (write: AdmissionTestRequest & AdmissionTestSetup) =>
+    admissionResultOf("AdmissionPolicyParamAccess", { definition: policies, ...write });
 
   test.each([
     ["v1", "Secret", rule("get", "", "secrets")],
@@ -257,14 +270,14 @@ describe.each([
     ["a.io/v1", "Unknown", rule("get", "a.io", "*")],
   ])("can be of %s %s only for a user who can read all of them", async (apiVersion, kind, needed) => {
     const object = policy(apiVersion, kind);
-    expect(await check({ object, stored: granting("cluster", needed) })).toBe(admitted);
+    expect(await check({ object, stored: rbacObjectsGranting("cluster", needed) })).toBe(admitted);
     expect(await check({ object, old: object })).toBe(admitted);
-    expect(await check({ object, old: {}, stored: granting("shop", needed) })).toEndWith(
+    expect(await check({ object, old: {}, stored: rbacObjectsGranting("shop", needed) })).toEndWith(
       `"x" is invalid: spec.paramKind: Forbidden: user &{jane  [dev] map[]} must have "get" permission on all objects of the referenced paramKind (kind=${kind}, apiVersion=${apiVersion})`,
     );
   });
 
-  test.each<[Write, PolicyRule]>([
+  test.each<[AdmissionTestRequest, PolicyRule]>([
     [{ object: binding("p", "a") }, rule("get", "", "secrets", "a")],
     [{ object: binding("p"), old: binding("p", "b") }, rule("list", "", "secrets")],
     [{ object: binding("unknown", "b"), old: binding("p", "b") }, rule("get", "*", "*")],
@@ -273,7 +286,7 @@ describe.each([
       check({
         ...write,
         definition: bindings,
-        stored: [[policies, "p", policy("v1", "Secret")], ...granting("shop", held)],
+        stored: [[policies, "p", policy("v1", "Secret")], ...rbacObjectsGranting("shop", held)],
       });
     expect(await holding(needed)).toBe(admitted);
     expect(await holding(rule("get", "", "*", "b"))).toContain(
@@ -293,7 +306,7 @@ describe.each([
   });
 });
 
-const adminNamespace = (value: string): Stored[] => [
+const adminNamespace = (value: string): SeededObject[] => [
   [kinds.namespaces, "shop", { metadata: { labels: { "resource.kubernetes.io/admin-access": value } } }],
 ];
 
@@ -303,15 +316,19 @@ describe("ClaimStatusAuthors", () => {
     nodeSelector: { nodeSelectorTerms: [{ matchFields: [{ key: "metadata.name", operator: "In", values: ["n1"] }] }] },
   };
   const reporting = (...drivers: string[]) => ({ allocation, devices: drivers.map((driver) => ({ driver })) });
-  const update = (next: object | undefined, old: object | undefined, more: Write & Setup = {}) =>
-    verdictOf("ClaimStatusAuthors", {
+  const update = (
+    next: object | undefined,
+    old: object | undefined,
+    more: AdmissionTestRequest & AdmissionTestSetup = {},
+  ) =>
+    admissionResultOf("ClaimStatusAuthors", {
       definition: kinds.resourceClaims,
       subresource: "status",
       object: { status: next },
       old: { status: old },
       ...more,
     });
-  const mayReport = (verb: string) => granting("shop", rule(verb, group, "resourceclaims/driver", "gpu"));
+  const mayReport = (verb: string) => rbacObjectsGranting("shop", rule(verb, group, "resourceclaims/driver", "gpu"));
 
   test.each<[object | undefined, object | undefined]>([
     [{ allocation }, undefined],
@@ -319,8 +336,8 @@ describe("ClaimStatusAuthors", () => {
     [undefined, reporting("gpu")],
   ])("requires cluster-wide binding permission for the status %j", async (next, old) => {
     const needed = rule("patch", group, "resourceclaims/binding");
-    expect(await update(next, old, { verb: "patch", stored: granting("cluster", needed) })).toBe(admitted);
-    expect(await update(next, old, { verb: "patch", stored: granting("shop", needed) })).toStartWith("422");
+    expect(await update(next, old, { verb: "patch", stored: rbacObjectsGranting("cluster", needed) })).toBe(admitted);
+    expect(await update(next, old, { verb: "patch", stored: rbacObjectsGranting("shop", needed) })).toStartWith("422");
     expect(await update(next, old, { client: undefined })).toBe(
       `422 ResourceClaim.${group} "x" is invalid: status.allocation: Forbidden: changing status.allocation or status.reservedFor requires resource="resourceclaims/binding", verb="update" permission: resourceclaims.${group} is forbidden: User "jane" cannot update resource "resourceclaims/binding" in API group "${group}" at the cluster scope`,
     );
@@ -370,7 +387,8 @@ describe.each([
   const asking = (...requests: object[]) => ({
     spec: path === "spec" ? { devices: { requests } } : { spec: { devices: { requests } } },
   });
-  const check = (write: Write & Setup) => verdictOf("DeviceRequests", { definition, ...write });
+  const check = (write: AdmissionTestRequest & AdmissionTestSetup) =>
+    admissionResultOf("DeviceRequests", { definition, ...write });
   const selecting = (expression: string) => ({ selectors: [{ cel: { expression } }] });
 
   test("need a namespace label for new admin access", async () => {
@@ -404,9 +422,9 @@ test("TrafficReportAuthors lets a worker change only its own reports", async () 
   const reports = (...keys: string[]) => ({
     status: { reports: Object.fromEntries(keys.map((key) => [key, { requests: 1 }])) },
   });
-  const update = (object: Fields, old: Fields, groups = ["kubun:node:n1"]) =>
-    verdictOf("TrafficReportAuthors", {
-      definition: ownKind(serviceTraffic),
+  const update = (object: PartialObject, old: PartialObject, groups = ["kubun:node:n1"]) =>
+    admissionResultOf("TrafficReportAuthors", {
+      definition: stubKubunResource(serviceTraffic),
       subresource: "status",
       user: { username: "proxy", groups },
       object,
@@ -436,7 +454,7 @@ describe("ClusterImageDigests", () => {
   }
   const misnamed = image({ reference: "web@other" });
   const pushAgain = "push the image again";
-  test.each<[string, Write, string]>([
+  test.each<[string, AdmissionTestRequest, string]>([
     ["a tag", { object: image() }, admitted],
     ["its own digest in the name", { object: image({ reference: "web@own" }) }, admitted],
     ["another digest in the name", { object: misnamed, old: image() }, "name it by a tag"],
@@ -453,14 +471,19 @@ describe("ClusterImageDigests", () => {
     ["another image's index", { object: pushed(indexOf("other")) }, pushAgain],
     ["a malformed index", { object: pushed("{") }, pushAgain],
   ])("allows or denies an image with %s", async (_, write, why) => {
-    expect(await verdictOf("ClusterImageDigests", { definition: ownKind(clusterImages), ...write })).toEndWith(why);
+    expect(
+      await admissionResultOf("ClusterImageDigests", { definition: stubKubunResource(clusterImages), ...write }),
+    ).toEndWith(why);
   });
 });
 
 test("a user who may update all finalizers can block the deletion of an unknown kind", async () => {
   const ownerReferences = [{ apiVersion: "a.b/v1", kind: "New", name: "a", uid: "a", blockOwnerDeletion: true }];
-  const stored = granting("cluster", rule("update", "*", "*/finalizers"));
+  const stored = rbacObjectsGranting("cluster", rule("update", "*", "*/finalizers"));
   expect(
-    await verdictOf("OwnerReferencesPermissionEnforcement", { object: { metadata: { ownerReferences } }, stored }),
+    await admissionResultOf("OwnerReferencesPermissionEnforcement", {
+      object: { metadata: { ownerReferences } },
+      stored,
+    }),
   ).toBe(admitted);
 });

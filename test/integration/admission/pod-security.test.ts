@@ -1,12 +1,19 @@
 import { describe, expect, test } from "bun:test";
 import { kinds, networkNamesAnnotation, onLoopbackAnnotation } from "#api/index.ts";
-import { admitted, type Fields, review, type Setup, type Stored, type Write } from "./harness.ts";
+import {
+  admitted,
+  type PartialObject,
+  runAdmissionPlugin,
+  type AdmissionTestSetup,
+  type SeededObject,
+  type AdmissionTestRequest,
+} from "./harness.ts";
 
 const prefix = "pod-security.kubernetes.io/";
 const labeled = (levels: Record<string, string>) => ({
   metadata: { labels: Object.fromEntries(Object.entries(levels).map(([key, value]) => [prefix + key, value])) },
 });
-const inNamespace = (levels: Record<string, string>): Stored[] => [[kinds.namespaces, "shop", labeled(levels)]];
+const inNamespace = (levels: Record<string, string>): SeededObject[] => [[kinds.namespaces, "shop", labeled(levels)]];
 const configured = (content: object, version = "v1") => ({
   configuration: {
     document: {
@@ -20,9 +27,9 @@ const hostPod = { spec: { hostIPC: true, runtimeClassName: "vm" } };
 const violation = 'PodSecurity "baseline:latest": host namespaces (hostIPC=true)';
 const denied = `403 pods "x" is forbidden: violates ${violation}`;
 const silent = { verdict: admitted, warnings: [], audit: {} };
-const check = (write: Write & Setup) =>
-  review("PodSecurity", { object: hostPod, stored: inNamespace({ enforce: "baseline" }), ...write });
-async function outcomeOf(write: Write & Setup) {
+const check = (write: AdmissionTestRequest & AdmissionTestSetup) =>
+  runAdmissionPlugin("PodSecurity", { object: hostPod, stored: inNamespace({ enforce: "baseline" }), ...write });
+async function outcomeOf(write: AdmissionTestRequest & AdmissionTestSetup) {
   const { verdict, warnings, audit } = await check(write);
   return { verdict, warnings, audit };
 }
@@ -107,8 +114,8 @@ test.each([
 describe("a namespace", () => {
   const baseline = { enforce: "baseline" };
   const pods = (count: number) =>
-    Array.from({ length: count }, (_, index): Stored => [kinds.pods, `p${index}`, hostPod]);
-  const relabel = (next: Record<string, string>, old?: Record<string, string>, setup: Setup = {}) =>
+    Array.from({ length: count }, (_, index): SeededObject => [kinds.pods, `p${index}`, hostPod]);
+  const relabel = (next: Record<string, string>, old?: Record<string, string>, setup: AdmissionTestSetup = {}) =>
     outcomeOf({
       definition: kinds.namespaces,
       name: "shop",
@@ -152,7 +159,7 @@ describe("a namespace", () => {
 
 const offLoopback = { [onLoopbackAnnotation]: "false" };
 test.each<
-  ["pods" | "services" | "deployments", Fields, Record<string, string> | undefined, object | undefined, string]
+  ["pods" | "services" | "deployments", PartialObject, Record<string, string> | undefined, object | undefined, string]
 >([
   ["pods", { containers: [{ image: "a" }, { image: "localhost:5000/a" }] }, { a: "b" }, { a: "b", ...offLoopback }, ""],
   ["pods", { containers: [{ image: "a" }] }, undefined, undefined, ""],

@@ -4,16 +4,16 @@ import { isDefaultToleration, kinds, mirrorAnnotation } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import {
   admitted,
-  type Fields,
+  type PartialObject,
   mutatedBy,
-  named,
-  requestOf,
-  review,
-  type Setup,
+  withDefaultMetadata,
+  admissionRequestOf,
+  runAdmissionPlugin,
+  type AdmissionTestSetup,
   startPlugin,
-  type Stored,
-  verdictOf,
-  type Write,
+  type SeededObject,
+  admissionResultOf,
+  type AdmissionTestRequest,
 } from "./harness.ts";
 
 const forbidden = (why: string) => `403 pods "x" is forbidden: ${why}`;
@@ -28,12 +28,14 @@ test.each([
   "PodSecurity",
   "LimitRanger",
 ])("%s leaves a pod without a spec to validation", async (plugin) => {
-  const stored: Stored[] = [
+  const stored: SeededObject[] = [
     [kinds.limitRanges, "a"],
     [kinds.limitRanges, "b", { spec: { limits: [{ type: "Container" }] } }],
   ];
-  expect(await mutatedBy(plugin, { stored, object: {} })).toEqual(named({}));
-  expect(await mutatedBy(plugin, { stored, object: {}, old: { spec: { priority: 1 } } })).toEqual(named({}));
+  expect(await mutatedBy(plugin, { stored, object: {} })).toEqual(withDefaultMetadata({}));
+  expect(await mutatedBy(plugin, { stored, object: {}, old: { spec: { priority: 1 } } })).toEqual(
+    withDefaultMetadata({}),
+  );
 });
 
 describe("ServiceAccount", () => {
@@ -58,7 +60,7 @@ describe("ServiceAccount", () => {
   const automount = (automountServiceAccountToken: boolean) => ({ automountServiceAccountToken });
   const pulling = (name: string) => ({ imagePullSecrets: [{ name }] });
 
-  test.each<[string, Fields, object, object]>([
+  test.each<[string, PartialObject, object, object]>([
     [
       "mounts the token in all containers",
       {},
@@ -87,20 +89,20 @@ describe("ServiceAccount", () => {
     ["copies pull secrets", pulling("a"), {}, pulling("a")],
     ["keeps the pod's pull secrets", pulling("a"), pulling("b"), {}],
   ])("%s", async (_, account, spec, changes) => {
-    const stored: Stored[] = [[kinds.serviceAccounts, "default", { metadata: { uid: "a-12345" }, ...account }]];
+    const stored: SeededObject[] = [[kinds.serviceAccounts, "default", { metadata: { uid: "a-12345" }, ...account }]];
     expect(await mutatedBy("ServiceAccount", { stored, object: { spec } })).toStrictEqual(
-      named({ spec: { ...spec, serviceAccount: "default", serviceAccountName: "default", ...changes } }),
+      withDefaultMetadata({ spec: { ...spec, serviceAccount: "default", serviceAccountName: "default", ...changes } }),
     );
   });
 
   test.each<object>([{ serviceAccount: "a" }, { serviceAccountName: "a", serviceAccount: "b" }])(
     "requires the account of %j, except for a mirror pod",
     async (spec) => {
-      expect(await verdictOf("ServiceAccount", { object: { spec } })).toBe(
+      expect(await admissionResultOf("ServiceAccount", { object: { spec } })).toBe(
         forbidden('error looking up service account shop/a: serviceaccount "a" not found'),
       );
       const object = { metadata: { annotations: { [mirrorAnnotation]: "" } }, spec: {} };
-      expect(await mutatedBy("ServiceAccount", { object })).toEqual(named(object));
+      expect(await mutatedBy("ServiceAccount", { object })).toEqual(withDefaultMetadata(object));
     },
   );
 
@@ -118,7 +120,7 @@ describe("ServiceAccount", () => {
 });
 
 describe("Priority", () => {
-  const stored: Stored[] = [
+  const stored: SeededObject[] = [
     [kinds.priorityClasses, "a", { value: 9, globalDefault: true }],
     [kinds.priorityClasses, "b", { value: 5, globalDefault: true, preemptionPolicy: "Never" }],
     [kinds.priorityClasses, "c", { value: 7, globalDefault: true }],
@@ -133,7 +135,7 @@ describe("Priority", () => {
     [{ priorityClassName: "system-cluster-critical" }, { priority: 2_000_000_000 }],
   ])("completes %j with %j", async (spec, added) => {
     expect(await mutatedBy("Priority", { stored, object: { spec } })).toEqual(
-      named({ spec: { preemptionPolicy: "PreemptLowerPriority", ...spec, ...added } }),
+      withDefaultMetadata({ spec: { preemptionPolicy: "PreemptLowerPriority", ...spec, ...added } }),
     );
   });
   test.each<[object, string]>([
@@ -144,25 +146,25 @@ describe("Priority", () => {
     ],
     [{ preemptionPolicy: "Never" }, "the string value of PreemptionPolicy (Never)"],
   ])("denies %j without such a class", async (spec, why) => {
-    expect(await verdictOf("Priority", { object: { spec } })).toStartWith(forbidden(why));
+    expect(await admissionResultOf("Priority", { object: { spec } })).toStartWith(forbidden(why));
   });
   test("restores only the fields that an update omits", async () => {
     const old = { spec: { priority: 3, preemptionPolicy: "Other" } };
-    expect(await mutatedBy("Priority", { object: { spec: {} }, old })).toEqual(named(old));
-    expect(await mutatedBy("Priority", { object: { spec: ofB }, old })).toEqual(named({ spec: ofB }));
+    expect(await mutatedBy("Priority", { object: { spec: {} }, old })).toEqual(withDefaultMetadata(old));
+    expect(await mutatedBy("Priority", { object: { spec: ofB }, old })).toEqual(withDefaultMetadata({ spec: ofB }));
   });
   test("allows one default class", async () => {
     const write = { definition: kinds.priorityClasses, object: { globalDefault: true }, stored };
-    expect(await verdictOf("Priority", write)).toContain("PriorityClass b is already marked as default");
+    expect(await admissionResultOf("Priority", write)).toContain("PriorityClass b is already marked as default");
     for (const changes of [{ name: "b" }, { object: {} }, { stored: [] }])
-      expect(await verdictOf("Priority", { ...write, ...changes })).toBe(admitted);
+      expect(await admissionResultOf("Priority", { ...write, ...changes })).toBe(admitted);
   });
 });
 
 describe("RuntimeClass", () => {
   const scheduling = { nodeSelector: { a: "1" }, tolerations: [{ key: "a" }, { key: "b" }] };
   const overhead = { cpu: "1" };
-  const stored: Stored[] = [
+  const stored: SeededObject[] = [
     [kinds.runtimeClasses, "vm", { overhead: { podFixed: overhead }, scheduling }],
     [kinds.runtimeClasses, "plain"],
     [kinds.runtimeClasses, "empty", { scheduling: {} }],
@@ -179,7 +181,7 @@ describe("RuntimeClass", () => {
   ])("%s is merged into %j", async (runtimeClassName, own, added) => {
     const spec = { runtimeClassName, ...own };
     expect(await mutatedBy("RuntimeClass", { stored, object: { spec } })).toEqual(
-      named({ spec: { ...spec, ...added } }),
+      withDefaultMetadata({ spec: { ...spec, ...added } }),
     );
   });
   test.each<[object, string]>([
@@ -192,7 +194,7 @@ describe("RuntimeClass", () => {
       "conflict: runtimeClass.scheduling.nodeSelector[a] = 1; pod.spec.nodeSelector[a] = 2",
     ],
   ])("denies %j", async (spec, why) => {
-    expect(await verdictOf("RuntimeClass", { stored, object: { spec } })).toStartWith(forbidden(why));
+    expect(await admissionResultOf("RuntimeClass", { stored, object: { spec } })).toStartWith(forbidden(why));
   });
 });
 
@@ -207,16 +209,16 @@ describe("DefaultTolerationSeconds", () => {
     tolerationSeconds,
   });
   const both = (first?: number, second = first) => [toleration(notReady, first), toleration(unreachable, second)];
-  const admit = (write: Write & Setup) => mutatedBy("DefaultTolerationSeconds", write);
+  const admit = (write: AdmissionTestRequest & AdmissionTestSetup) => mutatedBy("DefaultTolerationSeconds", write);
 
-  test.each<[string, object, object, Fields | undefined, number | undefined]>([
+  test.each<[string, object, object, PartialObject | undefined, number | undefined]>([
     ["a bare pod", {}, { nodeName: "n1" }, undefined, 300],
     ["a fenced pod", { annotations: { "kubun.dev/fence-after": "10s" } }, {}, undefined, 5],
     ["a controller's pod", controlled, {}, undefined, 5],
     ["a pod that its controller pinned", controlled, { nodeName: "n1" }, undefined, undefined],
     ["a scheduled pod", controlled, { nodeName: "n1" }, {}, 5],
   ])("chooses the toleration period for %s", async (_, metadata, spec, old, seconds) => {
-    const expected = (tolerations: object[]) => named({ metadata, spec: { ...spec, tolerations } });
+    const expected = (tolerations: object[]) => withDefaultMetadata({ metadata, spec: { ...spec, tolerations } });
     expect(await admit({ object: { metadata, spec }, old })).toEqual(expected(both(seconds)));
     expect(
       await admit({
@@ -235,14 +237,14 @@ describe("DefaultTolerationSeconds", () => {
   ])("adds only what %j does not tolerate", async (own, added) => {
     const tolerations = [{ key: "a" }, own];
     expect(await admit({ object: { spec: { tolerations } } })).toEqual(
-      named({ spec: { tolerations: [...tolerations, ...added] } }),
+      withDefaultMetadata({ spec: { tolerations: [...tolerations, ...added] } }),
     );
   });
 
   const nodeSelector = { a: "b" };
   const listed = `${notReady}=5,${unreachable}=5`;
   const complete = { spec: { nodeSelector, tolerations: both(9) } };
-  test.each<[Write, string | undefined]>([
+  test.each<[AdmissionTestRequest, string | undefined]>([
     [{ object: { metadata: controlled, spec: { nodeSelector } }, old: {} }, listed],
     [{ object: { metadata: controlled, spec: { volumes: [{}, { persistentVolumeClaim: {} }] } } }, listed],
     [
@@ -290,17 +292,19 @@ describe("AlwaysPullImages", () => {
     async (field) => {
       expect(
         await mutatedBy("AlwaysPullImages", { object: pod("Never"), old: { spec: { ...pod().spec, [field]: [] } } }),
-      ).toEqual(named(pod("Always")));
-      expect(await mutatedBy("AlwaysPullImages", { object: pod("Never"), old: pod() })).toEqual(named(pod("Never")));
+      ).toEqual(withDefaultMetadata(pod("Always")));
+      expect(await mutatedBy("AlwaysPullImages", { object: pod("Never"), old: pod() })).toEqual(
+        withDefaultMetadata(pod("Never")),
+      );
     },
   );
   test("ignores an update that only removes images", async () => {
     const object = { spec: { containers: [{ image: "b" }] } };
-    expect(await mutatedBy("AlwaysPullImages", { object, old: pod() })).toEqual(named(object));
+    expect(await mutatedBy("AlwaysPullImages", { object, old: pod() })).toEqual(withDefaultMetadata(object));
   });
   test("denies a policy that a webhook changed", async () => {
     const { chain } = await startPlugin("AlwaysPullImages");
-    await expect(chain.validate(requestOf({ object: pod("Never") }))).rejects.toThrow(
+    await expect(chain.validate(admissionRequestOf({ object: pod("Never") }))).rejects.toThrow(
       /^Pod "x" is invalid: \[spec.initContainers\[0].imagePullPolicy: Unsupported value: "Never": supported values: "Always".*spec.volumes\[1].image.pullPolicy/,
     );
   });
@@ -309,11 +313,11 @@ describe("AlwaysPullImages", () => {
 test("PodTopologyLabels copies only the zone and region of the pod's node", async () => {
   const zone = { "topology.kubernetes.io/zone": "z" };
   const region = { "topology.kubernetes.io/region": "r" };
-  const stored: Stored[] = [
+  const stored: SeededObject[] = [
     [kinds.nodes, "n1", { metadata: { labels: { ...zone, ...region, other: "o" } } }],
     [kinds.nodes, "bare"],
   ];
-  const labelsOf = async (object: Fields, subresource = "") =>
+  const labelsOf = async (object: PartialObject, subresource = "") =>
     (await mutatedBy("PodTopologyLabels", { stored, object, subresource }))!.metadata.labels;
   expect(await labelsOf({ metadata: { labels: { a: "b" } }, spec: { nodeName: "n1" } })).toEqual({
     a: "b",
@@ -327,13 +331,13 @@ test("PodTopologyLabels copies only the zone and region of the pod's node", asyn
 });
 
 test("PodResizeValidator denies a resize that exceeds the node", async () => {
-  const stored: Stored[] = [
+  const stored: SeededObject[] = [
     [kinds.nodes, "n1", { status: { allocatable: { cpu: "1", memory: "1Ki" } } }],
     [kinds.nodes, "new"],
     [kinds.nodes, "starting", { status: {} }],
   ];
   const resize = (nodeName: string, requests: object, generation = 2) =>
-    review("PodResizeValidator", {
+    runAdmissionPlugin("PodResizeValidator", {
       stored,
       subresource: "resize",
       old: { metadata: { generation: 1 } },
@@ -353,7 +357,7 @@ test("PodResizeValidator denies a resize that exceeds the node", async () => {
 });
 
 describe("ReplaceBeforeEviction", () => {
-  const pod = (name: string, nodeName: string, changes: Fields = {}): Stored => [
+  const pod = (name: string, nodeName: string, changes: PartialObject = {}): SeededObject => [
     kinds.pods,
     name,
     {
@@ -367,14 +371,14 @@ describe("ReplaceBeforeEviction", () => {
   const ownedBy = (changes: object) => ({
     metadata: { ownerReferences: [{ ...controlled.ownerReferences[0], ...changes }] },
   });
-  const base: Stored[] = [
+  const base: SeededObject[] = [
     [kinds.nodes, "cordoned", { spec: { unschedulable: true } }],
     [kinds.nodes, "free"],
     [kinds.replicaSets, "web", { metadata }],
     pod("x", "cordoned"),
   ];
   const waits = "429 Cannot evict pod before its replacement on another node is ready.";
-  test.each<[string, Stored[], string]>([
+  test.each<[string, SeededObject[], string]>([
     ["no replacement", [], waits],
     ["a ready replacement", [pod("y", "free")], admitted],
     [
@@ -401,13 +405,17 @@ describe("ReplaceBeforeEviction", () => {
     ["no annotation", [[kinds.replicaSets, "web"]], admitted],
   ])("allows or denies an eviction with %s", async (_, changed, verdict) => {
     expect(
-      await verdictOf("ReplaceBeforeEviction", { subresource: "eviction", object: {}, stored: [...base, ...changed] }),
+      await admissionResultOf("ReplaceBeforeEviction", {
+        subresource: "eviction",
+        object: {},
+        stored: [...base, ...changed],
+      }),
     ).toBe(verdict);
   });
 });
 
 describe("LimitRanger", () => {
-  const ranges = (...limits: object[]): Stored[] => [
+  const ranges = (...limits: object[]): SeededObject[] => [
     [kinds.limitRanges, "empty"],
     [kinds.limitRanges, "range", { spec: { limits } }],
   ];
@@ -428,7 +436,7 @@ describe("LimitRanger", () => {
     ["maxLimitRequestRatio", "1", undefined, "or limit is 0"],
   ])("with a %s of 2, a request of %p and a limit of %p: %s", async (bound, request, limit, why) => {
     expect(
-      await verdictOf("LimitRanger", {
+      await admissionResultOf("LimitRanger", {
         stored: ranges({ type: "Container", [bound]: { cpu: "2" } }),
         object: using(request, limit),
       }),
@@ -446,13 +454,13 @@ describe("LimitRanger", () => {
       "kubernetes.io/limit-ranger": "LimitRanger plugin set: cpu, memory limit for container c",
     });
     const resize = { ...write, stored: ranges({ type: "Container", max: amounts }), subresource: "resize", old: {} };
-    expect(await verdictOf("LimitRanger", resize)).toBe(
+    expect(await admissionResultOf("LimitRanger", resize)).toBe(
       forbidden(
         "[maximum cpu usage per Container is 1.  No limit is specified, maximum memory usage per Container is 1.  No limit is specified]",
       ),
     );
     const terminating = { ...write.object, metadata: { deletionTimestamp: "2026-01-01T00:00:00Z" } };
-    expect(await verdictOf("LimitRanger", { ...resize, object: terminating, old: terminating })).toBe(admitted);
+    expect(await admissionResultOf("LimitRanger", { ...resize, object: terminating, old: terminating })).toBe(admitted);
   });
 
   test("checks a PVC only against the limits for PVCs", async () => {
@@ -461,10 +469,10 @@ describe("LimitRanger", () => {
       { type: "Pod", max: { storage: "1" } },
     );
     const claim = (spec?: object) =>
-      verdictOf("LimitRanger", { stored, definition: kinds.persistentVolumeClaims, object: { spec } });
+      admissionResultOf("LimitRanger", { stored, definition: kinds.persistentVolumeClaims, object: { spec } });
     expect(await claim({ resources: { requests: { storage: "2" } } })).toBe(admitted);
     expect(
-      await verdictOf("LimitRanger", {
+      await admissionResultOf("LimitRanger", {
         stored,
         definition: kinds.persistentVolumeClaims,
         subresource: "status",
@@ -485,7 +493,7 @@ test.each<[string, object]>([
   ],
 ])("no user's mirror pod may %s", async (what, spec) => {
   const object = { metadata: { annotations: { [mirrorAnnotation]: "a" } }, spec };
-  expect(await verdictOf("ServiceAccount", { object })).toBe(forbidden(`a mirror pod may not ${what}`));
+  expect(await admissionResultOf("ServiceAccount", { object })).toBe(forbidden(`a mirror pod may not ${what}`));
 });
 
 test.each<[string, object, string]>([
@@ -496,7 +504,7 @@ test.each<[string, object, string]>([
   const { chain } = await startPlugin(plugin, {
     stored: [[kinds.runtimeClasses, "vm", { overhead: { podFixed: { cpu: "1" } } }]],
   });
-  await expect(chain.validate(requestOf({ object: { spec } }))).rejects.toThrow(why);
+  await expect(chain.validate(admissionRequestOf({ object: { spec } }))).rejects.toThrow(why);
 });
 
 test("a RuntimeClass's toleration replaces the narrower tolerations of its pods", async () => {

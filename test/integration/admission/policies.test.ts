@@ -4,43 +4,47 @@ import { Reinvocation, InvocationRound } from "#apiserver/admission/reinvocation
 import { createAuthorizer } from "#apiserver/authz/authorizer.ts";
 import {
   admitted,
-  everyRequest,
-  named,
-  requestOf,
-  review,
-  type Setup,
+  matchAllRule,
+  withDefaultMetadata,
+  admissionRequestOf,
+  runAdmissionPlugin,
+  type AdmissionTestSetup,
   startPlugin,
-  type Stored,
-  type Write,
+  type SeededObject,
+  type AdmissionTestRequest,
 } from "./harness.ts";
 
 const checking = (...expressions: string[]) => ({ validations: expressions.map((expression) => ({ expression })) });
-const bindingOf = (name: string, spec: object = {}): Stored => [
+const bindingOf = (name: string, spec: object = {}): SeededObject => [
   kinds.validatingAdmissionPolicyBindings,
   name,
   { spec: { policyName: "p", validationActions: ["Deny"], ...spec } },
 ];
-const policyOf = (spec: object = {}, generation = 1): Stored => [
+const policyOf = (spec: object = {}, generation = 1): SeededObject => [
   kinds.validatingAdmissionPolicies,
   "p",
   { metadata: { generation }, spec: { ...checking("false"), ...spec } },
 ];
-const validate = (policy: object, binding: object = {}, { stored = [], ...write }: Write & Setup = {}) =>
-  review("ValidatingAdmissionPolicy", {
+const validate = (
+  policy: object,
+  binding: object = {},
+  { stored = [], ...write }: AdmissionTestRequest & AdmissionTestSetup = {},
+) =>
+  runAdmissionPlugin("ValidatingAdmissionPolicy", {
     object: {},
     stored: [policyOf(policy), bindingOf("b", binding), ...stored],
     ...write,
   });
 const labeled = { metadata: { labels: { a: "b" } } };
 const selector = { matchLabels: { a: "b" } };
-const rules = (changes: object) => ({ resourceRules: [{}, { ...everyRequest, ...changes }] });
+const rules = (changes: object) => ({ resourceRules: [{}, { ...matchAllRule, ...changes }] });
 const except = (changes: object) => ({ excludeResourceRules: rules(changes).resourceRules });
 const status = { subresource: "status" };
 const node = { definition: kinds.nodes };
 const namespace = { definition: kinds.namespaces, name: "shop" };
-const shop = (fields = {}): Setup => ({ stored: [[kinds.namespaces, "shop", fields]] });
+const shop = (fields = {}): AdmissionTestSetup => ({ stored: [[kinds.namespaces, "shop", fields]] });
 
-test.each<[object, Write & Setup, Write & Setup]>([
+test.each<[object, AdmissionTestRequest & AdmissionTestSetup, AdmissionTestRequest & AdmissionTestSetup]>([
   [rules({ operations: ["UPDATE"] }), { old: {} }, {}],
   [rules({ operations: ["CONNECT"] }), { operation: "CONNECT" }, {}],
   [rules({ apiGroups: ["apps"] }), { definition: kinds.deployments }, {}],
@@ -100,7 +104,7 @@ test("expressions see the empty structs that upstream always writes", async () =
     "!has(object.spec.selector)",
   );
   const { verdict, object } = await validate(policy, {}, { definition: kinds.jobs, object: job, old: job });
-  expect([verdict, object]).toEqual([admitted, named(job)]);
+  expect([verdict, object]).toEqual([admitted, withDefaultMetadata(job)]);
 });
 
 test("a namespace selector needs the namespace", async () => {
@@ -114,8 +118,8 @@ test("a policy for one name prevents reuse of the results for other names", asyn
     stored: [policyOf({ matchConstraints: rules({ resources: ["pods"], resourceNames: ["y"] }) }), bindingOf("b")],
   });
   const client = { verb: "create", options: undefined, signal: new AbortController().signal, annotate() {} };
-  expect(chain.isReusable(requestOf({ client, object: {} }))).toBe(false);
-  expect(chain.isReusable(requestOf({ client, object: {}, ...node }))).toBe(true);
+  expect(chain.isReusable(admissionRequestOf({ client, object: {} }))).toBe(false);
+  expect(chain.isReusable(admissionRequestOf({ client, object: {}, ...node }))).toBe(true);
 });
 
 describe("a validating policy", () => {
@@ -193,7 +197,7 @@ describe("a validating policy", () => {
     [configMaps, { namespace: "empty" }, undefined],
     [nodes, { name: "n1" }, "Node/n1"],
   ])("with %j and the paramRef %j is evaluated for %p", async (kind, paramRef, names) => {
-    const stored: Stored[] = [
+    const stored: SeededObject[] = [
       [kinds.configMaps, "a"],
       [kinds.configMaps, "b", labeled],
       [kinds.configMaps, "c", { metadata: { namespace: "other" } }],
@@ -202,7 +206,7 @@ describe("a validating policy", () => {
     const { verdict, audit } = await validate(
       { ...kind, ...auditing("string(params.kind + '/' + params.metadata.name)") },
       { paramRef },
-      { stored, context: { findStored: async () => named({}, "uncached") } },
+      { stored, context: { findStored: async () => withDefaultMetadata({}, "uncached") } },
     );
     expect([verdict, audit["p/k"]]).toEqual([admitted, names]);
   });
@@ -292,12 +296,12 @@ describe("a mutating policy", () => {
     ],
   });
   const appending = (text: string) => setting(`object.data.log + '${text}'`);
-  const mutate = (specs: object[], write: Write = {}) =>
-    review("MutatingAdmissionPolicy", {
+  const mutate = (specs: object[], write: AdmissionTestRequest = {}) =>
+    runAdmissionPlugin("MutatingAdmissionPolicy", {
       definition: kinds.configMaps,
       object: { data: { log: "" } },
       ...write,
-      stored: specs.flatMap((spec, index): Stored[] => [
+      stored: specs.flatMap((spec, index): SeededObject[] => [
         [kinds.mutatingAdmissionPolicies, `p${index}`, { spec }],
         [kinds.mutatingAdmissionPolicyBindings, `b${index}`, { spec: { policyName: `p${index}` } }],
       ]),
@@ -341,7 +345,7 @@ describe("a mutating policy", () => {
   test("is invoked again if a later plugin changed the object", () => {
     const reinvocation = new Reinvocation();
     const plugin = {};
-    const object = named({});
+    const object = withDefaultMetadata({});
     const first = new InvocationRound(reinvocation, plugin, object);
     first.invoked("p", { hasChanged: true, isReinvocable: true });
     first.end(object);

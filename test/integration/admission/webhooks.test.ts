@@ -1,21 +1,21 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { kinds } from "#api/index.ts";
 import type { AdmissionRequest } from "#api/types/admission.v1.ts";
-import { readResponse } from "#apiserver/admission/webhooks/review.ts";
+import { parseAdmissionResponse } from "#apiserver/admission/webhooks/review.ts";
 import { patchWith } from "../apiserver/webhook-server.ts";
-import { admitted, everyRequest, type Fields, requestOf, startPlugin } from "./harness.ts";
+import { admitted, matchAllRule, type PartialObject, admissionRequestOf, startPlugin } from "./harness.ts";
 
 const type = { apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview" };
 const object = {};
 const label = (value: string) => patchWith({ op: "add", path: "/metadata/labels", value: { a: value } });
 
 /** Each hook has the fields of a webhook, and the `response` that it returns. */
-async function start(phase: string, hooks: Record<string, Fields & { response?: object }>) {
+async function start(phase: string, hooks: Record<string, PartialObject & { response?: object }>) {
   const calls: { name: string; query: string; request: AdmissionRequest }[] = [];
   const webhooks = Object.entries(hooks).map(([name, fields]) => ({
     name,
     clientConfig: { url: `https://${name}` },
-    rules: [everyRequest],
+    rules: [matchAllRule],
     ...fields,
   }));
   const plugin = await startPlugin(`${phase}AdmissionWebhook`, {
@@ -70,7 +70,7 @@ describe.each(["Mutating", "Validating"])("a %s webhook", (phase) => {
     ]);
   });
 
-  test.each<[Fields, string, string]>([
+  test.each<[PartialObject, string, string]>([
     [{}, admitted, "allowed"],
     [
       { response: { allowed: false }, failurePolicy: "Ignore" },
@@ -151,12 +151,12 @@ describe.each(["Mutating", "Validating"])("a %s webhook", (phase) => {
     await review({ object, client: undefined });
     await review({ object, definition: kinds.validatingWebhookConfigurations });
     expect(calls).toEqual([]);
-    expect(chain.isReusable(requestOf({ object }))).toBe(true);
+    expect(chain.isReusable(admissionRequestOf({ object }))).toBe(true);
   });
 });
 
 const again = { reinvocationPolicy: "IfNeeded" };
-test.each<[string, Record<string, Fields>]>([
+test.each<[string, Record<string, PartialObject>]>([
   ["a b", { a: again, b: {} }],
   ["a b", { a: {}, b: { response: label("1") } }],
   ["a b a", { a: again, b: { response: label("1") } }],
@@ -210,7 +210,7 @@ test.each<[string, unknown, boolean]>([
   ["but not response.patch", responding({ patchType: "JSONPatch" }), true],
   ['invalid response.patchType of "Merge"', responding({ patch: "W10=", patchType: "Merge" }), true],
 ])("a response is invalid: %s", (why, answer, mayPatch) => {
-  expect(() => readResponse(answer, { uid: "1", mayPatch })).toThrow(new RegExp(`${why}$`));
+  expect(() => parseAdmissionResponse(answer, { uid: "1", mayPatch })).toThrow(new RegExp(`${why}$`));
 });
 
 test("a webhook that prefers v1beta1 receives it, and may omit the kind, uid and patchType", async () => {
@@ -218,7 +218,7 @@ test("a webhook that prefers v1beta1 receives it, and may omit the kind, uid and
     {
       name: "a",
       clientConfig: { url: "https://a" },
-      rules: [everyRequest],
+      rules: [matchAllRule],
       admissionReviewVersions: ["v2", "v1beta1", "v1"],
     },
   ];

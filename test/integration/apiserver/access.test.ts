@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { UserInfo } from "#apiserver/index.ts";
-import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const somebody: UserInfo = { username: "jane", groups: ["developers"] };
@@ -25,15 +25,18 @@ describe("authentication", () => {
     },
   );
 
-  test.each(["/", "/api", "/apis", "/openapi/v3", "/metrics", configMaps])("%s needs authentication", async (path) => {
-    await using api = await startServer();
-    const { code, body } = await api.call("GET", path, undefined, { user: null });
-    expect([code, body.reason, body.message]).toEqual([
-      403,
-      "Forbidden",
-      expect.stringContaining('User "system:anonymous" cannot'),
-    ]);
-  });
+  test.each(["/", "/api", "/apis", "/openapi/v3", "/metrics", defaultConfigMapsPath])(
+    "%s needs authentication",
+    async (path) => {
+      await using api = await startServer();
+      const { code, body } = await api.call("GET", path, undefined, { user: null });
+      expect([code, body.reason, body.message]).toEqual([
+        403,
+        "Forbidden",
+        expect.stringContaining('User "system:anonymous" cannot'),
+      ]);
+    },
+  );
 
   test.each(["Bearer wrong", "Basic YTpi"])(
     "invalid credentials (%s) are refused, not treated as anonymous",
@@ -102,11 +105,11 @@ describe("authorization", () => {
   test("the scheduler can bind pods and cannot read secrets", async () => {
     await using api = await startServer();
     await api.call("POST", accounts, serviceAccount);
-    await api.call("POST", pods, pod("p"));
+    await api.call("POST", defaultPodsPath, pod("p"));
     const binding = { metadata: { name: "p" }, target: { kind: "Node", name: "n1" } };
-    expect((await api.call("POST", `${pods}/p/binding`, binding, { user: scheduler })).code).toBe(201);
+    expect((await api.call("POST", `${defaultPodsPath}/p/binding`, binding, { user: scheduler })).code).toBe(201);
     expect((await api.call("GET", "/api/v1/secrets", undefined, { user: scheduler })).code).toBe(403);
-    expect((await api.call("POST", pods, pod("q"), { user: scheduler })).code).toBe(403);
+    expect((await api.call("POST", defaultPodsPath, pod("q"), { user: scheduler })).code).toBe(403);
   });
 
   test("a node can write its own Node and Lease, and cannot list secrets", async () => {
@@ -134,8 +137,11 @@ describe("authorization", () => {
       ["other", "n2"],
     ] as const) {
       const volumes = [{ name: "v", secret: { secretName: `secret-of-${name}` } }];
-      await api.call("POST", pods, pod(name, { volumes }));
-      await api.call("POST", `${pods}/${name}/binding`, { metadata: { name }, target: { kind: "Node", name: to } });
+      await api.call("POST", defaultPodsPath, pod(name, { volumes }));
+      await api.call("POST", `${defaultPodsPath}/${name}/binding`, {
+        metadata: { name },
+        target: { kind: "Node", name: to },
+      });
     }
     const secrets = "/api/v1/namespaces/default/secrets";
     const code = async (path: string) => (await api.call("GET", path, undefined, as)).code;
@@ -143,8 +149,8 @@ describe("authorization", () => {
     expect(await code(`${secrets}?fieldSelector=metadata.name%3Dsecret-of-mine`)).toBe(200);
     expect(await code(`${secrets}/secret-of-mine`)).toBe(404);
     expect(await code(`${secrets}/secret-of-other`)).toBe(403);
-    expect(await code(`${pods}/mine`)).toBe(200);
-    expect(await code(`${pods}/other`)).toBe(403);
+    expect(await code(`${defaultPodsPath}/mine`)).toBe(200);
+    expect(await code(`${defaultPodsPath}/other`)).toBe(403);
     expect(await code("/api/v1/pods")).toBe(403);
     expect(await code("/api/v1/pods?fieldSelector=spec.nodeName%3Dn1")).toBe(200);
     expect(await code("/api/v1/pods?fieldSelector=spec.nodeName%3Dn2")).toBe(403);
@@ -152,7 +158,7 @@ describe("authorization", () => {
     expect(body.message).toBe(
       'secrets "secret-of-other" is forbidden: User "system:node:n1" cannot get resource "secrets" in API group "" in the namespace "default": no relationship found between node \'n1\' and this object',
     );
-    await api.call("DELETE", `${pods}/mine`, { gracePeriodSeconds: 0 });
+    await api.call("DELETE", `${defaultPodsPath}/mine`, { gracePeriodSeconds: 0 });
     expect(await code(`${secrets}/secret-of-mine`)).toBe(403);
   });
 
@@ -211,12 +217,17 @@ describe("service account tokens", () => {
   test("authenticate, and grant no permissions", async () => {
     await using api = await startServer();
     await api.call("POST", accounts, serviceAccount);
-    await api.call("POST", configMaps, configMap("a"));
+    await api.call("POST", defaultConfigMapsPath, configMap("a"));
     const as = bearer(await tokenFor(api));
-    for (const path of [configMaps, `${configMaps}/a`, "/api/v1/namespaces/default/secrets", "/api/v1/configmaps"]) {
+    for (const path of [
+      defaultConfigMapsPath,
+      `${defaultConfigMapsPath}/a`,
+      "/api/v1/namespaces/default/secrets",
+      "/api/v1/configmaps",
+    ]) {
       expect((await api.call("GET", path, undefined, as)).code).toBe(403);
     }
-    expect((await api.call("POST", configMaps, configMap("b"), as)).code).toBe(403);
+    expect((await api.call("POST", defaultConfigMapsPath, configMap("b"), as)).code).toBe(403);
     expect((await api.call("GET", "/openid/v1/jwks", undefined, as)).code).toBe(200);
     const who = await api.call("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", {}, as);
     expect(who.body.status.userInfo).toMatchObject({
@@ -228,8 +239,8 @@ describe("service account tokens", () => {
   test("have the same claims as upstream", async () => {
     await using api = await startServer();
     const { body: account } = await api.call("POST", accounts, serviceAccount);
-    await api.call("POST", pods, pod("p"));
-    const { body: made } = await api.call("GET", `${pods}/p`);
+    await api.call("POST", defaultPodsPath, pod("p"));
+    const { body: made } = await api.call("GET", `${defaultPodsPath}/p`);
     const spec = {
       audiences: ["vault"],
       expirationSeconds: 7200,
@@ -263,14 +274,14 @@ describe("service account tokens", () => {
     const world = createFakeWorld();
     await using api = await startServer({ world });
     await api.call("POST", accounts, serviceAccount);
-    await api.call("POST", pods, pod("p"));
+    await api.call("POST", defaultPodsPath, pod("p"));
     const works = async (token: string) => (await api.call("GET", "/api", undefined, bearer(token))).code;
     const plain = await tokenFor(api);
     const bound = await tokenFor(api, { expirationSeconds: 7200, boundObjectRef: { kind: "Pod", name: "p" } });
     expect([await works(plain), await works(bound)]).toEqual([200, 200]);
     await world.advance(3_601_000);
     expect([await works(plain), await works(bound)]).toEqual([401, 200]);
-    await api.call("DELETE", `${pods}/p`);
+    await api.call("DELETE", `${defaultPodsPath}/p`);
     expect(await works(bound)).toBe(401);
     const last = await tokenFor(api);
     await api.call("DELETE", `${accounts}/default`);
@@ -319,11 +330,18 @@ describe("service account tokens", () => {
     const sources = ["", "vault"].map((audience) => ({ serviceAccountToken: { path: `to-${audience}`, audience } }));
     const volumes = [{ name: "tokens", projected: { sources } }];
     for (const name of ["mine", "other"]) {
-      await api.call("POST", pods, pod(name, { serviceAccountName: "default", volumes }));
+      await api.call("POST", defaultPodsPath, pod(name, { serviceAccountName: "default", volumes }));
     }
-    await api.call("POST", pods, pod("driven", { volumes: [{ name: "v", csi: { driver: "csi.example.com" } }] }));
+    await api.call(
+      "POST",
+      defaultPodsPath,
+      pod("driven", { volumes: [{ name: "v", csi: { driver: "csi.example.com" } }] }),
+    );
     const bind = (name: string, to: string) =>
-      api.call("POST", `${pods}/${name}/binding`, { metadata: { name }, target: { kind: "Node", name: to } });
+      api.call("POST", `${defaultPodsPath}/${name}/binding`, {
+        metadata: { name },
+        target: { kind: "Node", name: to },
+      });
     await bind("mine", "n1");
     await bind("driven", "n1");
     await bind("other", "n2");
@@ -368,7 +386,7 @@ describe("admission of pods", () => {
   test("adds a ServiceAccount, its token and tolerations for lost nodes", async () => {
     await using api = await startServer();
     await api.call("POST", accounts, serviceAccount);
-    const { body } = await api.call("POST", pods, pod("p", { automountServiceAccountToken: undefined }));
+    const { body } = await api.call("POST", defaultPodsPath, pod("p", { automountServiceAccountToken: undefined }));
     expect(body.spec).toMatchObject({ serviceAccountName: "default", serviceAccount: "default", priority: 0 });
     const [volume] = body.spec.volumes;
     expect(volume.name).toMatch(/^kube-api-access-.{5}$/);
@@ -393,7 +411,7 @@ describe("admission of pods", () => {
     await api.call("POST", accounts, serviceAccount);
     const ownerReferences = [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: "r", uid: "r", controller: true }];
     const sent = { ...pod("p", { nodeSelector: { disk: "ssd" } }), metadata: { name: "p", ownerReferences } };
-    const { body } = await api.call("POST", pods, sent);
+    const { body } = await api.call("POST", defaultPodsPath, sent);
     expect(body.spec.tolerations.map((each: { tolerationSeconds: number }) => each.tolerationSeconds)).toEqual(seconds);
     expect(body.metadata.annotations).toEqual({
       "kubun.dev/default-tolerations": `node.kubernetes.io/not-ready=${seconds[0]},node.kubernetes.io/unreachable=${seconds[1]}`,
@@ -402,7 +420,7 @@ describe("admission of pods", () => {
 
   test("fails without the ServiceAccount", async () => {
     await using api = await startServer();
-    const { code, body } = await api.call("POST", pods, pod("p", { serviceAccountName: "builder" }));
+    const { code, body } = await api.call("POST", defaultPodsPath, pod("p", { serviceAccountName: "builder" }));
     expect([code, body.message]).toEqual([
       403,
       'pods "p" is forbidden: error looking up service account default/builder: serviceaccount "builder" not found',

@@ -2,15 +2,15 @@ import { describe, expect, test } from "bun:test";
 import { parseCidr } from "#lib/base/index.ts";
 import {
   configMap,
-  configMaps,
+  defaultConfigMapsPath,
   deployment,
-  deployments,
+  defaultDeploymentsPath,
   mergePatch,
   pod,
-  pods,
+  defaultPodsPath,
   service,
   serviceAccount,
-  services,
+  defaultServicesPath,
 } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
@@ -38,7 +38,7 @@ const refusal = async (api: TestServer, path: string, object: object) => {
 describe("priority", () => {
   test("comes from the pod's PriorityClass or the default class, or is zero", async () => {
     await using api = await start();
-    const spec = async (name: string, of: object = {}) => (await create(api, pods, pod(name, of))).spec;
+    const spec = async (name: string, of: object = {}) => (await create(api, defaultPodsPath, pod(name, of))).spec;
     expect(await spec("none")).toMatchObject({ priority: 0, preemptionPolicy: "PreemptLowerPriority" });
     await create(api, classes, { metadata: { name: "high" }, value: 1000, preemptionPolicy: "Never" });
     await create(api, classes, { metadata: { name: "usual" }, value: 5, globalDefault: true });
@@ -67,7 +67,7 @@ describe("priority", () => {
     ],
   ])("%p is refused", async (spec, why) => {
     await using api = await start();
-    expect(await refusal(api, pods, pod("p", spec))).toBe(`403 pods "p" is forbidden: ${why}`);
+    expect(await refusal(api, defaultPodsPath, pod("p", spec))).toBe(`403 pods "p" is forbidden: ${why}`);
   });
 
   test("built-in classes exist", async () => {
@@ -95,11 +95,11 @@ describe("pod security", () => {
   test("enforces the level of the namespace", async () => {
     await using api = await start();
     await api.call("PATCH", `${namespaces}/default`, label({ enforce: "baseline" }), mergePatch);
-    expect(await refusal(api, pods, pod("p", privileged))).toBe(
+    expect(await refusal(api, defaultPodsPath, pod("p", privileged))).toBe(
       '403 pods "p" is forbidden: violates PodSecurity "baseline:latest": privileged (container "c" must not set securityContext.privileged=true)',
     );
-    await create(api, pods, pod("ordinary"));
-    await create(api, deployments, deployment("makes-its-own-pods"));
+    await create(api, defaultPodsPath, pod("ordinary"));
+    await create(api, defaultDeploymentsPath, deployment("makes-its-own-pods"));
   });
 
   test("warns at the warn level, including for pod templates", async () => {
@@ -111,8 +111,8 @@ describe("pod security", () => {
       mergePatch,
     );
     for (const [path, object] of [
-      [pods, pod("p")],
-      [deployments, deployment("d")],
+      [defaultPodsPath, pod("p")],
+      [defaultDeploymentsPath, deployment("d")],
     ] as const) {
       const { code, headers } = await api.call("POST", path, object);
       expect([code, headers.get("warning")]).toEqual([
@@ -124,7 +124,7 @@ describe("pod security", () => {
 
   test("warns of existing violations when a namespace becomes stricter", async () => {
     await using api = await start();
-    for (const name of ["a", "b"]) await create(api, pods, pod(name, privileged));
+    for (const name of ["a", "b"]) await create(api, defaultPodsPath, pod(name, privileged));
     const { code, headers } = await api.call(
       "PATCH",
       `${namespaces}/default`,
@@ -135,7 +135,9 @@ describe("pod security", () => {
       200,
       '299 - "existing pods in namespace \\"default\\" violate the new PodSecurity enforce level \\"baseline:latest\\"", 299 - "a (and 1 other pod): privileged"',
     ]);
-    expect((await api.call("PATCH", `${pods}/a`, { metadata: { labels: { x: "y" } } }, mergePatch)).code).toBe(200);
+    expect(
+      (await api.call("PATCH", `${defaultPodsPath}/a`, { metadata: { labels: { x: "y" } } }, mergePatch)).code,
+    ).toBe(200);
   });
 
   test("refuses invalid labels", async () => {
@@ -160,23 +162,25 @@ describe("a RuntimeClass", () => {
   test("sets overhead, node selector and tolerations", async () => {
     await using api = await start();
     await create(api, path, sandboxed);
-    const { spec } = await create(api, pods, pod("p", { runtimeClassName: "sandboxed" }));
+    const { spec } = await create(api, defaultPodsPath, pod("p", { runtimeClassName: "sandboxed" }));
     expect(spec).toMatchObject({ overhead: { cpu: "100m" }, nodeSelector: { sandbox: "yes" } });
     expect(spec.tolerations).toContainEqual({ key: "sandbox", operator: "Exists" });
-    expect(await refusal(api, pods, pod("q", { runtimeClassName: "sandboxed", overhead: { cpu: "1" } }))).toBe(
-      `403 pods "q" is forbidden: pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead`,
-    );
-    expect(await refusal(api, pods, pod("q", { runtimeClassName: "sandboxed", nodeSelector: { sandbox: "no" } }))).toBe(
+    expect(
+      await refusal(api, defaultPodsPath, pod("q", { runtimeClassName: "sandboxed", overhead: { cpu: "1" } })),
+    ).toBe(`403 pods "q" is forbidden: pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead`);
+    expect(
+      await refusal(api, defaultPodsPath, pod("q", { runtimeClassName: "sandboxed", nodeSelector: { sandbox: "no" } })),
+    ).toBe(
       '403 pods "q" is forbidden: conflict: runtimeClass.scheduling.nodeSelector[sandbox] = yes; pod.spec.nodeSelector[sandbox] = no',
     );
   });
 
   test("must exist", async () => {
     await using api = await start();
-    expect(await refusal(api, pods, pod("p", { runtimeClassName: "gone" }))).toBe(
+    expect(await refusal(api, defaultPodsPath, pod("p", { runtimeClassName: "gone" }))).toBe(
       '403 pods "p" is forbidden: pod rejected: RuntimeClass "gone" not found',
     );
-    expect(await refusal(api, pods, pod("p", { overhead: { cpu: "1" } }))).toBe(
+    expect(await refusal(api, defaultPodsPath, pod("p", { overhead: { cpu: "1" } }))).toBe(
       '403 pods "p" is forbidden: pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead',
     );
   });
@@ -189,13 +193,18 @@ describe("plugins that are off by default", () => {
   test("DenyServiceExternalIPs denies external IPs", async () => {
     const object = service("s", { externalIPs: ["192.0.2.1"] });
     await using plain = await startServer();
-    await create(plain, services, object);
+    await create(plain, defaultServicesPath, object);
     await using api = await startServer({ admission: { enable: ["DenyServiceExternalIPs"], disable: [] } });
-    expect(await refusal(api, services, object)).toBe(
+    expect(await refusal(api, defaultServicesPath, object)).toBe(
       '403 services "s" is forbidden: Use of external IPs is denied by admission control.',
     );
-    await create(api, services, service("s"));
-    const patched = await api.call("PATCH", `${services}/s`, { spec: { externalIPs: ["192.0.2.1"] } }, mergePatch);
+    await create(api, defaultServicesPath, service("s"));
+    const patched = await api.call(
+      "PATCH",
+      `${defaultServicesPath}/s`,
+      { spec: { externalIPs: ["192.0.2.1"] } },
+      mergePatch,
+    );
     expect(patched.code).toBe(403);
   });
 
@@ -203,8 +212,8 @@ describe("plugins that are off by default", () => {
     await using api = await startServer({
       externalIpRanges: [parseCidr("192.0.2.0/24")!, parseCidr("2001:db8::/32")!],
     });
-    await create(api, services, service("in", { externalIPs: ["192.0.2.1", "2001:db8::1"] }));
-    expect(await refusal(api, services, service("out", { externalIPs: ["192.0.2.1", "10.0.0.1"] }))).toBe(
+    await create(api, defaultServicesPath, service("in", { externalIPs: ["192.0.2.1", "2001:db8::1"] }));
+    expect(await refusal(api, defaultServicesPath, service("out", { externalIPs: ["192.0.2.1", "10.0.0.1"] }))).toBe(
       '403 services "out" is forbidden: external IP 10.0.0.1 is not allowed; an administrator can allow ranges with the ' +
         "flag --external-ips of all servers",
     );
@@ -253,27 +262,27 @@ describe("plugins that are off by default", () => {
       roleRef,
       subjects: [{ kind: "User", name: "jane" }],
     });
-    const owner = await create(api, deployments, deployment("owner"));
+    const owner = await create(api, defaultDeploymentsPath, deployment("owner"));
     const reference = { apiVersion: "apps/v1", kind: "Deployment", name: "owner", uid: owner.metadata.uid };
     const made = (name: string, more: object = {}) =>
-      api.call("POST", configMaps, configMap(name, { ownerReferences: [{ ...reference, ...more }] }), jane);
+      api.call("POST", defaultConfigMapsPath, configMap(name, { ownerReferences: [{ ...reference, ...more }] }), jane);
     expect((await made("owned")).code).toBe(201);
     expect((await made("blocking", { blockOwnerDeletion: true })).body.message).toContain(
       "cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on",
     );
     const patch = { metadata: { ownerReferences: [] } };
-    const { code, body } = await api.call("PATCH", `${configMaps}/owned`, patch, { ...jane, ...mergePatch });
+    const { code, body } = await api.call("PATCH", `${defaultConfigMapsPath}/owned`, patch, { ...jane, ...mergePatch });
     expect([code, body.message]).toEqual([
       403,
       expect.stringContaining("cannot set an ownerRef on a resource you can't delete"),
     ]);
-    expect((await api.call("PATCH", `${configMaps}/owned`, patch, mergePatch)).code).toBe(200);
+    expect((await api.call("PATCH", `${defaultConfigMapsPath}/owned`, patch, mergePatch)).code).toBe(200);
   });
 
   test("other plugins can be disabled, and unknown names are an error", async () => {
     await using api = await startServer({ admission: { enable: [], disable: ["Priority"] } });
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
-    expect((await create(api, pods, pod("p"))).spec.priority).toBeUndefined();
+    expect((await create(api, defaultPodsPath, pod("p"))).spec.priority).toBeUndefined();
     for (const [enable, disable, message] of [
       [[], ["Nonsense"], "there is no admission plugin Nonsense; known are NamespaceLifecycle"],
       [[], ["RBACEscalation"], "the admission plugin RBACEscalation cannot be disabled"],
@@ -354,13 +363,19 @@ describe("nodes", () => {
     const topology = { "topology.kubernetes.io/zone": "z", "topology.kubernetes.io/region": "r" };
     await create(api, nodes, { metadata: { name: "a", labels: { ...topology, other: "x" } } });
     const labels = { app: "web", "topology.kubernetes.io/zone": "elsewhere" };
-    const placed = await create(api, pods, pod("placed", { nodeName: "a" }, { labels }));
+    const placed = await create(api, defaultPodsPath, pod("placed", { nodeName: "a" }, { labels }));
     expect(placed.metadata.labels).toEqual({ app: "web", ...topology });
-    await create(api, pods, pod("bound", {}, { labels }));
-    await create(api, `${pods}/bound/binding`, { metadata: { name: "bound" }, target: { kind: "Node", name: "a" } });
-    expect((await api.call("GET", `${pods}/bound`)).body.metadata.labels).toEqual({ app: "web", ...topology });
-    const unknown = await create(api, pods, pod("unknown", { nodeName: "gone" }, { labels }));
+    await create(api, defaultPodsPath, pod("bound", {}, { labels }));
+    await create(api, `${defaultPodsPath}/bound/binding`, {
+      metadata: { name: "bound" },
+      target: { kind: "Node", name: "a" },
+    });
+    expect((await api.call("GET", `${defaultPodsPath}/bound`)).body.metadata.labels).toEqual({
+      app: "web",
+      ...topology,
+    });
+    const unknown = await create(api, defaultPodsPath, pod("unknown", { nodeName: "gone" }, { labels }));
     expect(unknown.metadata.labels).toEqual(labels);
-    expect((await create(api, pods, pod("unplaced"))).metadata.labels).toBeUndefined();
+    expect((await create(api, defaultPodsPath, pod("unplaced"))).metadata.labels).toBeUndefined();
   });
 });

@@ -4,7 +4,7 @@ import type { Listener } from "#apiserver/index.ts";
 import type { APIService } from "#api/types/apiregistration.v1.ts";
 import { createCa } from "#lib/pki/index.ts";
 import { type ExtensionProcess, startExtension } from "../../extension/process.ts";
-import { issue, listenLocally, testPki } from "./certificates.ts";
+import { issueTestCertificate, listenLocally, testPki } from "./certificates.ts";
 import { admin, startServer, type TestServer } from "./harness.ts";
 import { kubectls, openKubectl } from "./kubectl.ts";
 import { cannotRun } from "../../support/skip.ts";
@@ -20,7 +20,7 @@ let extension: ExtensionProcess;
 beforeAll(async () => {
   const { ca } = await testPki();
   const frontProxyCa = await createCa({ commonName: "front-proxy", nowMs: Date.now(), validDays: 2 });
-  const client = await issue(frontProxyCa, "front-proxy-client", []);
+  const client = await issueTestCertificate(frontProxyCa, "front-proxy-client", []);
   api = await startServer({
     frontProxy: {
       clientCa: ca.certificate,

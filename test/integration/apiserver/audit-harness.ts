@@ -1,7 +1,7 @@
 /** An API server whose audit log is kept in memory. */
 import { AuditLog } from "#apiserver/audit/audit-log.ts";
-import { defaultPolicy } from "#apiserver/audit/default-policy.ts";
-import type { Policy } from "#apiserver/audit/policy.ts";
+import { defaultAuditPolicy } from "#apiserver/audit/default-policy.ts";
+import type { AuditPolicy } from "#apiserver/audit/policy.ts";
 import type { ApiServerOptions } from "#apiserver/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { startServer, type TestServer } from "./harness.ts";
@@ -17,8 +17,8 @@ export interface AuditedServer extends TestServer {
 }
 
 /** Uses the default policy unless `policy` is set. */
-export async function startAudited(
-  policy?: Policy,
+export async function startAuditedServer(
+  policy?: AuditPolicy,
   overrides: Partial<ApiServerOptions> = {},
   store?: () => Promise<boolean>,
 ): Promise<AuditedServer> {
@@ -26,7 +26,7 @@ export async function startAudited(
   let read = 0;
   const audit = new AuditLog({
     world: createSystemWorld({ level: "error" }),
-    policy: policy ?? defaultPolicy(["system:kube-scheduler"]),
+    policy: policy ?? defaultAuditPolicy(["system:kube-scheduler"]),
     logsRefusals: policy === undefined,
     backends: [
       {
@@ -53,7 +53,7 @@ export async function startAudited(
 }
 
 /** `verb resource/subresource namespace/name code`, for events of the last stage. */
-export const summary = ({ verb, objectRef: ref, requestURI, responseStatus }: LoggedEvent): string => {
+export const summarizeAuditEvent = ({ verb, objectRef: ref, requestURI, responseStatus }: LoggedEvent): string => {
   const resource = ref && [ref.resource, ref.subresource].filter(Boolean).join("/");
   const name = ref && [ref.namespace, ref.name].filter(Boolean).join("/");
   return [verb, resource ?? requestURI, name, responseStatus?.code].filter(Boolean).join(" ");

@@ -1,13 +1,22 @@
 /** Tests the audit events that client requests produce. */
 import { describe, expect, test } from "bun:test";
-import type { Policy } from "#apiserver/audit/policy.ts";
+import type { AuditPolicy } from "#apiserver/audit/policy.ts";
 import { openAuditLog, type UserInfo } from "#apiserver/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { type LoggedEvent, startAudited, summary } from "./audit-harness.ts";
-import { configMap, configMaps, deployment, deployments, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
+import { type LoggedEvent, startAuditedServer, summarizeAuditEvent } from "./audit-harness.ts";
+import {
+  configMap,
+  defaultConfigMapsPath,
+  deployment,
+  defaultDeploymentsPath,
+  mergePatch,
+  pod,
+  defaultPodsPath,
+  serviceAccount,
+} from "./fixtures.ts";
 import { startServer } from "./harness.ts";
 
-const everything = (level: Policy["rules"][number]["level"], more: Partial<Policy> = {}): Policy => ({
+const everything = (level: AuditPolicy["rules"][number]["level"], more: Partial<AuditPolicy> = {}): AuditPolicy => ({
   rules: [{ level }],
   ...more,
 });
@@ -18,17 +27,20 @@ const certificateRequests = "/apis/certificates.k8s.io/v1/certificatesigningrequ
 
 describe("audit events", () => {
   test("have the fields of upstream", async () => {
-    await using api = await startAudited(everything("Metadata"));
+    await using api = await startAuditedServer(everything("Metadata"));
     api.events();
     const headers = { "user-agent": "kubectl/v1.36.0", "audit-id": "my-id", "x-forwarded-for": "192.0.2.7, junk" };
-    const { headers: answered } = await api.call("GET", `${pods}/none?pretty=1`, undefined, { headers, user: jane });
+    const { headers: answered } = await api.call("GET", `${defaultPodsPath}/none?pretty=1`, undefined, {
+      headers,
+      user: jane,
+    });
     expect(answered.get("audit-id")).toBe("my-id");
     const common = {
       kind: "Event",
       apiVersion: "audit.k8s.io/v1",
       level: "Metadata",
       auditID: "my-id",
-      requestURI: `${pods}/none?pretty=1`,
+      requestURI: `${defaultPodsPath}/none?pretty=1`,
       verb: "get",
       user: { username: "jane", groups: ["developers", "system:authenticated"] },
       sourceIPs: ["192.0.2.7"],
@@ -62,21 +74,21 @@ describe("audit events", () => {
   });
 
   test("name the user who impersonates and the impersonated one", async () => {
-    await using api = await startAudited(lastStage);
+    await using api = await startAuditedServer(lastStage);
     api.events();
-    await api.call("GET", pods, undefined, { headers: { "impersonate-user": "jane" } });
+    await api.call("GET", defaultPodsPath, undefined, { headers: { "impersonate-user": "jane" } });
     expect(api.events()).toMatchObject([
       { user: { username: "kubernetes-admin" }, impersonatedUser: { username: "jane" }, responseStatus: { code: 403 } },
     ]);
   });
 
   test("name created, also generated, and deleted objects", async () => {
-    await using api = await startAudited(lastStage);
+    await using api = await startAuditedServer(lastStage);
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
     api.events();
-    const { body } = await api.call("POST", pods, pod("", {}, { name: undefined, generateName: "web-" }));
-    await api.call("POST", deployments, deployment("app"));
-    const { body: deleted } = await api.call("DELETE", `${deployments}/app`);
+    const { body } = await api.call("POST", defaultPodsPath, pod("", {}, { name: undefined, generateName: "web-" }));
+    await api.call("POST", defaultDeploymentsPath, deployment("app"));
+    const { body: deleted } = await api.call("DELETE", `${defaultDeploymentsPath}/app`);
     expect(api.events()).toMatchObject([
       { objectRef: { name: body.metadata.name, uid: body.metadata.uid }, responseStatus: { code: 201 } },
       { objectRef: { name: "app", apiGroup: "apps", apiVersion: "v1" } },
@@ -85,7 +97,7 @@ describe("audit events", () => {
   });
 
   test("include the bodies that the level requires, and managedFields only if configured", async () => {
-    await using api = await startAudited({
+    await using api = await startAuditedServer({
       rules: [
         { level: "Request", verbs: ["create"] },
         { level: "RequestResponse", verbs: ["patch"], omitManagedFields: false },
@@ -95,11 +107,11 @@ describe("audit events", () => {
       omitManagedFields: true,
     });
     api.events();
-    await api.call("POST", deployments, deployment("app"));
-    await api.call("PATCH", `${deployments}/app`, { spec: { replicas: 2 } }, mergePatch);
-    await api.call("GET", `${deployments}/app`, undefined, { headers: { accept: "application/yaml" } });
+    await api.call("POST", defaultDeploymentsPath, deployment("app"));
+    await api.call("PATCH", `${defaultDeploymentsPath}/app`, { spec: { replicas: 2 } }, mergePatch);
+    await api.call("GET", `${defaultDeploymentsPath}/app`, undefined, { headers: { accept: "application/yaml" } });
     const protobuf = { accept: "application/vnd.kubernetes.protobuf" };
-    const { text } = await api.call("GET", deployments, undefined, { headers: protobuf });
+    const { text } = await api.call("GET", defaultDeploymentsPath, undefined, { headers: protobuf });
     expect(text).toStartWith("k8s");
     const [created, patched, read, listed] = api.events();
     expect(created.requestObject).toEqual({ ...deployment("app") });
@@ -114,23 +126,23 @@ describe("audit events", () => {
   });
 
   test("are logged at the start and at the end of a watch", async () => {
-    await using api = await startAudited(lastStage);
+    await using api = await startAuditedServer(lastStage);
     api.events();
-    const watch = await api.watch(configMaps);
+    const watch = await api.watch(defaultConfigMapsPath);
     expect(api.events()).toMatchObject([{ stage: "ResponseStarted", verb: "watch", responseStatus: { code: 200 } }]);
     watch.close();
     expect(api.events()).toMatchObject([{ stage: "ResponseComplete", verb: "watch" }]);
   });
 
   test("are logged for each item of a batch", async () => {
-    await using api = await startAudited();
+    await using api = await startAuditedServer();
     api.events();
-    const item = (name: string) => ({ method: "POST", path: configMaps, body: configMap(name) });
+    const item = (name: string) => ({ method: "POST", path: defaultConfigMapsPath, body: configMap(name) });
     const headers = { "audit-id": "b" };
     const items = [item("one"), item("two"), item("one")];
     await api.call("POST", "/apis/kubun.dev/v1alpha1/batch", { items }, { headers });
     const events = api.events();
-    expect(events.map(summary).sort()).toEqual([
+    expect(events.map(summarizeAuditEvent).sort()).toEqual([
       "create configmaps default/one 201",
       "create configmaps default/one 409",
       "create configmaps default/two 201",
@@ -143,15 +155,15 @@ describe("refused requests", () => {
   const bearer = { authorization: "Bearer s3cr3t-token" };
 
   test("are in the log, whoever has refused them", async () => {
-    await using api = await startAudited(lastStage, { limits: { bodyBytesMax: 1_000 } });
+    await using api = await startAuditedServer(lastStage, { limits: { bodyBytesMax: 1_000 } });
     api.events();
-    await api.call("GET", pods, undefined, { headers: bearer, user: null });
+    await api.call("GET", defaultPodsPath, undefined, { headers: bearer, user: null });
     await api.call("GET", "/api/v1/%zz");
     await api.call("GET", "/nowhere");
     await api.call("GET", "/apis/apps/v1/none");
-    await api.call("POST", deployments, "{");
-    await api.call("POST", deployments, "x".repeat(2_000));
-    await api.call("PUT", pods, pod("x"));
+    await api.call("POST", defaultDeploymentsPath, "{");
+    await api.call("POST", defaultDeploymentsPath, "x".repeat(2_000));
+    await api.call("PUT", defaultPodsPath, pod("x"));
     const events = api.events();
     expect(events.map(({ responseStatus }) => responseStatus.code)).toEqual([401, 400, 404, 404, 400, 413, 405]);
     expect(events[0]).toMatchObject({
@@ -163,27 +175,27 @@ describe("refused requests", () => {
   });
 
   test("are in the log by default even if they only wanted to read, but a flood of them is not", async () => {
-    await using api = await startAudited();
+    await using api = await startAuditedServer();
     api.events();
-    await api.call("GET", pods);
+    await api.call("GET", defaultPodsPath);
     await api.call("GET", "/nowhere");
     expect(api.events()).toEqual([]);
-    await api.call("GET", pods, undefined, { user: jane });
-    await api.call("GET", pods, undefined, { headers: bearer, user: null });
-    expect(api.events().map(summary)).toEqual(["list pods default 403", "list pods default 401"]);
-    for (let count = 0; count < 1_000; count++) await api.call("GET", pods, undefined, { user: jane });
+    await api.call("GET", defaultPodsPath, undefined, { user: jane });
+    await api.call("GET", defaultPodsPath, undefined, { headers: bearer, user: null });
+    expect(api.events().map(summarizeAuditEvent)).toEqual(["list pods default 403", "list pods default 401"]);
+    for (let count = 0; count < 1_000; count++) await api.call("GET", defaultPodsPath, undefined, { user: jane });
     const logged = api.events().length;
     expect(logged).toBeGreaterThan(150);
     expect(logged).toBeLessThan(400);
     const { text } = await api.call("GET", "/metrics");
     expect(text).toContain(`kubun_audit_omitted_rejections_total ${1_000 - logged}`);
     // Other users are still logged.
-    await api.call("GET", pods, undefined, { user: { username: "bob", groups: [] } });
+    await api.call("GET", defaultPodsPath, undefined, { user: { username: "bob", groups: [] } });
     expect(api.events()).toHaveLength(1);
   });
 
   test("an unauthorized client that requests Secrets with long names adds few and small events", async () => {
-    await using api = await startAudited();
+    await using api = await startAuditedServer();
     api.events();
     const path = `/api/v1/namespaces/default/secrets/${"a".repeat(20_000)}`;
     for (const headers of [{}, bearer]) {
@@ -196,9 +208,9 @@ describe("refused requests", () => {
 
   test("an event that cannot be stored refuses the request in the strict mode only", async () => {
     let isStored = true;
-    await using api = await startAudited(everything("Metadata"), {}, () => Promise.resolve(isStored));
+    await using api = await startAuditedServer(everything("Metadata"), {}, () => Promise.resolve(isStored));
     isStored = false;
-    const { code, body } = await api.call("GET", pods);
+    const { code, body } = await api.call("GET", defaultPodsPath);
     expect([code, body.message]).toEqual([500, "Internal error occurred: failed to store audit event"]);
   });
 });
@@ -208,7 +220,7 @@ describe("secrets", () => {
   const encoded = btoa(value);
 
   test("are never in the log, whatever the policy says", async () => {
-    await using api = await startAudited(everything("RequestResponse"));
+    await using api = await startAuditedServer(everything("RequestResponse"));
     const secret = { metadata: { name: "db" }, type: "Opaque", data: { password: encoded }, immutable: true };
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
     await api.call("POST", secrets, secret);
@@ -220,7 +232,7 @@ describe("secrets", () => {
     await api.call("GET", secrets);
     await api.call("GET", `${secrets}/db`);
     await api.call("DELETE", secrets);
-    await api.call("POST", configMaps, configMap("c", {}, { password: value }));
+    await api.call("POST", defaultConfigMapsPath, configMap("c", {}, { password: value }));
     const item = { method: "POST", path: secrets, body: { ...secret, metadata: { name: "b" } } };
     await api.call("POST", "/apis/kubun.dev/v1alpha1/batch", { items: [item] });
     const token = await api.call("POST", "/api/v1/namespaces/default/serviceaccounts/default/token", {});
@@ -231,12 +243,15 @@ describe("secrets", () => {
       user: null,
     });
     await api.call("GET", `/api/v1/namespaces/default/services/a/proxy/login?user=x&pw=${value}`);
-    await api.call("POST", `${pods}/db/exec?command=mysql&command=-p${value}&c%6fmmand=${value}&container=db`);
+    await api.call(
+      "POST",
+      `${defaultPodsPath}/db/exec?command=mysql&command=-p${value}&c%6fmmand=${value}&container=db`,
+    );
     await api.call("POST", certificateRequests, {
       metadata: { name: "c" },
       spec: { request: encoded, signerName: "example.com/x", usages: ["client auth"] },
     });
-    await api.call("GET", pods, undefined, {
+    await api.call("GET", defaultPodsPath, undefined, {
       headers: { authorization: `Basic ${btoa(`jane:${value}`)}` },
       user: null,
     });
@@ -268,7 +283,7 @@ test("neither a full disk nor a webhook that hangs stops requests, and lost even
   });
   await using api = await startServer({ audit: opened!.log });
   const names = Array.from({ length: 20 }, (_, index) => `c${index}`);
-  for (const name of names) expect((await api.call("POST", configMaps, configMap(name))).code).toBe(201);
+  for (const name of names) expect((await api.call("POST", defaultConfigMapsPath, configMap(name))).code).toBe(201);
   const { text } = await api.call("GET", "/metrics");
   // One event is being written, and five are queued.
   expect(text).toContain('apiserver_audit_error_total{plugin="log"} 14\n');
@@ -281,8 +296,8 @@ test("neither a full disk nor a webhook that hangs stops requests, and lost even
 });
 
 test("the metrics of upstream count events and levels", async () => {
-  await using api = await startAudited({ rules: [{ level: "Metadata", verbs: ["list"] }] });
-  await api.call("GET", pods);
+  await using api = await startAuditedServer({ rules: [{ level: "Metadata", verbs: ["list"] }] });
+  await api.call("GET", defaultPodsPath);
   const { text } = await api.call("GET", "/metrics");
   expect(text).toContain("# TYPE apiserver_audit_event_total counter\napiserver_audit_event_total 2\n");
   expect(text).toMatch(/apiserver_audit_level_total\{level="Metadata"\} 1\n/);
@@ -292,10 +307,10 @@ test("the metrics of upstream count events and levels", async () => {
 
 test("an automounted token still works after an hour, and its requests are marked as stale", async () => {
   const world = createFakeWorld();
-  await using api = await startAudited(lastStage, { world });
+  await using api = await startAuditedServer(lastStage, { world });
   const accounts = "/api/v1/namespaces/default/serviceaccounts";
   await api.call("POST", accounts, serviceAccount);
-  await api.call("POST", pods, pod("web"));
+  await api.call("POST", defaultPodsPath, pod("web"));
   const spec = { expirationSeconds: 3607, boundObjectRef: { kind: "Pod", name: "web" } };
   const { token } = (await api.call("POST", `${accounts}/default/token`, { spec })).body.status;
   await world.advance(3_700_000);

@@ -1,8 +1,8 @@
 /** Tests webhook authorization, and what still works when webhooks fail. */
 import { describe, expect, test } from "bun:test";
-import { type AccessSettings, type AccessWebhook, defaultAccess } from "#apiserver/access-settings.ts";
+import { type AuthSettings, type AuthorizationWebhook, defaultAuthSettings } from "#apiserver/access-settings.ts";
 import type { UserInfo } from "#apiserver/index.ts";
-import { configMap, configMaps, mergePatch } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, mergePatch } from "./fixtures.ts";
 import { startServer } from "./harness.ts";
 import { type Review, type ReviewWebhook, startReviewWebhook } from "./review-webhook.ts";
 
@@ -12,10 +12,10 @@ const accessReviews = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
 
 function accessWith(
   { server }: ReviewWebhook,
-  changes: Partial<AccessWebhook> = {},
+  changes: Partial<AuthorizationWebhook> = {},
   order: "first" | "last" | "alone" = "first",
-): AccessSettings {
-  const webhook: AccessWebhook = {
+): AuthSettings {
+  const webhook: AuthorizationWebhook = {
     name: "hook",
     server,
     version: "v1",
@@ -27,15 +27,15 @@ function accessWith(
     ...changes,
   };
   const own = { type: "Webhook", webhook } as const;
-  const builtIn = order === "alone" ? [] : defaultAccess.authorization;
-  return { ...defaultAccess, authorization: order === "last" ? [...builtIn, own] : [own, ...builtIn] };
+  const builtIn = order === "alone" ? [] : defaultAuthSettings.authorization;
+  return { ...defaultAuthSettings, authorization: order === "last" ? [...builtIn, own] : [own, ...builtIn] };
 }
 
 test("a webhook receives the whole request, and its decision is cached", async () => {
   using webhook = await startReviewWebhook(() => ({ allowed: true }));
   await using api = await startServer({ access: accessWith(webhook) });
   const user = { ...ada, uid: "7", extra: { team: ["x"] } };
-  const path = `${configMaps}?fieldSelector=metadata.name%3Da,metadata.namespace!%3Db&labelSelector=app%20in%20(x,y),!old`;
+  const path = `${defaultConfigMapsPath}?fieldSelector=metadata.name%3Da,metadata.namespace!%3Db&labelSelector=app%20in%20(x,y),!old`;
   for (let times = 0; times < 2; times++) {
     expect((await api.call("GET", path, undefined, { user })).code).toBe(200);
   }
@@ -89,8 +89,8 @@ test("match conditions decide whether a webhook is called", async () => {
   ];
   await using api = await startServer({ access: accessWith(webhook, { matchConditions }) });
   const codes = [
-    await api.call("GET", configMaps, undefined, as),
-    await api.call("GET", configMaps, undefined, { user: { ...ada, groups: ["ops"] } }),
+    await api.call("GET", defaultConfigMapsPath, undefined, as),
+    await api.call("GET", defaultConfigMapsPath, undefined, { user: { ...ada, groups: ["ops"] } }),
     await api.call("GET", "/api/v1/namespaces/x/configmaps", undefined, as),
     await api.call("GET", "/metrics", undefined, as),
   ].map(({ code }) => code);
@@ -116,14 +116,14 @@ test("impersonation, apply, admission and policies wait for the webhook", async 
     metadata: { name: "p" },
     spec: { policyName: "p", validationActions: ["Deny"] },
   });
-  expect((await api.call("POST", configMaps, configMap("a"), as)).code).toBe(201);
+  expect((await api.call("POST", defaultConfigMapsPath, configMap("a"), as)).code).toBe(201);
   const asked = webhook.asked.map(({ resourceAttributes: of }) => of?.verb);
   expect(asked).toEqual(["create", "secret-verb", "other-verb"]);
   const apply = { headers: { "content-type": "application/apply-patch+yaml" }, ...as };
   const applied = { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "b" } };
-  expect((await api.call("PATCH", `${configMaps}/b?fieldManager=t`, applied, apply)).code).toBe(201);
+  expect((await api.call("PATCH", `${defaultConfigMapsPath}/b?fieldManager=t`, applied, apply)).code).toBe(201);
   const other = { ...as, headers: { "impersonate-user": "bob" } };
-  const { code, body } = await api.call("GET", configMaps, undefined, other);
+  const { code, body } = await api.call("GET", defaultConfigMapsPath, undefined, other);
   expect([code, body.message]).toEqual([403, expect.stringContaining('User "bob" cannot list')]);
 });
 
@@ -147,7 +147,7 @@ describe("a faulty webhook", () => {
     expect(await code("/api/v1/nodes/n1", { username: "system:node:n1", groups: ["system:nodes"] })).toBe(404);
     expect(await code("/api/v1/pods", { username: "system:kube-scheduler", groups: [] })).toBe(200);
     const controller = "system:serviceaccount:kube-system:some-controller";
-    expect(await code(configMaps, { username: controller, groups: [] })).toBe(200);
+    expect(await code(defaultConfigMapsPath, { username: controller, groups: [] })).toBe(200);
     expect([await code("/readyz", null), await code("/kubun/v1/ca", null)]).toEqual([200, 200]);
     const rejected = behavior.includes("fails") ? 500 : 403;
     expect([await code("/version", null), await code("/api", ada)]).toEqual([rejected, rejected]);
@@ -170,7 +170,7 @@ describe("a faulty webhook", () => {
       ++asked === 1 ? new Response("", { status: 503 }) : { allowed: true },
     );
     await using api = await startServer({ access: accessWith(webhook) });
-    expect([(await api.call("GET", configMaps, undefined, as)).code, asked]).toEqual([200, 2]);
+    expect([(await api.call("GET", defaultConfigMapsPath, undefined, as)).code, asked]).toEqual([200, 2]);
   });
 
   test("that hangs delays a request only until the timeout, and delays no other request", async () => {
@@ -178,7 +178,7 @@ describe("a faulty webhook", () => {
     using webhook = await startReviewWebhook(() => promise);
     await using api = await startServer({ access: accessWith(webhook, { timeoutMs: 500 }) });
     const waiting = api.call("GET", "/api", undefined, as);
-    expect((await api.call("POST", configMaps, configMap("a"))).code).toBe(201);
+    expect((await api.call("POST", defaultConfigMapsPath, configMap("a"))).code).toBe(201);
     expect((await waiting).code).toBe(500);
   });
 
@@ -198,8 +198,8 @@ describe("a faulty webhook", () => {
     using webhook = await startReviewWebhook(refuses);
     await using api = await startServer({ access: accessWith(webhook) });
     expect((await api.call("GET", "/api", undefined, as)).code).toBe(403);
-    api.server.configureAccess(defaultAccess);
+    api.server.configureAccess(defaultAuthSettings);
     expect((await api.call("GET", "/api", undefined, as)).code).toBe(200);
-    expect((await api.call("PATCH", `${configMaps}/x`, {}, { ...mergePatch, ...as })).code).toBe(403);
+    expect((await api.call("PATCH", `${defaultConfigMapsPath}/x`, {}, { ...mergePatch, ...as })).code).toBe(403);
   });
 });

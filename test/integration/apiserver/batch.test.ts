@@ -1,6 +1,6 @@
 /** Batches: many writes in one request, each treated like a single request. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { configMap, configMaps, pod, pods, serviceAccount } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const batches = "/apis/kubun.dev/v1alpha1/batch";
@@ -24,7 +24,7 @@ const batch = (items: readonly Item[], options: Parameters<TestServer["call"]>[3
 
 const create = (name: string, extra: object = {}): Item => ({
   method: "POST",
-  path: configMaps,
+  path: defaultConfigMapsPath,
   body: configMap(name, extra),
 });
 
@@ -37,40 +37,40 @@ describe("batch", () => {
   });
 
   test("the responses are in order, and equal those of single requests", async () => {
-    await api.call("POST", configMaps, configMap("old"));
+    await api.call("POST", defaultConfigMapsPath, configMap("old"));
     const items: Item[] = [
       create("new"),
       create("old"),
-      { method: "PUT", path: `${configMaps}/absent`, body: configMap("absent") },
+      { method: "PUT", path: `${defaultConfigMapsPath}/absent`, body: configMap("absent") },
       {
         method: "PATCH",
-        path: `${configMaps}/old`,
+        path: `${defaultConfigMapsPath}/old`,
         contentType: "application/merge-patch+json",
         body: { data: { b: "2" } },
       },
-      { method: "DELETE", path: `${configMaps}/none`, body: { propagationPolicy: "Background" } },
+      { method: "DELETE", path: `${defaultConfigMapsPath}/none`, body: { propagationPolicy: "Background" } },
     ];
     const { code, body } = await batch(items);
     expect(code).toBe(200);
     expect(body.items.map((each: { code: number }) => each.code)).toEqual([201, 409, 404, 200, 404]);
-    const alone = await api.call("POST", configMaps, configMap("old"));
+    const alone = await api.call("POST", defaultConfigMapsPath, configMap("old"));
     expect(body.items[1].body).toEqual(alone.body);
-    expect(body.items[3].body).toEqual((await api.call("GET", `${configMaps}/old`)).body);
+    expect(body.items[3].body).toEqual((await api.call("GET", `${defaultConfigMapsPath}/old`)).body);
     expect(body.items[3].body.data).toEqual({ key: "value", b: "2" });
   });
 
   test("each write has a revision of its own", async () => {
     const names = ["a", "b", "c"];
-    const created = await batch(names.map((name) => ({ method: "POST", path: pods, body: pod(name) })));
+    const created = await batch(names.map((name) => ({ method: "POST", path: defaultPodsPath, body: pod(name) })));
     expect(created.body.items.map((each: { code: number }) => each.code)).toEqual([201, 201, 201]);
     await batch(
       names.map((name) => ({
         method: "POST",
-        path: `${pods}/${name}/binding`,
+        path: `${defaultPodsPath}/${name}/binding`,
         body: { metadata: { name }, target: { kind: "Node", name: `node-${name}` } },
       })),
     );
-    const list = await api.call("GET", pods);
+    const list = await api.call("GET", defaultPodsPath);
     expect(list.body.items.map((each: { spec: { nodeName: string } }) => each.spec.nodeName)).toEqual([
       "node-a",
       "node-b",
@@ -85,7 +85,9 @@ describe("batch", () => {
   test("each item is authorized on its own", async () => {
     const { code, body } = await batch([create("forbidden")], { user: reader });
     expect(code).toBe(200);
-    expect(body.items[0].body).toEqual((await api.call("POST", configMaps, configMap("x"), { user: reader })).body);
+    expect(body.items[0].body).toEqual(
+      (await api.call("POST", defaultConfigMapsPath, configMap("x"), { user: reader })).body,
+    );
     expect(body.items[0].code).toBe(403);
     expect((await batch([create("nobody")], { user: null })).code).toBe(403);
   });
@@ -93,13 +95,13 @@ describe("batch", () => {
   test("warnings and field validation belong to the item", async () => {
     const odd = { ...configMap("odd"), dta: {} };
     const { body } = await batch([
-      { method: "POST", path: configMaps, body: odd },
-      { method: "POST", path: `${configMaps}?fieldValidation=Strict`, body: odd },
-      { method: "POST", path: `${configMaps}?dryRun=All`, body: configMap("dry") },
+      { method: "POST", path: defaultConfigMapsPath, body: odd },
+      { method: "POST", path: `${defaultConfigMapsPath}?fieldValidation=Strict`, body: odd },
+      { method: "POST", path: `${defaultConfigMapsPath}?dryRun=All`, body: configMap("dry") },
     ]);
     expect(body.items[0].warnings).toEqual(['unknown field "dta"']);
     expect(body.items.map((each: { code: number }) => each.code)).toEqual([201, 400, 201]);
-    expect((await api.call("GET", `${configMaps}/dry`)).code).toBe(404);
+    expect((await api.call("GET", `${defaultConfigMapsPath}/dry`)).code).toBe(404);
   });
 
   const refused: readonly (readonly [string, unknown, string])[] = [
@@ -107,13 +109,13 @@ describe("batch", () => {
     ["no path", { items: [{ method: "POST" }] }, "items[0]: method and path are required"],
     [
       "a read",
-      { items: [{ method: "GET", path: configMaps }] },
-      `items[0]: GET ${configMaps} is not a write of one object`,
+      { items: [{ method: "GET", path: defaultConfigMapsPath }] },
+      `items[0]: GET ${defaultConfigMapsPath} is not a write of one object`,
     ],
     [
       "a stream",
-      { items: [{ method: "POST", path: `${pods}/a/exec` }] },
-      `items[0]: POST ${pods}/a/exec is not a write of one object`,
+      { items: [{ method: "POST", path: `${defaultPodsPath}/a/exec` }] },
+      `items[0]: POST ${defaultPodsPath}/a/exec is not a write of one object`,
     ],
     [
       "a batch",
@@ -128,7 +130,7 @@ describe("batch", () => {
     ["too many items", { items: Array(1001).fill({}) }, "a batch has at most 1000 items; this one has 1001"],
     [
       "a duplicate key",
-      `{"items":[{"method":"POST","path":"${configMaps}","body":{"data":{"a":"1","a":"2"}}}]}`,
+      `{"items":[{"method":"POST","path":"${defaultConfigMapsPath}","body":{"data":{"a":"1","a":"2"}}}]}`,
       'strict decoding error: duplicate field "items[0].body.data.a"',
     ],
   ];

@@ -3,7 +3,7 @@
  * original. Object life cycles are in test/conformance/kinds.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { deployment, deployments, mergePatch, service, services } from "./fixtures.ts";
+import { deployment, defaultDeploymentsPath, mergePatch, service, defaultServicesPath } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 let api: TestServer;
@@ -48,7 +48,7 @@ test.each(["v2", "v2beta1"])(
 );
 
 test("FieldValidation should detect unknown and duplicate fields of a typed object", async () => {
-  const path = `${deployments}?fieldManager=me&fieldValidation=Strict`;
+  const path = `${defaultDeploymentsPath}?fieldManager=me&fieldValidation=Strict`;
   const twice = '"unknownField":"foo","replicas":2,"replicas":3';
   const text = JSON.stringify(deployment("strict", 3)).replace('"replicas":3', twice);
   const { code, body } = await api.call("POST", path, text);
@@ -62,7 +62,7 @@ test("FieldValidation should detect unknown and duplicate fields of a typed obje
 test("FieldValidation should detect unknown metadata fields of a typed object", async () => {
   const object = deployment("strict");
   const wrong = { ...object, metadata: { ...object.metadata, unknownMeta: "foo" } };
-  const { code, body } = await api.call("POST", `${deployments}?fieldValidation=Strict`, wrong);
+  const { code, body } = await api.call("POST", `${defaultDeploymentsPath}?fieldValidation=Strict`, wrong);
   expect([code, body.message]).toEqual([400, expect.stringContaining('unknown field "metadata.unknownMeta"')]);
 });
 
@@ -87,14 +87,14 @@ test("ResourceQuota should apply changes to a resourcequota status", async () =>
 });
 
 test("Services should complete a service status lifecycle", async () => {
-  await api.call("POST", services, service("lb", { type: "LoadBalancer" }));
+  await api.call("POST", defaultServicesPath, service("lb", { type: "LoadBalancer" }));
   const ingress = [{ ip: "203.0.113.1" }];
   const change = { metadata: { annotations: { patchedstatus: "true" } }, status: { loadBalancer: { ingress } } };
-  const { body } = await api.call("PATCH", `${services}/lb/status`, change, mergePatch);
+  const { body } = await api.call("PATCH", `${defaultServicesPath}/lb/status`, change, mergePatch);
   expect(body.status.loadBalancer.ingress).toMatchObject(ingress);
   expect(body.metadata.annotations).toEqual({ patchedstatus: "true" });
   const condition = { type: "StatusUpdate", status: "True", reason: "E2E", message: "Set from e2e test" };
-  const updated = await api.call("PUT", `${services}/lb/status`, {
+  const updated = await api.call("PUT", `${defaultServicesPath}/lb/status`, {
     ...body,
     status: { ...body.status, conditions: [condition] },
   });

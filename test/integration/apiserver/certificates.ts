@@ -29,7 +29,11 @@ export function testPki(): Promise<TestPki> {
   return (made ??= make());
 }
 
-export function issue(ca: KeyPair, commonName: string, organizations: readonly string[]): Promise<KeyPair> {
+export function issueTestCertificate(
+  ca: KeyPair,
+  commonName: string,
+  organizations: readonly string[],
+): Promise<KeyPair> {
   return issueCertificate(ca, { commonName, organizations, usages: ["client"], nowMs, validDays: 30 });
 }
 
@@ -44,7 +48,7 @@ async function make(): Promise<TestPki> {
     nowMs,
     validDays: 30,
   });
-  const admin = await issue(ca, "kubernetes-admin", ["system:masters", "another:group"]);
-  const rogue = await issue(otherCa, "kubernetes-admin", ["system:masters"]);
+  const admin = await issueTestCertificate(ca, "kubernetes-admin", ["system:masters", "another:group"]);
+  const rogue = await issueTestCertificate(otherCa, "kubernetes-admin", ["system:masters"]);
   return { ca, server, admin, rogue };
 }

@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import type { PluginConfiguration } from "#apiserver/admission/plugin.ts";
 import { createSystemWorld, systemClock } from "#lib/base/io.ts";
-import { startAudited } from "./audit-harness.ts";
-import { deployment, deployments, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
+import { startAuditedServer } from "./audit-harness.ts";
+import { deployment, defaultDeploymentsPath, mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { startReviewWebhook } from "./review-webhook.ts";
 
@@ -78,7 +78,7 @@ test("EventRateLimit also holds for events.k8s.io and for updates, not for dry r
   expect((await api.call("POST", "/apis/events.k8s.io/v1/namespaces/default/events", fresh)).code).toBe(429);
   expect((await api.call("PATCH", `${events}/a`, { count: 2 }, mergePatch)).code).toBe(429);
   expect((await api.call("POST", `${events}?dryRun=All`, event("dry"))).code).toBe(201);
-  expect((await api.call("POST", deployments, deployment("app"))).code).toBe(201);
+  expect((await api.call("POST", defaultDeploymentsPath, deployment("app"))).code).toBe(201);
 });
 
 test.each([
@@ -99,7 +99,7 @@ test("AlwaysPullImages sets the policy of all images of new pods", async () => {
   await withAccount(api);
   const { body } = await api.call(
     "POST",
-    pods,
+    defaultPodsPath,
     pod("p", {
       initContainers: [{ name: "i", image: "x:1", imagePullPolicy: "Never" }],
       containers: [{ name: "c", image: "x:1", imagePullPolicy: "IfNotPresent" }],
@@ -109,7 +109,7 @@ test("AlwaysPullImages sets the policy of all images of new pods", async () => {
   const { initContainers, containers, volumes } = body.spec;
   const policies = [initContainers[0].imagePullPolicy, containers[0].imagePullPolicy, volumes[0].image.pullPolicy];
   expect(policies).toEqual(["Always", "Always", "Always"]);
-  const { code } = await api.call("PATCH", `${pods}/p`, { metadata: { labels: { a: "b" } } }, mergePatch);
+  const { code } = await api.call("PATCH", `${defaultPodsPath}/p`, { metadata: { labels: { a: "b" } } }, mergePatch);
   expect(code).toBe(200);
 });
 
@@ -129,7 +129,7 @@ test("ImagePolicyWebhook asks a server about the images of a pod", async () => {
   await using api = await startServer(imagePolicy(webhook));
   await withAccount(api);
   const create = (name: string, image: string) =>
-    api.call("POST", pods, {
+    api.call("POST", defaultPodsPath, {
       ...pod(name, { containers: [{ name: "c", image }] }),
       metadata: { name, annotations: { "ticket.image-policy.k8s.io/break-glass": "42", other: "x" } },
     });
@@ -146,8 +146,10 @@ test("ImagePolicyWebhook asks a server about the images of a pod", async () => {
     { containers: [{ image: "bad/x" }], annotations, namespace: "default" },
   ]);
   const change = { spec: { containers: [{ name: "c", image: "bad/x" }] } };
-  expect((await api.call("PATCH", `${pods}/a`, change, mergePatch)).code).toBe(403);
-  expect((await api.call("PATCH", `${pods}/a`, { metadata: { labels: { a: "b" } } }, mergePatch)).code).toBe(200);
+  expect((await api.call("PATCH", `${defaultPodsPath}/a`, change, mergePatch)).code).toBe(403);
+  expect((await api.call("PATCH", `${defaultPodsPath}/a`, { metadata: { labels: { a: "b" } } }, mergePatch)).code).toBe(
+    200,
+  );
 });
 
 test("when the server of ImagePolicyWebhook fails, its configuration decides", async () => {
@@ -158,7 +160,7 @@ test("when the server of ImagePolicyWebhook fails, its configuration decides", a
   ] as const) {
     await using api = await startServer(imagePolicy(webhook, { defaultAllow }));
     await withAccount(api);
-    expect((await api.call("POST", pods, pod("p"))).code).toBe(expected);
+    expect((await api.call("POST", defaultPodsPath, pod("p"))).code).toBe(expected);
   }
 });
 
@@ -175,7 +177,7 @@ const podSecurity = (defaults: object, exemptions: object = {}) =>
   });
 
 test("PodSecurity has levels for namespaces without labels, and exemptions", async () => {
-  await using api = await startAudited(
+  await using api = await startAuditedServer(
     { rules: [{ level: "Metadata", verbs: ["create"] }], omitStages: ["RequestReceived"] },
     podSecurity({ enforce: "baseline", audit: "restricted" }, { usernames: ["admin"], runtimeClasses: ["vm"] }),
   );
@@ -184,7 +186,7 @@ test("PodSecurity has levels for namespaces without labels, and exemptions", asy
   const create = async (name: string, spec: object, username = "jane") => {
     api.events();
     const as = { user: { username, groups: ["system:masters"] } };
-    const { code } = await api.call("POST", pods, pod(name, spec), as);
+    const { code } = await api.call("POST", defaultPodsPath, pod(name, spec), as);
     const { annotations } = api.events()[0];
     return { code, annotations };
   };

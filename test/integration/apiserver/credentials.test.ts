@@ -1,7 +1,7 @@
 /** Tests non-JWT bearer tokens, and unauthenticated requests. */
 import { describe, expect, test } from "bun:test";
-import { type AccessSettings, defaultAccess } from "#apiserver/access-settings.ts";
-import { configMap, configMaps } from "./fixtures.ts";
+import { type AuthSettings, defaultAuthSettings } from "#apiserver/access-settings.ts";
+import { configMap, defaultConfigMapsPath } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { startReviewWebhook } from "./review-webhook.ts";
 
@@ -9,9 +9,9 @@ const reviews = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
 const tokenReviews = "/apis/authentication.k8s.io/v1/tokenreviews";
 const secrets = "/api/v1/namespaces/kube-system/secrets";
 
-const accessWith = (authentication: Partial<AccessSettings["authentication"]>): AccessSettings => ({
-  ...defaultAccess,
-  authentication: { ...defaultAccess.authentication, ...authentication },
+const accessWith = (authentication: Partial<AuthSettings["authentication"]>): AuthSettings => ({
+  ...defaultAuthSettings,
+  authentication: { ...defaultAuthSettings.authentication, ...authentication },
 });
 
 async function whoIs(api: TestServer, token: string) {
@@ -130,7 +130,7 @@ describe("a token webhook", () => {
       access: accessWith({ webhook: { server: webhook.server, version: "v1", cacheMs: 0 } }),
     });
     const waiting = whoIs(api, "token");
-    expect((await api.call("POST", configMaps, configMap("c"))).code).toBe(201);
+    expect((await api.call("POST", defaultConfigMapsPath, configMap("c"))).code).toBe(201);
     resolve(known);
     expect(await waiting).toMatchObject({ username: "ada" });
   });

@@ -1,7 +1,7 @@
 /** CertificateSigningRequests: creation, approval and signing. */
 import { expect, test } from "bun:test";
 import { controlSamples } from "../../conformance/kinds/samples/control.ts";
-import { withType } from "../../conformance/kinds/samples/sample.ts";
+import { withTypeMetaDefaults } from "../../conformance/kinds/samples/sample.ts";
 import { mergePatch } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
@@ -11,7 +11,7 @@ const certificate = btoa("-----BEGIN CERTIFICATE-----\nMA==\n-----END CERTIFICAT
 
 async function requested(): Promise<TestServer> {
   const api = await startServer();
-  const request = withType(sample.resource, sample.valid);
+  const request = withTypeMetaDefaults(sample.resource, sample.valid);
   request.spec.username = "somebody-else";
   const user = { username: "ada", uid: "7", groups: ["system:masters"], extra: { team: ["a"] } };
   const { code, body } = await api.call("POST", path, request, { user });

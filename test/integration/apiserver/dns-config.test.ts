@@ -1,7 +1,7 @@
 /** Tests the API server's validation of DNSConfig, and its warnings about objects that expect CoreDNS. */
 import { afterAll, expect, test } from "bun:test";
 import { until } from "../../support/eventually.ts";
-import { establish } from "./establish.ts";
+import { establishCrd } from "./establish.ts";
 import { startServer } from "./harness.ts";
 
 const api = await startServer({
@@ -9,7 +9,7 @@ const api = await startServer({
 });
 afterAll(() => api[Symbol.asyncDispose]());
 const path = "/apis/kubun.dev/v1alpha1/dnsconfigs";
-await establish(api, "dnsconfigs.kubun.dev");
+await establishCrd(api, "dnsconfigs.kubun.dev");
 
 const create = (spec: object, name = "default") =>
   api.call("POST", `${path}?dryRun=All`, {

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { createFakeWorld, mulberry32 } from "#lib/base/fake-world.ts";
 import { createMemoryStorage, StorageError } from "#store/mvcc/index.ts";
-import { configMap, configMaps, mergePatch } from "./fixtures.ts";
-import { faulty } from "./faulty-storage.ts";
+import { configMap, defaultConfigMapsPath, mergePatch } from "./fixtures.ts";
+import { createFaultyStorage } from "./faulty-storage.ts";
 import { startServer } from "./harness.ts";
 
 describe("the store", () => {
@@ -14,47 +14,47 @@ describe("the store", () => {
     ["NoSpace", 503, "ServiceUnavailable"],
     ["Closed", 503, "ServiceUnavailable"],
   ] as const)("%s is answered with %d %s", async (type, code, reason) => {
-    const { storage, faults } = faulty();
+    const { storage, faults } = createFaultyStorage();
     await using api = await startServer({ storage });
     faults.txn = () => Promise.reject(new StorageError(type, "planted"));
-    const answer = await api.call("POST", configMaps, configMap("a"));
+    const answer = await api.call("POST", defaultConfigMapsPath, configMap("a"));
     expect([answer.code, answer.body.kind, answer.body.reason]).toEqual([code, "Status", reason]);
   });
 
   test("an unknown error is logged and answered with 500", async () => {
     const world = createFakeWorld();
-    const { storage, faults } = faulty();
+    const { storage, faults } = createFaultyStorage();
     await using api = await startServer({ storage, world });
     faults.txn = () => Promise.reject(new TypeError("planted"));
-    const { code, body } = await api.call("POST", configMaps, configMap("a"));
+    const { code, body } = await api.call("POST", defaultConfigMapsPath, configMap("a"));
     expect([code, body.reason, body.message]).toEqual([500, "InternalError", "Internal error occurred: planted"]);
     expect(world.logs.filter((record) => record.level === "error").map((record) => record.message)).toEqual([
       "request failed",
     ]);
     expect((await api.call("GET", "/metrics")).text).toContain("apiserver_request_panics_total 1");
     delete faults.txn;
-    expect((await api.call("POST", configMaps, configMap("a"))).code).toBe(201);
+    expect((await api.call("POST", defaultConfigMapsPath, configMap("a"))).code).toBe(201);
   });
 
   test("that ends the watch of the cache ends the watches of clients, which then list again", async () => {
-    const { storage, watches } = faulty();
+    const { storage, watches } = createFaultyStorage();
     await using api = await startServer({ storage });
-    await api.call("POST", configMaps, configMap("a"));
-    const from = (await api.call("GET", configMaps)).body.metadata.resourceVersion;
-    const watch = await api.watch(`${configMaps}?resourceVersion=${from}`);
+    await api.call("POST", defaultConfigMapsPath, configMap("a"));
+    const from = (await api.call("GET", defaultConfigMapsPath)).body.metadata.resourceVersion;
+    const watch = await api.watch(`${defaultConfigMapsPath}?resourceVersion=${from}`);
     watches[0]!.fail();
-    await api.call("POST", configMaps, configMap("b"));
+    await api.call("POST", defaultConfigMapsPath, configMap("b"));
     expect(await watch.next()).toBeUndefined();
-    const { body } = await api.call("GET", configMaps);
+    const { body } = await api.call("GET", defaultConfigMapsPath);
     expect(body.items.length).toBe(2);
     expect(watches.length).toBe(2);
     // The watch cache's new window lacks the intervening events.
-    const late = await api.watch(`${configMaps}?resourceVersion=${from}`);
+    const late = await api.watch(`${defaultConfigMapsPath}?resourceVersion=${from}`);
     expect((await late.next())?.object.reason).toBe("Expired");
   });
 
   test("without a quorum fails /readyz, and only one that cannot be read at all fails /livez", async () => {
-    const { storage, faults } = faulty();
+    const { storage, faults } = createFaultyStorage();
     await using api = await startServer({ storage });
     const refuse = () => Promise.reject(new StorageError("NotLeader", "planted"));
     const own = await storage.range({ key: "/registry/health" });
@@ -74,8 +74,8 @@ describe("the store", () => {
     await using second = await startServer({ storage: first.storage });
     // The second server does not recreate the bootstrap objects.
     expect(first.storage.revision).toBe(revision);
-    await first.call("POST", configMaps, configMap("a"));
-    expect((await second.call("GET", configMaps)).body.items.length).toBe(1);
+    await first.call("POST", defaultConfigMapsPath, configMap("a"));
+    expect((await second.call("GET", defaultConfigMapsPath)).body.items.length).toBe(1);
     const services = await second.call("GET", "/api/v1/namespaces/default/services");
     expect(services.body.items.length).toBe(1);
   });
@@ -84,7 +84,7 @@ describe("the store", () => {
 describe("load", () => {
   test("beyond the limit gets 429 with Retry-After", async () => {
     await using api = await startServer({ limits: { inFlightMax: 0, queueWaitMs: 0 } });
-    const { code, body, headers } = await api.call("GET", configMaps, undefined, {
+    const { code, body, headers } = await api.call("GET", defaultConfigMapsPath, undefined, {
       user: { username: "x", groups: [] },
     });
     expect([code, body.reason, headers.get("retry-after")]).toEqual([429, "TooManyRequests", "1"]);
@@ -118,21 +118,24 @@ describe("a watch is complete", () => {
       "labelSelector=color!%3Dred",
       "fieldSelector=metadata.name%3Dn1",
     ];
-    const watches = await Promise.all(selectors.map((selector) => api.watch(`${configMaps}?${selector}`)));
+    const watches = await Promise.all(selectors.map((selector) => api.watch(`${defaultConfigMapsPath}?${selector}`)));
     const work = Array.from({ length: 6 }, async () => {
       for (let step = 0; step < 25; step++) {
         const name = `n${Math.floor(random() * 6)}`;
         const labels = { color: pick(["red", "green", null]) };
         const action = random();
         if (action < 0.4)
-          await api.call("POST", configMaps, configMap(name, { labels: { color: pick(["red", "green"]) } }));
-        else if (action < 0.75) await api.call("PATCH", `${configMaps}/${name}`, { metadata: { labels } }, mergePatch);
-        else await api.call("DELETE", `${configMaps}/${name}`);
+          await api.call("POST", defaultConfigMapsPath, configMap(name, { labels: { color: pick(["red", "green"]) } }));
+        else if (action < 0.75)
+          await api.call("PATCH", `${defaultConfigMapsPath}/${name}`, { metadata: { labels } }, mergePatch);
+        else await api.call("DELETE", `${defaultConfigMapsPath}/${name}`);
       }
     });
     await Promise.all(work);
-    await api.call("POST", configMaps, configMap("n1", { labels: { color: "red" } }));
-    const lists = await Promise.all(selectors.map((selector) => api.call("GET", `${configMaps}?${selector}`)));
+    await api.call("POST", defaultConfigMapsPath, configMap("n1", { labels: { color: "red" } }));
+    const lists = await Promise.all(
+      selectors.map((selector) => api.call("GET", `${defaultConfigMapsPath}?${selector}`)),
+    );
     await api.server.close();
     for (const [index, watch] of watches.entries()) {
       const state = new Map<string, unknown>();

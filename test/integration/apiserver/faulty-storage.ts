@@ -8,7 +8,7 @@ interface OpenWatch {
 }
 
 /** A storage whose parts a test can replace while it runs. */
-export function faulty(inner = createMemoryStorage(createSystemWorld({ level: "error" }))): {
+export function createFaultyStorage(inner = createMemoryStorage(createSystemWorld({ level: "error" }))): {
   readonly storage: MemoryStorage;
   readonly faults: Partial<Storage>;
   readonly watches: readonly OpenWatch[];

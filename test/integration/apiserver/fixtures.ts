@@ -1,8 +1,8 @@
 /** Small valid objects. */
-export const configMaps = "/api/v1/namespaces/default/configmaps";
-export const pods = "/api/v1/namespaces/default/pods";
-export const services = "/api/v1/namespaces/default/services";
-export const deployments = "/apis/apps/v1/namespaces/default/deployments";
+export const defaultConfigMapsPath = "/api/v1/namespaces/default/configmaps";
+export const defaultPodsPath = "/api/v1/namespaces/default/pods";
+export const defaultServicesPath = "/api/v1/namespaces/default/services";
+export const defaultDeploymentsPath = "/apis/apps/v1/namespaces/default/deployments";
 
 export function configMap(name: string, extra: object = {}, data: Record<string, string> = { key: "value" }) {
   return { apiVersion: "v1", kind: "ConfigMap", metadata: { name, ...extra }, data };

@@ -11,9 +11,9 @@ import { httpTransport } from "#apiserver/outbound/http-transport.ts";
 import type { ByteStream } from "#lib/base/index.ts";
 import { encodeHeaderText } from "#lib/http/index.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
-import { issue, listenLocally, testPki, type TestPki } from "./certificates.ts";
-import { configMap, configMaps, pod, pods, serviceAccount } from "./fixtures.ts";
-import { readAnswer, readWatch, startServer, type TestServer } from "./harness.ts";
+import { issueTestCertificate, listenLocally, testPki, type TestPki } from "./certificates.ts";
+import { configMap, defaultConfigMapsPath, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
+import { readTestResponse, readWatch, startServer, type TestServer } from "./harness.ts";
 import { until } from "../../support/eventually.ts";
 
 let pki: TestPki;
@@ -41,7 +41,7 @@ function request(path: string, client: KeyPair | undefined, init: RequestInit = 
 async function whoAmI(client: KeyPair | undefined, headers: Record<string, string> = {}) {
   const path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
   const init = { method: "POST", body: "{}", headers: { "content-type": "application/json", ...headers } };
-  return readAnswer(await request(path, client, init));
+  return readTestResponse(await request(path, client, init));
 }
 
 test("clients with TLS 1.2 must offer a strong cipher", async () => {
@@ -121,7 +121,7 @@ describe("identity", () => {
 
   test("does not carry over to the next connection", async () => {
     const clients = await Promise.all(
-      Array.from({ length: 8 }, (_, index) => issue(pki.ca, `user-${index}`, [`group-${index}`])),
+      Array.from({ length: 8 }, (_, index) => issueTestCertificate(pki.ca, `user-${index}`, [`group-${index}`])),
     );
     const rounds = Array.from({ length: 64 }, (_, index) => index % clients.length);
     const names = await Promise.all(
@@ -149,8 +149,11 @@ describe("identity", () => {
 describe("connections", () => {
   test("a silent watch stays open and then delivers events at once", async () => {
     const abort = new AbortController();
-    const watch = readWatch(await request(`${configMaps}?watch=1`, pki.admin, { signal: abort.signal }), abort);
-    const created = await request(configMaps, pki.admin, {
+    const watch = readWatch(
+      await request(`${defaultConfigMapsPath}?watch=1`, pki.admin, { signal: abort.signal }),
+      abort,
+    );
+    const created = await request(defaultConfigMapsPath, pki.admin, {
       method: "POST",
       headers: { "content-type": "application/json" },
       body: JSON.stringify(configMap("seen")),
@@ -169,13 +172,13 @@ describe("connections", () => {
       const stream = session.request({ ":path": path, accept });
       const [headers] = (await once(stream, "response")) as [Record<string, string>];
       expect(headers[":status"]).toBe(200 as never);
-      await api.call("POST", configMaps, configMap("late"));
+      await api.call("POST", defaultConfigMapsPath, configMap("late"));
       let bytes = Buffer.alloc(0);
       while (!bytes.includes("late")) bytes = Buffer.concat([bytes, ((await once(stream, "data")) as [Buffer])[0]]);
       if (accept === "application/json") expect(JSON.parse(bytes.toString()).type).toBe("ADDED");
       else expect(bytes.readUInt32BE(0)).toBe(bytes.length - 4);
       session.destroy();
-      await api.call("DELETE", `${configMaps}/late`);
+      await api.call("DELETE", `${defaultConfigMapsPath}/late`);
     },
   );
 
@@ -195,7 +198,7 @@ describe("connections", () => {
       Number(/^apiserver_watch_cache_watchers (\d+)$/m.exec((await api.call("GET", "/metrics")).text)?.[1]);
     await until(async () => (await gauge()) === 0);
     const client = await openTls(pki.admin);
-    client.write(`GET ${configMaps}?watch=1 HTTP/1.1\r\nHost: x\r\n\r\n`);
+    client.write(`GET ${defaultConfigMapsPath}?watch=1 HTTP/1.1\r\nHost: x\r\n\r\n`);
     await once(client, "data");
     expect(await gauge()).toBe(1);
     client.destroy();
@@ -207,7 +210,7 @@ describe("connections", () => {
     const { port } = own;
     const { certificate: cert, key } = pki.admin;
     const watch = connectTls({ host: "127.0.0.1", port, ca: pki.ca.certificate, cert, key });
-    watch.write(`GET ${configMaps}?watch=1&fieldSelector=metadata.name=after HTTP/1.1\r\nHost: x\r\n\r\n`);
+    watch.write(`GET ${defaultConfigMapsPath}?watch=1&fieldSelector=metadata.name=after HTTP/1.1\r\nHost: x\r\n\r\n`);
     await once(watch, "data");
 
     const silent = Array.from({ length: 600 }, () => connectTcp({ port, host: "127.0.0.1" }));
@@ -225,7 +228,7 @@ describe("connections", () => {
     );
     clearInterval(timer);
 
-    await api.call("POST", configMaps, configMap("after"));
+    await api.call("POST", defaultConfigMapsPath, configMap("after"));
     expect(String((await once(watch, "data"))[0])).toContain('"ADDED"');
     watch.destroy();
     await own.close();
@@ -233,20 +236,20 @@ describe("connections", () => {
 
   test("a slow reader of a watch uses bounded memory", async () => {
     const client = await openTls(pki.admin);
-    client.write(`GET ${configMaps}?watch=1 HTTP/1.1\r\nHost: x\r\n\r\n`);
+    client.write(`GET ${defaultConfigMapsPath}?watch=1 HTTP/1.1\r\nHost: x\r\n\r\n`);
     await once(client, "data");
     client.pause();
     const ended = () => api.call("GET", "/metrics").then(({ text }) => text.includes('reason="slow"'));
     const data = { x: "y".repeat(500_000) };
-    await api.call("POST", configMaps, configMap("big", {}, data));
+    await api.call("POST", defaultConfigMapsPath, configMap("big", {}, data));
     let writes = 0;
     while (!(await ended()) && writes < 400) {
       writes++;
-      await api.call("PUT", `${configMaps}/big`, configMap("big", {}, { ...data, n: String(writes) }));
+      await api.call("PUT", `${defaultConfigMapsPath}/big`, configMap("big", {}, { ...data, n: String(writes) }));
     }
     expect(await ended()).toBe(true);
     client.destroy();
-    await api.call("DELETE", `${configMaps}/big`);
+    await api.call("DELETE", `${defaultConfigMapsPath}/big`);
   });
 
   test("a client that half-closes after its request gets the response", async () => {
@@ -264,7 +267,7 @@ describe("connections", () => {
   test("a refused upgrade has the usual reason phrase, which clients show", async () => {
     const client = await openTls(pki.admin);
     client.write(
-      `GET ${pods}/none/exec?command=x&stdout=1 HTTP/1.1\r\nHost: x\r\nConnection: Upgrade, close\r\nUpgrade: websocket\r\n\r\n`,
+      `GET ${defaultPodsPath}/none/exec?command=x&stdout=1 HTTP/1.1\r\nHost: x\r\nConnection: Upgrade, close\r\nUpgrade: websocket\r\n\r\n`,
     );
     expect(await readAll(client)).toStartWith("HTTP/1.1 404 Not Found\r\n");
   });
@@ -273,19 +276,19 @@ describe("connections", () => {
     const value = "z".repeat(900_000);
     const body = JSON.stringify(configMap("large", {}, { value }));
     const init = { method: "POST", headers: { "content-type": "application/json" }, body };
-    expect((await request(configMaps, pki.admin, init)).status).toBe(201);
-    const { body: read } = await readAnswer(await request(`${configMaps}/large`, pki.admin));
+    expect((await request(defaultConfigMapsPath, pki.admin, init)).status).toBe(201);
+    const { body: read } = await readTestResponse(await request(`${defaultConfigMapsPath}/large`, pki.admin));
     expect(read.data.value === value).toBe(true);
   });
 
   test("a body over the limit gets 413", async () => {
     const init = { method: "POST", headers: { "content-type": "application/json" }, body: "x".repeat(4 * 1024 * 1024) };
-    expect((await request(configMaps, pki.admin, init)).status).toBe(413);
+    expect((await request(defaultConfigMapsPath, pki.admin, init)).status).toBe(413);
   });
 });
 
 describe("upgraded connections", () => {
-  const exec = `${pods}/shell/exec?command=cat&stdin=true&stdout=true`;
+  const exec = `${defaultPodsPath}/shell/exec?command=cat&stdin=true&stdout=true`;
 
   beforeAll(async () => {
     await api.call("POST", "/api/v1/nodes", { metadata: { name: "n1" } });
@@ -295,9 +298,9 @@ describe("upgraded connections", () => {
     };
     const headers = { "content-type": "application/merge-patch+json" };
     await api.call("PATCH", "/api/v1/nodes/n1/status", { status }, { headers });
-    for (const name of ["shell", "unplaced"]) await api.call("POST", pods, pod(name));
+    for (const name of ["shell", "unplaced"]) await api.call("POST", defaultPodsPath, pod(name));
     const target = { kind: "Node", name: "n1" };
-    await api.call("POST", `${pods}/shell/binding`, { metadata: { name: "shell" }, target });
+    await api.call("POST", `${defaultPodsPath}/shell/binding`, { metadata: { name: "shell" }, target });
   });
 
   const handshake = (path: string) =>
@@ -328,7 +331,7 @@ describe("upgraded connections", () => {
     client.write("GET /version HTTP/1.1\r\nHost: x\r\n\r\n");
     expect(await answer()).toStartWith("HTTP/1.1 200");
     const body = handshake(exec);
-    client.write(`POST ${configMaps} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n`);
+    client.write(`POST ${defaultConfigMapsPath} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n`);
     await new Promise((resolve) => setImmediate(resolve));
     client.write(body);
     expect(await answer()).toMatch(/^HTTP\/1.1 4/);
@@ -345,7 +348,7 @@ describe("upgraded connections", () => {
       Number(/^apiserver_watch_cache_watchers (\d+)$/m.exec((await api.call("GET", "/metrics")).text)?.[1]);
     const before = await watchers();
     const { certificate: cert, key } = pki.admin;
-    const url = `wss://127.0.0.1:${listener.port}${configMaps}?watch=true&fieldSelector=metadata.name=pushed`;
+    const url = `wss://127.0.0.1:${listener.port}${defaultConfigMapsPath}?watch=true&fieldSelector=metadata.name=pushed`;
     const socket = new WebSocket(url, { tls: { ca: pki.ca.certificate, cert, key } } as unknown as string[]);
     const events: string[] = [];
     socket.addEventListener("message", ({ data }) => {
@@ -353,8 +356,8 @@ describe("upgraded connections", () => {
       events.push(`${type} ${object.metadata.name}`);
     });
     await new Promise((resolve) => socket.addEventListener("open", resolve));
-    await api.call("POST", configMaps, configMap("pushed"));
-    await api.call("DELETE", `${configMaps}/pushed`);
+    await api.call("POST", defaultConfigMapsPath, configMap("pushed"));
+    await api.call("DELETE", `${defaultConfigMapsPath}/pushed`);
     await until(() => events.length === 2);
     expect(events).toEqual(["ADDED pushed", "DELETED pushed"]);
     expect(await watchers()).toBe(before + 1);
@@ -364,7 +367,9 @@ describe("upgraded connections", () => {
 
   test("a watch that asks for another upgrade is served without one", async () => {
     const client = await openTls(pki.admin);
-    client.write(`GET ${configMaps}?watch=true HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n`);
+    client.write(
+      `GET ${defaultConfigMapsPath}?watch=true HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n`,
+    );
     expect(((await once(client, "data")) as [Buffer]).toString()).toStartWith("HTTP/1.1 200");
     client.destroy();
   });
@@ -409,11 +414,15 @@ describe("upgraded connections", () => {
   });
 
   test.each([
-    [`${pods}/absent/exec?command=x&stdout=1`, 404, 'pods "absent" not found'],
-    [`${pods}/unplaced/exec?command=x&stdout=1`, 400, "pod unplaced does not have a host assigned"],
-    [`${pods}/shell/exec?command=x&stdout=1&container=side`, 400, "container side is not valid for pod shell"],
-    [`${pods}/shell/exec?stdout=1`, 400, "you must specify at least 1 command for the container"],
-    [`${pods}/shell/exec?command=refuse&stdout=1`, 404, "container not running"],
+    [`${defaultPodsPath}/absent/exec?command=x&stdout=1`, 404, 'pods "absent" not found'],
+    [`${defaultPodsPath}/unplaced/exec?command=x&stdout=1`, 400, "pod unplaced does not have a host assigned"],
+    [
+      `${defaultPodsPath}/shell/exec?command=x&stdout=1&container=side`,
+      400,
+      "container side is not valid for pod shell",
+    ],
+    [`${defaultPodsPath}/shell/exec?stdout=1`, 400, "you must specify at least 1 command for the container"],
+    [`${defaultPodsPath}/shell/exec?command=refuse&stdout=1`, 404, "container not running"],
     ["/api/v1/namespaces", 200, "NamespaceList"],
   ])("that are refused get an ordinary response: %s", async (path, code, message) => {
     const client = await openTls(pki.admin);
@@ -424,7 +433,7 @@ describe("upgraded connections", () => {
   });
 
   test("need authorization", async () => {
-    const jane = await issue(pki.ca, "jane", []);
+    const jane = await issueTestCertificate(pki.ca, "jane", []);
     const client = await openTls(jane);
     client.write(handshake(exec));
     expect(await readAll(client)).toContain("403");
@@ -434,7 +443,7 @@ describe("upgraded connections", () => {
   });
 
   test("exec without an upgrade gets 400", async () => {
-    const { code, body } = await readAnswer(await request(exec, pki.admin));
+    const { code, body } = await readTestResponse(await request(exec, pki.admin));
     expect([code, body.message]).toEqual([400, "Upgrade request required"]);
   });
 });

@@ -2,7 +2,7 @@
 import { generateKeyPairSync } from "node:crypto";
 import { resources } from "#api/index.ts";
 import { type ApiServer, type ApiServerOptions, createApiServer, type UserInfo } from "#apiserver/index.ts";
-import { additions } from "#cmd/agent/api-server.ts";
+import { apiServerAdditions } from "#cmd/agent/api-server.ts";
 import type { Clock, World } from "#lib/base/index.ts";
 import { createSystemWorld, systemClock } from "#lib/base/io.ts";
 import { createMemoryStorage, type MemoryStorage } from "#store/mvcc/index.ts";
@@ -23,7 +23,7 @@ export interface TestServer extends AsyncDisposable {
    * Sends a request as the administrator, unless `user` is given. Strings and bytes are sent as is, and other bodies as
    * JSON.
    */
-  call(method: string, path: string, body?: unknown, options?: CallOptions): Promise<Answer>;
+  call(method: string, path: string, body?: unknown, options?: CallOptions): Promise<TestResponse>;
   /** Opens a watch, which lasts until `close` is called or the server stops. */
   watch(path: string, options?: CallOptions): Promise<WatchReader>;
 }
@@ -45,7 +45,7 @@ export interface CallOptions {
   readonly user?: UserInfo | null;
 }
 
-export interface Answer {
+export interface TestResponse {
   readonly code: number;
   // Tests read responses of every kind.
   // oxlint-disable-next-line typescript/no-explicit-any
@@ -70,7 +70,7 @@ export async function startServerIn(world: World, overrides: Partial<ApiServerOp
   const options: ApiServerOptions = {
     storage,
     resources,
-    additions,
+    additions: apiServerAdditions,
     serviceAccounts: {
       issuer: "https://kubernetes.default.svc.cluster.local",
       privateKeyPem: keys.privateKey,
@@ -104,7 +104,7 @@ export async function startServerIn(world: World, overrides: Partial<ApiServerOp
         headers,
         ...(body === undefined ? {} : { body: isEncoded ? (body as string) : JSON.stringify(body) }),
       });
-      return readAnswer(await send(request, call));
+      return readTestResponse(await send(request, call));
     },
     async watch(path, call = {}) {
       const abort = new AbortController();
@@ -156,7 +156,7 @@ export function readWatch(response: Response, abort: AbortController): WatchRead
   };
 }
 
-export async function readAnswer(response: Response): Promise<Answer> {
+export async function readTestResponse(response: Response): Promise<TestResponse> {
   const text = await response.text();
   let body: unknown;
   try {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { HistoryRecorder, openArchive } from "#store/history/index.ts";
 import { createMemoryStorage, type MemoryStorage } from "#store/mvcc/index.ts";
-import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { testFolder } from "../../support/test-folder.ts";
 
@@ -44,36 +44,37 @@ test("a damaged history file is replaced, and the log reports it", () => {
 
 describe("get and list", () => {
   test("return an old state of an object, even after its deletion", async () => {
-    const first = versionOf(await api.call("POST", configMaps, configMap("a", {}, { n: "1" })));
-    const second = versionOf(await api.call("PATCH", `${configMaps}/a`, { data: { n: "2" } }, mergePatch));
-    await api.call("DELETE", `${configMaps}/a`);
-    const before = await api.call("GET", `${configMaps}/a?at=${first}`);
-    const after = await api.call("GET", `${configMaps}/a?at=${second}`);
+    const first = versionOf(await api.call("POST", defaultConfigMapsPath, configMap("a", {}, { n: "1" })));
+    const second = versionOf(await api.call("PATCH", `${defaultConfigMapsPath}/a`, { data: { n: "2" } }, mergePatch));
+    await api.call("DELETE", `${defaultConfigMapsPath}/a`);
+    const before = await api.call("GET", `${defaultConfigMapsPath}/a?at=${first}`);
+    const after = await api.call("GET", `${defaultConfigMapsPath}/a?at=${second}`);
     expect([before.body.data, versionOf(before), after.body.data]).toEqual([{ n: "1" }, first, { n: "2" }]);
-    const earlier = await api.call("GET", `${configMaps}/a?at=${Number(first) - 1}`);
+    const earlier = await api.call("GET", `${defaultConfigMapsPath}/a?at=${Number(first) - 1}`);
     expect([earlier.code, earlier.body.reason]).toEqual([404, "NotFound"]);
-    expect((await api.call("GET", `${configMaps}/a`)).code).toBe(404);
+    expect((await api.call("GET", `${defaultConfigMapsPath}/a`)).code).toBe(404);
   });
 
   test("return old lists: by label, in pages, as tables with the ages of that time", async () => {
-    for (const name of ["p1", "p2", "p3"]) await api.call("POST", pods, pod(name, {}, { labels: { set: "p" } }));
+    for (const name of ["p1", "p2", "p3"])
+      await api.call("POST", defaultPodsPath, pod(name, {}, { labels: { set: "p" } }));
     const time = encodeURIComponent(new Date().toISOString());
     // Make sure that the next change has a later timestamp.
     while (new Date().toISOString() === decodeURIComponent(time));
-    await api.call("PATCH", `${pods}/p1`, { metadata: { labels: { set: null } } }, mergePatch);
-    await api.call("DELETE", `${pods}/p2?gracePeriodSeconds=0`);
+    await api.call("PATCH", `${defaultPodsPath}/p1`, { metadata: { labels: { set: null } } }, mergePatch);
+    await api.call("DELETE", `${defaultPodsPath}/p2?gracePeriodSeconds=0`);
     const names = ({ body }: { body: { items: { metadata: { name: string } }[] } }) =>
       body.items.map(({ metadata }) => metadata.name);
     const query = `at=${time}&labelSelector=set%3Dp`;
-    expect(names(await api.call("GET", `${pods}?${query}`))).toEqual(["p1", "p2", "p3"]);
-    expect(names(await api.call("GET", `${pods}?labelSelector=set%3Dp`))).toEqual(["p3"]);
-    const page = await api.call("GET", `${pods}?${query}&limit=2`);
-    const rest = await api.call("GET", `${pods}?${query}&limit=2&continue=${page.body.metadata.continue}`);
+    expect(names(await api.call("GET", `${defaultPodsPath}?${query}`))).toEqual(["p1", "p2", "p3"]);
+    expect(names(await api.call("GET", `${defaultPodsPath}?labelSelector=set%3Dp`))).toEqual(["p3"]);
+    const page = await api.call("GET", `${defaultPodsPath}?${query}&limit=2`);
+    const rest = await api.call("GET", `${defaultPodsPath}?${query}&limit=2&continue=${page.body.metadata.continue}`);
     expect([names(page), names(rest)]).toEqual([["p1", "p2"], ["p3"]]);
     const accept = "application/json;as=Table;v=v1;g=meta.k8s.io";
-    const table = await api.call("GET", `${pods}?${query}`, undefined, { headers: { accept } });
+    const table = await api.call("GET", `${defaultPodsPath}?${query}`, undefined, { headers: { accept } });
     const age = table.body.columnDefinitions.findIndex(({ name }: { name: string }) => name === "Age");
-    const ages = (await api.call("GET", `${pods}?${query}`)).body.items.map(
+    const ages = (await api.call("GET", `${defaultPodsPath}?${query}`)).body.items.map(
       ({ metadata }: { metadata: { creationTimestamp: string } }) =>
         `${Math.floor((Date.parse(decodeURIComponent(time)) - Date.parse(metadata.creationTimestamp)) / 1_000)}s`,
     );
@@ -91,10 +92,10 @@ describe("get and list", () => {
 });
 
 test("?history lists the versions of one object, newest first", async () => {
-  await api.call("POST", configMaps, configMap("h", {}, { n: "1" }));
-  await api.call("PATCH", `${configMaps}/h`, { data: { n: "2" } }, mergePatch);
-  await api.call("DELETE", `${configMaps}/h`);
-  const { body } = await api.call("GET", `${configMaps}/h?history=true`);
+  await api.call("POST", defaultConfigMapsPath, configMap("h", {}, { n: "1" }));
+  await api.call("PATCH", `${defaultConfigMapsPath}/h`, { data: { n: "2" } }, mergePatch);
+  await api.call("DELETE", `${defaultConfigMapsPath}/h`);
+  const { body } = await api.call("GET", `${defaultConfigMapsPath}/h?history=true`);
   const items = body.items as {
     revision: string;
     time: string;
@@ -103,25 +104,25 @@ test("?history lists the versions of one object, newest first", async () => {
   expect(items.map(({ object }) => object?.data)).toEqual([undefined, { n: "2" }, { n: "1" }]);
   expect(items[1]!.object!.metadata.resourceVersion).toBe(items[1]!.revision);
   expect(Date.parse(items[0]!.time)).toBeGreaterThanOrEqual(Date.parse(items[2]!.time));
-  const short = await api.call("GET", `${configMaps}/h?history=true&limit=1`);
+  const short = await api.call("GET", `${defaultConfigMapsPath}/h?history=true&limit=1`);
   expect(short.body.items).toHaveLength(1);
 });
 
 test.each([
   [
-    `${configMaps}?at=yesterday`,
+    `${defaultConfigMapsPath}?at=yesterday`,
     400,
     'at: Invalid value: "yesterday": must be a revision, or a time such as 2006-01-02T15:04:05Z',
   ],
-  [`${configMaps}?at=999999`, 400, "at: there is no such revision yet"],
-  [`${configMaps}?at=2999-01-01T00:00:00Z`, 400, "at: that time is in the future"],
+  [`${defaultConfigMapsPath}?at=999999`, 400, "at: there is no such revision yet"],
+  [`${defaultConfigMapsPath}?at=2999-01-01T00:00:00Z`, 400, "at: that time is in the future"],
   [
-    `${configMaps}?at=2001-01-01T00:00:00Z`,
+    `${defaultConfigMapsPath}?at=2001-01-01T00:00:00Z`,
     410,
     "the history does not reach back that far; it begins with revision 1 at ",
   ],
-  [`${configMaps}?at=2&watch=1`, 400, "history can be read only by get and list with at"],
-  [`${configMaps}?at=2&resourceVersion=1`, 400, "at and resourceVersion cannot both be given"],
+  [`${defaultConfigMapsPath}?at=2&watch=1`, 400, "history can be read only by get and list with at"],
+  [`${defaultConfigMapsPath}?at=2&resourceVersion=1`, 400, "at and resourceVersion cannot both be given"],
   ["/apis/coordination.k8s.io/v1/leases?at=2", 400, "the history has no leases"],
 ])("GET %s is refused", async (path, code, message) => {
   const answer = await api.call("GET", path);
@@ -131,7 +132,7 @@ test.each([
 
 test("a server without a history refuses such requests", async () => {
   await using plain = await startServer();
-  const { code, body } = await plain.call("GET", `${configMaps}?at=2`);
+  const { code, body } = await plain.call("GET", `${defaultConfigMapsPath}?at=2`);
   expect([code, body.message]).toEqual([503, "this server keeps no history"]);
 });
 

@@ -1,7 +1,7 @@
 /** Tests the IngressHosts admission plugin with Gateways. The `default` namespace attacks using older objects. */
 import { expect, test } from "bun:test";
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
-import { define, startCustomCluster } from "../custom-resources/definitions.ts";
+import { createCrd, startCustomCluster } from "../custom-resources/definitions.ts";
 import { mergePatch } from "./fixtures.ts";
 
 const gatewayApi = "/apis/gateway.networking.k8s.io/v1";
@@ -22,7 +22,7 @@ const ingress = (host: string) => ({
 test("no change of a route, a Gateway or an Ingress takes a host from another namespace", async () => {
   await using cluster = await startCustomCluster();
   const { api } = cluster;
-  for (const each of gatewayDefinitions()) await define(cluster, each);
+  for (const each of gatewayDefinitions()) await createCrd(cluster, each);
   const outcome = async (...request: Parameters<typeof api.call>): Promise<string> => {
     const { code, body } = await api.call(...request);
     return code < 300 ? "done" : body.message.replace(/.* is forbidden: /, "");

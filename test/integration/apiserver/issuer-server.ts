@@ -27,13 +27,16 @@ export interface IssuerServer extends Disposable {
   sign(claims?: JWTPayload, key?: SigningKey): Promise<string>;
 }
 
-export async function newKey(algorithm = "RS256", id: string | undefined = crypto.randomUUID()): Promise<SigningKey> {
+export async function newSigningKey(
+  algorithm = "RS256",
+  id: string | undefined = crypto.randomUUID(),
+): Promise<SigningKey> {
   const { privateKey, publicKey } = await generateKeyPair(algorithm, { extractable: true });
   const publicJwk = { ...(await exportJWK(publicKey)), ...(id === undefined ? {} : { kid: id }) };
   return { algorithm, id, privateKey, publicJwk };
 }
 
-export const seconds = (): number => Math.floor(Date.now() / 1000);
+export const nowUnixSeconds = (): number => Math.floor(Date.now() / 1000);
 
 export async function startIssuer(): Promise<IssuerServer> {
   const { ca, server: pair } = await testPki();
@@ -54,7 +57,7 @@ export async function startIssuer(): Promise<IssuerServer> {
     url: `https://127.0.0.1:${server.port}`,
     port: server.port!,
     ca: ca.certificate,
-    keys: [await newKey()],
+    keys: [await newSigningKey()],
     asked,
     answer: undefined,
     configuration: (changes = {}) => ({
@@ -63,7 +66,7 @@ export async function startIssuer(): Promise<IssuerServer> {
       ...changes,
     }),
     sign(claims = {}, key = issuer.keys[0]!) {
-      const now = seconds();
+      const now = nowUnixSeconds();
       const all = { iss: issuer.url, aud: "kubun", sub: "ada", iat: now, exp: now + 600, ...claims };
       const header = { alg: key.algorithm, ...(key.id === undefined ? {} : { kid: key.id }) };
       return new SignJWT(all).setProtectedHeader(header).sign(key.privateKey);

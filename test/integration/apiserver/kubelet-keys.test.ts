@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import type { UserInfo } from "#apiserver/index.ts";
-import { newKeyAndRequest, type RequestOptions, type Subject } from "../../support/certificate-request.ts";
+import { newKeyAndCsr, type RequestOptions, type Subject } from "../../support/certificate-request.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const path = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
@@ -15,7 +15,7 @@ const kubelet: UserInfo = { username: "system:node:n1", groups: ["system:nodes"]
 /** Requests and issues a certificate as `user`. Returns the user that it identifies. */
 async function issue(api: TestServer, user: UserInfo, options: Partial<RequestOptions> = {}): Promise<UserInfo> {
   const of = { name: crypto.randomUUID(), subject, signer: "kube-apiserver-client-kubelet", ...options };
-  const { request, publicKey } = await newKeyAndRequest(of);
+  const { request, publicKey } = await newKeyAndCsr(of);
   const created = await api.call("POST", path, request, {
     user: { ...user, groups: [...user.groups, "system:masters"] },
   });
@@ -73,7 +73,7 @@ test("no CSR grants the groups of cluster components", async () => {
   await using api = await startServer();
   for (const group of ["kubun:servers", "kubun:node:m1", "system:masters"]) {
     const names: Subject = [{ O: ["system:nodes", group] }, { CN: ["system:node:m1"] }];
-    const { request } = await newKeyAndRequest({ name: "x", subject: names, signer: "kube-apiserver-client" });
+    const { request } = await newKeyAndCsr({ name: "x", subject: names, signer: "kube-apiserver-client" });
     const { code, body } = await api.call("POST", path, request);
     expect([code, body.message]).toEqual([403, expect.stringContaining(`signer with ${group} group is not allowed`)]);
   }

@@ -4,8 +4,8 @@ import type { Server } from "bun";
 import { createKubeletConnector, type Listener } from "#apiserver/index.ts";
 import { createCa, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 import { listenLocally, testPki, type TestPki } from "./certificates.ts";
-import { pod, pods, serviceAccount } from "./fixtures.ts";
-import { readAnswer, startServer, type TestServer } from "./harness.ts";
+import { pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
+import { readTestResponse, startServer, type TestServer } from "./harness.ts";
 
 const nowMs = Date.now();
 let pki: TestPki;
@@ -39,7 +39,7 @@ beforeAll(async () => {
   for (const name of ["app", "two", "lost", "unplaced"]) {
     const side = { name: "side", image: "example/side:1" };
     const spec = name === "two" ? { containers: [{ name: "main", image: "x" }, side] } : {};
-    await api.call("POST", pods, pod(name, spec));
+    await api.call("POST", defaultPodsPath, pod(name, spec));
   }
   // This Node reuses n1's address, where the certificate is valid only for n1.
   await addNode("elsewhere", "127.0.0.1", kubelet.port!);
@@ -63,7 +63,10 @@ async function addNode(name: string, address: string, Port: number): Promise<voi
 }
 
 async function bind(name: string, node: string): Promise<void> {
-  await api.call("POST", `${pods}/${name}/binding`, { metadata: { name }, target: { kind: "Node", name: node } });
+  await api.call("POST", `${defaultPodsPath}/${name}/binding`, {
+    metadata: { name },
+    target: { kind: "Node", name: node },
+  });
 }
 
 /** Echoes exec input on channel 1. Its log contains the request. */
@@ -123,12 +126,12 @@ function open(path: string, protocol = "v5.channel.k8s.io"): WebSocket {
 }
 
 test("a binding does not raise the generation of a pod", async () => {
-  const { body } = await api.call("GET", `${pods}/app`);
+  const { body } = await api.call("GET", `${defaultPodsPath}/app`);
   expect([body.spec.nodeName !== undefined, body.metadata.generation]).toEqual([true, 1]);
 });
 
 test("the proxy of a node reaches its kubelet, even if the port is named", async () => {
-  const { nodeName } = (await api.call("GET", `${pods}/app`)).body.spec;
+  const { nodeName } = (await api.call("GET", `${defaultPodsPath}/app`)).body.spec;
   const { Port } = (await api.call("GET", `/api/v1/nodes/${nodeName}`)).body.status.daemonEndpoints.kubeletEndpoint;
   for (const name of [nodeName, `${nodeName}:${Port}`]) {
     const { text } = await api.call("GET", `/api/v1/nodes/${name}/proxy/containerLogs/a/b/c`);
@@ -138,7 +141,7 @@ test("the proxy of a node reaches its kubelet, even if the port is named", async
 
 describe("log", () => {
   test("passes the client's parameters to the kubelet", async () => {
-    const path = `${pods}/app/log?tailLines=5&timestamps=true&limitBytes=100&sinceSeconds=9&previous=true`;
+    const path = `${defaultPodsPath}/app/log?tailLines=5&timestamps=true&limitBytes=100&sinceSeconds=9&previous=true`;
     const { code, text, headers } = await api.call("GET", path);
     expect([code, headers.get("content-type")]).toEqual([200, "text/plain"]);
     const [asked, query] = text.trim().split("?");
@@ -149,12 +152,12 @@ describe("log", () => {
       tailLines: "5",
       sinceSeconds: "9",
       limitBytes: "100",
-      uid: (await api.call("GET", `${pods}/app`)).body.metadata.uid,
+      uid: (await api.call("GET", `${defaultPodsPath}/app`)).body.metadata.uid,
     });
   });
 
   test("reads booleans as Python writes them", async () => {
-    const { text } = await api.call("GET", `${pods}/app/log?timestamps=True&previous=1&follow=False`);
+    const { text } = await api.call("GET", `${defaultPodsPath}/app/log?timestamps=True&previous=1&follow=False`);
     expect(text).toContain("?previous=true&timestamps=true&uid=");
   });
 
@@ -165,11 +168,11 @@ describe("log", () => {
     ["tailLines=many", 400],
     ["sinceTime=yesterday", 400],
   ])("refuses %s", async (query, code) => {
-    expect((await api.call("GET", `${pods}/app/log?${query}`)).code).toBe(code);
+    expect((await api.call("GET", `${defaultPodsPath}/app/log?${query}`)).code).toBe(code);
   });
 
   test("follows new lines", async () => {
-    const request = new Request(`https://api.test${pods}/app/log?follow=true`);
+    const request = new Request(`https://api.test${defaultPodsPath}/app/log?follow=true`);
     const response = await api.server.handle(request, { username: "admin", groups: ["system:masters"] });
     const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
     let text = "";
@@ -179,9 +182,9 @@ describe("log", () => {
   });
 
   test.each([
-    [`${pods}/absent/log`, 404, 'pods "absent" not found'],
-    [`${pods}/two/log`, 400, "a container name must be specified for pod two, choose one of: [main side]"],
-    [`${pods}/two/log?container=third`, 400, "container third is not valid for pod two"],
+    [`${defaultPodsPath}/absent/log`, 404, 'pods "absent" not found'],
+    [`${defaultPodsPath}/two/log`, 400, "a container name must be specified for pod two, choose one of: [main side]"],
+    [`${defaultPodsPath}/two/log?container=third`, 400, "container third is not valid for pod two"],
   ])("GET %s fails with the expected status and message", async (path, code, message) => {
     const answer = await api.call("GET", path);
     expect([answer.code, answer.body.message]).toEqual([code, message]);
@@ -191,7 +194,7 @@ describe("log", () => {
     ["binary.k8s.io", (data: unknown) => String(data)],
     ["base64.binary.k8s.io", (data: unknown) => atob(data as string)],
   ])("comes over a WebSocket with %s", async (protocol, decode) => {
-    const socket = open(`${pods}/app/log`, protocol);
+    const socket = open(`${defaultPodsPath}/app/log`, protocol);
     const { data } = await new Promise<MessageEvent>((resolve) => socket.addEventListener("message", resolve));
     expect([socket.protocol, decode(data)]).toEqual([
       protocol,
@@ -201,19 +204,19 @@ describe("log", () => {
   });
 
   test("of a pod without a node is empty", async () => {
-    const { code, text } = await api.call("GET", `${pods}/unplaced/log`);
+    const { code, text } = await api.call("GET", `${defaultPodsPath}/unplaced/log`);
     expect([code, text]).toEqual([200, ""]);
   });
 
   test("is refused when the kubelet has the certificate of another node", async () => {
-    const { code, body } = await api.call("GET", `${pods}/lost/log`);
+    const { code, body } = await api.call("GET", `${defaultPodsPath}/lost/log`);
     expect([code, body.reason]).toEqual([503, "ServiceUnavailable"]);
     expect(body.message).toStartWith("error dialing backend: node elsewhere at 127.0.0.1");
   });
 });
 
 describe("exec", () => {
-  const exec = (name: string, query: string) => `${pods}/${name}/exec?${query}&stdin=1&stdout=1`;
+  const exec = (name: string, query: string) => `${defaultPodsPath}/${name}/exec?${query}&stdin=1&stdout=1`;
 
   test("a WebSocket connects to the container", async () => {
     const socket = open(exec("app", "command=cat"));
@@ -241,7 +244,7 @@ describe("exec", () => {
     };
     const request = new Request(`https://api.test${exec("app", "command=refuse")}`, { headers });
     const answer = await api.server.upgrade(request, { username: "admin", groups: ["system:masters"] });
-    const { code, body } = await readAnswer(answer as Response);
+    const { code, body } = await readTestResponse(answer as Response);
     expect([code, body.message]).toEqual([400, "container is not running"]);
   });
 
@@ -250,7 +253,7 @@ describe("exec", () => {
       headers: { upgrade: "websocket" },
     });
     const answer = await api.server.upgrade(request, { username: "admin", groups: ["system:masters"] });
-    const { code, body } = await readAnswer(answer as Response);
+    const { code, body } = await readTestResponse(answer as Response);
     expect(code).toBe(503);
     expect(body.message).toContain("certificate");
   });

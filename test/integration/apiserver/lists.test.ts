@@ -1,18 +1,19 @@
 import { describe, expect, test } from "bun:test";
 import { constants, gunzipSync } from "node:zlib";
-import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
-import { startServer, type Answer, type TestServer } from "./harness.ts";
+import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
+import { startServer, type TestResponse, type TestServer } from "./harness.ts";
 
 const tableAccept =
   "application/json;as=Table;v=v1;g=meta.k8s.io,application/json;as=Table;v=v1beta1;g=meta.k8s.io,application/json";
 
 async function withConfigMaps(names: readonly string[]): Promise<TestServer> {
   const api = await startServer();
-  for (const name of names) await api.call("POST", configMaps, configMap(name, { labels: { name, set: "all" } }));
+  for (const name of names)
+    await api.call("POST", defaultConfigMapsPath, configMap(name, { labels: { name, set: "all" } }));
   return api;
 }
 
-function namesOf({ body }: Answer): string[] {
+function namesOf({ body }: TestResponse): string[] {
   return body.items.map((item: { metadata: { name: string } }) => item.metadata.name);
 }
 
@@ -20,7 +21,7 @@ describe("list", () => {
   test("is in key order, for one namespace or all", async () => {
     await using api = await withConfigMaps(["b", "a", "c"]);
     await api.call("POST", "/api/v1/namespaces/kube-public/configmaps", configMap("z"));
-    const one = await api.call("GET", configMaps);
+    const one = await api.call("GET", defaultConfigMapsPath);
     expect([one.body.kind, one.body.apiVersion, namesOf(one)]).toEqual(["ConfigMapList", "v1", ["a", "b", "c"]]);
     expect(one.body.metadata.resourceVersion).toBe(String(api.storage.revision));
     expect(namesOf(await api.call("GET", "/api/v1/configmaps"))).toEqual(["a", "b", "c", "z"]);
@@ -29,15 +30,15 @@ describe("list", () => {
 
   test.each(["", "?pretty=true"])("%s has items of built-in kinds without apiVersion and kind", async (query) => {
     await using api = await withConfigMaps(["a"]);
-    const { apiVersion: _version, kind: _kind, ...item } = (await api.call("GET", `${configMaps}/a`)).body;
-    expect((await api.call("GET", `${configMaps}${query}`)).body.items).toEqual([item]);
+    const { apiVersion: _version, kind: _kind, ...item } = (await api.call("GET", `${defaultConfigMapsPath}/a`)).body;
+    expect((await api.call("GET", `${defaultConfigMapsPath}${query}`)).body.items).toEqual([item]);
   });
 
   test("contains every write that was answered before", async () => {
     await using api = await startServer();
     for (let index = 0; index < 20; index++) {
-      await api.call("POST", configMaps, configMap(`n${index}`));
-      expect(namesOf(await api.call("GET", configMaps)).length).toBe(index + 1);
+      await api.call("POST", defaultConfigMapsPath, configMap(`n${index}`));
+      expect(namesOf(await api.call("GET", defaultConfigMapsPath)).length).toBe(index + 1);
     }
   });
 
@@ -51,14 +52,14 @@ describe("list", () => {
     ["fieldSelector=metadata.name%3Da&labelSelector=name%3Db", []],
   ])("?%s selects the matching objects", async (query, expected) => {
     await using api = await withConfigMaps(["a", "b", "c"]);
-    expect(namesOf(await api.call("GET", `${configMaps}?${query}`))).toEqual([...expected]);
+    expect(namesOf(await api.call("GET", `${defaultConfigMapsPath}?${query}`))).toEqual([...expected]);
   });
 
   test.each(["labelSelector=a%3D%3D%3D", "fieldSelector=spec.nodeName%3Dx", "resourceVersion=banana", "limit=x"])(
     "?%s is refused",
     async (query) => {
       await using api = await startServer();
-      const { code, body } = await api.call("GET", `${configMaps}?${query}`);
+      const { code, body } = await api.call("GET", `${defaultConfigMapsPath}?${query}`);
       expect([body.kind, code >= 400 && code < 500]).toEqual(["Status", true]);
     },
   );
@@ -66,16 +67,16 @@ describe("list", () => {
   test("by name works at the newest and at an older resourceVersion", async () => {
     await using api = await withConfigMaps(["a", "b"]);
     await api.call("POST", "/api/v1/namespaces/kube-public/configmaps", configMap("a"));
-    const { resourceVersion } = (await api.call("GET", configMaps)).body.metadata;
-    await api.call("DELETE", `${configMaps}/a`);
+    const { resourceVersion } = (await api.call("GET", defaultConfigMapsPath)).body.metadata;
+    await api.call("DELETE", `${defaultConfigMapsPath}/a`);
     const find = async (path: string, query = "") =>
       (await api.call("GET", `${path}?fieldSelector=metadata.name%3Da${query}`)).body.items.map(
         (item: { metadata: { namespace: string } }) => item.metadata.namespace,
       );
-    expect(await find(configMaps)).toEqual([]);
+    expect(await find(defaultConfigMapsPath)).toEqual([]);
     expect(await find("/api/v1/configmaps")).toEqual(["kube-public"]);
     const then = `&resourceVersion=${resourceVersion}&resourceVersionMatch=Exact`;
-    expect(await find(configMaps, then)).toEqual(["default"]);
+    expect(await find(defaultConfigMapsPath, then)).toEqual(["default"]);
     expect(await find("/api/v1/configmaps", then)).toEqual(["default", "kube-public"]);
     expect(await find("/api/v1/configmaps", `,metadata.namespace%3Dkube-public${then}`)).toEqual(["kube-public"]);
   });
@@ -83,12 +84,15 @@ describe("list", () => {
   test("kinds have field selectors of their own", async () => {
     await using api = await startServer();
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
-    for (const name of ["p", "q"]) await api.call("POST", pods, pod(name));
-    await api.call("POST", `${pods}/q/binding`, { metadata: { name: "q" }, target: { kind: "Node", name: "n1" } });
-    expect(namesOf(await api.call("GET", `${pods}?fieldSelector=spec.nodeName%3Dn1`))).toEqual(["q"]);
-    expect(namesOf(await api.call("GET", `${pods}?fieldSelector=spec.nodeName%3D,status.phase%3DPending`))).toEqual([
-      "p",
-    ]);
+    for (const name of ["p", "q"]) await api.call("POST", defaultPodsPath, pod(name));
+    await api.call("POST", `${defaultPodsPath}/q/binding`, {
+      metadata: { name: "q" },
+      target: { kind: "Node", name: "n1" },
+    });
+    expect(namesOf(await api.call("GET", `${defaultPodsPath}?fieldSelector=spec.nodeName%3Dn1`))).toEqual(["q"]);
+    expect(
+      namesOf(await api.call("GET", `${defaultPodsPath}?fieldSelector=spec.nodeName%3D,status.phase%3DPending`)),
+    ).toEqual(["p"]);
   });
 });
 
@@ -97,12 +101,12 @@ describe("pages", () => {
 
   test("come from one consistent snapshot", async () => {
     await using api = await withConfigMaps(names);
-    const first = await api.call("GET", `${configMaps}?limit=2`);
+    const first = await api.call("GET", `${defaultConfigMapsPath}?limit=2`);
     expect([namesOf(first), first.body.metadata.remainingItemCount]).toEqual([["a", "b"], 3]);
-    await api.call("DELETE", `${configMaps}/c`);
-    await api.call("POST", configMaps, configMap("bb"));
+    await api.call("DELETE", `${defaultConfigMapsPath}/c`);
+    await api.call("POST", defaultConfigMapsPath, configMap("bb"));
     const token = encodeURIComponent(first.body.metadata.continue);
-    const second = await api.call("GET", `${configMaps}?limit=2&continue=${token}`);
+    const second = await api.call("GET", `${defaultConfigMapsPath}?limit=2&continue=${token}`);
     expect([namesOf(second), second.body.metadata]).toEqual([
       ["c", "d"],
       {
@@ -113,7 +117,7 @@ describe("pages", () => {
     ]);
     const rest = await api.call(
       "GET",
-      `${configMaps}?limit=2&continue=${encodeURIComponent(second.body.metadata.continue)}`,
+      `${defaultConfigMapsPath}?limit=2&continue=${encodeURIComponent(second.body.metadata.continue)}`,
     );
     expect([namesOf(rest), rest.body.metadata.continue]).toEqual([["e"], undefined]);
   });
@@ -121,12 +125,16 @@ describe("pages", () => {
   test("with a selector are full, and have no remainingItemCount", async () => {
     await using api = await startServer({ limits: { listPageKeys: 2 } });
     for (const name of [...names, "f", "g"]) {
-      await api.call("POST", configMaps, configMap(name, { labels: { odd: "aceg".includes(name) ? "yes" : "no" } }));
+      await api.call(
+        "POST",
+        defaultConfigMapsPath,
+        configMap(name, { labels: { odd: "aceg".includes(name) ? "yes" : "no" } }),
+      );
     }
     const seen: string[] = [];
     let query = "?limit=3&labelSelector=odd%3Dyes";
     for (;;) {
-      const page = await api.call("GET", `${configMaps}${query}`);
+      const page = await api.call("GET", `${defaultConfigMapsPath}${query}`);
       seen.push(...namesOf(page));
       expect(page.body.metadata.remainingItemCount).toBeUndefined();
       if (!page.body.metadata.continue) break;
@@ -137,21 +145,24 @@ describe("pages", () => {
 
   test("end with 410 after compaction, with a token to continue inconsistently", async () => {
     await using api = await withConfigMaps(names);
-    const first = await api.call("GET", `${configMaps}?limit=2`);
-    await api.call("POST", configMaps, configMap("bb"));
+    const first = await api.call("GET", `${defaultConfigMapsPath}?limit=2`);
+    await api.call("POST", defaultConfigMapsPath, configMap("bb"));
     await api.storage.compact(api.storage.revision);
     const token = encodeURIComponent(first.body.metadata.continue);
-    const gone = await api.call("GET", `${configMaps}?limit=2&continue=${token}`);
+    const gone = await api.call("GET", `${defaultConfigMapsPath}?limit=2&continue=${token}`);
     expect([gone.code, gone.body.reason]).toEqual([410, "Expired"]);
     const fresh = encodeURIComponent(gone.body.metadata.continue);
-    const next = await api.call("GET", `${configMaps}?limit=2&continue=${fresh}`);
+    const next = await api.call("GET", `${defaultConfigMapsPath}?limit=2&continue=${fresh}`);
     expect(namesOf(next)).toEqual(["bb", "c"]);
   });
 
   test("invalid tokens are refused", async () => {
     await using api = await withConfigMaps(names);
     for (const token of ["x", btoa('{"v":"meta.k8s.io/v1","rv":0,"start":""}'), btoa("{}")]) {
-      const { code, body } = await api.call("GET", `${configMaps}?limit=2&continue=${encodeURIComponent(token)}`);
+      const { code, body } = await api.call(
+        "GET",
+        `${defaultConfigMapsPath}?limit=2&continue=${encodeURIComponent(token)}`,
+      );
       expect([code, body.message]).toEqual([400, "continue key is not valid"]);
     }
     const first = await api.call("GET", "/api/v1/configmaps?limit=2");
@@ -163,13 +174,13 @@ describe("pages", () => {
 describe("resourceVersion", () => {
   test("Exact returns the old state, or 410 after compaction", async () => {
     await using api = await withConfigMaps(["a"]);
-    const then = (await api.call("GET", configMaps)).body.metadata.resourceVersion;
-    await api.call("POST", configMaps, configMap("b"));
-    const exact = `${configMaps}?resourceVersion=${then}&resourceVersionMatch=Exact`;
+    const then = (await api.call("GET", defaultConfigMapsPath)).body.metadata.resourceVersion;
+    await api.call("POST", defaultConfigMapsPath, configMap("b"));
+    const exact = `${defaultConfigMapsPath}?resourceVersion=${then}&resourceVersionMatch=Exact`;
     const past = await api.call("GET", exact);
     expect([namesOf(past), past.body.metadata.resourceVersion]).toEqual([["a"], then]);
-    expect(namesOf(await api.call("GET", `${configMaps}?resourceVersion=${then}&limit=5`))).toEqual(["a"]);
-    expect(namesOf(await api.call("GET", `${configMaps}?resourceVersion=${then}`))).toEqual(["a", "b"]);
+    expect(namesOf(await api.call("GET", `${defaultConfigMapsPath}?resourceVersion=${then}&limit=5`))).toEqual(["a"]);
+    expect(namesOf(await api.call("GET", `${defaultConfigMapsPath}?resourceVersion=${then}`))).toEqual(["a", "b"]);
     await api.storage.compact(api.storage.revision);
     const gone = await api.call("GET", exact);
     expect([gone.code, gone.body.reason]).toEqual([410, "Expired"]);
@@ -177,7 +188,7 @@ describe("resourceVersion", () => {
 
   test("in the future times out with the cause that clients expect", async () => {
     await using api = await startServer({ limits: { cacheWaitMs: 20 } });
-    const { code, body } = await api.call("GET", `${configMaps}?resourceVersion=999999`);
+    const { code, body } = await api.call("GET", `${defaultConfigMapsPath}?resourceVersion=999999`);
     expect([code, body.reason, body.details.causes[0].reason]).toEqual([504, "Timeout", "ResourceVersionTooLarge"]);
   });
 
@@ -187,7 +198,7 @@ describe("resourceVersion", () => {
     "resourceVersionMatch=Sometimes&resourceVersion=1",
   ])("?%s is refused", async (query) => {
     await using api = await startServer();
-    const { code, body } = await api.call("GET", `${configMaps}?${query}`);
+    const { code, body } = await api.call("GET", `${defaultConfigMapsPath}?${query}`);
     expect([code, body.reason]).toEqual([422, "Invalid"]);
   });
 });
@@ -195,7 +206,9 @@ describe("resourceVersion", () => {
 describe("response formats", () => {
   test("Table has the columns of the kind and partial objects", async () => {
     await using api = await withConfigMaps(["a"]);
-    const { body } = await api.call("GET", `${configMaps}?limit=500`, undefined, { headers: { accept: tableAccept } });
+    const { body } = await api.call("GET", `${defaultConfigMapsPath}?limit=500`, undefined, {
+      headers: { accept: tableAccept },
+    });
     expect([body.kind, body.apiVersion]).toEqual(["Table", "meta.k8s.io/v1"]);
     expect(body.columnDefinitions.map((column: { name: string }) => column.name)).toEqual(["Name", "Data", "Age"]);
     expect(body.rows[0].cells).toEqual(["a", 1, expect.stringMatching(/^[\dms]+$/)]);
@@ -208,7 +221,7 @@ describe("response formats", () => {
     ["Metadata", "PartialObjectMetadata"],
   ])("a Table honors includeObject=%s", async (include, kind) => {
     await using api = await withConfigMaps(["a"]);
-    const path = `${configMaps}/a?includeObject=${include}`;
+    const path = `${defaultConfigMapsPath}/a?includeObject=${include}`;
     const { body } = await api.call("GET", path, undefined, { headers: { accept: tableAccept } });
     expect(body.rows[0].object?.kind).toBe(kind);
   });
@@ -216,9 +229,9 @@ describe("response formats", () => {
   test("PartialObjectMetadata is served for objects and lists", async () => {
     await using api = await withConfigMaps(["a"]);
     const as = (kind: string) => ({ headers: { accept: `application/json;as=${kind};g=meta.k8s.io;v=v1` } });
-    const one = await api.call("GET", `${configMaps}/a`, undefined, as("PartialObjectMetadata"));
+    const one = await api.call("GET", `${defaultConfigMapsPath}/a`, undefined, as("PartialObjectMetadata"));
     expect([one.body.kind, one.body.metadata.name, one.body.data]).toEqual(["PartialObjectMetadata", "a", undefined]);
-    const many = await api.call("GET", configMaps, undefined, as("PartialObjectMetadataList"));
+    const many = await api.call("GET", defaultConfigMapsPath, undefined, as("PartialObjectMetadataList"));
     expect([many.body.kind, many.body.items[0].kind, many.body.items[0].data]).toEqual([
       "PartialObjectMetadataList",
       "PartialObjectMetadata",
@@ -230,27 +243,32 @@ describe("response formats", () => {
     await using api = await startServer();
     const yaml = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: a\ndata:\n  mode: '0644'\n";
     const headers = { "content-type": "application/yaml", accept: "application/yaml" };
-    const { code, text, headers: answered } = await api.call("POST", configMaps, yaml, { headers });
+    const { code, text, headers: answered } = await api.call("POST", defaultConfigMapsPath, yaml, { headers });
     expect([code, answered.get("content-type")]).toEqual([201, "application/yaml"]);
     expect(text).toContain("name: a\n");
-    const { body } = await api.call("GET", `${configMaps}/a`);
+    const { body } = await api.call("GET", `${defaultConfigMapsPath}/a`);
     expect(body.data).toEqual({ mode: "0644" });
   });
 
   test("a body of an unknown type is 415", async () => {
     await using api = await startServer();
-    const { code, body } = await api.call("POST", configMaps, "x", { headers: { "content-type": "text/plain" } });
+    const { code, body } = await api.call("POST", defaultConfigMapsPath, "x", {
+      headers: { "content-type": "text/plain" },
+    });
     expect([code, body.reason]).toEqual([415, "UnsupportedMediaType"]);
   });
 
   test("large responses are compressed for clients that accept gzip", async () => {
     await using api = await startServer({ limits: { gzipBytesMin: 1000 } });
-    for (let index = 0; index < 10; index++) await api.call("POST", configMaps, configMap(`n${index}`));
+    for (let index = 0; index < 10; index++) await api.call("POST", defaultConfigMapsPath, configMap(`n${index}`));
     const get = (encoding: string) =>
-      api.server.handle(new Request(`https://api.test${configMaps}`, { headers: { "accept-encoding": encoding } }), {
-        username: "admin",
-        groups: ["system:masters"],
-      });
+      api.server.handle(
+        new Request(`https://api.test${defaultConfigMapsPath}`, { headers: { "accept-encoding": encoding } }),
+        {
+          username: "admin",
+          groups: ["system:masters"],
+        },
+      );
     const plain = await get("identity");
     const zipped = await get("gzip, deflate");
     expect([plain.headers.get("content-encoding"), zipped.headers.get("content-encoding")]).toEqual([null, "gzip"]);
@@ -262,10 +280,12 @@ describe("response formats", () => {
   test("a watch that begins with all objects is compressed, and each event can be read when it arrives", async () => {
     await using api = await startServer();
     const large = { metadata: { name: "large" }, data: { text: "x".repeat(100_000) } };
-    await api.call("POST", configMaps, large);
+    await api.call("POST", defaultConfigMapsPath, large);
     const get = (query: string) =>
       api.server.handle(
-        new Request(`https://api.test${configMaps}?watch=1&${query}`, { headers: { "accept-encoding": "gzip" } }),
+        new Request(`https://api.test${defaultConfigMapsPath}?watch=1&${query}`, {
+          headers: { "accept-encoding": "gzip" },
+        }),
         { username: "admin", groups: ["system:masters"] },
       );
     const plain = await get("");
@@ -280,7 +300,7 @@ describe("response formats", () => {
       while (!soFar().includes(text));
     };
     await readUntil(large.data.text);
-    await api.call("POST", configMaps, configMap("later"));
+    await api.call("POST", defaultConfigMapsPath, configMap("later"));
     await readUntil('"later"');
     expect(Buffer.concat(chunks).length).toBeLessThan(5000);
 

@@ -5,8 +5,8 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { createMemoryStorage, type MemoryStorage } from "#store/mvcc/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
 import type { World } from "#lib/base/index.ts";
-import { configMap, configMaps, mergePatch } from "./fixtures.ts";
-import { startServer, type Answer, type TestServer } from "./harness.ts";
+import { configMap, defaultConfigMapsPath, mergePatch } from "./fixtures.ts";
+import { startServer, type TestResponse, type TestServer } from "./harness.ts";
 
 const editor = (username: string): UserInfo => ({ username, groups: ["editors", "system:authenticated"] });
 
@@ -47,7 +47,7 @@ async function letEdit(api: TestServer): Promise<void> {
   });
 }
 
-const tally = (answers: readonly Answer[]) => {
+const tally = (answers: readonly TestResponse[]) => {
   const codes: Record<string, number> = {};
   for (const { code } of answers) codes[code] = (codes[code] ?? 0) + 1;
   return codes;
@@ -63,7 +63,7 @@ describe("a client that floods", () => {
     await using api = await startServer({ world, storage: gate.storage, limits: { inFlightMax: 40 } });
     await letEdit(api);
     gate.shut();
-    const create = (name: string, user: UserInfo) => api.call("POST", configMaps, configMap(name), { user });
+    const create = (name: string, user: UserInfo) => api.call("POST", defaultConfigMapsPath, configMap(name), { user });
     const flood = Array.from({ length: 600 }, (_, index) => create(`flood-${index}`, editor("flood")));
     const modest = Array.from({ length: 20 }, (_, index) => create(`modest-${index}`, editor("modest")));
 
@@ -92,9 +92,9 @@ describe("a request that takes too long", () => {
     const world = createFakeWorld();
     const gate = gated(world);
     await using api = await startServer({ world, storage: gate.storage });
-    const watch = await api.watch(configMaps);
+    const watch = await api.watch(defaultConfigMapsPath);
     gate.shut();
-    const slow = api.call("POST", configMaps, configMap("a"));
+    const slow = api.call("POST", defaultConfigMapsPath, configMap("a"));
     await world.advance(60_001);
     const { code, body } = await slow;
     expect([code, body.reason, body.message]).toEqual([
@@ -114,9 +114,9 @@ test("a request that is refused leaves no timer behind", async () => {
   await using api = await startServer({ world, storage: createMemoryStorage(world) });
   const before = world.pendingTimers;
   const wrong = { user: null, headers: { authorization: "Bearer wrong" } };
-  expect((await api.call("GET", configMaps, undefined, wrong)).code).toBe(401);
+  expect((await api.call("GET", defaultConfigMapsPath, undefined, wrong)).code).toBe(401);
   const headers = { "impersonate-group": "nobody" };
-  expect((await api.call("GET", configMaps, undefined, { headers })).code).toBe(400);
+  expect((await api.call("GET", defaultConfigMapsPath, undefined, { headers })).code).toBe(400);
   expect(world.pendingTimers).toBe(before);
 });
 
@@ -126,10 +126,10 @@ describe("a server that closes", () => {
     const gate = gated(world);
     await using api = await startServer({ world, storage: gate.storage });
     gate.shut();
-    const writing = api.call("POST", configMaps, configMap("a"));
-    await api.call("GET", configMaps);
+    const writing = api.call("POST", defaultConfigMapsPath, configMap("a"));
+    await api.call("GET", defaultConfigMapsPath);
     const closing = api.server.close();
-    expect(await api.call("GET", configMaps)).toMatchObject({
+    expect(await api.call("GET", defaultConfigMapsPath)).toMatchObject({
       code: 429,
       body: { message: "the server is shutting down" },
     });
@@ -145,7 +145,7 @@ describe("a server that closes", () => {
     const gate = gated(world);
     await using api = await startServer({ world, storage: gate.storage });
     gate.shut();
-    const writing = api.call("POST", configMaps, configMap("a"));
+    const writing = api.call("POST", defaultConfigMapsPath, configMap("a"));
     await world.settle();
     const closing = api.server.close();
     await world.advance(1_001);

@@ -5,9 +5,9 @@ import { createClient, resourceReferences, type WatchEvent } from "#api/client/i
 import type { ConfigMap } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { until } from "../../support/eventually.ts";
-import { configMap, configMaps, mergePatch } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, mergePatch } from "./fixtures.ts";
 import { createLocalClient } from "#api/client/io.ts";
-import { faulty } from "./faulty-storage.ts";
+import { createFaultyStorage } from "./faulty-storage.ts";
 import { admin, startServer } from "./harness.ts";
 
 const { configMaps: resource } = resourceReferences;
@@ -21,15 +21,15 @@ async function take(events: AsyncIterable<WatchEvent<ConfigMap>>, count: number)
 test("a watch event is decoded once for all in-process clients, and matches what remote clients receive", async () => {
   await using api = await startServer();
   const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
-  await api.call("POST", configMaps, configMap("before"));
+  await api.call("POST", defaultConfigMapsPath, configMap("before"));
   const { resourceVersion } = (await client.list(resource)).metadata;
   const abort = new AbortController();
   const watches = [0, 1].map(() => take(client.watch(resource, { resourceVersion, signal: abort.signal }), 3));
   const selected = take(client.watch(resource, { resourceVersion, labelSelector: "new=yes", signal: abort.signal }), 2);
-  const elsewhere = await api.watch(`${configMaps}?resourceVersion=${resourceVersion}`);
-  await api.call("POST", configMaps, configMap("new", { labels: { new: "yes" } }));
-  await api.call("PATCH", `${configMaps}/new`, { metadata: { labels: { new: "no" } } }, mergePatch);
-  await api.call("DELETE", `${configMaps}/new`);
+  const elsewhere = await api.watch(`${defaultConfigMapsPath}?resourceVersion=${resourceVersion}`);
+  await api.call("POST", defaultConfigMapsPath, configMap("new", { labels: { new: "yes" } }));
+  await api.call("PATCH", `${defaultConfigMapsPath}/new`, { metadata: { labels: { new: "no" } } }, mergePatch);
+  await api.call("DELETE", `${defaultConfigMapsPath}/new`);
   const [first, second] = await Promise.all(watches);
   expect(first!.map(({ type }) => type)).toEqual(["ADDED", "MODIFIED", "DELETED"]);
   expect(first![1]!.object).toBe(second![1]!.object);
@@ -53,9 +53,11 @@ test("a metadata-only event matches what remote clients receive", async () => {
   const { resourceVersion } = (await client.list(resource)).metadata;
   const taking = take(client.watch(resource, { resourceVersion, metadataOnly: true }), 2);
   const accept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
-  const elsewhere = await api.watch(`${configMaps}?resourceVersion=${resourceVersion}`, { headers: { accept } });
-  await api.call("POST", configMaps, configMap("new"));
-  await api.call("DELETE", `${configMaps}/new`);
+  const elsewhere = await api.watch(`${defaultConfigMapsPath}?resourceVersion=${resourceVersion}`, {
+    headers: { accept },
+  });
+  await api.call("POST", defaultConfigMapsPath, configMap("new"));
+  await api.call("DELETE", `${defaultConfigMapsPath}/new`);
   for (const event of await taking) {
     const said = (await elsewhere.next())!;
     delete said.object.metadata.managedFields;
@@ -67,7 +69,7 @@ test("lists share objects with events for clients that do not change them", asyn
   await using api = await startServer();
   const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
   const watch = take(client.watch(resource, {}), 1);
-  await api.call("POST", configMaps, configMap("a"));
+  await api.call("POST", defaultConfigMapsPath, configMap("a"));
   const [event] = await watch;
   const shared = await client.list(resource, { isShared: true });
   expect(shared.items).toHaveLength(1);
@@ -84,18 +86,18 @@ test("lists share objects with events for clients that do not change them", asyn
 });
 
 test("a client can shorten its request timeout", async () => {
-  const { storage, faults } = faulty();
+  const { storage, faults } = createFaultyStorage();
   await using api = await startServer({ storage });
   const txn = storage.txn;
   faults.txn = (request) =>
     request.compare.some(({ key }) => key.endsWith("/stuck")) ? new Promise(() => {}) : txn(request);
   const codeWith = async (timeout: string) =>
-    (await api.call("POST", `${configMaps}?timeout=${timeout}`, configMap("stuck"))).code;
+    (await api.call("POST", `${defaultConfigMapsPath}?timeout=${timeout}`, configMap("stuck"))).code;
   expect([await codeWith("10ms"), await codeWith("soon")]).toEqual([504, 400]);
 });
 
 test("writes of one batch are answered one by one, or with a timeout", async () => {
-  const { storage, faults } = faulty();
+  const { storage, faults } = createFaultyStorage();
   const txn = storage.txn;
   const world = createFakeWorld();
   await using api = await startServer({ world, storage, limits: { requestTimeoutMs: 200 } });
@@ -108,7 +110,8 @@ test("writes of one batch are answered one by one, or with a timeout", async () 
   const before = structuredClone(sent);
   const [a, stuck, b] = sent.map((each) => client.create(resource, each as ConfigMap));
   const code = stuck!.catch((error: unknown) => (error as ApiError).code);
-  for (const name of ["a", "b"]) await until(async () => (await api.call("GET", `${configMaps}/${name}`)).code === 200);
+  for (const name of ["a", "b"])
+    await until(async () => (await api.call("GET", `${defaultConfigMapsPath}/${name}`)).code === 200);
   await world.advance(201);
   expect([await a, await b].map((made) => made!.metadata.name)).toEqual(["a", "b"]);
   expect(await code).toBe(504);
@@ -119,7 +122,7 @@ test("writes of one batch are answered one by one, or with a timeout", async () 
 test("objects that clients of this process share are frozen in tests", async () => {
   await using api = await startServer();
   const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
-  await api.call("POST", configMaps, configMap("a"));
+  await api.call("POST", defaultConfigMapsPath, configMap("a"));
   const [object] = (await client.list(resource, { isShared: true })).items;
   expect(() => (object!.data!["key"] = "other")).toThrow(TypeError);
 });

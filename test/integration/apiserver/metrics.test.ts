@@ -1,7 +1,7 @@
 /** `/metrics` and `/metrics/slis` of the API server, with the labels that upstream's rules and dashboards read. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { parseMetrics } from "../../support/prometheus.ts";
-import { configMap, configMaps } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 let api: TestServer;
@@ -20,11 +20,11 @@ async function requests(): Promise<readonly string[]> {
 }
 
 test("requests have upstream's verbs and scopes", async () => {
-  await api.call("POST", configMaps, configMap("one"));
-  await api.call("GET", `${configMaps}/one`);
-  await api.call("GET", configMaps);
+  await api.call("POST", defaultConfigMapsPath, configMap("one"));
+  await api.call("GET", `${defaultConfigMapsPath}/one`);
+  await api.call("GET", defaultConfigMapsPath);
   await api.call("GET", "/api/v1/configmaps");
-  await api.call("DELETE", configMaps);
+  await api.call("DELETE", defaultConfigMapsPath);
   expect(await requests()).toEqual(
     expect.arrayContaining([
       "POST configmaps resource 201",
@@ -61,7 +61,7 @@ test("/metrics/slis has the health checks", async () => {
 });
 
 test("caches report their bytes by their names", async () => {
-  await api.call("GET", configMaps, undefined, { user: { username: "jane", groups: [] } });
+  await api.call("GET", defaultConfigMapsPath, undefined, { user: { username: "jane", groups: [] } });
   const caches = (await scrape()).get("kubun_cache_bytes") ?? [];
   expect(caches.find(({ labels }) => labels["name"] === "rbac-rules")?.value).toBeGreaterThan(0);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
-import { startServer, type Answer, type TestServer } from "./harness.ts";
+import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
+import { startServer, type TestResponse, type TestServer } from "./harness.ts";
 
 const group = "/apis/admissionregistration.k8s.io/v1";
 const policies = `${group}/mutatingadmissionpolicies`;
@@ -40,8 +40,8 @@ async function bind(api: TestServer, mutations: readonly object[], { name = "p",
 }
 
 const create = (api: TestServer, data: Record<string, string> = {}) =>
-  api.call("POST", configMaps, configMap("a", { labels: { app: "x" } }, data));
-const dataOf = ({ code, body }: Answer) => (code < 300 ? (body.data ?? {}) : body.message);
+  api.call("POST", defaultConfigMapsPath, configMap("a", { labels: { app: "x" } }, data));
+const dataOf = ({ code, body }: TestResponse) => (code < 300 ? (body.data ?? {}) : body.message);
 const denied = (message: string) => `policy 'p' with binding 'b' denied request: ${message}`;
 
 describe("a patch", () => {
@@ -62,7 +62,7 @@ describe("a patch", () => {
       { app: "x", "example.com/by": "kubernetes-admin" },
       { key: "v", size: "1" },
     ]);
-    expect((await api.call("GET", `${configMaps}/a`)).body.data).toEqual({ key: "v", size: "1" });
+    expect((await api.call("GET", `${defaultConfigMapsPath}/a`)).body.data).toEqual({ key: "v", size: "1" });
   });
 
   test("with a failed `test` operation changes nothing", async () => {
@@ -71,7 +71,9 @@ describe("a patch", () => {
       jsonPatch(`[JSONPatch{op: "test", path: "/data/key", value: "v"}, JSONPatch{op: "remove", path: "/data/key"}]`),
     ]);
     expect(dataOf(await create(api, { key: "other" }))).toEqual({ key: "other" });
-    expect(dataOf(await api.call("PATCH", `${configMaps}/a`, { data: { key: "v" } }, mergePatch))).toEqual({});
+    expect(dataOf(await api.call("PATCH", `${defaultConfigMapsPath}/a`, { data: { key: "v" } }, mergePatch))).toEqual(
+      {},
+    );
   });
 
   test("that cannot be applied refuses the request, unless failures are ignored", async () => {
@@ -101,7 +103,10 @@ describe("an apply configuration", () => {
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
     const wanted = pod("a");
     const [container] = wanted.spec!.containers;
-    return api.call("POST", pods, { ...wanted, spec: { ...wanted.spec, containers: [{ ...container, ...spec }] } });
+    return api.call("POST", defaultPodsPath, {
+      ...wanted,
+      spec: { ...wanted.spec, containers: [{ ...container, ...spec }] },
+    });
   };
   const containers = (fields: string) =>
     `Object{spec: Object.spec{containers: object.spec.containers.map(c, Object.spec.containers{name: c.name, ${fields}})}}`;
@@ -192,11 +197,11 @@ test("parameters, variables and conditions work as in validating policies", asyn
     denied("failed to configure binding: no params found for policy binding with `Deny` parameterNotFoundAction"),
   );
   await api.call("DELETE", `${bindings}/b`);
-  await api.call("POST", configMaps, configMap("greetings", {}, { greeting: "hello" }));
+  await api.call("POST", defaultConfigMapsPath, configMap("greetings", {}, { greeting: "hello" }));
   const paramRef = { name: "greetings", parameterNotFoundAction: "Deny" };
   await api.call("POST", bindings, { metadata: { name: "b" }, spec: { policyName: "p", paramRef } });
   expect(dataOf(await create(api))).toEqual({ for: "hello kubernetes-admin" });
-  const unchanged = await api.call("PATCH", `${configMaps}/greetings`, { data: { a: "b" } }, mergePatch);
+  const unchanged = await api.call("PATCH", `${defaultConfigMapsPath}/greetings`, { data: { a: "b" } }, mergePatch);
   expect(dataOf(unchanged)).toEqual({ greeting: "hello", a: "b" });
 });
 

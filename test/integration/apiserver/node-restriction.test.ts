@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { UserInfo } from "#apiserver/index.ts";
-import { mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
+import { mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const node: UserInfo = { username: "system:node:n1", groups: ["system:nodes"] };
@@ -14,9 +14,9 @@ async function start(): Promise<TestServer> {
   await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
   for (const name of ["n1", "n2"]) {
     await api.call("POST", nodes, { metadata: { name, labels: { "example.com/team": "a" } } });
-    await api.call("POST", pods, pod(`pod-on-${name}`));
+    await api.call("POST", defaultPodsPath, pod(`pod-on-${name}`));
     const binding = { metadata: { name: `pod-on-${name}` }, target: { kind: "Node", name } };
-    await api.call("POST", `${pods}/pod-on-${name}/binding`, binding);
+    await api.call("POST", `${defaultPodsPath}/pod-on-${name}/binding`, binding);
   }
   return api;
 }
@@ -73,46 +73,52 @@ describe("a node cannot", () => {
       { spec: { podCIDR: "10.0.0.0/8" } },
       "is not allowed to modify podCIDR",
     ],
-    ["create pods other than mirror pods", "POST", pods, pod("x", { nodeName: "n1" }), "can only create mirror pods"],
+    [
+      "create pods other than mirror pods",
+      "POST",
+      defaultPodsPath,
+      pod("x", { nodeName: "n1" }),
+      "can only create mirror pods",
+    ],
     [
       "create mirror pods for other nodes",
       "POST",
-      pods,
+      defaultPodsPath,
       pod("x", { nodeName: "n2" }, mirror),
       "can only create pods with spec.nodeName set to itself",
     ],
     [
       "create mirror pods without an owner",
       "POST",
-      pods,
+      defaultPodsPath,
       pod("x", { nodeName: "n1" }, mirror),
       "can only create pods with an owner reference set to itself",
     ],
     [
       "delete other nodes' pods",
       "DELETE",
-      `${pods}/pod-on-n2`,
+      `${defaultPodsPath}/pod-on-n2`,
       undefined,
       "can only delete pods with spec.nodeName set to itself",
     ],
     [
       "evict other nodes' pods",
       "POST",
-      `${pods}/pod-on-n2/eviction`,
+      `${defaultPodsPath}/pod-on-n2/eviction`,
       { metadata: { name: "pod-on-n2" } },
       "can only evict pods with spec.nodeName set to itself",
     ],
     [
       "update the status of other nodes' pods",
       "PATCH",
-      `${pods}/pod-on-n2/status`,
+      `${defaultPodsPath}/pod-on-n2/status`,
       { status: { phase: "Running" } },
       "can only update pod status for pods with spec.nodeName set to itself",
     ],
     [
       "label pods through their status",
       "PATCH",
-      `${pods}/pod-on-n1/status`,
+      `${defaultPodsPath}/pod-on-n1/status`,
       { metadata: { labels: { app: "api" } } },
       "cannot update labels through pod status",
     ],
@@ -134,20 +140,25 @@ describe("a node cannot", () => {
 test("a node can do what its kubelet needs", async () => {
   await using api = await start();
   const status = { status: { phase: "Running" } };
-  const patched = await api.call("PATCH", `${pods}/pod-on-n1/status`, status, { ...as, ...mergePatch });
+  const patched = await api.call("PATCH", `${defaultPodsPath}/pod-on-n1/status`, status, { ...as, ...mergePatch });
   const ready = { status: { conditions: [{ type: "Ready", status: "True" }] } };
   const node1 = await api.call("PATCH", `${nodes}/n1/status`, ready, { ...as, ...mergePatch });
   const { uid } = (await api.call("GET", `${nodes}/n1`)).body.metadata;
   const ownerReferences = [{ apiVersion: "v1", kind: "Node", name: "n1", uid, controller: true }];
   const staticPod = (more: object = {}) => pod("static", { nodeName: "n1" }, { ...mirror, ownerReferences, ...more });
   const another = { ownerReferences: [{ ...ownerReferences[0], uid: "another" }] };
-  expect((await api.call("POST", pods, staticPod(another), as)).code).toBe(403);
-  const mirrored = await api.call("POST", pods, staticPod(), as);
+  expect((await api.call("POST", defaultPodsPath, staticPod(another), as)).code).toBe(403);
+  const mirrored = await api.call("POST", defaultPodsPath, staticPod(), as);
   const volumes = [{ name: "v", secret: { secretName: "s" } }];
   const withSecret = pod("secret", { nodeName: "n1", volumes }, { ...mirror, ownerReferences });
-  expect((await api.call("POST", pods, withSecret, as)).body.message).toContain("may not reference secrets");
-  const evicted = await api.call("POST", `${pods}/pod-on-n1/eviction`, { metadata: { name: "pod-on-n1" } }, as);
-  const deleted = await api.call("DELETE", `${pods}/pod-on-n1`, { gracePeriodSeconds: 0 }, as);
+  expect((await api.call("POST", defaultPodsPath, withSecret, as)).body.message).toContain("may not reference secrets");
+  const evicted = await api.call(
+    "POST",
+    `${defaultPodsPath}/pod-on-n1/eviction`,
+    { metadata: { name: "pod-on-n1" } },
+    as,
+  );
+  const deleted = await api.call("DELETE", `${defaultPodsPath}/pod-on-n1`, { gracePeriodSeconds: 0 }, as);
   const codes = [patched, node1, mirrored, evicted, deleted].map(({ code }) => code);
   expect(codes).toEqual([200, 200, 201, 201, 200]);
 });

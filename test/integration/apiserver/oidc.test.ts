@@ -3,18 +3,18 @@ import { describe, expect, test } from "bun:test";
 import { measureProcessorTime } from "../../support/processor-time.ts";
 import { createHmac } from "node:crypto";
 import { exportSPKI, importJWK } from "jose";
-import { type AccessSettings, defaultAccess } from "#apiserver/access-settings.ts";
+import { type AuthSettings, defaultAuthSettings } from "#apiserver/access-settings.ts";
 import type { JwtIssuer } from "#apiserver/authn/jwt/issuer.ts";
-import { allAlgorithms } from "#apiserver/authn/jwt/algorithms.ts";
+import { supportedJwtAlgorithms } from "#apiserver/authn/jwt/algorithms.ts";
 import { startServer, type TestServer } from "./harness.ts";
-import { type IssuerServer, newKey, seconds, startIssuer } from "./issuer-server.ts";
+import { type IssuerServer, newSigningKey, nowUnixSeconds, startIssuer } from "./issuer-server.ts";
 
 const reviews = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
 const tokenReviews = "/apis/authentication.k8s.io/v1/tokenreviews";
 
-export const accessWith = (...issuers: readonly JwtIssuer[]): AccessSettings => ({
-  ...defaultAccess,
-  authentication: { ...defaultAccess.authentication, jwt: { issuers, algorithms: allAlgorithms } },
+export const accessWith = (...issuers: readonly JwtIssuer[]): AuthSettings => ({
+  ...defaultAuthSettings,
+  authentication: { ...defaultAuthSettings.authentication, jwt: { issuers, algorithms: supportedJwtAlgorithms } },
 });
 
 const startWith = (...issuers: readonly JwtIssuer[]) => startServer({ access: accessWith(...issuers) });
@@ -46,9 +46,9 @@ describe("a token of an OpenID Connect issuer", () => {
     expect(elsewhere.body.status).toEqual({ authenticated: false, error: "the token is for other audiences" });
   });
 
-  test.each([...allAlgorithms])("may be signed with %s", async (algorithm) => {
+  test.each([...supportedJwtAlgorithms])("may be signed with %s", async (algorithm) => {
     using issuer = await startIssuer();
-    issuer.keys = [await newKey(algorithm)];
+    issuer.keys = [await newSigningKey(algorithm)];
     await using api = await startWith(issuer.configuration());
     expect(await whoIs(api, await issuer.sign())).toMatchObject({ username: "oidc:ada" });
   });
@@ -57,17 +57,17 @@ describe("a token of an OpenID Connect issuer", () => {
     using issuer = await startIssuer();
     await using api = await startWith(issuer.configuration());
     expect(await whoIs(api, await issuer.sign())).toMatchObject({ username: "oidc:ada" });
-    issuer.keys = [await newKey(), ...issuer.keys];
+    issuer.keys = [await newSigningKey(), ...issuer.keys];
     expect(await whoIs(api, await issuer.sign({ sub: "bob" }))).toMatchObject({ username: "oidc:bob" });
-    const noId = await newKey("RS256", undefined);
-    issuer.keys = [noId, await newKey("RS256", undefined)];
+    const noId = await newSigningKey("RS256", undefined);
+    issuer.keys = [noId, await newSigningKey("RS256", undefined)];
     expect(await whoIs(api, await issuer.sign({ sub: "eve" }, noId))).toMatchObject({ username: "oidc:eve" });
   });
 
   test("is rejected if it is invalid", async () => {
     using issuer = await startIssuer();
     await using api = await startWith(issuer.configuration());
-    const now = seconds();
+    const now = nowUnixSeconds();
     const good = await issuer.sign();
     const [header = "", payload = "", signature = ""] = good.split(".");
     const encode = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
@@ -79,7 +79,7 @@ describe("a token of an OpenID Connect issuer", () => {
       );
     };
     const kid = issuer.keys[0]!.id!;
-    const stranger = await newKey("RS256", kid);
+    const stranger = await newSigningKey("RS256", kid);
     const cases: readonly (readonly [string, string, string])[] = [
       ["alg none", `${encode({ alg: "none" })}.${payload}.`, "alg"],
       ["alg none with a key id", `${encode({ alg: "none", kid })}.${payload}.${signature}`, "alg"],
@@ -122,7 +122,7 @@ describe("a token of an OpenID Connect issuer", () => {
       const bytes = await crypto.subtle.sign("RSASSA-PKCS1-v1_5", key.privateKey, Buffer.from(text));
       return `${text}.${Buffer.from(bytes).toString("base64url")}`;
     };
-    const rest = `"exp":${seconds() + 60},"sub":"a","sub":"b"`;
+    const rest = `"exp":${nowUnixSeconds() + 60},"sub":"a","sub":"b"`;
     const twice = (first: string, last: string) =>
       signed(`{"iss":"${issuer.url}","aud":"${first}","aud":"${last}",${rest}}`);
     expect(await whoIs(api, await twice("other", "kubun"))).toMatchObject({ username: "oidc:b" });
@@ -177,7 +177,7 @@ describe("an issuer that", () => {
     await using api = await startWith(issuer.configuration());
     await whoIs(api, await issuer.sign());
     const before = issuer.asked.length;
-    const stranger = await newKey();
+    const stranger = await newSigningKey();
     const tokens = await Promise.all(Array.from({ length: 50 }, (_, id) => issuer.sign({ sub: `x${id}` }, stranger)));
     expect(new Set(await Promise.all(tokens.map((token) => whoIs(api, token))))).toEqual(new Set([401]));
     // Each refresh fetches a discovery document and a key set.
@@ -225,7 +225,7 @@ describe("expressions of an issuer", () => {
   test.each([
     ["a required claim is missing", { hd: undefined }, "required claim hd not present"],
     ["a required claim has another value", { hd: "evil.com" }, "required claim hd value does not match"],
-    ["a rule on claims fails", { exp: seconds() + 100_000 }, "valid for a day at most"],
+    ["a rule on claims fails", { exp: nowUnixSeconds() + 100_000 }, "valid for a day at most"],
     ["a rule on the user fails", { email: "system:admin" }, "reserved"],
     ["an expression fails", { roles: 5 }, "no such overload"],
   ])("refuse a user when %s", async (_, changes, why) => {

@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { PodCertificateRequest, PodCertificateRequestSpec } from "#api/types/certificates.v1.ts";
 import { createKeyRequest } from "#lib/pki/index.ts";
-import { denied, issued, signerName } from "../../support/pod-signer.ts";
-import { testAuthority } from "../../support/test-authority.ts";
+import { withDeniedCondition, withIssuedCertificate, signerName } from "../../support/pod-signer.ts";
+import { testCaCertificate } from "../../support/test-authority.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const group = "certificates.k8s.io";
@@ -81,23 +81,26 @@ test("a request must prove the possession of its key", async () => {
 
 test("issuing a certificate requires the sign permission, the requested key and the current time, and is final", async () => {
   const created: PodCertificateRequest = (await request()).body;
-  const good = await issued(created, Date.now());
-  const { status } = await issued({ ...created, spec: { ...spec, stubPKCS10Request: await stub() } }, Date.now());
+  const good = await withIssuedCertificate(created, Date.now());
+  const { status } = await withIssuedCertificate(
+    { ...created, spec: { ...spec, stubPKCS10Request: await stub() } },
+    Date.now(),
+  );
   const refusalOf = async (next: PodCertificateRequest, options = {}) => (await answer(next, options)).body.message;
   expect((await answer(good, asNode("a"))).code).toBe(403);
   expect(await refusalOf(good, asSigner)).toContain('is not permitted to "sign"');
   expect(await refusalOf({ ...created, status: status! })).toContain("not issued to the requested public key");
-  expect(await refusalOf(await issued(created, Date.now() - 1_800_000))).toContain("within 5 minutes");
+  expect(await refusalOf(await withIssuedCertificate(created, Date.now() - 1_800_000))).toContain("within 5 minutes");
   const accepted = await answer(good);
   expect(accepted.code).toBe(200);
-  expect(await refusalOf(denied(accepted.body, Date.now()))).toContain("immutable after");
+  expect(await refusalOf(withDeniedCondition(accepted.body, Date.now()))).toContain("immutable after");
 });
 
 test("a bundle of a signer needs permission to attest for it", async () => {
   const publish = async (signer: string) => {
     const bundle = {
       metadata: { name: `${signer.replace("/", ":")}:a` },
-      spec: { signerName: signer, trustBundle: testAuthority },
+      spec: { signerName: signer, trustBundle: testCaCertificate },
     };
     return (await api.call("POST", `/apis/${group}/v1/clustertrustbundles`, bundle, asSigner)).code;
   };

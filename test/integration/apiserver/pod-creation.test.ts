@@ -2,7 +2,7 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
-import { mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
+import { mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
 import { admin, startServer, type TestServer } from "./harness.ts";
 
 let templateCache: boolean;
@@ -14,7 +14,7 @@ async function start(): Promise<TestServer> {
 }
 
 /** Creates the objects sequentially, one per batch, because the cache applies only to batch items. */
-async function make(api: TestServer, objects: readonly object[], path = pods, user?: UserInfo) {
+async function make(api: TestServer, objects: readonly object[], path = defaultPodsPath, user?: UserInfo) {
   const answers = [];
   for (const body of objects) {
     const items = [{ method: "POST", path, body }];
@@ -81,10 +81,10 @@ describe.each([
       expect(second.body.metadata.uid).not.toBe(first.body.metadata.uid);
       expect(shape(second.body)).toBe(shape(first.body));
       // The stored pod matches the response, and can be updated like any other.
-      expect((await api.call("GET", `${pods}/b-1`)).body).toEqual(second.body);
+      expect((await api.call("GET", `${defaultPodsPath}/b-1`)).body).toEqual(second.body);
       const binding = { metadata: { name: "b-1" }, target: { kind: "Node", name: "n1" } };
-      expect((await api.call("POST", `${pods}/b-1/binding`, binding)).code).toBe(201);
-      expect((await api.call("GET", `${pods}/a`)).body).toEqual(first.body);
+      expect((await api.call("POST", `${defaultPodsPath}/b-1/binding`, binding)).code).toBe(201);
+      expect((await api.call("GET", `${defaultPodsPath}/a`)).body).toEqual(first.body);
     });
 
     test("gets a generated name only with generateName", async () => {
@@ -113,16 +113,16 @@ describe.each([
       expect([first.code, again.code, wrong.code, dotted.code]).toEqual([201, 409, 422, 201]);
       expect(again.body.reason).toBe("AlreadyExists");
       expect(dotted.warnings).toEqual([expect.stringContaining("a DNS label is recommended")]);
-      expect((await make(api, [pod("dry")], `${pods}?dryRun=All`))[0].code).toBe(201);
-      expect((await api.call("GET", `${pods}/dry`)).code).toBe(404);
+      expect((await make(api, [pod("dry")], `${defaultPodsPath}?dryRun=All`))[0].code).toBe(201);
+      expect((await api.call("GET", `${defaultPodsPath}/dry`)).code).toBe(404);
     });
 
     test("is decoded as `fieldValidation` says", async () => {
       await using api = await start();
       const odd = ["a", "b", "c"].map((name) => pod(name, { colour: "red" }));
-      const [ignored] = await make(api, [odd[0]!], `${pods}?fieldValidation=Ignore`);
+      const [ignored] = await make(api, [odd[0]!], `${defaultPodsPath}?fieldValidation=Ignore`);
       const [warned] = await make(api, [odd[1]!]);
-      const [refused] = await make(api, [odd[2]!], `${pods}?fieldValidation=Strict`);
+      const [refused] = await make(api, [odd[2]!], `${defaultPodsPath}?fieldValidation=Strict`);
       expect([ignored.code, ignored.warnings, warned.code, refused.code]).toEqual([201, undefined, 201, 400]);
       expect(warned.warnings).toEqual(['unknown field "spec.colour"']);
       expect((await make(api, [{ ...pod("d"), metadata: "d" }]))[0].code).toBe(400);
@@ -195,7 +195,7 @@ describe.each([
       await using api = await start();
       await make(api, [pod("a")]);
       const user: UserInfo = { username: "system:node:n1", groups: ["system:nodes"] };
-      expect((await make(api, [pod("b")], pods, user))[0].code).toBe(403);
+      expect((await make(api, [pod("b")], defaultPodsPath, user))[0].code).toBe(403);
     });
   });
 });

@@ -1,6 +1,6 @@
 /** Which tokens and Secrets a pod can get. */
 import { expect, test } from "bun:test";
-import { pod, pods, serviceAccount } from "./fixtures.ts";
+import { pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
 import { startServer } from "./harness.ts";
 
 const core = "/api/v1/namespaces/default";
@@ -29,7 +29,7 @@ test.each([{ persistentVolumeClaim: { claimName: "data" } }, { csi: { driver: "d
       metadata,
       spec: { accessModes, volumeName: "data", resources: { requests: capacity } },
     });
-    await create(pods, pod("web", { nodeName: "n1", volumes: [{ name: "v", ...volume }] }));
+    await create(defaultPodsPath, pod("web", { nodeName: "n1", volumes: [{ name: "v", ...volume }] }));
     const user = { username: "system:node:n1", groups: ["system:nodes"] };
     const boundObjectRef = { kind: "Pod", name: "web" };
     const ask = (audience: string) =>
@@ -54,7 +54,7 @@ test("enforce-mountable-secrets restricts pods to the Secrets of their ServiceAc
     secrets: [{ name: "listed" }],
     imagePullSecrets: [{ name: "listed" }],
   });
-  await api.call("POST", pods, pod("web"));
+  await api.call("POST", defaultPodsPath, pod("web"));
   const use = (name: string) => {
     const withAll = [{ name: "x", image: "x", envFrom: [{ secretRef: { name } }] }];
     const specs = [
@@ -67,8 +67,12 @@ test("enforce-mountable-secrets restricts pods to the Secrets of their ServiceAc
       { imagePullSecrets: [{ name }] },
     ];
     return Promise.all([
-      ...specs.map((spec) => api.call("POST", `${pods}?dryRun=All`, pod("new", spec))),
-      api.call("PUT", `${pods}/web/ephemeralcontainers?dryRun=All`, pod("web", { ephemeralContainers: withAll })),
+      ...specs.map((spec) => api.call("POST", `${defaultPodsPath}?dryRun=All`, pod("new", spec))),
+      api.call(
+        "PUT",
+        `${defaultPodsPath}/web/ephemeralcontainers?dryRun=All`,
+        pod("web", { ephemeralContainers: withAll }),
+      ),
     ]);
   };
   expect((await use("listed")).map(({ code }) => code)).toEqual([201, 201, 201, 201, 201, 200]);

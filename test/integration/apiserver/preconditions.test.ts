@@ -1,10 +1,19 @@
 /** Tests preconditions. A write with a UID or resourceVersion must apply to exactly that object, or fail. */
 import { describe, expect, test } from "bun:test";
 import { controlSamples } from "../../conformance/kinds/samples/control.ts";
-import { withType } from "../../conformance/kinds/samples/sample.ts";
-import { faulty } from "./faulty-storage.ts";
-import { configMap, configMaps, deployment, deployments, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
-import { startServer, type Answer, type TestServer } from "./harness.ts";
+import { withTypeMetaDefaults } from "../../conformance/kinds/samples/sample.ts";
+import { createFaultyStorage } from "./faulty-storage.ts";
+import {
+  configMap,
+  defaultConfigMapsPath,
+  deployment,
+  defaultDeploymentsPath,
+  mergePatch,
+  pod,
+  defaultPodsPath,
+  serviceAccount,
+} from "./fixtures.ts";
+import { startServer, type TestResponse, type TestServer } from "./harness.ts";
 
 const pdbs = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
 const accounts = "/api/v1/namespaces/default/serviceaccounts";
@@ -18,7 +27,7 @@ interface Setup {
 }
 
 interface Evicted {
-  readonly answer: Answer;
+  readonly answer: TestResponse;
   /** Evictions that the budget still allows, and the pods that it counts as evicted. */
   readonly budget: readonly [number, readonly string[]];
   readonly pod: "untouched" | "evicted" | "gone";
@@ -29,7 +38,7 @@ async function startWithPod(setup: Setup, overrides: Parameters<typeof startServ
   await api.call("POST", accounts, serviceAccount);
   await api.call(
     "POST",
-    pods,
+    defaultPodsPath,
     pod("a", { nodeName: "n1" }, { labels: { app: "x" }, finalizers: ["example.com/kept"] }),
   );
   await setStatus(api, setup);
@@ -47,16 +56,16 @@ async function startWithPod(setup: Setup, overrides: Parameters<typeof startServ
   return api;
 }
 
-function setStatus(api: TestServer, { phase = "Running", ready = true }: Setup): Promise<Answer> {
+function setStatus(api: TestServer, { phase = "Running", ready = true }: Setup): Promise<TestResponse> {
   const conditions = [{ type: "Ready", status: ready ? "True" : "False" }];
-  return api.call("PATCH", `${pods}/a/status`, { status: { phase, conditions } }, mergePatch);
+  return api.call("PATCH", `${defaultPodsPath}/a/status`, { status: { phase, conditions } }, mergePatch);
 }
 
 async function evict(api: TestServer, deleteOptions?: object, query = ""): Promise<Evicted> {
   const eviction = { metadata: { name: "a" }, ...(deleteOptions ? { deleteOptions } : {}) };
-  const answer = await api.call("POST", `${pods}/a/eviction${query}`, eviction);
+  const answer = await api.call("POST", `${defaultPodsPath}/a/eviction${query}`, eviction);
   const { status } = (await api.call("GET", `${pdbs}/b`)).body;
-  const { code, body } = await api.call("GET", `${pods}/a`);
+  const { code, body } = await api.call("GET", `${defaultPodsPath}/a`);
   const isMarked = body.status?.conditions?.some((each: { type: string }) => each.type === "DisruptionTarget");
   expect(code === 404 || isMarked === (body.metadata.deletionTimestamp !== undefined)).toBe(true);
   return {
@@ -68,7 +77,8 @@ async function evict(api: TestServer, deleteOptions?: object, query = ""): Promi
 
 const certificate = controlSamples[0]!;
 
-const metadataOf = async (api: TestServer, path = `${pods}/a`) => (await api.call("GET", path)).body.metadata;
+const metadataOf = async (api: TestServer, path = `${defaultPodsPath}/a`) =>
+  (await api.call("GET", path)).body.metadata;
 
 describe("an eviction", () => {
   const named = {
@@ -133,7 +143,7 @@ describe("an eviction", () => {
 
   /** Changes the pod between the eviction's read and its transaction. */
   async function startWithRace(setup: Setup, meanwhile: (api: TestServer) => Promise<unknown>): Promise<TestServer> {
-    const { storage, faults } = faulty();
+    const { storage, faults } = createFaultyStorage();
     const api = await startWithPod(setup, { storage });
     const txn = storage.txn.bind(storage);
     faults.txn = async (request) => {
@@ -157,7 +167,8 @@ describe("an eviction", () => {
   });
 
   test("of a pod that changes meanwhile is retried, unless it names the resourceVersion", async () => {
-    const label = (api: TestServer) => api.call("PATCH", `${pods}/a`, { metadata: { labels: { y: "1" } } }, mergePatch);
+    const label = (api: TestServer) =>
+      api.call("PATCH", `${defaultPodsPath}/a`, { metadata: { labels: { y: "1" } } }, mergePatch);
     await using api = await startWithRace({}, label);
     expect(await evict(api)).toMatchObject({ answer: { code: 201 }, budget: [0, ["a"]], pod: "evicted" });
     await using strict = await startWithRace({}, label);
@@ -168,18 +179,18 @@ describe("an eviction", () => {
 });
 
 describe("a binding", () => {
-  async function bind(metadata: object): Promise<readonly [number, Answer["body"]]> {
+  async function bind(metadata: object): Promise<readonly [number, TestResponse["body"]]> {
     await using api = await startServer();
     await api.call("POST", accounts, serviceAccount);
-    const { body: old } = await api.call("POST", pods, pod("a", {}, { labels: { app: "x", zone: "old" } }));
-    await api.call("PATCH", `${pods}/a`, { metadata: { annotations: { kept: "1" } } }, mergePatch);
+    const { body: old } = await api.call("POST", defaultPodsPath, pod("a", {}, { labels: { app: "x", zone: "old" } }));
+    await api.call("PATCH", `${defaultPodsPath}/a`, { metadata: { annotations: { kept: "1" } } }, mergePatch);
     const now = await metadataOf(api);
     const own = Object.fromEntries(
       Object.entries(metadata).map(([key, of]) => [key, of?.({ old: old.metadata, now })]),
     );
     const binding = { metadata: { name: "a", ...own }, target: { kind: "Node", name: "n1" } };
-    const { code } = await api.call("POST", `${pods}/a/binding`, binding);
-    const bound = (await api.call("GET", `${pods}/a`)).body;
+    const { code } = await api.call("POST", `${defaultPodsPath}/a/binding`, binding);
+    const bound = (await api.call("GET", `${defaultPodsPath}/a`)).body;
     expect(bound.spec.nodeName).toBe(code === 201 ? "n1" : undefined);
     return [code, bound];
   }
@@ -205,7 +216,7 @@ describe("a binding", () => {
 describe("a stale resourceVersion or a wrong uid causes a conflict, and current values do not, for", () => {
   const certificates = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
   type Precondition = { readonly uid?: string; readonly resourceVersion?: string };
-  type Write = (api: TestServer, precondition: Precondition) => Promise<Answer>;
+  type Write = (api: TestServer, precondition: Precondition) => Promise<TestResponse>;
   const put =
     (path: string, subresource = "", extra: object = {}): Write =>
     async (api, precondition) => {
@@ -221,42 +232,55 @@ describe("a stale resourceVersion or a wrong uid causes a conflict, and current 
       return { ...answer, code: answer.body.items[0].code };
     };
   const writes: readonly [string, string, Write][] = [
-    ["PUT", `${configMaps}/a`, put(`${configMaps}/a`)],
-    ["PUT of a status", `${deployments}/a`, put(`${deployments}/a`, "/status", { status: { replicas: 1 } })],
+    ["PUT", `${defaultConfigMapsPath}/a`, put(`${defaultConfigMapsPath}/a`)],
+    [
+      "PUT of a status",
+      `${defaultDeploymentsPath}/a`,
+      put(`${defaultDeploymentsPath}/a`, "/status", { status: { replicas: 1 } }),
+    ],
     [
       "PUT of a scale",
-      `${deployments}/a`,
+      `${defaultDeploymentsPath}/a`,
       (api, metadata) =>
-        api.call("PUT", `${deployments}/a/scale`, { metadata: { name: "a", ...metadata }, spec: { replicas: 3 } }),
+        api.call("PUT", `${defaultDeploymentsPath}/a/scale`, {
+          metadata: { name: "a", ...metadata },
+          spec: { replicas: 3 },
+        }),
     ],
     [
       "PATCH of a scale",
-      `${deployments}/a`,
-      (api, metadata) => api.call("PATCH", `${deployments}/a/scale`, { metadata, spec: { replicas: 3 } }, mergePatch),
+      `${defaultDeploymentsPath}/a`,
+      (api, metadata) =>
+        api.call("PATCH", `${defaultDeploymentsPath}/a/scale`, { metadata, spec: { replicas: 3 } }, mergePatch),
     ],
     ["finalize", "/api/v1/namespaces/other", put("/api/v1/namespaces/other", "/finalize")],
     ["approval", `${certificates}/sample`, put(`${certificates}/sample`, "/approval")],
-    ["DELETE", `${configMaps}/a`, (api, preconditions) => api.call("DELETE", `${configMaps}/a`, { preconditions })],
+    [
+      "DELETE",
+      `${defaultConfigMapsPath}/a`,
+      (api, preconditions) => api.call("DELETE", `${defaultConfigMapsPath}/a`, { preconditions }),
+    ],
     [
       "DELETE of a collection",
-      `${configMaps}/a`,
-      (api, preconditions) => api.call("DELETE", `${configMaps}?fieldSelector=metadata.name=a`, { preconditions }),
+      `${defaultConfigMapsPath}/a`,
+      (api, preconditions) =>
+        api.call("DELETE", `${defaultConfigMapsPath}?fieldSelector=metadata.name=a`, { preconditions }),
     ],
     [
       "DELETE in a batch",
-      `${configMaps}/a`,
+      `${defaultConfigMapsPath}/a`,
       items((preconditions) => ({
         method: "DELETE",
-        path: `${configMaps}/a`,
+        path: `${defaultConfigMapsPath}/a`,
         body: { preconditions },
       })),
     ],
     [
       "PUT in a batch",
-      `${configMaps}/a`,
+      `${defaultConfigMapsPath}/a`,
       items((metadata) => ({
         method: "PUT",
-        path: `${configMaps}/a`,
+        path: `${defaultConfigMapsPath}/a`,
         body: { ...configMap("a"), metadata: { name: "a", ...metadata } },
       })),
     ],
@@ -264,10 +288,10 @@ describe("a stale resourceVersion or a wrong uid causes a conflict, and current 
 
   test.each(writes)("%s", async (_, path, write) => {
     await using api = await startServer();
-    await api.call("POST", configMaps, configMap("a"));
-    await api.call("POST", deployments, deployment("a"));
+    await api.call("POST", defaultConfigMapsPath, configMap("a"));
+    await api.call("POST", defaultDeploymentsPath, deployment("a"));
     await api.call("POST", "/api/v1/namespaces", { metadata: { name: "other" } });
-    await api.call("POST", certificates, withType(certificate.resource, certificate.valid));
+    await api.call("POST", certificates, withTypeMetaDefaults(certificate.resource, certificate.valid));
     const { uid, resourceVersion: stale } = await metadataOf(api, path);
     expect(uid).toBeString();
     await api.call("PATCH", path, { metadata: { labels: { y: "1" } } }, mergePatch);

@@ -1,7 +1,15 @@
 /** Protobuf responses, decoded and compared with JSON responses. Upstream's samples test the decoder. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { decodeBody, type KubeObject } from "#api/index.ts";
-import { configMap, configMaps, deployment, deployments, pod, pods, serviceAccount } from "./fixtures.ts";
+import {
+  configMap,
+  defaultConfigMapsPath,
+  deployment,
+  defaultDeploymentsPath,
+  pod,
+  defaultPodsPath,
+  serviceAccount,
+} from "./fixtures.ts";
 import { admin, startServer, type TestServer } from "./harness.ts";
 
 const protobuf = "application/vnd.kubernetes.protobuf";
@@ -12,8 +20,8 @@ let api: TestServer;
 beforeAll(async () => {
   api = await startServer();
   await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
-  await api.call("POST", pods, pod("web", {}, { labels: { app: "web" } }));
-  await api.call("POST", deployments, deployment("web"));
+  await api.call("POST", defaultPodsPath, pod("web", {}, { labels: { app: "web" } }));
+  await api.call("POST", defaultDeploymentsPath, deployment("web"));
 });
 
 afterAll(async () => {
@@ -41,7 +49,7 @@ async function asJson(path: string): Promise<KubeObject> {
 }
 
 describe("a protobuf response", () => {
-  test.each([`${pods}/web`, `${deployments}/web`, "/api/v1/namespaces/default"])(
+  test.each([`${defaultPodsPath}/web`, `${defaultDeploymentsPath}/web`, "/api/v1/namespaces/default"])(
     "to GET %s matches the JSON response",
     async (path) => {
       const { code, contentType, object } = await ask("GET", path);
@@ -51,8 +59,8 @@ describe("a protobuf response", () => {
   );
 
   test("a list is the same as in JSON", async () => {
-    const { object } = await ask("GET", `${pods}?limit=1&labelSelector=app`);
-    expect(object).toEqual(await asJson(`${pods}?limit=1&labelSelector=app`));
+    const { object } = await ask("GET", `${defaultPodsPath}?limit=1&labelSelector=app`);
+    expect(object).toEqual(await asJson(`${defaultPodsPath}?limit=1&labelSelector=app`));
   });
 
   test("can be an empty list", async () => {
@@ -61,29 +69,31 @@ describe("a protobuf response", () => {
   });
 
   test("is returned for create, patch and delete", async () => {
-    const created = await ask("POST", configMaps, { body: configMap("made") });
+    const created = await ask("POST", defaultConfigMapsPath, { body: configMap("made") });
     expect([created.code, created.object.kind, created.object.metadata.name]).toEqual([201, "ConfigMap", "made"]);
-    const deleted = await ask("DELETE", `${configMaps}/made`);
+    const deleted = await ask("DELETE", `${defaultConfigMapsPath}/made`);
     expect([deleted.contentType, deleted.object]).toMatchObject([protobuf, { kind: "Status", status: "Success" }]);
   });
 
   test("errors are Statuses in the accepted encoding, else in JSON", async () => {
-    const missing = await ask("GET", `${pods}/none`);
+    const missing = await ask("GET", `${defaultPodsPath}/none`);
     expect(missing).toMatchObject({ code: 404, contentType: protobuf, object: { kind: "Status", reason: "NotFound" } });
-    const refused = await ask("GET", `${pods}/web`, { accept: "image/png" });
+    const refused = await ask("GET", `${defaultPodsPath}/web`, { accept: "image/png" });
     expect(refused).toMatchObject({ code: 406, contentType: "application/json", object: { reason: "NotAcceptable" } });
   });
 
   test("can be PartialObjectMetadata", async () => {
-    const one = await ask("GET", `${pods}/web`, { accept: `${protobuf}${partial}` });
-    const { metadata } = await asJson(`${pods}/web`);
+    const one = await ask("GET", `${defaultPodsPath}/web`, { accept: `${protobuf}${partial}` });
+    const { metadata } = await asJson(`${defaultPodsPath}/web`);
     expect(one.object).toEqual({ apiVersion: "meta.k8s.io/v1", kind: "PartialObjectMetadata", metadata });
-    const list = await ask("GET", pods, { accept: `${protobuf}${partial.replace("Metadata", "MetadataList")}` });
+    const list = await ask("GET", defaultPodsPath, {
+      accept: `${protobuf}${partial.replace("Metadata", "MetadataList")}`,
+    });
     expect(list.object).toMatchObject({ kind: "PartialObjectMetadataList", items: [{ metadata }] });
   });
 
   test("is returned for scales and discovery, but not for /version", async () => {
-    expect((await ask("GET", `${deployments}/web/scale`)).object).toMatchObject({
+    expect((await ask("GET", `${defaultDeploymentsPath}/web/scale`)).object).toMatchObject({
       kind: "Scale",
       spec: { replicas: 1 },
     });
@@ -96,10 +106,10 @@ describe("a protobuf response", () => {
 describe("watch", () => {
   test("events are length-prefixed frames that contain enveloped objects", async () => {
     const initial = "allowWatchBookmarks=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan";
-    await using events = await watchFrames(api, `${configMaps}?${initial}`);
+    await using events = await watchFrames(api, `${defaultConfigMapsPath}?${initial}`);
     expect(events.contentType).toBe(`${protobuf};stream=watch`);
-    await api.call("POST", configMaps, configMap("seen"));
-    await api.call("DELETE", `${configMaps}/seen`);
+    await api.call("POST", defaultConfigMapsPath, configMap("seen"));
+    await api.call("DELETE", `${defaultConfigMapsPath}/seen`);
     const seen = [await events.next(), await events.next(), await events.next()];
     expect(seen.map((each) => `${each?.type} ${each?.object.kind} ${each?.object.metadata.name ?? ""}`)).toEqual([
       "BOOKMARK ConfigMap ",
@@ -111,8 +121,8 @@ describe("watch", () => {
   });
 
   test("existing objects come first, also as PartialObjectMetadata", async () => {
-    await using events = await watchFrames(api, pods, partial);
-    const { metadata } = await asJson(`${pods}/web`);
+    await using events = await watchFrames(api, defaultPodsPath, partial);
+    const { metadata } = await asJson(`${defaultPodsPath}/web`);
     expect(await events.next()).toEqual({
       type: "ADDED",
       object: { apiVersion: "meta.k8s.io/v1", kind: "PartialObjectMetadata", metadata },
@@ -121,8 +131,8 @@ describe("watch", () => {
 
   test("an expired resourceVersion is reported as an event", async () => {
     await using forgetful = await startServer({ limits: { watchWindowEvents: 1 } });
-    for (const name of ["a", "b", "c"]) await forgetful.call("POST", configMaps, configMap(name));
-    await using events = await watchFrames(forgetful, `${configMaps}?resourceVersion=1`);
+    for (const name of ["a", "b", "c"]) await forgetful.call("POST", defaultConfigMapsPath, configMap(name));
+    await using events = await watchFrames(forgetful, `${defaultConfigMapsPath}?resourceVersion=1`);
     expect(await events.next()).toMatchObject({ type: "ERROR", object: { kind: "Status", code: 410 } });
     expect(await events.next()).toBeUndefined();
   });

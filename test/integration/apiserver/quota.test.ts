@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { mergePatch, pod, pods, service, serviceAccount, services } from "./fixtures.ts";
+import { mergePatch, pod, defaultPodsPath, service, serviceAccount, defaultServicesPath } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const quotas = "/api/v1/namespaces/default/resourcequotas";
@@ -28,15 +28,15 @@ describe("a quota", () => {
   test("counts new objects, and refuses those that exceed it", async () => {
     await using api = await start();
     await limit(api, { pods: "2", "requests.cpu": "1" });
-    expect((await api.call("POST", pods, pod("a", asking({ cpu: "600m" })))).code).toBe(201);
+    expect((await api.call("POST", defaultPodsPath, pod("a", asking({ cpu: "600m" })))).code).toBe(201);
     expect(await used(api)).toEqual({ pods: "1", "requests.cpu": "600m" });
-    const { code, body } = await api.call("POST", pods, pod("b", asking({ cpu: "500m" })));
+    const { code, body } = await api.call("POST", defaultPodsPath, pod("b", asking({ cpu: "500m" })));
     expect([code, body.reason, body.message]).toEqual([
       403,
       "Forbidden",
       'pods "b" is forbidden: exceeded quota: q, requested: requests.cpu=500m, used: requests.cpu=600m, limited: requests.cpu=1',
     ]);
-    expect((await api.call("POST", pods, pod("b"))).body.message).toBe(
+    expect((await api.call("POST", defaultPodsPath, pod("b"))).body.message).toBe(
       'pods "b" is forbidden: failed quota: q: must specify requests.cpu for: main',
     );
     expect(await used(api)).toEqual({ pods: "1", "requests.cpu": "600m" });
@@ -46,34 +46,34 @@ describe("a quota", () => {
     await using api = await start();
     await limit(api, { pods: "1" }, { scopes: ["Terminating"] });
     const deadline = { spec: { activeDeadlineSeconds: 60 } };
-    for (const name of ["a", "b"]) await api.call("POST", pods, pod(name));
-    expect((await api.call("PATCH", `${pods}/a`, deadline, mergePatch)).code).toBe(200);
-    expect((await api.call("PATCH", `${pods}/b`, deadline, mergePatch)).code).toBe(403);
+    for (const name of ["a", "b"]) await api.call("POST", defaultPodsPath, pod(name));
+    expect((await api.call("PATCH", `${defaultPodsPath}/a`, deadline, mergePatch)).code).toBe(200);
+    expect((await api.call("PATCH", `${defaultPodsPath}/b`, deadline, mergePatch)).code).toBe(403);
     expect(await used(api)).toEqual({ pods: "1" });
   });
 
   test("does not count objects that were refused", async () => {
     await using api = await start();
     await limit(api, { pods: "5" });
-    await api.call("POST", pods, pod("a"));
-    expect((await api.call("POST", pods, pod("a"))).code).toBe(409);
-    expect((await api.call("POST", `${pods}?dryRun=All`, pod("b"))).code).toBe(201);
-    expect((await api.call("POST", pods, pod("B"))).code).toBe(422);
+    await api.call("POST", defaultPodsPath, pod("a"));
+    expect((await api.call("POST", defaultPodsPath, pod("a"))).code).toBe(409);
+    expect((await api.call("POST", `${defaultPodsPath}?dryRun=All`, pod("b"))).code).toBe(201);
+    expect((await api.call("POST", defaultPodsPath, pod("B"))).code).toBe(422);
     expect(await used(api)).toEqual({ pods: "1" });
     await api.call("PATCH", `${quotas}/q/status`, { status: { used: { pods: "5" } } }, mergePatch);
-    expect((await api.call("POST", `${pods}?dryRun=All`, pod("b"))).code).toBe(403);
+    expect((await api.call("POST", `${defaultPodsPath}?dryRun=All`, pod("b"))).code).toBe(403);
   });
 
   test("is never exceeded by concurrent requests", async () => {
     await using api = await start();
     await limit(api, { pods: "7" });
     const answers = await Promise.all(
-      Array.from({ length: 30 }, (_, index) => api.call("POST", pods, pod(`p${index}`))),
+      Array.from({ length: 30 }, (_, index) => api.call("POST", defaultPodsPath, pod(`p${index}`))),
     );
     expect(answers.filter(({ code }) => code === 201)).toHaveLength(7);
     expect(answers.filter(({ code }) => code === 403)).toHaveLength(23);
     expect(await used(api)).toEqual({ pods: "7" });
-    expect((await api.call("GET", pods)).body.items).toHaveLength(7);
+    expect((await api.call("GET", defaultPodsPath)).body.items).toHaveLength(7);
   });
 
   test("is never exceeded through two servers", async () => {
@@ -81,7 +81,9 @@ describe("a quota", () => {
     await limit(api, { pods: "7" });
     await using other = await startServer({ storage: api.storage });
     const answers = await Promise.all(
-      Array.from({ length: 30 }, (_, index) => (index % 2 ? api : other).call("POST", pods, pod(`p${index}`))),
+      Array.from({ length: 30 }, (_, index) =>
+        (index % 2 ? api : other).call("POST", defaultPodsPath, pod(`p${index}`)),
+      ),
     );
     expect(answers.filter(({ code }) => code === 201)).toHaveLength(7);
     expect(await used(api)).toEqual({ pods: "7" });
@@ -90,11 +92,11 @@ describe("a quota", () => {
   test("of node ports counts those that an update adds", async () => {
     await using api = await start();
     await limit(api, { "services.nodeports": "1", "count/services": "3" });
-    expect((await api.call("POST", services, service("a"))).code).toBe(201);
+    expect((await api.call("POST", defaultServicesPath, service("a"))).code).toBe(201);
     const toNodePort = { spec: { type: "NodePort" } };
-    expect((await api.call("PATCH", `${services}/a`, toNodePort, mergePatch)).code).toBe(200);
+    expect((await api.call("PATCH", `${defaultServicesPath}/a`, toNodePort, mergePatch)).code).toBe(200);
     expect(await used(api)).toEqual({ "count/services": "1", "services.nodeports": "1" });
-    const { code, body } = await api.call("POST", services, service("b", { type: "NodePort" }));
+    const { code, body } = await api.call("POST", defaultServicesPath, service("b", { type: "NodePort" }));
     expect([code, body.message]).toEqual([
       403,
       expect.stringContaining("exceeded quota: q, requested: services.nodeports=1"),
@@ -104,8 +106,8 @@ describe("a quota", () => {
   test("with a scope counts only matching pods", async () => {
     await using api = await start();
     await limit(api, { pods: "0" }, { scopes: ["BestEffort"] });
-    expect((await api.call("POST", pods, pod("a"))).code).toBe(403);
-    expect((await api.call("POST", pods, pod("a", asking({ cpu: "1" })))).code).toBe(201);
+    expect((await api.call("POST", defaultPodsPath, pod("a"))).code).toBe(403);
+    expect((await api.call("POST", defaultPodsPath, pod("a", asking({ cpu: "1" })))).code).toBe(201);
     expect(await used(api)).toEqual({ pods: "0" });
   });
 });
@@ -123,13 +125,13 @@ describe("a LimitRange", () => {
     await using api = await start();
     const made = await api.call("POST", limitRanges, { metadata: { name: "l" }, spec: { limits: [container] } });
     expect(made.code).toBe(201);
-    const { body } = await api.call("POST", pods, pod("a"));
+    const { body } = await api.call("POST", defaultPodsPath, pod("a"));
     expect(body.spec.containers[0].resources).toEqual({ limits: { cpu: "500m" }, requests: { cpu: "100m" } });
     expect(body.metadata.annotations).toEqual({
       "kubernetes.io/limit-ranger":
         "LimitRanger plugin set: cpu request for container main; cpu limit for container main",
     });
-    const refused = await api.call("POST", pods, pod("b", asking({ cpu: "10m" }, { cpu: "2" })));
+    const refused = await api.call("POST", defaultPodsPath, pod("b", asking({ cpu: "10m" }, { cpu: "2" })));
     expect([refused.code, refused.body.message]).toEqual([
       403,
       'pods "b" is forbidden: [minimum cpu usage per Container is 50m, but request is 10m, maximum cpu usage per Container is 1, but limit is 2]',
@@ -148,7 +150,7 @@ describe("a LimitRange", () => {
       ["b", 201],
       ["c", 403],
     ] as const) {
-      expect((await api.call("POST", pods, pod(name))).code).toBe(code);
+      expect((await api.call("POST", defaultPodsPath, pod(name))).code).toBe(code);
     }
   });
 });

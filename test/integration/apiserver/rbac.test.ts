@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { UserInfo } from "#apiserver/index.ts";
-import { configMap, configMaps, mergePatch } from "./fixtures.ts";
-import { startServer, type Answer, type TestServer } from "./harness.ts";
+import { configMap, defaultConfigMapsPath, mergePatch } from "./fixtures.ts";
+import { startServer, type TestResponse, type TestServer } from "./harness.ts";
 
 const rbac = "/apis/rbac.authorization.k8s.io/v1";
 const roles = `${rbac}/namespaces/default/roles`;
@@ -23,7 +23,7 @@ const binding = (name: string, kind: string, of: string, ...subjects: object[]) 
   return { metadata: { name }, roleRef: { kind, name: of }, subjects };
 };
 const user = (name: string) => ({ kind: "User", name });
-const outcome = ({ code, body }: Answer) => (code < 300 ? code : `${code} ${body.reason}: ${body.message}`);
+const outcome = ({ code, body }: TestResponse) => (code < 300 ? code : `${code} ${body.reason}: ${body.message}`);
 
 /** Binds a new ClusterRole to the user jane. */
 async function give(api: TestServer, name: string, ...rules: object[]): Promise<void> {
@@ -35,15 +35,15 @@ async function give(api: TestServer, name: string, ...rules: object[]): Promise<
 
 test("a binding grants permissions until it is deleted", async () => {
   await using api = await startServer();
-  const list = async () => (await api.call("GET", configMaps, undefined, as)).code;
+  const list = async () => (await api.call("GET", defaultConfigMapsPath, undefined, as)).code;
   expect(await list()).toBe(403);
   await api.call("POST", roles, role("r", { apiGroups: [""], resources: ["configmaps"], verbs: ["list"] }));
   await api.call("POST", roleBindings, binding("b", "Role", "r", { kind: "Group", name: "developers" }));
   expect(await list()).toBe(200);
   expect((await api.call("GET", "/api/v1/configmaps", undefined, as)).code).toBe(403);
-  expect((await api.call("POST", configMaps, configMap("a"), as)).code).toBe(403);
+  expect((await api.call("POST", defaultConfigMapsPath, configMap("a"), as)).code).toBe(403);
   await api.call("DELETE", `${roles}/r`);
-  expect(outcome(await api.call("GET", configMaps, undefined, as))).toBe(
+  expect(outcome(await api.call("GET", defaultConfigMapsPath, undefined, as))).toBe(
     '403 Forbidden: configmaps is forbidden: User "jane" cannot list resource "configmaps" in API group "" in the namespace "default": RBAC: role.rbac.authorization.k8s.io "r" not found',
   );
 });

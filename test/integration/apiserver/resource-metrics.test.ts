@@ -1,6 +1,6 @@
 /** metrics.k8s.io without an extension server. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { pod, pods } from "./fixtures.ts";
+import { pod, defaultPodsPath } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const metrics = "/apis/metrics.k8s.io/v1beta1";
@@ -27,10 +27,10 @@ beforeAll(async () => {
   }
   await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
   for (const name of ["web", "other", "waiting"]) {
-    await api.call("POST", pods, pod(name, {}, { labels: { app: name } }));
+    await api.call("POST", defaultPodsPath, pod(name, {}, { labels: { app: name } }));
     if (name === "waiting") continue;
     const target = { kind: "Node", name: "node-1" };
-    await api.call("POST", `${pods}/${name}/binding`, { metadata: { name }, target });
+    await api.call("POST", `${defaultPodsPath}/${name}/binding`, { metadata: { name }, target });
   }
 });
 

@@ -6,7 +6,7 @@ import { builtSampleApiServer } from "#scripts/sample-apiserver.ts";
 import { cachedTool } from "#scripts/tools.ts";
 import type { Listener } from "#apiserver/index.ts";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
-import { issue, listenLocally, testPki } from "./certificates.ts";
+import { issueTestCertificate, listenLocally, testPki } from "./certificates.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { type Kubectl, kubectls, openKubectl } from "./kubectl.ts";
 import { testFolder } from "../../support/test-folder.ts";
@@ -36,7 +36,7 @@ describe.skipIf(cannotRun(notBuilt, noTool("etcd"), noTool("kubectl")))("upstrea
   beforeAll(async () => {
     const { ca } = await testPki();
     const frontProxyCa = await createCa({ commonName: "front-proxy", nowMs, validDays: 2 });
-    const { certificate: cert, key } = await issue(frontProxyCa, "front-proxy-client", []);
+    const { certificate: cert, key } = await issueTestCertificate(frontProxyCa, "front-proxy-client", []);
     const authorities = { clientCa: ca.certificate, ca: frontProxyCa.certificate };
     api = await startServer({ frontProxy: { ...authorities, cert, key, name: "front-proxy-client" } });
     listener = await listenLocally(api);

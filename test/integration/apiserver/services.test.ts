@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
-import { mergePatch, service, services } from "./fixtures.ts";
+import { mergePatch, service, defaultServicesPath } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const patch = (api: TestServer, name: string, spec: object) =>
-  api.call("PATCH", `${services}/${name}`, { spec }, mergePatch);
+  api.call("PATCH", `${defaultServicesPath}/${name}`, { spec }, mergePatch);
 
 describe("IP families", () => {
   const dualStack = { serviceCidr: "10.43.0.0/16,fd00:43::/112" };
@@ -45,13 +45,13 @@ describe("IP families", () => {
   ])("are assigned to new Services with the ranges $options.serviceCidr", async ({ options, cases }) => {
     await using api = await startServer(options);
     for (const [index, [spec, expected]] of cases.entries()) {
-      expect(outcomeOf(await api.call("POST", services, service(`s${index}`, spec)))).toContain(expected);
+      expect(outcomeOf(await api.call("POST", defaultServicesPath, service(`s${index}`, spec)))).toContain(expected);
     }
   });
 
   test("the policy adds and releases the second address, and the first one stays", async () => {
     await using api = await startServer(dualStack);
-    await api.call("POST", services, service("web", { clusterIP: "10.43.0.80" }));
+    await api.call("POST", defaultServicesPath, service("web", { clusterIP: "10.43.0.80" }));
     const change = async (spec: object) => outcomeOf(await patch(api, "web", spec));
     const isReserved = async () =>
       (await api.call("GET", "/apis/networking.k8s.io/v1/ipaddresses/fd00:43::80")).code === 200;
@@ -66,7 +66,7 @@ describe("IP families", () => {
     expect(await change({ ipFamilyPolicy: "SingleStack" })).toBe("SingleStack IPv4 v4");
     expect(await isReserved()).toBe(false);
     expect(await change({ ipFamilyPolicy: "RequireDualStack" })).toBe("RequireDualStack IPv4,IPv6 v4,v6");
-    expect((await api.call("GET", `${services}/web`)).body.spec.clusterIP).toBe("10.43.0.80");
+    expect((await api.call("GET", `${defaultServicesPath}/web`)).body.spec.clusterIP).toBe("10.43.0.80");
   });
 });
 
@@ -74,7 +74,7 @@ describe("ClusterIPs", () => {
   test("are allocated, unique, and have IP families", async () => {
     await using api = await startServer();
     const names = Array.from({ length: 30 }, (_, index) => `s${index}`);
-    const made = await Promise.all(names.map((name) => api.call("POST", services, service(name))));
+    const made = await Promise.all(names.map((name) => api.call("POST", defaultServicesPath, service(name))));
     const addresses = made.map(({ body }) => body.spec.clusterIP as string);
     expect(new Set(addresses).size).toBe(30);
     expect(made[0]!.body.spec).toMatchObject({
@@ -88,7 +88,8 @@ describe("ClusterIPs", () => {
 
   test("can be requested, unless they are used or out of range", async () => {
     await using api = await startServer();
-    const ask = (name: string, clusterIP: string) => api.call("POST", services, service(name, { clusterIP }));
+    const ask = (name: string, clusterIP: string) =>
+      api.call("POST", defaultServicesPath, service(name, { clusterIP }));
     expect((await ask("dns", "10.43.0.10")).body.spec.clusterIP).toBe("10.43.0.10");
     const taken = await ask("other", "10.43.0.10");
     expect([taken.code, taken.body.reason, taken.body.message]).toEqual([
@@ -100,15 +101,15 @@ describe("ClusterIPs", () => {
     expect(outside.body.message).toContain(
       "the provided IP (10.99.0.1) is not in the valid range. The range of valid IPs is 10.43.0.0/16",
     );
-    const kubernetes = await api.call("GET", `${services}/kubernetes`);
+    const kubernetes = await api.call("GET", `${defaultServicesPath}/kubernetes`);
     expect(kubernetes.body.spec.clusterIP).toBe("10.43.0.1");
   });
 
   test("are released with their Service, and by the type ExternalName", async () => {
     await using api = await startServer();
-    await api.call("POST", services, service("a", { clusterIP: "10.43.0.99" }));
-    await api.call("DELETE", `${services}/a`);
-    const again = await api.call("POST", services, service("b", { clusterIP: "10.43.0.99" }));
+    await api.call("POST", defaultServicesPath, service("a", { clusterIP: "10.43.0.99" }));
+    await api.call("DELETE", `${defaultServicesPath}/a`);
+    const again = await api.call("POST", defaultServicesPath, service("b", { clusterIP: "10.43.0.99" }));
     expect(again.code).toBe(201);
     const external = await patch(api, "b", {
       type: "ExternalName",
@@ -117,21 +118,21 @@ describe("ClusterIPs", () => {
       clusterIPs: null,
     });
     expect([external.code, external.body.spec.clusterIP]).toEqual([200, undefined]);
-    expect((await api.call("POST", services, service("c", { clusterIP: "10.43.0.99" }))).code).toBe(201);
+    expect((await api.call("POST", defaultServicesPath, service("c", { clusterIP: "10.43.0.99" }))).code).toBe(201);
   });
 
   test("None is not allocated", async () => {
     await using api = await startServer();
     for (const name of ["a", "b"]) {
-      const { body } = await api.call("POST", services, service(name, { clusterIP: "None" }));
+      const { body } = await api.call("POST", defaultServicesPath, service(name, { clusterIP: "None" }));
       expect([body.spec.clusterIP, body.spec.clusterIPs]).toEqual(["None", ["None"]]);
     }
   });
 
   test("are preserved by updates that omit them", async () => {
     await using api = await startServer();
-    const { body } = await api.call("POST", services, service("a"));
-    const replaced = await api.call("PUT", `${services}/a`, service("a", { ports: [{ port: 81 }] }));
+    const { body } = await api.call("POST", defaultServicesPath, service("a"));
+    const replaced = await api.call("PUT", `${defaultServicesPath}/a`, service("a", { ports: [{ port: 81 }] }));
     expect([replaced.code, replaced.body.spec.clusterIP]).toEqual([200, body.spec.clusterIP]);
   });
 
@@ -140,7 +141,8 @@ describe("ClusterIPs", () => {
     const codes = await Promise.all(
       Array.from(
         { length: 10 },
-        async (_, index) => (await api.call("POST", services, service(`s${index}`, { clusterIP: "10.43.0.50" }))).code,
+        async (_, index) =>
+          (await api.call("POST", defaultServicesPath, service(`s${index}`, { clusterIP: "10.43.0.50" }))).code,
       ),
     );
     expect(codes.sort()).toEqual([201, ...Array.from({ length: 9 }, () => 422)]);
@@ -150,11 +152,11 @@ describe("ClusterIPs", () => {
     await using api = await startServer({ serviceCidr: "10.43.0.0/28" });
     // 16 addresses, minus network, broadcast, the `kubernetes` Service and DNS.
     const made = await Promise.all(
-      Array.from({ length: 12 }, (_, index) => api.call("POST", services, service(`s${index}`))),
+      Array.from({ length: 12 }, (_, index) => api.call("POST", defaultServicesPath, service(`s${index}`))),
     );
     expect(made.map(({ code }) => code)).toEqual(Array.from({ length: 12 }, () => 201));
     expect(new Set(made.map(({ body }) => body.spec.clusterIP)).size).toBe(12);
-    const full = await api.call("POST", services, service("late"));
+    const full = await api.call("POST", defaultServicesPath, service("late"));
     expect([full.code, full.body.message]).toEqual([
       500,
       "Internal error occurred: failed to allocate a serviceIP: range is full",
@@ -168,20 +170,20 @@ describe("node ports", () => {
 
   test("are allocated inside the range", async () => {
     await using api = await startServer();
-    const { body } = await api.call("POST", services, nodePort("a"));
+    const { body } = await api.call("POST", defaultServicesPath, nodePort("a"));
     expect(body.spec.ports[0].nodePort).toBeGreaterThanOrEqual(30000);
     expect(body.spec.ports[0].nodePort).toBeLessThanOrEqual(32767);
   });
 
   test("can be requested once", async () => {
     await using api = await startServer();
-    expect((await api.call("POST", services, nodePort("a", 30080))).code).toBe(201);
-    const taken = await api.call("POST", services, nodePort("b", 30080));
+    expect((await api.call("POST", defaultServicesPath, nodePort("a", 30080))).code).toBe(201);
+    const taken = await api.call("POST", defaultServicesPath, nodePort("b", 30080));
     expect([taken.code, taken.body.message]).toEqual([
       422,
       'Service "b" is invalid: spec.ports[0].nodePort: Invalid value: 30080: provided port is already allocated',
     ]);
-    const outside = await api.call("POST", services, nodePort("c", 80));
+    const outside = await api.call("POST", defaultServicesPath, nodePort("c", 80));
     expect(outside.body.message).toContain(
       "provided port is not in the valid range. The range of valid ports is 30000-32767",
     );
@@ -189,12 +191,12 @@ describe("node ports", () => {
 
   test("are not allocated for a refused Service", async () => {
     await using api = await startServer();
-    await api.call("POST", services, nodePort("a", 30080));
-    await api.call("POST", services, {
+    await api.call("POST", defaultServicesPath, nodePort("a", 30080));
+    await api.call("POST", defaultServicesPath, {
       ...nodePort("b", 30080),
       spec: { ...nodePort("b", 30080).spec, clusterIP: "10.43.0.77" },
     });
-    expect((await api.call("POST", services, service("c", { clusterIP: "10.43.0.77" }))).code).toBe(201);
+    expect((await api.call("POST", defaultServicesPath, service("c", { clusterIP: "10.43.0.77" }))).code).toBe(201);
   });
 
   test("are shared by protocols with the same port", async () => {
@@ -203,30 +205,30 @@ describe("node ports", () => {
       { name: "t", port: 53, protocol: "TCP" },
       { name: "u", port: 53, protocol: "UDP" },
     ];
-    const { body } = await api.call("POST", services, service("dns", { type: "NodePort", ports }));
+    const { body } = await api.call("POST", defaultServicesPath, service("dns", { type: "NodePort", ports }));
     expect(body.spec.ports[0].nodePort).toBe(body.spec.ports[1].nodePort);
   });
 
   test("are released when the type changes or the Service is deleted", async () => {
     await using api = await startServer();
-    await api.call("POST", services, nodePort("a", 30080));
+    await api.call("POST", defaultServicesPath, nodePort("a", 30080));
     const plain = await patch(api, "a", { type: "ClusterIP" });
     expect([plain.code, plain.body.spec.ports[0].nodePort]).toEqual([200, undefined]);
-    expect((await api.call("POST", services, nodePort("b", 30080))).code).toBe(201);
-    await api.call("DELETE", `${services}/b`);
-    expect((await api.call("POST", services, nodePort("c", 30080))).code).toBe(201);
+    expect((await api.call("POST", defaultServicesPath, nodePort("b", 30080))).code).toBe(201);
+    await api.call("DELETE", `${defaultServicesPath}/b`);
+    expect((await api.call("POST", defaultServicesPath, nodePort("c", 30080))).code).toBe(201);
   });
 
   test("are checked and not allocated by a dry run", async () => {
     await using api = await startServer();
-    expect((await api.call("POST", `${services}?dryRun=All`, nodePort("a", 30080))).code).toBe(201);
-    expect((await api.call("POST", services, nodePort("a", 30080))).code).toBe(201);
-    expect((await api.call("POST", `${services}?dryRun=All`, nodePort("b", 30080))).code).toBe(422);
+    expect((await api.call("POST", `${defaultServicesPath}?dryRun=All`, nodePort("a", 30080))).code).toBe(201);
+    expect((await api.call("POST", defaultServicesPath, nodePort("a", 30080))).code).toBe(201);
+    expect((await api.call("POST", `${defaultServicesPath}?dryRun=All`, nodePort("b", 30080))).code).toBe(422);
   });
 
   test("can be a range of one port", async () => {
     await using api = await startServer({ nodePortRange: { first: 30500, last: 30501 } });
-    for (const name of ["a", "b"]) expect((await api.call("POST", services, nodePort(name))).code).toBe(201);
-    expect((await api.call("POST", services, nodePort("c"))).code).toBe(500);
+    for (const name of ["a", "b"]) expect((await api.call("POST", defaultServicesPath, nodePort(name))).code).toBe(201);
+    expect((await api.call("POST", defaultServicesPath, nodePort("c"))).code).toBe(500);
   });
 });

@@ -7,7 +7,7 @@ import { admissionSettings } from "#app/server/api/admission.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { until } from "../../support/eventually.ts";
 import { testFolder } from "../../support/test-folder.ts";
-import { configMap, configMaps, pod, pods, serviceAccount } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
 import { startServer } from "./harness.ts";
 import { patchWith, startWebhookServer, webhook } from "./webhook-server.ts";
 
@@ -70,8 +70,8 @@ test("changed files take effect, also for pods of a known template, and an inval
   await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
   let count = 0;
   const codes = async () => [
-    (await api.call("POST", configMaps, configMap(`c${count++}`))).code,
-    (await api.call("POST", pods, pod(`p${count++}`))).code,
+    (await api.call("POST", defaultConfigMapsPath, configMap(`c${count++}`))).code,
+    (await api.call("POST", defaultPodsPath, pod(`p${count++}`))).code,
   ];
   const reread = async (level: string) => {
     const lines = () => world.logs.filter((each) => each.level === level && each.message.includes("static")).length;
@@ -104,7 +104,7 @@ test("webhooks of files are called before those of the API, and for their config
   const second = { ...hooks(label("api"), everything), metadata: { name: "a" } };
   const created = await api.call("POST", `/apis/${apiVersion}/mutatingwebhookconfigurations`, second);
   expect(created.body.metadata.labels).toEqual({ last: "file" });
-  expect((await api.call("POST", configMaps, configMap("c"))).body.metadata.labels).toEqual({ last: "api" });
+  expect((await api.call("POST", defaultConfigMapsPath, configMap("c"))).body.metadata.labels).toEqual({ last: "api" });
   expect(server.asked.get("/file")!.map((each) => each.name)).toEqual(["a", "c"]);
 });
 

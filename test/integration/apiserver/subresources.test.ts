@@ -3,11 +3,11 @@ import { afterAll, expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import {
   configMap,
-  configMaps,
+  defaultConfigMapsPath,
   deployment,
-  deployments,
+  defaultDeploymentsPath,
   pod,
-  pods,
+  defaultPodsPath,
   serviceAccount,
   strategicPatch,
 } from "./fixtures.ts";
@@ -19,7 +19,7 @@ afterAll(() => api[Symbol.asyncDispose]());
 
 const accounts = "/api/v1/namespaces/default/serviceaccounts";
 const account = (await api.call("POST", accounts, serviceAccount)).body;
-const runPod = (name: string) => api.call("POST", pods, pod(name, { nodeName: "n1" }));
+const runPod = (name: string) => api.call("POST", defaultPodsPath, pod(name, { nodeName: "n1" }));
 
 /** Adds a policy that warns about every new object of `resource`, with the value of the CEL expression. */
 async function warnAbout(resource: string, messageExpression: string): Promise<void> {
@@ -39,9 +39,9 @@ async function warnAbout(resource: string, messageExpression: string): Promise<v
 }
 
 test("a strategic merge patch may name another kind, as Ansible's k8s_scale does", async () => {
-  await api.call("POST", deployments, deployment("web"));
+  await api.call("POST", defaultDeploymentsPath, deployment("web"));
   const patch = { apiVersion: "apps/v1", kind: "Deployment", spec: { replicas: 3 } };
-  expect((await api.call("PATCH", `${deployments}/web/scale`, patch, strategicPatch)).body).toMatchObject({
+  expect((await api.call("PATCH", `${defaultDeploymentsPath}/web/scale`, patch, strategicPatch)).body).toMatchObject({
     kind: "Scale",
     spec: { replicas: 3 },
   });
@@ -49,7 +49,7 @@ test("a strategic merge patch may name another kind, as Ansible's k8s_scale does
 
 test("a body may have an empty apiVersion, and repeat an owner", async () => {
   const owner = { apiVersion: "v1", kind: "Pod", name: "a", uid: "u1", controller: true };
-  const { body, headers } = await api.call("POST", configMaps, {
+  const { body, headers } = await api.call("POST", defaultConfigMapsPath, {
     ...configMap("owned", { ownerReferences: [owner, owner] }),
     apiVersion: "",
   });
@@ -63,20 +63,26 @@ test.each([
   ["sideways", { deleteOptions: { propagationPolicy: "Sideways" } }, 422],
 ])("the eviction %s with %j returns %d", async (name, fields, code) => {
   await runPod(name);
-  expect((await api.call("POST", `${pods}/${name}/eviction`, { metadata: { name }, ...fields })).code).toBe(code);
+  expect((await api.call("POST", `${defaultPodsPath}/${name}/eviction`, { metadata: { name }, ...fields })).code).toBe(
+    code,
+  );
 });
 
 test.each([-1, -5])("a grace period of %d seconds does not force the deletion", async (gracePeriodSeconds) => {
   const name = `negative${gracePeriodSeconds}`;
   await runPod(name);
-  await api.call("DELETE", `${pods}/${name}`, { apiVersion: "v1", kind: "DeleteOptions", gracePeriodSeconds });
-  expect((await api.call("GET", `${pods}/${name}`)).body.metadata.deletionGracePeriodSeconds).toBe(1);
+  await api.call("DELETE", `${defaultPodsPath}/${name}`, {
+    apiVersion: "v1",
+    kind: "DeleteOptions",
+    gracePeriodSeconds,
+  });
+  expect((await api.call("GET", `${defaultPodsPath}/${name}`)).body.metadata.deletionGracePeriodSeconds).toBe(1);
 });
 
 test("a shorter grace period counts from the first deletion", async () => {
   await runPod("slow");
   const remove = async (gracePeriodSeconds: number) =>
-    (await api.call("DELETE", `${pods}/slow`, { gracePeriodSeconds })).body.metadata;
+    (await api.call("DELETE", `${defaultPodsPath}/slow`, { gracePeriodSeconds })).body.metadata;
   await remove(30);
   await world.advance(20_000);
   expect([await remove(25), await remove(10)]).toMatchObject([
@@ -87,7 +93,7 @@ test("a shorter grace period counts from the first deletion", async () => {
 
 test("a policy for the resource bindings applies to it", async () => {
   await warnAbout("bindings", "'bound to ' + object.target.name");
-  await api.call("POST", pods, pod("pending"));
+  await api.call("POST", defaultPodsPath, pod("pending"));
   const { headers } = await api.call("POST", "/api/v1/namespaces/default/bindings", {
     metadata: { name: "pending" },
     target: { name: "n1" },

@@ -1,9 +1,18 @@
 import { describe, expect, test } from "bun:test";
-import { startAudited } from "./audit-harness.ts";
-import { configMap, configMaps, deployment, deployments, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
+import { startAuditedServer } from "./audit-harness.ts";
+import {
+  configMap,
+  defaultConfigMapsPath,
+  deployment,
+  defaultDeploymentsPath,
+  mergePatch,
+  pod,
+  defaultPodsPath,
+  serviceAccount,
+} from "./fixtures.ts";
 import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
-import { define, definition, startCustomCluster, version } from "../custom-resources/definitions.ts";
-import { startServer, type Answer, type CallOptions, type TestServer } from "./harness.ts";
+import { createCrd, thingCrd, startCustomCluster, crdVersion } from "../custom-resources/definitions.ts";
+import { startServer, type TestResponse, type CallOptions, type TestServer } from "./harness.ts";
 
 const group = "/apis/admissionregistration.k8s.io/v1";
 const policies = `${group}/validatingadmissionpolicies`;
@@ -37,11 +46,11 @@ async function bind(api: TestServer, validations: readonly object[], { policy, b
   ]);
 }
 
-const outcome = ({ code, body }: Answer): unknown => (code < 300 ? code : body.message);
+const outcome = ({ code, body }: TestResponse): unknown => (code < 300 ? code : body.message);
 const denied = (message: string, what = 'configmaps "a"'): string =>
   `${what} is forbidden: ValidatingAdmissionPolicy 'p' with binding 'b' denied request: ${message}`;
 const create = (api: TestServer, data?: Record<string, string>, options?: CallOptions) =>
-  api.call("POST", configMaps, configMap("a", { labels: { app: "x" } }, data), options);
+  api.call("POST", defaultConfigMapsPath, configMap("a", { labels: { app: "x" } }, data), options);
 
 describe("a policy", () => {
   test("denies requests while it has a binding", async () => {
@@ -67,9 +76,13 @@ describe("a policy", () => {
       },
     ]);
     expect((await create(api)).code).toBe(201);
-    expect(outcome(await api.call("PATCH", `${configMaps}/a`, { data: { key: "bad" } }, mergePatch))).toBe(message);
+    expect(outcome(await api.call("PATCH", `${defaultConfigMapsPath}/a`, { data: { key: "bad" } }, mergePatch))).toBe(
+      message,
+    );
     await api.call("DELETE", `${bindings}/b`);
-    expect((await api.call("PATCH", `${configMaps}/a`, { data: { key: "bad" } }, mergePatch)).code).toBe(200);
+    expect((await api.call("PATCH", `${defaultConfigMapsPath}/a`, { data: { key: "bad" } }, mergePatch)).code).toBe(
+      200,
+    );
   });
 
   test("can have its own message and reason", async () => {
@@ -92,7 +105,7 @@ describe("a policy", () => {
   });
 
   test("can only warn, or only write an audit annotation", async () => {
-    await using api = await startAudited();
+    await using api = await startAuditedServer();
     await bind(api, [{ expression: "true" }, { expression: "false", message: "not nice" }], {
       binding: { validationActions: ["Warn", "Audit"] },
       policy: { auditAnnotations: [{ key: "size", valueExpression: "'keys: ' + string(size(object.data))" }] },
@@ -144,7 +157,7 @@ describe("a policy", () => {
 });
 
 describe("a policy matches", () => {
-  const concerns = async (given: Given, call: (api: TestServer) => Promise<Answer> = create) => {
+  const concerns = async (given: Given, call: (api: TestServer) => Promise<TestResponse> = create) => {
     await using api = await startServer();
     await bind(api, [{ expression: "false", message: "no" }], given);
     return (await call(api)).code === 422;
@@ -177,7 +190,7 @@ describe("a policy matches", () => {
 
   test("deletions and connections to pods", async () => {
     const remove = async (api: TestServer) => api.call("DELETE", "/api/v1/namespaces/default/serviceaccounts/x");
-    const make = async (api: TestServer, call: () => Promise<Answer>) => {
+    const make = async (api: TestServer, call: () => Promise<TestResponse>) => {
       await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "x" } });
       return call();
     };
@@ -186,8 +199,8 @@ describe("a policy matches", () => {
     const onConnect = constraints({ resourceRules: [rule("pods/exec", "", "v1", "CONNECT")] });
     const exec = async (api: TestServer) => {
       await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
-      await api.call("POST", pods, pod("a"));
-      return api.call("POST", `${pods}/a/exec?command=ls`);
+      await api.call("POST", defaultPodsPath, pod("a"));
+      return api.call("POST", `${defaultPodsPath}/a/exec?command=ls`);
     };
     expect(await concerns(onConnect, exec)).toBe(true);
   });
@@ -236,7 +249,8 @@ describe("parameters", () => {
   const onDeployments = { paramKind, matchConstraints: { resourceRules: [rule("deployments", "apps")] } };
   const bindWith = (api: TestServer, paramRef: object, policy: object = {}) =>
     bind(api, [limit], { policy: { ...onDeployments, ...policy }, binding: { paramRef } });
-  const scale = (api: TestServer, replicas: number) => api.call("POST", deployments, deployment("a", replicas));
+  const scale = (api: TestServer, replicas: number) =>
+    api.call("POST", defaultDeploymentsPath, deployment("a", replicas));
   const refused = (message: string) => denied(message, 'deployments.apps "a"');
 
   test("by name have their newest state", async () => {
@@ -245,7 +259,7 @@ describe("parameters", () => {
     expect(outcome(await scale(api, 1))).toBe(
       refused("failed to configure binding: no params found for policy binding with `Deny` parameterNotFoundAction"),
     );
-    await api.call("POST", configMaps, configMap("limits", {}, { max: "2" }));
+    await api.call("POST", defaultConfigMapsPath, configMap("limits", {}, { max: "2" }));
     expect(outcome(await scale(api, 3))).toBe(refused("max 2"));
     expect(outcome(await scale(api, 2))).toBe(201);
   });
@@ -255,11 +269,11 @@ describe("parameters", () => {
     const selector = { matchLabels: { limits: "yes" } };
     await bindWith(api, { selector, parameterNotFoundAction: "Allow" });
     expect(outcome(await scale(api, 9))).toBe(201);
-    await api.call("DELETE", `${deployments}/a`);
+    await api.call("DELETE", `${defaultDeploymentsPath}/a`);
     for (const max of ["5", "2"]) {
-      await api.call("POST", configMaps, configMap(`max-${max}`, { labels: selector.matchLabels }, { max }));
+      await api.call("POST", defaultConfigMapsPath, configMap(`max-${max}`, { labels: selector.matchLabels }, { max }));
     }
-    await api.call("POST", configMaps, configMap("other", {}, { max: "0" }));
+    await api.call("POST", defaultConfigMapsPath, configMap("other", {}, { max: "0" }));
     expect(outcome(await scale(api, 3))).toBe(refused("max 2"));
     expect(outcome(await scale(api, 2))).toBe(201);
   });
@@ -282,7 +296,7 @@ describe("parameters", () => {
     );
     const names = { plural: "limits", kind: "Limit" };
     const schema: JSONSchemaProps = { type: "object", properties: { max: { type: "integer" } } };
-    await define(cluster, definition("example.com", [version("v1", schema)], { scope: "Cluster", names }));
+    await createCrd(cluster, thingCrd("example.com", [crdVersion("v1", schema)], { scope: "Cluster", names }));
     expect(
       outcome(await api.call("POST", "/apis/example.com/v1/limits", { metadata: { name: "limits" }, max: 2 })),
     ).toBe(201);

@@ -1,32 +1,32 @@
 import { describe, expect, test } from "bun:test";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const label = (api: TestServer, name: string, value: string | null) =>
-  api.call("PATCH", `${configMaps}/${name}`, { metadata: { labels: { on: value } } }, mergePatch);
+  api.call("PATCH", `${defaultConfigMapsPath}/${name}`, { metadata: { labels: { on: value } } }, mergePatch);
 
 describe("watch", () => {
   test("without a resourceVersion sends the state, then changes", async () => {
     await using api = await startServer();
-    await api.call("POST", configMaps, configMap("a"));
-    const watch = await api.watch(configMaps);
+    await api.call("POST", defaultConfigMapsPath, configMap("a"));
+    const watch = await api.watch(defaultConfigMapsPath);
     expect(watch.response.headers.get("content-type")).toBe("application/json");
-    await api.call("POST", configMaps, configMap("b"));
-    await api.call("PATCH", `${configMaps}/b`, { data: { x: "1" } }, mergePatch);
-    await api.call("DELETE", `${configMaps}/a`);
+    await api.call("POST", defaultConfigMapsPath, configMap("b"));
+    await api.call("PATCH", `${defaultConfigMapsPath}/b`, { data: { x: "1" } }, mergePatch);
+    await api.call("DELETE", `${defaultConfigMapsPath}/a`);
     expect(await watch.names(4)).toEqual(["ADDED a", "ADDED b", "MODIFIED b", "DELETED a"]);
     watch.close();
   });
 
   test("from a resourceVersion sends exactly the later changes", async () => {
     await using api = await startServer();
-    await api.call("POST", configMaps, configMap("a"));
-    const from = (await api.call("GET", configMaps)).body.metadata.resourceVersion;
-    await api.call("POST", configMaps, configMap("b"));
-    await api.call("DELETE", `${configMaps}/a`);
-    const watch = await api.watch(`${configMaps}?resourceVersion=${from}`);
+    await api.call("POST", defaultConfigMapsPath, configMap("a"));
+    const from = (await api.call("GET", defaultConfigMapsPath)).body.metadata.resourceVersion;
+    await api.call("POST", defaultConfigMapsPath, configMap("b"));
+    await api.call("DELETE", `${defaultConfigMapsPath}/a`);
+    const watch = await api.watch(`${defaultConfigMapsPath}?resourceVersion=${from}`);
     const added = await watch.next();
     const deleted = await watch.next();
     expect([added?.type, added?.object.metadata.name]).toEqual(["ADDED", "b"]);
@@ -39,24 +39,26 @@ describe("watch", () => {
   test("from a resourceVersion that this server has not reached sends no older event or bookmark", async () => {
     const world = createFakeWorld();
     await using api = await startServer({ world, limits: { bookmarkIntervalMs: 1_000 } });
-    await api.call("POST", configMaps, configMap("first"));
-    const watch = await api.watch(`${configMaps}?allowWatchBookmarks=true&resourceVersion=${api.storage.revision + 2}`);
+    await api.call("POST", defaultConfigMapsPath, configMap("first"));
+    const watch = await api.watch(
+      `${defaultConfigMapsPath}?allowWatchBookmarks=true&resourceVersion=${api.storage.revision + 2}`,
+    );
     await world.advance(1_000);
-    for (const name of ["known", "also-known", "new"]) await api.call("POST", configMaps, configMap(name));
+    for (const name of ["known", "also-known", "new"]) await api.call("POST", defaultConfigMapsPath, configMap(name));
     expect(await watch.names(1)).toEqual(["ADDED new"]);
     watch.close();
   });
 
   test("with a selector reports objects that begin or cease to match", async () => {
     await using api = await startServer();
-    await api.call("POST", configMaps, configMap("a"));
-    const watch = await api.watch(`${configMaps}?labelSelector=on%3Dyes`);
+    await api.call("POST", defaultConfigMapsPath, configMap("a"));
+    const watch = await api.watch(`${defaultConfigMapsPath}?labelSelector=on%3Dyes`);
     await label(api, "a", "yes");
-    await api.call("PATCH", `${configMaps}/a`, { data: { x: "1" } }, mergePatch);
+    await api.call("PATCH", `${defaultConfigMapsPath}/a`, { data: { x: "1" } }, mergePatch);
     await label(api, "a", "no");
     await label(api, "a", "still-no");
     await label(api, "a", "yes");
-    await api.call("DELETE", `${configMaps}/a`);
+    await api.call("DELETE", `${defaultConfigMapsPath}/a`);
     const events = [];
     for (let index = 0; index < 5; index++) events.push(await watch.next());
     expect(events.map((event) => event?.type)).toEqual(["ADDED", "MODIFIED", "DELETED", "ADDED", "DELETED"]);
@@ -72,12 +74,15 @@ describe("watch", () => {
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
     const mine = await api.watch("/api/v1/pods?fieldSelector=spec.nodeName%3Dn1");
     const other = await api.watch("/api/v1/pods?fieldSelector=spec.nodeName%3Dn2");
-    for (const name of ["p", "q"]) await api.call("POST", pods, pod(name));
+    for (const name of ["p", "q"]) await api.call("POST", defaultPodsPath, pod(name));
     const bind = (name: string, node: string) =>
-      api.call("POST", `${pods}/${name}/binding`, { metadata: { name }, target: { kind: "Node", name: node } });
+      api.call("POST", `${defaultPodsPath}/${name}/binding`, {
+        metadata: { name },
+        target: { kind: "Node", name: node },
+      });
     await bind("p", "n1");
     await bind("q", "n2");
-    await api.call("DELETE", `${pods}/p`, { gracePeriodSeconds: 0 });
+    await api.call("DELETE", `${defaultPodsPath}/p`, { gracePeriodSeconds: 0 });
     expect(await mine.names(2)).toEqual(["ADDED p", "DELETED p"]);
     expect(await other.names(1)).toEqual(["ADDED q"]);
     mine.close();
@@ -86,9 +91,9 @@ describe("watch", () => {
 
   test("can select one object by path or by field selector", async () => {
     await using api = await startServer();
-    const byField = await api.watch(`${configMaps}?fieldSelector=metadata.name%3Db`);
+    const byField = await api.watch(`${defaultConfigMapsPath}?fieldSelector=metadata.name%3Db`);
     const byPath = await api.watch("/api/v1/watch/namespaces/default/configmaps/b");
-    for (const name of ["a", "b", "c"]) await api.call("POST", configMaps, configMap(name));
+    for (const name of ["a", "b", "c"]) await api.call("POST", defaultConfigMapsPath, configMap(name));
     expect(await byField.names(1)).toEqual(["ADDED b"]);
     expect(await byPath.names(1)).toEqual(["ADDED b"]);
     byField.close();
@@ -97,13 +102,13 @@ describe("watch", () => {
 
   test("of one object with a label selector reports when it begins or ceases to match", async () => {
     await using api = await startServer();
-    for (const name of ["a", "b"]) await api.call("POST", configMaps, configMap(name));
-    const from = (await api.call("GET", configMaps)).body.metadata.resourceVersion;
+    for (const name of ["a", "b"]) await api.call("POST", defaultConfigMapsPath, configMap(name));
+    const from = (await api.call("GET", defaultConfigMapsPath)).body.metadata.resourceVersion;
     const one = "fieldSelector=metadata.name%3Da&labelSelector=on%3Dyes";
-    const watch = await api.watch(`${configMaps}?${one}`);
+    const watch = await api.watch(`${defaultConfigMapsPath}?${one}`);
     for (const name of ["b", "a"]) await label(api, name, "yes");
     await label(api, "a", "no");
-    const late = await api.watch(`${configMaps}?${one}&resourceVersion=${from}`);
+    const late = await api.watch(`${defaultConfigMapsPath}?${one}&resourceVersion=${from}`);
     for (const each of [watch, late]) {
       expect(await each.names(2)).toEqual(["ADDED a", "DELETED a"]);
       each.close();
@@ -112,8 +117,10 @@ describe("watch", () => {
 
   test("many watchers see the same events in the same order", async () => {
     await using api = await startServer();
-    const watches = await Promise.all(Array.from({ length: 20 }, () => api.watch(configMaps)));
-    await Promise.all(Array.from({ length: 30 }, (_, index) => api.call("POST", configMaps, configMap(`n${index}`))));
+    const watches = await Promise.all(Array.from({ length: 20 }, () => api.watch(defaultConfigMapsPath)));
+    await Promise.all(
+      Array.from({ length: 30 }, (_, index) => api.call("POST", defaultConfigMapsPath, configMap(`n${index}`))),
+    );
     const seen = await Promise.all(watches.map((watch) => watch.names(30)));
     expect(new Set(seen[0]).size).toBe(30);
     for (const names of seen) expect(names).toEqual(seen[0]!);
@@ -122,9 +129,9 @@ describe("watch", () => {
 
   test("from a resourceVersion older than the watch cache ends with 410", async () => {
     await using api = await startServer({ limits: { watchWindowEvents: 3 } });
-    const from = (await api.call("GET", configMaps)).body.metadata.resourceVersion;
-    for (let index = 0; index < 10; index++) await api.call("POST", configMaps, configMap(`n${index}`));
-    const watch = await api.watch(`${configMaps}?resourceVersion=${from}`);
+    const from = (await api.call("GET", defaultConfigMapsPath)).body.metadata.resourceVersion;
+    for (let index = 0; index < 10; index++) await api.call("POST", defaultConfigMapsPath, configMap(`n${index}`));
+    const watch = await api.watch(`${defaultConfigMapsPath}?resourceVersion=${from}`);
     const event = await watch.next();
     expect([watch.response.status, event?.type, event?.object.code, event?.object.reason]).toEqual([
       200,
@@ -140,12 +147,12 @@ describe("watch", () => {
     const big = { x: "y".repeat(20_000) };
     const versions: string[] = [];
     for (let index = 0; index < 30; index++) {
-      const { body } = await api.call("POST", configMaps, configMap(`n${index}`, {}, big));
+      const { body } = await api.call("POST", defaultConfigMapsPath, configMap(`n${index}`, {}, big));
       versions.push(body.metadata.resourceVersion);
     }
     const seen = await Promise.all(
       versions.slice(0, -1).map(async (version) => {
-        const watch = await api.watch(`${configMaps}?resourceVersion=${version}`);
+        const watch = await api.watch(`${defaultConfigMapsPath}?resourceVersion=${version}`);
         const event = await watch.next();
         watch.close();
         return event?.type === "ERROR" ? "gone" : event?.object.metadata.name;
@@ -158,11 +165,12 @@ describe("watch", () => {
 
   test("can resume with more events than the buffer of a watch holds", async () => {
     await using api = await startServer({ limits: { watchBufferBytesMax: 100_000 } });
-    const from = (await api.call("GET", configMaps)).body.metadata.resourceVersion;
+    const from = (await api.call("GET", defaultConfigMapsPath)).body.metadata.resourceVersion;
     const big = { x: "y".repeat(20_000) };
-    for (let index = 0; index < 30; index++) await api.call("POST", configMaps, configMap(`n${index}`, {}, big));
-    const watch = await api.watch(`${configMaps}?resourceVersion=${from}`);
-    await api.call("DELETE", `${configMaps}/n0`);
+    for (let index = 0; index < 30; index++)
+      await api.call("POST", defaultConfigMapsPath, configMap(`n${index}`, {}, big));
+    const watch = await api.watch(`${defaultConfigMapsPath}?resourceVersion=${from}`);
+    await api.call("DELETE", `${defaultConfigMapsPath}/n0`);
     const seen = await watch.names(31);
     expect([seen.length, seen[0], seen[29], seen[30]]).toEqual([31, "ADDED n0", "ADDED n29", "DELETED n0"]);
     watch.close();
@@ -170,7 +178,7 @@ describe("watch", () => {
 
   test("that is refused is not counted in the metrics", async () => {
     await using api = await startServer();
-    await api.call("GET", `${configMaps}?watch=1&sendInitialEvents=true`);
+    await api.call("GET", `${defaultConfigMapsPath}?watch=1&sendInitialEvents=true`);
     const { text } = await api.call("GET", "/metrics");
     expect(text).not.toContain("apiserver_registered_watchers{");
   });
@@ -181,14 +189,14 @@ describe("watch", () => {
     const versions: string[] = [];
     const create = async (count: number) => {
       for (let made = 0; made < count; made++) {
-        const { body } = await api.call("POST", configMaps, configMap(`n${versions.length}`));
+        const { body } = await api.call("POST", defaultConfigMapsPath, configMap(`n${versions.length}`));
         versions.push(body.metadata.resourceVersion);
       }
       // The list waits until the cache has the last write.
-      await api.call("GET", configMaps);
+      await api.call("GET", defaultConfigMapsPath);
     };
     const firstAfter = async (index: number) => {
-      const watch = await api.watch(`${configMaps}?resourceVersion=${versions[index]}`);
+      const watch = await api.watch(`${defaultConfigMapsPath}?resourceVersion=${versions[index]}`);
       const event = await watch.next();
       watch.close();
       return event?.type === "ERROR" ? "gone" : event?.object.metadata.name;
@@ -207,9 +215,11 @@ describe("watch", () => {
     await using api = await startServer({ limits: { watchWindowEvents: 3 } });
     const versions: string[] = [];
     for (let index = 0; index < 10; index++) {
-      versions.push((await api.call("POST", configMaps, configMap(`n${index}`))).body.metadata.resourceVersion);
+      versions.push(
+        (await api.call("POST", defaultConfigMapsPath, configMap(`n${index}`))).body.metadata.resourceVersion,
+      );
     }
-    const watch = await api.watch(`${configMaps}?resourceVersion=${versions[6]}`);
+    const watch = await api.watch(`${defaultConfigMapsPath}?resourceVersion=${versions[6]}`);
     expect(await watch.names(3)).toEqual(["ADDED n7", "ADDED n8", "ADDED n9"]);
     watch.close();
   });
@@ -220,9 +230,9 @@ describe("watch list", () => {
 
   test("sends the state, a bookmark at its end, then changes", async () => {
     await using api = await startServer();
-    for (const name of ["a", "b"]) await api.call("POST", configMaps, configMap(name));
+    for (const name of ["a", "b"]) await api.call("POST", defaultConfigMapsPath, configMap(name));
     const { revision } = api.storage;
-    const watch = await api.watch(`${configMaps}${query}`);
+    const watch = await api.watch(`${defaultConfigMapsPath}${query}`);
     expect(await watch.names(2)).toEqual(["ADDED a", "ADDED b"]);
     const end = await watch.next();
     expect(end).toEqual({
@@ -233,7 +243,7 @@ describe("watch list", () => {
         metadata: { resourceVersion: String(revision), annotations: { "k8s.io/initial-events-end": "true" } },
       },
     });
-    await api.call("POST", configMaps, configMap("c"));
+    await api.call("POST", defaultConfigMapsPath, configMap("c"));
     expect(await watch.names(1)).toEqual(["ADDED c"]);
     watch.close();
   });
@@ -241,9 +251,9 @@ describe("watch list", () => {
   test("sends changes that happen meanwhile after the bookmark", async () => {
     await using api = await startServer();
     for (let index = 0; index < 50; index++)
-      await api.call("POST", configMaps, configMap(`n${index}`, {}, { x: "y".repeat(20_000) }));
-    const watch = await api.watch(`${configMaps}${query}`);
-    await api.call("DELETE", `${configMaps}/n0`);
+      await api.call("POST", defaultConfigMapsPath, configMap(`n${index}`, {}, { x: "y".repeat(20_000) }));
+    const watch = await api.watch(`${defaultConfigMapsPath}${query}`);
+    await api.call("DELETE", `${defaultConfigMapsPath}/n0`);
     const names = await watch.names(52);
     expect(names.slice(0, 50).every((name) => name.startsWith("ADDED "))).toBe(true);
     expect(names.slice(50)).toEqual(["BOOKMARK", "DELETED n0"]);
@@ -256,7 +266,7 @@ describe("watch list", () => {
     "sendInitialEvents=true&resourceVersionMatch=Exact",
   ])("?%s is refused", async (wrong) => {
     await using api = await startServer();
-    const { code, body } = await api.call("GET", `${configMaps}?watch=1&${wrong}`);
+    const { code, body } = await api.call("GET", `${defaultConfigMapsPath}?watch=1&${wrong}`);
     expect([code, body.reason]).toEqual([422, "Invalid"]);
   });
 });
@@ -265,9 +275,9 @@ describe("formats of a watch", () => {
   test("Table: columns once, one row per event", async () => {
     await using api = await startServer();
     const accept = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json";
-    await api.call("POST", configMaps, configMap("a"));
-    const watch = await api.watch(configMaps, { headers: { accept } });
-    await api.call("POST", configMaps, configMap("b"));
+    await api.call("POST", defaultConfigMapsPath, configMap("a"));
+    const watch = await api.watch(defaultConfigMapsPath, { headers: { accept } });
+    await api.call("POST", defaultConfigMapsPath, configMap("b"));
     const first = await watch.next();
     const second = await watch.next();
     expect([first?.object.kind, first?.object.columnDefinitions.length, first?.object.rows[0].cells[0]]).toEqual([
@@ -284,12 +294,14 @@ describe("formats of a watch", () => {
     let nowMs = system.clock.now();
     const clock = { ...system.clock, now: () => nowMs };
     await using api = await startServer({ world: { ...system, clock } });
-    const watch = await api.watch(configMaps, { headers: { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" } });
+    const watch = await api.watch(defaultConfigMapsPath, {
+      headers: { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" },
+    });
     nowMs += 3_600_000;
-    await api.call("POST", configMaps, configMap("late"));
+    await api.call("POST", defaultConfigMapsPath, configMap("late"));
     expect((await watch.next())?.object.rows[0].cells.at(-1)).toBe("0s");
     nowMs += 60_000;
-    await api.call("PATCH", `${configMaps}/late`, { data: { x: "1" } }, mergePatch);
+    await api.call("PATCH", `${defaultConfigMapsPath}/late`, { data: { x: "1" } }, mergePatch);
     expect((await watch.next())?.object.rows[0].cells.at(-1)).toBe("60s");
     watch.close();
   });
@@ -297,8 +309,8 @@ describe("formats of a watch", () => {
   test("PartialObjectMetadata: events contain only metadata", async () => {
     await using api = await startServer();
     const accept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
-    const watch = await api.watch(configMaps, { headers: { accept } });
-    await api.call("POST", configMaps, configMap("a"));
+    const watch = await api.watch(defaultConfigMapsPath, { headers: { accept } });
+    await api.call("POST", defaultConfigMapsPath, configMap("a"));
     const event = await watch.next();
     expect([event?.object.kind, event?.object.metadata.name, event?.object.data]).toEqual([
       "PartialObjectMetadata",
@@ -313,7 +325,7 @@ describe("a watch", () => {
   test("ends after timeoutSeconds, with bookmarks before", async () => {
     const world = createFakeWorld();
     await using api = await startServer({ world, limits: { bookmarkIntervalMs: 1_000 } });
-    const watch = await api.watch(`${configMaps}?allowWatchBookmarks=true&timeoutSeconds=5`);
+    const watch = await api.watch(`${defaultConfigMapsPath}?allowWatchBookmarks=true&timeoutSeconds=5`);
     await api.call("POST", "/api/v1/namespaces", { metadata: { name: "elsewhere" } });
     await world.advance(1_000);
     const bookmark = await watch.next();
@@ -329,20 +341,20 @@ describe("a watch", () => {
 
   test("ends with the server", async () => {
     await using api = await startServer();
-    const watch = await api.watch(configMaps);
-    await api.call("POST", configMaps, configMap("a"));
+    const watch = await api.watch(defaultConfigMapsPath);
+    await api.call("POST", defaultConfigMapsPath, configMap("a"));
     await api.server.close();
     expect(await watch.names(10)).toEqual(["ADDED a"]);
     expect((await api.call("GET", "/readyz")).code).toBe(500);
-    expect((await api.call("GET", configMaps)).code).toBe(429);
+    expect((await api.call("GET", defaultConfigMapsPath)).code).toBe(429);
   });
 
   test("ends when its client does not read, and others continue", async () => {
     await using api = await startServer({ limits: { watchBufferBytesMax: 200_000 } });
-    const stuck = await api.watch(configMaps);
-    const healthy = await api.watch(configMaps);
+    const stuck = await api.watch(defaultConfigMapsPath);
+    const healthy = await api.watch(defaultConfigMapsPath);
     for (let index = 0; index < 30; index++) {
-      await api.call("POST", configMaps, configMap(`n${index}`, {}, { x: "y".repeat(20_000) }));
+      await api.call("POST", defaultConfigMapsPath, configMap(`n${index}`, {}, { x: "y".repeat(20_000) }));
       expect(await healthy.names(1)).toEqual([`ADDED n${index}`]);
     }
     const seen = await stuck.names(100);
@@ -354,7 +366,7 @@ describe("a watch", () => {
 
   test("is removed when its client is gone", async () => {
     await using api = await startServer();
-    const watch = await api.watch(configMaps);
+    const watch = await api.watch(defaultConfigMapsPath);
     const gauge = async () =>
       /^apiserver_watch_cache_watchers (\d+)$/m.exec((await api.call("GET", "/metrics")).text)?.[1];
     expect(await gauge()).toBe("1");

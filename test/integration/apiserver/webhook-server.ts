@@ -6,7 +6,7 @@ import { testPki } from "./certificates.ts";
 type Verdict = Partial<Omit<AdmissionResponse, "status">> & { readonly status?: Partial<Status> };
 
 /** Return a promise that never settles for a webhook that does not respond. */
-export type Answer = (request: AdmissionRequest) => Verdict | Response | Promise<Verdict | Response>;
+export type WebhookHandler = (request: AdmissionRequest) => Verdict | Response | Promise<Verdict | Response>;
 
 export interface WebhookServer extends Disposable {
   /** The requests of all reviews, in order, by path. */
@@ -14,12 +14,12 @@ export interface WebhookServer extends Disposable {
   /** The server's certificate, in PEM. */
   readonly certificate: string;
   /** The clientConfig for a webhook whose responses come from `answer`. */
-  serve(path: string, answer: Answer): { readonly url: string; readonly caBundle: string };
+  serve(path: string, answer: WebhookHandler): { readonly url: string; readonly caBundle: string };
 }
 
 export async function startWebhookServer(): Promise<WebhookServer> {
   const { ca, server: pair } = await testPki();
-  const answers = new Map<string, Answer>();
+  const answers = new Map<string, WebhookHandler>();
   const asked = new Map<string, AdmissionRequest[]>();
   const server = Bun.serve({
     hostname: "127.0.0.1",

@@ -1,17 +1,17 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   configMap,
-  configMaps,
+  defaultConfigMapsPath,
   deployment,
-  deployments,
+  defaultDeploymentsPath,
   jsonPatch,
   mergePatch,
   pod,
-  pods,
+  defaultPodsPath,
   serviceAccount,
 } from "./fixtures.ts";
-import { startServer, type Answer as HttpAnswer, type TestServer } from "./harness.ts";
-import { patchWith, startWebhookServer, webhook, type Answer, type WebhookServer } from "./webhook-server.ts";
+import { startServer, type TestResponse as HttpAnswer, type TestServer } from "./harness.ts";
+import { patchWith, startWebhookServer, webhook, type WebhookHandler, type WebhookServer } from "./webhook-server.ts";
 
 const mutating = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations";
 const validating = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
@@ -28,10 +28,10 @@ const configure = async (api: TestServer, path: string, name: string, ...webhook
 };
 const outcome = ({ code, body }: HttpAnswer) => (code < 300 ? code : `${code} ${body.reason ?? "-"} ${body.message}`);
 const denies =
-  (message: string): Answer =>
+  (message: string): WebhookHandler =>
   () => ({ allowed: false, status: { message } });
 const adds =
-  (path: string, value: unknown): Answer =>
+  (path: string, value: unknown): WebhookHandler =>
   () =>
     patchWith({ op: "add", path, value });
 
@@ -44,14 +44,14 @@ describe("validating webhooks", () => {
         : { warnings: ["this was looked at"] },
     );
     await configure(api, validating, "deny", webhook("deny", deny));
-    expect(outcome(await api.call("POST", configMaps, configMap("no", {}, { bad: "x" })))).toBe(
+    expect(outcome(await api.call("POST", defaultConfigMapsPath, configMap("no", {}, { bad: "x" })))).toBe(
       '400 - admission webhook "deny.example.com" denied the request: the configmap contains unwanted key and value',
     );
-    const allowed = await api.call("POST", configMaps, configMap("yes"));
+    const allowed = await api.call("POST", defaultConfigMapsPath, configMap("yes"));
     expect(allowed.code).toBe(201);
     expect(allowed.headers.get("warning")).toBe('299 - "this was looked at"');
     await api.call("DELETE", `${validating}/deny`);
-    expect(outcome(await api.call("POST", configMaps, configMap("no", {}, { bad: "x" })))).toBe(201);
+    expect(outcome(await api.call("POST", defaultConfigMapsPath, configMap("no", {}, { bad: "x" })))).toBe(201);
   });
 
   test("cannot delay a creation until its namespace is being deleted", async () => {
@@ -70,7 +70,7 @@ describe("validating webhooks", () => {
     await using api = await startServer();
     const url = hooks.serve("/envtest", denies("no")).url.replace("/envtest", "//envtest");
     await configure(api, validating, "deny", webhook("deny", { url, caBundle: btoa(hooks.certificate) }));
-    expect(outcome(await api.call("POST", configMaps, configMap("a")))).toEndWith("denied the request: no");
+    expect(outcome(await api.call("POST", defaultConfigMapsPath, configMap("a")))).toEndWith("denied the request: no");
   });
 
   test("get the complete request", async () => {
@@ -92,9 +92,9 @@ describe("validating webhooks", () => {
       groups: ["system:masters", "system:authenticated"],
       extra: { scopes: ["a"] },
     };
-    await api.call("POST", `${configMaps}?fieldManager=test`, configMap("a"), { user });
-    await api.call("PATCH", `${configMaps}/a?dryRun=All`, { data: { key: "new" } }, { ...mergePatch, user });
-    await api.call("DELETE", `${configMaps}/a?propagationPolicy=Orphan`, undefined, { user });
+    await api.call("POST", `${defaultConfigMapsPath}?fieldManager=test`, configMap("a"), { user });
+    await api.call("PATCH", `${defaultConfigMapsPath}/a?dryRun=All`, { data: { key: "new" } }, { ...mergePatch, user });
+    await api.call("DELETE", `${defaultConfigMapsPath}/a?propagationPolicy=Orphan`, undefined, { user });
     const [create, update, remove] = hooks.asked.get("/all")!;
     const shared = {
       uid: expect.stringMatching(/^[0-9a-f-]{36}$/),
@@ -135,35 +135,37 @@ describe("validating webhooks", () => {
 
   test("are called for each object of a deleted collection", async () => {
     await using api = await startServer();
-    for (const name of ["a", "b", "c"]) await api.call("POST", configMaps, configMap(name));
+    for (const name of ["a", "b", "c"]) await api.call("POST", defaultConfigMapsPath, configMap(name));
     const rules = [{ operations: ["DELETE"], apiGroups: [""], apiVersions: ["v1"], resources: ["configmaps"] }];
     const keepB = hooks.serve("/keep", ({ name }) => ({
       allowed: name !== "b",
       status: { code: 409, message: "kept" },
     }));
     await configure(api, validating, "keep", webhook("keep", keepB, { rules }));
-    const { code, body } = await api.call("DELETE", configMaps);
+    const { code, body } = await api.call("DELETE", defaultConfigMapsPath);
     expect([code, body.message]).toEqual([409, 'admission webhook "keep.example.com" denied the request: kept']);
-    const left = (await api.call("GET", configMaps)).body.items as { metadata: { name: string } }[];
+    const left = (await api.call("GET", defaultConfigMapsPath)).body.items as { metadata: { name: string } }[];
     expect(left.map(({ metadata }) => metadata.name)).toEqual(["b"]);
   });
 
   test("can refuse connections to pods, scales, evictions and bindings", async () => {
     await using api = await startServer();
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
-    await api.call("POST", pods, pod("p"));
-    await api.call("POST", deployments, deployment("d"));
+    await api.call("POST", defaultPodsPath, pod("p"));
+    await api.call("POST", defaultDeploymentsPath, deployment("d"));
     const resources = ["pods/*", "deployments/scale"];
     const rules = [{ operations: ["*"], apiGroups: ["*"], apiVersions: ["*"], resources }];
     await configure(api, validating, "sub", webhook("sub", hooks.serve("/sub", denies("no")), { rules }));
     const refusal = '400 - admission webhook "sub.example.com" denied the request: no';
     const post = async (path: string, body?: object) => outcome(await api.call("POST", path, body));
-    expect(await post(`${pods}/p/attach?stdin=true`)).toBe(refusal);
-    expect(await post(`${pods}/p/exec?command=ls&command=-l&stdout=true&container=main`)).toBe(refusal);
-    expect(await post(`${pods}/p/portforward?ports=80`)).toBe(refusal);
-    expect(await post(`${pods}/p/eviction`, { metadata: { name: "p" } })).toBe(refusal);
-    expect(await post(`${pods}/p/binding`, { metadata: { name: "p" }, target: { name: "n" } })).toBe(refusal);
-    const scaled = await api.call("PATCH", `${deployments}/d/scale`, { spec: { replicas: 3 } }, mergePatch);
+    expect(await post(`${defaultPodsPath}/p/attach?stdin=true`)).toBe(refusal);
+    expect(await post(`${defaultPodsPath}/p/exec?command=ls&command=-l&stdout=true&container=main`)).toBe(refusal);
+    expect(await post(`${defaultPodsPath}/p/portforward?ports=80`)).toBe(refusal);
+    expect(await post(`${defaultPodsPath}/p/eviction`, { metadata: { name: "p" } })).toBe(refusal);
+    expect(await post(`${defaultPodsPath}/p/binding`, { metadata: { name: "p" }, target: { name: "n" } })).toBe(
+      refusal,
+    );
+    const scaled = await api.call("PATCH", `${defaultDeploymentsPath}/d/scale`, { spec: { replicas: 3 } }, mergePatch);
     expect(outcome(scaled)).toBe(refusal);
     const seen = hooks.asked
       .get("/sub")!
@@ -287,8 +289,8 @@ describe("a webhook matches", () => {
       of("/core", { apiGroups: [""] }),
     );
     await api.call("POST", "/api/v1/namespaces", { metadata: { name: "ns" } });
-    await api.call("POST", deployments, deployment("d"));
-    await api.call("PATCH", `${deployments}/d/status`, { status: { replicas: 1 } }, mergePatch);
+    await api.call("POST", defaultDeploymentsPath, deployment("d"));
+    await api.call("PATCH", `${defaultDeploymentsPath}/d/status`, { status: { replicas: 1 } }, mergePatch);
     expect(["/namespaced", "/cluster", "/status", "/core"].map(seenBy)).toEqual([
       ["default/d"],
       ["ns/ns"],
@@ -301,17 +303,17 @@ describe("a webhook matches", () => {
 describe("mutating webhooks", () => {
   test("are called one after the other, in the order of names", async () => {
     await using api = await startServer();
-    const start: Answer = ({ object }) =>
+    const start: WebhookHandler = ({ object }) =>
       (object as { data: object }).data && "start" in (object as { data: object }).data
         ? patchWith({ op: "add", path: "/data/stage-1", value: "yes" })
         : {};
-    const next: Answer = ({ object }) =>
+    const next: WebhookHandler = ({ object }) =>
       "stage-1" in (object as { data: object }).data
         ? patchWith({ op: "add", path: "/data/stage-2", value: "yes" })
         : {};
     await configure(api, mutating, "b", webhook("next", hooks.serve("/next", next)));
     await configure(api, mutating, "a", webhook("start", hooks.serve("/start", start)));
-    const { body } = await api.call("POST", configMaps, configMap("c", {}, { start: "yes" }));
+    const { body } = await api.call("POST", defaultConfigMapsPath, configMap("c", {}, { start: "yes" }));
     expect(body.data).toEqual({ start: "yes", "stage-1": "yes", "stage-2": "yes" });
   });
 
@@ -326,7 +328,7 @@ describe("mutating webhooks", () => {
       "side",
       webhook("side", hooks.serve("/side", adds("/spec/initContainers", value)), { rules }),
     );
-    const { code, body } = await api.call("POST", pods, pod("p"));
+    const { code, body } = await api.call("POST", defaultPodsPath, pod("p"));
     expect(code).toBe(201);
     const [sidecar] = body.spec.initContainers;
     expect(sidecar).toMatchObject({
@@ -340,7 +342,7 @@ describe("mutating webhooks", () => {
   test("cannot set fields of the server, nor move the object", async () => {
     await using api = await startServer();
     await configure(api, mutating, "uid", webhook("uid", hooks.serve("/uid", adds("/metadata/uid", "mine"))));
-    const { body } = await api.call("POST", configMaps, configMap("c"));
+    const { body } = await api.call("POST", defaultConfigMapsPath, configMap("c"));
     expect(body.metadata.uid).not.toBe("mine");
     await api.call("DELETE", `${mutating}/uid`);
     await configure(
@@ -349,14 +351,14 @@ describe("mutating webhooks", () => {
       "move",
       webhook("move", hooks.serve("/move", adds("/metadata/namespace", "kube-system"))),
     );
-    expect(outcome(await api.call("POST", configMaps, configMap("moved")))).toBe(
+    expect(outcome(await api.call("POST", defaultConfigMapsPath, configMap("moved")))).toBe(
       "400 BadRequest the namespace of the provided object does not match the namespace sent on the request",
     );
   });
 
   test("are called once more after a change, with `reinvocationPolicy: IfNeeded`", async () => {
     await using api = await startServer();
-    const count: Answer = ({ object }) => {
+    const count: WebhookHandler = ({ object }) => {
       const seen = Object.keys((object as { data: object }).data).length;
       return patchWith({ op: "add", path: "/data/seen", value: String(seen) });
     };
@@ -367,7 +369,7 @@ describe("mutating webhooks", () => {
     );
     const last = webhook("last", hooks.serve("/last", adds("/data/late", "yes")), { reinvocationPolicy: "IfNeeded" });
     await configure(api, mutating, "again", first, never, last);
-    const { body } = await api.call("POST", configMaps, configMap("c"));
+    const { body } = await api.call("POST", defaultConfigMapsPath, configMap("c"));
     expect(body.data).toEqual({ key: "value", seen: "3", late: "yes" });
     expect(["/first", "/once", "/last"].map((path) => hooks.asked.get(path)!.length)).toEqual([2, 1, 2]);
   });
@@ -376,7 +378,7 @@ describe("mutating webhooks", () => {
     await using api = await startServer();
     const broken = hooks.serve("/patch", () => patchWith({ op: "remove", path: "/data/none" }));
     await configure(api, mutating, "patch", webhook("patch", broken, { failurePolicy: "Ignore" }));
-    const { code, body } = await api.call("POST", configMaps, configMap("c"));
+    const { code, body } = await api.call("POST", defaultConfigMapsPath, configMap("c"));
     expect([code, body.reason]).toEqual([500, "InternalError"]);
   });
 
@@ -391,7 +393,7 @@ describe("mutating webhooks", () => {
         hooks.serve("/name", () => ({})),
       ),
     );
-    const { body } = await api.call("POST", configMaps, { metadata: { generateName: "made-" } });
+    const { body } = await api.call("POST", defaultConfigMapsPath, { metadata: { generateName: "made-" } });
     expect(body.metadata.name).toStartWith("made-");
     expect(hooks.asked.get("/name")![0]).not.toHaveProperty("name");
   });
@@ -407,7 +409,7 @@ describe("webhooks that fail", () => {
     await using api = await startServer();
     const service = { namespace: "default", name: "gone", path: "/x" };
     await configure(api, validating, "closed", failing("closed", { service }));
-    expect(outcome(await api.call("POST", configMaps, configMap("c")))).toBe(
+    expect(outcome(await api.call("POST", defaultConfigMapsPath, configMap("c")))).toBe(
       failure(
         "closed",
         'failed to call webhook: Post "https://gone.default.svc:443/x?timeout=1s": service "gone" not found',
@@ -420,7 +422,7 @@ describe("webhooks that fail", () => {
     const url = "https://127.0.0.1:1/x";
     await configure(api, validating, "open", failing("open", { url }, { failurePolicy: "Ignore" }));
     await configure(api, mutating, "open", failing("open", { url }, { failurePolicy: "Ignore" }));
-    expect(outcome(await api.call("POST", configMaps, configMap("c")))).toBe(201);
+    expect(outcome(await api.call("POST", defaultConfigMapsPath, configMap("c")))).toBe(201);
     const { text } = await api.call("GET", "/metrics");
     const name = "apiserver_admission_webhook";
     expect(text).toContain(`${name}_fail_open_count{name="open.example.com",type="validating"} 1`);
@@ -432,13 +434,13 @@ describe("webhooks that fail", () => {
     await using api = await startServer();
     const never = hooks.serve("/never", () => new Promise<never>(() => {}));
     await configure(api, validating, "slow", failing("slow", never));
-    const answer = outcome(await api.call("POST", configMaps, configMap("c")));
+    const answer = outcome(await api.call("POST", defaultConfigMapsPath, configMap("c")));
     expect(answer).toBe(
       failure("slow", `failed to call webhook: Post "${never.url}?timeout=1s": context deadline exceeded`),
     );
   });
 
-  test.each<[string, Answer, string]>([
+  test.each<[string, WebhookHandler, string]>([
     ["for another review", () => ({ uid: "other" }), 'expected response.uid="'],
     [
       "none",
@@ -458,7 +460,7 @@ describe("webhooks that fail", () => {
   ])("have failed when the response is %s", async (_, answer, why) => {
     await using api = await startServer();
     await configure(api, validating, "odd", webhook("odd", hooks.serve("/odd", answer)));
-    const text = outcome(await api.call("POST", configMaps, configMap("c")));
+    const text = outcome(await api.call("POST", defaultConfigMapsPath, configMap("c")));
     expect(text).toStartWith(failure("odd", `received invalid webhook response: ${why}`));
   });
 });
@@ -467,7 +469,7 @@ test("configurations can be changed and listed, and apply at once", async () => 
   await using api = await startServer();
   const deny = hooks.serve("/change", denies("no"));
   await configure(api, validating, "c", webhook("c", deny));
-  const create = async (name: string) => (await api.call("POST", configMaps, configMap(name))).code;
+  const create = async (name: string) => (await api.call("POST", defaultConfigMapsPath, configMap(name))).code;
   expect(await create("a")).toBe(400);
   const path = "/webhooks/0/rules/0/operations";
   await api.call("PATCH", `${validating}/c`, [{ op: "replace", path, value: ["UPDATE"] }], jsonPatch);
@@ -484,7 +486,7 @@ describe("match conditions", () => {
     const deny = hooks.serve("/conditions", denies("asked"));
     const matchConditions = Object.entries(conditions).map(([name, expression]) => ({ name, expression }));
     await configure(api, validating, "c", webhook("c", deny, { matchConditions, ...more }));
-    return outcome(await api.call("POST", configMaps, configMap("a", { labels: { app: "x" } })));
+    return outcome(await api.call("POST", defaultConfigMapsPath, configMap("a", { labels: { app: "x" } })));
   };
   const asked = '400 - admission webhook "c.example.com" denied the request: asked';
 

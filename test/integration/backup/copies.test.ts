@@ -4,12 +4,12 @@ import { resourceReferences } from "#api/client/index.ts";
 import {
   backups,
   backupSchedules,
-  hasBackupEnded,
+  isBackupFinished,
   newestBackupOf,
   newestCopies,
   stateOfBackup,
 } from "#features/backup/api/index.ts";
-import { BackupCluster, placesOf, targetOf } from "./harness.ts";
+import { BackupCluster, volumeCopyLocations, testBackupTarget } from "./harness.ts";
 
 const directory = "node:m2:/srv/backups";
 const bucket = "s3:https://s3.example/backups";
@@ -42,7 +42,7 @@ describe("a lost backup copy", () => {
     });
     cluster.refuses = () => false;
     await untilStates("CopyLost", "Completed");
-    expect(placesOf((await cluster.listBackups())[1]!)).toEqual({ "default/db": ["node:m2", "node:m3"] });
+    expect(volumeCopyLocations((await cluster.listBackups())[1]!)).toEqual({ "default/db": ["node:m2", "node:m3"] });
     expect(await cluster.problems()).toEqual([]);
   });
 
@@ -85,10 +85,10 @@ describe("a lost backup copy", () => {
     await cluster.listBackups();
     await cluster.client.delete(resourceReferences.nodes, { name: "m3" });
     await untilStates("CopyLost", "Completed");
-    expect(placesOf((await cluster.listBackups())[1]!)).toEqual({ "default/db": ["node:m2"] });
+    expect(volumeCopyLocations((await cluster.listBackups())[1]!)).toEqual({ "default/db": ["node:m2"] });
     await cluster.addNode("m3");
     await untilStates("Completed", "Completed", "Completed");
-    expect(placesOf((await cluster.listBackups())[2]!)).toEqual({ "default/db": ["node:m2", "node:m3"] });
+    expect(volumeCopyLocations((await cluster.listBackups())[2]!)).toEqual({ "default/db": ["node:m2", "node:m3"] });
   });
 });
 
@@ -124,7 +124,7 @@ test("a repository from which data files vanish is verified", async () => {
 
 test("a backup that was made while the clock was ahead is reported, and does not affect later backups", async () => {
   cluster.clock.errorMs = 30 * dayMs;
-  const spec = { schedule: "@every 24h", target: targetOf(directory) };
+  const spec = { schedule: "@every 24h", target: testBackupTarget(directory) };
   await cluster.client.create(backupSchedules, { metadata: { name: "daily" }, spec });
   const ahead = await cluster.until("the first backup is verified", async () =>
     (await cluster.listBackups()).find(({ status }) => status?.verification),
@@ -152,7 +152,7 @@ test("a backup that was made while the clock was ahead is reported, and does not
   ]);
 
   cluster.unreachable.add(directory);
-  await cluster.untilBackup(await cluster.beginBackup(directory), hasBackupEnded);
+  await cluster.untilBackup(await cluster.beginBackup(directory), isBackupFinished);
   expect((await cluster.problems()).map(({ code }) => code)).toContain("BackupFailed");
   cluster.unreachable.clear();
   await cluster.backUp(directory);

@@ -7,14 +7,14 @@ import {
   type Restic,
   ResticError,
   type SaveOptions,
-  type Snapshot,
+  type ResticSnapshot,
 } from "#features/backup/restic/index.ts";
 
 export interface FakeRepository {
   readonly keyDigest: string;
   readonly passwords: Set<string>;
   dataFileCount: number;
-  snapshots: (Snapshot & { readonly content: string })[];
+  snapshots: (ResticSnapshot & { readonly content: string })[];
 }
 
 export interface FakeResticOptions {

@@ -1,9 +1,9 @@
 /** Backups, restores and failovers while repository hosts, nodes and the leader fail. */
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { ifFound } from "#api/client/index.ts";
-import { localAnnotations } from "#api/index.ts";
-import { backups, hasBackupEnded } from "#features/backup/api/index.ts";
-import { BackupCluster, placesOf } from "./harness.ts";
+import { localVolumeAnnotations } from "#api/index.ts";
+import { backups, isBackupFinished } from "#features/backup/api/index.ts";
+import { BackupCluster, volumeCopyLocations } from "./harness.ts";
 
 const merge = { type: "merge" } as const;
 const volumes = [{ source: "db", volumeName: "db" }];
@@ -12,7 +12,7 @@ let cluster: BackupCluster;
 beforeAll(async () => {
   cluster = await BackupCluster.start("m1", "m2", "m3");
   await cluster.addVolume("db", "m1");
-  expect(placesOf(await cluster.backUp())).toEqual({ "default/db": ["node:m2", "node:m3"] });
+  expect(volumeCopyLocations(await cluster.backUp())).toEqual({ "default/db": ["node:m2", "node:m3"] });
 });
 
 afterEach(() => {
@@ -37,7 +37,7 @@ test("a repository host that fails in the middle of a backup loses only its own 
   cluster.refuses = (nodeName, route) => nodeName === "m3" && route === "grant" && ++count > 2;
   const backup = await cluster.backUp();
   expect(cluster.refused).toContain("m3 grant");
-  expect(placesOf(backup)).toEqual({ "default/db": ["node:m2"] });
+  expect(volumeCopyLocations(backup)).toEqual({ "default/db": ["node:m2"] });
   expect(backup.status).toMatchObject({ phase: "PartiallyFailed", state: [{ location: "node:m2" }] });
   expect(backup.status!.errors!.join()).toContain("the node m3 is not responding");
 });
@@ -52,9 +52,9 @@ test("a new leader completes an interrupted backup, and waits for the nodes that
   await cluster.until("the second attempt meets a silent node", async () => cluster.refused.includes("m2 grant"), 0);
   cluster.refuses = () => false;
   for (const nodeName of ["m1", "m3"]) await cluster.setReady(nodeName, true);
-  const backup = await cluster.untilBackup(name, hasBackupEnded);
+  const backup = await cluster.untilBackup(name, isBackupFinished);
   expect(backup.status).toMatchObject({ phase: "Completed", attempts: 2 });
-  expect(placesOf(backup)).toEqual({ "default/db": ["node:m2", "node:m3"] });
+  expect(volumeCopyLocations(backup)).toEqual({ "default/db": ["node:m2", "node:m3"] });
 });
 
 test("a backup outlasts several changes of the leader", async () => {
@@ -65,7 +65,7 @@ test("a backup outlasts several changes of the leader", async () => {
     await cluster.restartControllers();
   }
   cluster.refuses = () => false;
-  expect((await cluster.untilBackup(name, hasBackupEnded)).status).toMatchObject({ phase: "Completed", attempts: 4 });
+  expect((await cluster.untilBackup(name, isBackupFinished)).status).toMatchObject({ phase: "Completed", attempts: 4 });
 });
 
 test("a restore takes the second copy when the first cannot be read", async () => {
@@ -93,7 +93,7 @@ test("a repository that cannot be pruned blocks only the backups that have data 
   await cluster.setReady("m3", false);
   const onOne = await cluster.backUp();
   await cluster.setReady("m3", true);
-  expect(placesOf(onOne)).toEqual({ "default/db": ["node:m2"] });
+  expect(volumeCopyLocations(onOne)).toEqual({ "default/db": ["node:m2"] });
   cluster.unreachable.add("node:m3");
   await cluster.client.patch(backups, { name: onBoth }, { spec: { discard: true } }, merge);
   await cluster.untilBackup(onBoth, ({ status }) => status!.discardError);
@@ -109,10 +109,10 @@ test("a repository that cannot be pruned blocks only the backups that have data 
 });
 
 test("a PVC fails over to its newest backup when its node and one repository host are lost", async () => {
-  await cluster.addVolume("wiki", "m3", { annotations: { [localAnnotations.failoverAfter]: "30s" } });
+  await cluster.addVolume("wiki", "m3", { annotations: { [localVolumeAnnotations.failoverAfter]: "30s" } });
   await cluster.backUp();
   cluster.files.set("m3/wiki", "wiki v2");
-  expect(placesOf(await cluster.backUp())["default/wiki"]).toEqual(["node:m1", "node:m2"]);
+  expect(volumeCopyLocations(await cluster.backUp())["default/wiki"]).toEqual(["node:m1", "node:m2"]);
   cluster.unreachable.add("node:m1");
   await cluster.setReady("m3", false);
   await cluster.until("the volume moves", async () => (await cluster.readVolume("wiki"))[0] !== "m3");

@@ -7,9 +7,9 @@ import {
   affinityToNode,
   formatTime,
   type KubeObject,
-  localAnnotations,
+  localVolumeAnnotations,
   localFolderOf,
-  localNodeOf,
+  localVolumeNodeOf,
   localVolumeDriver,
   type PathInspection,
 } from "#api/index.ts";
@@ -21,8 +21,8 @@ import {
   backups,
   backupSchedules,
   backupSecretNamespace,
-  hasBackupEnded,
-  hasRestoreEnded,
+  isBackupFinished,
+  isRestoreFinished,
   type HostPathJob,
   type HostPathOutcome,
   type PathQuery,
@@ -30,7 +30,7 @@ import {
   type Restore,
   type RestoreJob,
   restores,
-  type SaveJob,
+  type VolumeBackupJob,
   targetOnNode,
   type VolumeToSave,
 } from "#features/backup/api/index.ts";
@@ -160,7 +160,7 @@ export class BackupCluster implements AsyncDisposable {
       spec: { ...common, resources: { requests: size }, volumeName: name },
     });
     await this.client.create(volumes, {
-      metadata: { name, annotations: { [localAnnotations.used]: formatTime(this.clock.now()) } },
+      metadata: { name, annotations: { [localVolumeAnnotations.used]: formatTime(this.clock.now()) } },
       spec: { ...common, capacity: size, claimRef: { namespace: "default", name, uid: claim.metadata.uid }, ...source },
     });
     await this.client.patch(volumes, { name }, { status: { phase: "Bound" } }, ofStatus);
@@ -176,20 +176,20 @@ export class BackupCluster implements AsyncDisposable {
   /** Returns the node and content that a pod using this local volume would get. */
   async readVolume(name: string): Promise<readonly [string, string | undefined]> {
     const volume = await this.client.get(volumes, { name });
-    return [localNodeOf(volume), this.files.get(`${localNodeOf(volume)}/${localFolderOf(volume)}`)];
+    return [localVolumeNodeOf(volume), this.files.get(`${localVolumeNodeOf(volume)}/${localFolderOf(volume)}`)];
   }
 
   /** Returns the new Backup's name: `b1`, `b2` and so on. */
   async beginBackup(location = "nodes", more: Partial<Backup["spec"]> = {}): Promise<string> {
     this.#backupCount += 1;
     const name = `b${this.#backupCount}`;
-    await this.client.create(backups, { metadata: { name }, spec: { target: targetOf(location), ...more } });
+    await this.client.create(backups, { metadata: { name }, spec: { target: testBackupTarget(location), ...more } });
     return name;
   }
 
   /** Runs a backup, and waits until it finishes. */
   async backUp(location = "nodes", more: Partial<Backup["spec"]> = {}): Promise<Backup> {
-    return this.untilBackup(await this.beginBackup(location, more), hasBackupEnded);
+    return this.untilBackup(await this.beginBackup(location, more), isBackupFinished);
   }
 
   untilBackup(name: string, isWanted: (backup: Backup) => unknown, stepMs?: number): Promise<Backup> {
@@ -205,7 +205,7 @@ export class BackupCluster implements AsyncDisposable {
     const { metadata } = await this.client.create(restores, { metadata: { generateName: "restore-" }, spec });
     return this.until("the restore ends", async () => {
       const restore = await this.client.get(restores, { name: metadata.name! });
-      return hasRestoreEnded(restore) && restore;
+      return isRestoreFinished(restore) && restore;
     });
   }
 
@@ -317,7 +317,7 @@ export class BackupCluster implements AsyncDisposable {
     return { snapshotIds: repository?.snapshots.map(({ id }) => id) ?? [], dataFileCount: repository?.dataFileCount };
   }
 
-  async #save(nodeName: string, { volumes: wanted, repositories }: SaveJob): Promise<object> {
+  async #save(nodeName: string, { volumes: wanted, repositories }: VolumeBackupJob): Promise<object> {
     const saveCopies = ({ folder, hostPath, mount, tags }: VolumeToSave) => {
       const other = hostPath?.path ?? (mount && `${mount.podUid}/${mount.volumeName}`);
       const path = other === undefined ? `${nodeName}/${folder}` : `${nodeName}:${other}`;
@@ -357,10 +357,10 @@ export class BackupCluster implements AsyncDisposable {
   }
 }
 
-export const targetOf = (location: string) => ({ location, secretName: "backup" });
+export const testBackupTarget = (location: string) => ({ location, secretName: "backup" });
 
 /** Returns the locations of each volume's copies, by claim. */
-export const placesOf = ({ status }: Backup): Record<string, readonly string[]> =>
+export const volumeCopyLocations = ({ status }: Backup): Record<string, readonly string[]> =>
   Object.fromEntries(status!.volumes!.map(({ claim, copies }) => [claim, copies.map(({ location }) => location)]));
 
 const failureOf = (error: unknown) => ({ error: errorMessage(error), reason: "Other" });

@@ -1,6 +1,6 @@
 /** Backups before, during and after the replacement of their password. */
 import { expect, test } from "bun:test";
-import { backups, hasBackupEnded } from "#features/backup/api/index.ts";
+import { backups, isBackupFinished } from "#features/backup/api/index.ts";
 import { replaceBackupPassword } from "#features/backup/cli/replace-password.ts";
 import { BackupCluster } from "./harness.ts";
 
@@ -22,7 +22,7 @@ test("a backup waits for the new password, and older backups are still checked, 
   const password = await replaceBackupPassword(client, "0123abcd");
   expect(await replaceBackupPassword(client, "0123abcd")).toBe(password!);
   cluster.isPasswordExposed = () => false;
-  const { status } = await cluster.untilBackup(name, hasBackupEnded, 2_000);
+  const { status } = await cluster.untilBackup(name, isBackupFinished, 2_000);
   expect(status).toMatchObject({ phase: "Completed", passwordGeneration: "0123abcd" });
   expect(snapshotCounts()).toMatchObject({ ...before, "node:m2 m1.0123abcd": 1 });
 

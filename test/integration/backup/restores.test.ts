@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
-import { type KubeObject, localAnnotations, localNodeOf } from "#api/index.ts";
+import { type KubeObject, localVolumeAnnotations, localVolumeNodeOf } from "#api/index.ts";
 import { restoredByAnnotation } from "#api/kubun/index.ts";
 import type { ChooseNodeForVolumes } from "#control/controllers/controller.ts";
 import {
@@ -14,12 +14,12 @@ import {
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
 import { restoreController } from "#features/backup/controllers/restore/controller.ts";
 import { newDeployment } from "../controllers/cluster.ts";
-import { SharedApi, Stepper } from "../controllers/stepper.ts";
+import { SharedApiServer, ControllerStepper } from "../controllers/stepper.ts";
 import {
   claimOf,
-  failure,
-  foreignDriver,
-  locationOf,
+  apiErrorResponse,
+  thirdPartyCsiSource,
+  localVolumeLocation,
   nodeOf,
   podOf,
   readiness,
@@ -38,7 +38,7 @@ const {
   pods,
   storageClasses,
 } = resourceReferences;
-const api = new SharedApi();
+const api = new SharedApiServer();
 
 beforeEach(async () => {
   for (const name of ["m1", "m2", "leader"]) await api.add(nodes, nodeOf(name));
@@ -58,7 +58,10 @@ async function start(spec: Partial<Restore["spec"]>, changes: Partial<BackupEngi
     choices.push(choice);
     return choice.targetNodeName === "full" ? { reason: "no space" } : { nodeName: choice.targetNodeName ?? "m2" };
   };
-  const controller = new Stepper(api, restoreController, { backups: { ...engine, ...changes }, chooseNodeForVolumes });
+  const controller = new ControllerStepper(api, restoreController, {
+    backups: { ...engine, ...changes },
+    chooseNodeForVolumes,
+  });
   const kubelet = { jobs: [] as object[], answer: (_job: HostPathJob): object => ({ result: {} }) };
   /** The response for each request that should fail. */
   const faults = new Map<string, Response>();
@@ -79,7 +82,7 @@ async function start(spec: Partial<Restore["spec"]>, changes: Partial<BackupEngi
 }
 
 const ofData = { volumes: [{ source: "data", volumeName: "data" }] };
-const dataLocation = async () => locationOf(await api.get(volumes, "data"));
+const dataLocation = async () => localVolumeLocation(await api.get(volumes, "data"));
 
 describe("a restore", () => {
   test.each([
@@ -127,7 +130,9 @@ describe("a restore", () => {
   test("waits for a cluster restore, and fails without a backup engine", async () => {
     const { controller } = await start(ofData, { isRestorePending: () => true });
     expect(await controller.reconcile("r")).toEqual({ requeueAfterMs: 500 });
-    await new Stepper(api, restoreController, { chooseNodeForVolumes: async () => ({ nodeName: "m1" }) }).settle();
+    await new ControllerStepper(api, restoreController, {
+      chooseNodeForVolumes: async () => ({ nodeName: "m1" }),
+    }).settle();
     expect((await api.get(restores, "r")).status).toMatchObject({
       phase: "Failed",
       error: "this cluster has no backups",
@@ -204,7 +209,7 @@ describe("a restore", () => {
       spec: { ...spec, policy: "Missing" },
       status,
     });
-    const controller = new Stepper(api, restoreController);
+    const controller = new ControllerStepper(api, restoreController);
     await controller.world.advance(hourMs - 1);
     expect(await controller.reconcile("done")).toEqual({ requeueAfterMs: 1 });
     await controller.world.advance(1);
@@ -291,8 +296,12 @@ describe("a volume restore", () => {
   });
 
   test.each([
-    ["x is not a local volume", "Failed", { spec: foreignDriver }],
-    ["the volume x is being moved", "Pending", { metadata: { annotations: { [localAnnotations.moving]: "move" } } }],
+    ["x is not a local volume", "Failed", { spec: thirdPartyCsiSource }],
+    [
+      "the volume x is being moved",
+      "Pending",
+      { metadata: { annotations: { [localVolumeAnnotations.moving]: "move" } } },
+    ],
     ["the node full cannot take the volume: no space", "Pending", { metadata: { annotations: undefined } }],
   ] as const)("does not start if %s", async (error, phase, changes) => {
     await api.add(volumes, volumeOf("x", changes));
@@ -304,7 +313,7 @@ describe("a volume restore", () => {
     await setReady("m1", false);
     await api.add(restores, { metadata: { name: "r" }, spec: { backupName: "b", ...ofData } });
     const { engine } = await createEngine(api);
-    const controller = new Stepper(api, restoreController, {
+    const controller = new ControllerStepper(api, restoreController, {
       backups: engine,
       chooseNodeForVolumes: async () => ({ reason: "no space" }),
     });
@@ -366,9 +375,9 @@ describe("a volume restore", () => {
     expect(choices).toMatchObject([{ volumeNames: [], sourceNodeName: "", pods: [podWith()] }]);
     expect(controller.writes.slice(1, -1)).toEqual(["POST persistentvolumes"]);
     const volume = await api.get(volumes, "new");
-    expect(locationOf(volume)).toBe(`m2/new.${unique}`);
+    expect(localVolumeLocation(volume)).toBe(`m2/new.${unique}`);
     expect(volume).toMatchObject({
-      metadata: { annotations: { [localAnnotations.used]: hoursAgo(0) } },
+      metadata: { annotations: { [localVolumeAnnotations.used]: hoursAgo(0) } },
       spec: { claimRef: { uid: claim.metadata.uid }, persistentVolumeReclaimPolicy: policy },
     });
   });
@@ -410,7 +419,7 @@ describe("a volume restore", () => {
       await api.add(volumes, volumeOf("other"));
       const both = ["other", "data"].map((name) => ({ source: name, volumeName: name }));
       const { controller, step, faults, unique } = await start({ volumes: both, policy: "NodeLost" });
-      faults.set("PATCH persistentvolumes/data", failure(409, "Conflict"));
+      faults.set("PATCH persistentvolumes/data", apiErrorResponse(409, "Conflict"));
       expect((await step(2)).error).toBe("Conflict");
       faults.clear();
       await setReady("m1", true);
@@ -552,7 +561,7 @@ describe("a host path restore", () => {
     await addPod("free", { nodeName: "" });
     await addPod("stuck", pinned);
     const { controller, step, faults } = await start({ hostPath, node: "m2" });
-    faults.set("PUT deployments/companion", failure(403, "Forbidden"));
+    faults.set("PUT deployments/companion", apiErrorResponse(403, "Forbidden"));
     expect((await step(2)).error).toBe("failed to move default/companion to m2: Forbidden");
     expect(await ruleSources()).toEqual(sources);
 
@@ -579,7 +588,7 @@ describe("a host path restore", () => {
     const { step, uid } = await start({ hostPath: { source, path }, node });
     expect((await step(2)).phase).toBe("Succeeded");
     const volume = await api.get(volumes, "data");
-    expect([localNodeOf(volume), volume.metadata.annotations![restoredByAnnotation]]).toEqual(
+    expect([localVolumeNodeOf(volume), volume.metadata.annotations![restoredByAnnotation]]).toEqual(
       isMoved ? ["m2", uid] : ["m1", undefined],
     );
     expect(await api.names(pods)).toContainValues([isMoved ? "db (terminating)" : "db", "unrelated"]);
@@ -664,7 +673,7 @@ describe("a namespace restore", () => {
   });
 
   test.each(["ServiceUnavailable", "Timeout"])("retries an object after %s instead of skipping it", async (reason) => {
-    const { create } = createClient({ transport: async () => failure(503, reason), userAgent: "test" });
+    const { create } = createClient({ transport: async () => apiErrorResponse(503, reason), userAgent: "test" });
     const administrator = { ...api.client, create };
     const { step } = await startWith("default", [saved("ConfigMap", { metadata: { name: "a" } })], { administrator });
     expect(await step(2)).toEqual({ phase: "Restoring", error: reason });

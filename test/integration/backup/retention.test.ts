@@ -3,16 +3,16 @@ import { resourceReferences } from "#api/client/index.ts";
 import { backupRules, backups, backupSchedules, newBackupRule, restores } from "#features/backup/api/index.ts";
 import { backupController } from "#features/backup/controllers/backup/controller.ts";
 import { backupScheduleController } from "#features/backup/controllers/schedule/controller.ts";
-import { SharedApi, Stepper } from "../controllers/stepper.ts";
-import { type Changes, nodeOf, volumeOf } from "../controllers/storage-objects.ts";
-import { targetOf } from "./harness.ts";
+import { SharedApiServer, ControllerStepper } from "../controllers/stepper.ts";
+import { type FixtureOverrides, nodeOf, volumeOf } from "../controllers/storage-objects.ts";
+import { testBackupTarget } from "./harness.ts";
 import { addBackup, bucket, createEngine, hourMs, hoursAgo, savedVolume } from "./stored-backups.ts";
 
-const api = new SharedApi();
+const api = new SharedApiServer();
 const { nodes, persistentVolumes, secrets } = resourceReferences;
 
 describe("a schedule that keeps one backup", () => {
-  const addMade = (name: string, hours: number, { spec, status }: Changes = {}) =>
+  const addMade = (name: string, hours: number, { spec, status }: FixtureOverrides = {}) =>
     addBackup(api, name, {
       spec: { scheduleName: "daily", ...spec },
       status: { startTime: hoursAgo(hours), completionTime: hoursAgo(hours), ...status },
@@ -24,9 +24,9 @@ describe("a schedule that keeps one backup", () => {
     const keep = { last: 1, daily: 0, weekly: 0, monthly: 0 };
     await api.add(backupSchedules, {
       metadata: { name: "daily" },
-      spec: { schedule: "0 3 * * *", target: targetOf(bucket), keep, ...spec },
+      spec: { schedule: "0 3 * * *", target: testBackupTarget(bucket), keep, ...spec },
     });
-    return new Stepper(api, backupScheduleController);
+    return new ControllerStepper(api, backupScheduleController);
   }
 
   test("deletes neither manual backups, other schedules' backups, nor backups in its former location", async () => {
@@ -34,7 +34,7 @@ describe("a schedule that keeps one backup", () => {
     await addMade("old", 2);
     await addMade("manual", 3, { spec: { scheduleName: undefined } });
     await addMade("weekly", 4, { spec: { scheduleName: "weekly" } });
-    await addMade("elsewhere", 5, { spec: { target: targetOf("nodes") } });
+    await addMade("elsewhere", 5, { spec: { target: testBackupTarget("nodes") } });
     const controller = await start();
     expect(await controller.sync()).toEqual(["daily", "weekly"]);
     await controller.reconcile("daily");
@@ -79,7 +79,7 @@ describe("a schedule that keeps one backup", () => {
     const controller = await start({ schedule: "5 * * * *" });
     expect(await controller.reconcile("daily")).toEqual({ requeueAfterMs: 5 * 60_000 });
     const { spec } = await api.get(backups, "daily-20260610-120000");
-    expect(spec).toMatchObject({ scheduleName: "daily", target: targetOf(bucket) });
+    expect(spec).toMatchObject({ scheduleName: "daily", target: testBackupTarget(bucket) });
     expect(await controller.reconcileStale("daily")).toEqual({ requeueAfterMs: 100 });
     expect(await controller.settle()).toEqual([]);
   });
@@ -114,10 +114,12 @@ describe("a schedule that keeps one backup", () => {
     await start();
     await addMade("old", 50, { spec: { discard: true } });
     const options = { backups: { ...(await createEngine(api)).engine, isRestorePending: () => true } };
-    expect(await new Stepper(api, backupScheduleController, options).reconcile("daily")).toEqual({
+    expect(await new ControllerStepper(api, backupScheduleController, options).reconcile("daily")).toEqual({
       requeueAfterMs: 500,
     });
-    expect(await new Stepper(api, backupController, options).reconcile(bucket)).toEqual({ requeueAfterMs: 500 });
+    expect(await new ControllerStepper(api, backupController, options).reconcile(bucket)).toEqual({
+      requeueAfterMs: 500,
+    });
     expect(await api.names(backups)).toEqual(["old"]);
   });
 });
@@ -132,7 +134,7 @@ async function startBackupController() {
     forget: async (ids) => void pruned.push(ids),
     check: async () => void checked.push(repository.label),
   });
-  const controller = new Stepper(api, backupController, { backups: { ...engine, restic: { open } } });
+  const controller = new ControllerStepper(api, backupController, { backups: { ...engine, restic: { open } } });
   return { controller, store, pruned, checked };
 }
 
@@ -155,7 +157,7 @@ describe("discarding a backup", () => {
     const { controller, store, pruned } = await startBackupController();
     const old = await addDiscarded("old");
     const kept = await addBackup(api, "kept", { status: storedIn(bucket) });
-    await addBackup(api, "elsewhere", { spec: { discard: true, target: targetOf("nodes") } });
+    await addBackup(api, "elsewhere", { spec: { discard: true, target: testBackupTarget("nodes") } });
     store(
       repository,
       { id: "a", tags: [`uid=${kept.metadata.uid}`] },
@@ -186,7 +188,7 @@ describe("discarding a backup", () => {
   test("that never started needs no credentials", async () => {
     const { controller } = await startBackupController();
     await removeSecret();
-    await api.add(backups, { metadata: { name: "old" }, spec: { target: targetOf(bucket), discard: true } });
+    await api.add(backups, { metadata: { name: "old" }, spec: { target: testBackupTarget(bucket), discard: true } });
     expect(await controller.settle()).toEqual(["DELETE backups/old"]);
   });
 
@@ -222,7 +224,7 @@ describe("discarding a backup", () => {
 
     await createEngine(api);
     await controller.world.advance(59_999);
-    await api.add(backups, { metadata: { name: "next" }, spec: { target: targetOf(bucket), discard: true } });
+    await api.add(backups, { metadata: { name: "next" }, spec: { target: testBackupTarget(bucket), discard: true } });
     expect(await controller.settle()).toEqual(["DELETE backups/next"]);
     expect(await controller.reconcile(bucket)).toEqual({ requeueAfterMs: 1 });
     await controller.world.advance(1);
@@ -240,7 +242,7 @@ describe("discarding a backup", () => {
 
   test("does nothing on a server without a backup engine", async () => {
     await addDiscarded("old", {});
-    expect(await new Stepper(api, backupController).settle()).toEqual([]);
+    expect(await new ControllerStepper(api, backupController).settle()).toEqual([]);
   });
 });
 
@@ -336,8 +338,8 @@ describe("an unfinished backup", () => {
 
   test("is numbered after the backups of all locations", async () => {
     const { controller } = await startBackupController();
-    await addBackup(api, "a", { spec: { target: targetOf("nodes") }, status: { sequence: 6 } });
-    await api.add(backups, { metadata: { name: "b" }, spec: { target: targetOf(bucket) } });
+    await addBackup(api, "a", { spec: { target: testBackupTarget("nodes") }, status: { sequence: 6 } });
+    await api.add(backups, { metadata: { name: "b" }, spec: { target: testBackupTarget(bucket) } });
     await controller.reconcile(bucket);
     expect(await statusOf("b")).toMatchObject({ phase: "Completed", sequence: 7 });
     expect(controller.events).toEqual([]);

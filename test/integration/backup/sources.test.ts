@@ -1,7 +1,7 @@
 /** A backup must save all storage that pods write to, or report it. Only administrators may select host paths. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { affinityToNode, localNodeOf } from "#api/index.ts";
+import { affinityToNode, localVolumeNodeOf } from "#api/index.ts";
 import type { PodSpec, Volume } from "#api/types/core.v1.ts";
 import { type BackupRule, backupRules, newBackupRule, restores } from "#features/backup/api/index.ts";
 import { newDeployment } from "../controllers/cluster.ts";
@@ -135,7 +135,7 @@ test("a lost node's host paths are restored on the leader with their pods, excep
 
   expect((await restore("disk", "/mnt/disk")).warnings).toEqual([expect.stringContaining("was not overwritten")]);
   expect(cluster.files.get("m1:/mnt/disk")).toBe("other files");
-  expect(localNodeOf(await cluster.client.get(persistentVolumes, { name: "disk" }))).toBe("m1");
+  expect(localVolumeNodeOf(await cluster.client.get(persistentVolumes, { name: "disk" }))).toBe("m1");
   const { object } = await cluster.untilProblem("RestoreSkippedData", 0);
   await cluster.client.delete(restores, { name: object.name });
   expect((await cluster.problems()).map(({ code }) => code)).not.toContain("RestoreSkippedData");

@@ -3,20 +3,24 @@ import { resourceReferences } from "#api/client/index.ts";
 import { formatTime } from "#api/index.ts";
 import { type Backup, backups } from "#features/backup/api/index.ts";
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
-import { type SharedApi, startMs } from "../controllers/stepper.ts";
-import type { Changes } from "../controllers/storage-objects.ts";
+import { type SharedApiServer, startMs } from "../controllers/stepper.ts";
+import type { FixtureOverrides } from "../controllers/storage-objects.ts";
 import { FakeRestic } from "./fake-restic.ts";
-import { targetOf } from "./harness.ts";
+import { testBackupTarget } from "./harness.ts";
 
 export const bucket = "s3:example.test/bucket";
 export const hourMs = 3_600_000;
 export const hoursAgo = (hours: number): string => formatTime(startMs - hours * hourMs);
 
 /** Creates a complete Backup in `bucket`. */
-export const addBackup = (api: SharedApi, name: string, { spec, status }: Changes = {}): Promise<Backup> =>
+export const addBackup = (
+  api: SharedApiServer,
+  name: string,
+  { spec, status }: FixtureOverrides = {},
+): Promise<Backup> =>
   api.add(backups, {
     metadata: { name },
-    spec: { target: targetOf(bucket), ...spec },
+    spec: { target: testBackupTarget(bucket), ...spec },
     status: { phase: "Completed", ...status },
   });
 
@@ -33,7 +37,7 @@ export const savedVolume = (name: string, more: object = {}) => ({
 });
 
 /** Returns the engine of the node `leader`, and creates the Secret of all targets. */
-export async function createEngine(api: SharedApi) {
+export async function createEngine(api: SharedApiServer) {
   const metadata = { namespace: "kube-system", name: "backup" };
   await api.add(resourceReferences.secrets, { metadata, stringData: { password: "sesame" } });
   const restic = new FakeRestic({

@@ -2,12 +2,18 @@
 import { join } from "node:path";
 import { expect, test } from "bun:test";
 import { loadControlPlane } from "#cmd/agent/composition.ts";
-import { runApi, runMillion, runReconcile, runScheduler, workloads } from "#lab/bench/index.ts";
-import { type Report, reportApi, reportMillion } from "#lab/bench/report.ts";
+import {
+  runApiBench,
+  runMillionPodsBench,
+  runReconcileBench,
+  runSchedulerBench,
+  schedulerWorkloads,
+} from "#lab/bench/index.ts";
+import { type BenchReport, apiBenchReport, millionPodsReport } from "#lab/bench/report.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { testFolder } from "../../support/test-folder.ts";
 
-function expectWords(report: Report, ofVerdict: string): void {
+function expectWords(report: BenchReport, ofVerdict: string): void {
   expect(JSON.stringify(report)).not.toMatch(/undefined|NaN|null|P\d\d/);
   expect(report.verdict).toContain(ofVerdict);
 }
@@ -27,16 +33,16 @@ const common = (name: string, members: 1 | 3 = 1) => ({
 const podFailures = { startMs: 10, crashing: 0.1 };
 
 test("agent bench scheduler runs with three members", async () => {
-  const workload = workloads.find(({ name }) => name === "SchedulingPodAntiAffinity")!;
+  const workload = schedulerWorkloads.find(({ name }) => name === "SchedulingPodAntiAffinity")!;
   const size = { nodes: 20, initPods: 5, pods: 10 };
-  const figures = await runScheduler({ ...common("scheduler", 3), workload, size });
+  const figures = await runSchedulerBench({ ...common("scheduler", 3), workload, size });
   expect(figures).toMatchObject({ workload: workload.name, ...size, violations: [] });
   expect(figures).not.toHaveProperty("upstreamFloorPodsPerSecond");
   expect(figures.podsPerSecond).toBeGreaterThan(0);
 });
 
 test("agent bench million runs to completion", async () => {
-  const figures = await runMillion({
+  const figures = await runMillionPodsBench({
     ...common("million"),
     nodes: 5,
     deployments: 3,
@@ -47,16 +53,16 @@ test("agent bench million runs to completion", async () => {
   expect(figures).toMatchObject({ pods: 50, violations: [] });
   expect(figures.samples.at(-1)?.running).toBe(50);
   expect(figures.furtherPodBoundP99Ms).toBeGreaterThan(0);
-  expectWords(reportMillion(figures), "50 pods on 5 nodes");
+  expectWords(millionPodsReport(figures), "50 pods on 5 nodes");
 });
 
 test("agent bench api runs to completion", async () => {
-  const figures = await runApi({ ...common("api"), objects: 20, concurrency: 4, secondsEach: 0.1 });
+  const figures = await runApiBench({ ...common("api"), objects: 20, concurrency: 4, secondsEach: 0.1 });
   const rates = Object.keys(figures).filter((name) => name.endsWith("PerSecond"));
   expect(rates).toEqual(["get", "create", "patch", "list", "list500"].map((name) => `${name}PerSecond`));
   expect(rates.every((name) => figures[name]! > 0)).toBe(true);
-  expect(reportApi(figures).rows).toHaveLength(15);
-  expectWords(reportApi(figures), "pod updates");
+  expect(apiBenchReport(figures).rows).toHaveLength(15);
+  expectWords(apiBenchReport(figures), "pod updates");
 });
 
 test("agent bench reconcile runs to completion", async () => {
@@ -68,7 +74,7 @@ test("agent bench reconcile runs to completion", async () => {
     services: true,
     podFailures: { startMs: 10, crashing: 0 },
   };
-  const figures = await runReconcile({ ...common("reconcile"), ...sizes });
+  const figures = await runReconcileBench({ ...common("reconcile"), ...sizes });
   expect(figures["change3SettledP99Ms"]).toBeGreaterThanOrEqual(figures["change3ObservedP50Ms"] as number);
   expect(Object.values(figures).filter((each) => typeof each === "number" && !Number.isFinite(each))).toEqual([]);
   expect(figures["largeCallsPerPod"]).toMatchObject({ "replicaset-controller create pods": 1 });

@@ -3,16 +3,16 @@
  * clock per node. Connections are verified as in TLS, using each node's own clock.
  */
 import { join } from "node:path";
-import { hurryRotations, rotateAuthorities } from "#cluster/api/authority-handlers.ts";
+import { expediteCaRotations, rotateCas } from "#cluster/api/authority-handlers.ts";
 import type { ClusterCall } from "#cluster/api/cluster-call.ts";
-import { workerFiles } from "#cluster/api/join-files.ts";
-import { renewCertificates, sendAuthority } from "#cluster/api/join-handlers.ts";
+import { workerPkiFiles } from "#cluster/api/join-files.ts";
+import { renewCertificates, sendCaBundle } from "#cluster/api/join-handlers.ts";
 import { putCertificates } from "#cluster/certificates/certificate-list.ts";
 import type { CertificateSource } from "#cluster/certificates/certificate-source.ts";
-import { describeNode } from "#cluster/certificates/node-certificates.ts";
-import { takeNextSteps } from "#cluster/certificates/rotation-task.ts";
-import { updateAuthorities } from "#cluster/certificates/server-authorities.ts";
-import { followRotations } from "#cluster/certificates/rotation-proofs.ts";
+import { inspectNodeCertificates } from "#cluster/certificates/node-certificates.ts";
+import { advanceCaRotations } from "#cluster/certificates/rotation-task.ts";
+import { syncCaFiles } from "#cluster/certificates/server-authorities.ts";
+import { withSuccessorCas } from "#cluster/certificates/rotation-proofs.ts";
 import { renewWorkerCertificates } from "#cluster/certificates/worker-certificates.ts";
 import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
@@ -27,7 +27,7 @@ import {
   openPkiDirectory,
   publicKeyOf,
 } from "#lib/pki/index.ts";
-import { type NodeRecord, putNode, workerCertificates, type WorkerKeys } from "#store/cluster/index.ts";
+import { type NodeRecord, putNodeRecord, workerCertificates, type WorkerKeys } from "#store/cluster/index.ts";
 import { createMemoryStorage, type LeaderKey, type Storage } from "#store/mvcc/index.ts";
 import { testFolder } from "../../support/test-folder.ts";
 
@@ -58,7 +58,7 @@ export class CertificateCluster {
     if (first) for (const [path, text] of Object.entries(caFiles(first.pki))) server.folder.write(path, text);
     this.servers.push(server);
     await server.load();
-    await putNode(this.storage, recordOf(server.name, "server", { nodeKey: publicKeyOf(server.pki.nodeKey) }));
+    await putNodeRecord(this.storage, recordOf(server.name, "server", { nodeKey: publicKeyOf(server.pki.nodeKey) }));
     await server.check();
     return server;
   }
@@ -73,10 +73,10 @@ export class CertificateCluster {
       }),
     ) as WorkerKeys;
     const record = { ...recordOf(worker.name, "worker", {}), keys };
-    await putNode(this.storage, record);
+    await putNodeRecord(this.storage, record);
     const from = this.anyServer();
     for (const [path, text] of Object.entries(
-      await workerFiles(record, from.pki, { nowMs: from.now(), names: namesOf(record) }),
+      await workerPkiFiles(record, from.pki, { nowMs: from.now(), names: namesOf(record) }),
     )) {
       replaceFileSync(join(worker.root, path), text);
     }
@@ -88,13 +88,13 @@ export class CertificateCluster {
 
   async replace(...names: readonly string[]): Promise<void> {
     const body = new TextEncoder().encode(JSON.stringify({ names, overlapMs: 60_000 }));
-    await rotateAuthorities(this.anyServer().call("/kubun/v1/certificate-authorities", body));
+    await rotateCas(this.anyServer().call("/kubun/v1/certificate-authorities", body));
   }
 
   /** Makes the current rotations stop waiting for these nodes. */
   async exclude(...without: readonly string[]): Promise<void> {
     const body = new TextEncoder().encode(JSON.stringify({ without }));
-    await hurryRotations(this.anyServer().call("/kubun/v1/certificate-authorities", body));
+    await expediteCaRotations(this.anyServer().call("/kubun/v1/certificate-authorities", body));
   }
 
   /** Runs the leader's periodic step, and returns the leader's key. */
@@ -106,7 +106,7 @@ export class CertificateCluster {
       return this.lead();
     }
     const leaderKey = { key, modRevision: kvs[0].modRevision };
-    await takeNextSteps({ ...this, leaderKey });
+    await advanceCaRotations({ ...this, leaderKey });
     return leaderKey;
   }
 
@@ -184,7 +184,7 @@ abstract class TestNode {
   /** Returns a source that queries the chosen server, with TLS verification. */
   protected sourceAt(choose: () => Server): CertificateSource {
     const ask = async <T>(server: Server, path: string, body = new Uint8Array()): Promise<T> => {
-      const handler = path.includes("?") ? sendAuthority : renewCertificates;
+      const handler = path.includes("?") ? sendCaBundle : renewCertificates;
       return (await (await handler(server.call(path, body))).json()) as T;
     };
     const authorities: CertificateSource["authorities"] = () => ask(choose(), "/kubun/v1/ca?format=json");
@@ -193,7 +193,7 @@ abstract class TestNode {
       renew: async (request, trusted) => {
         const server = choose();
         const { rotationProofs } = await authorities();
-        const own: End = { certificate: "", trusted: followRotations(trusted, rotationProofs), nowMs: this.now() };
+        const own: End = { certificate: "", trusted: withSuccessorCas(trusted, rotationProofs), nowMs: this.now() };
         const { certificate } = server.pki.apiServer;
         if (!accepts(own, { ...own, certificate })) throw new Error(`${server.name} is not trusted`);
         return ask(server, "/kubun/v1/certificates", new TextEncoder().encode(JSON.stringify(request)));
@@ -219,9 +219,9 @@ export class Server extends TestNode {
   }
 
   async check(): Promise<void> {
-    await updateAuthorities({ storage: this.cluster.storage, nodeName: this.name, folder: this.folder });
+    await syncCaFiles({ storage: this.cluster.storage, nodeName: this.name, folder: this.folder });
     await this.load();
-    await putCertificates(this.cluster.storage, describeNode(this.folder, this.name));
+    await putCertificates(this.cluster.storage, inspectNodeCertificates(this.folder, this.name));
   }
 
   end({ certificate }: KeyPair, trusted: string): End {
@@ -238,7 +238,7 @@ export class Server extends TestNode {
       user: { username: "admin", groups: [] },
     };
     const signFiles: ClusterCall["workerFiles"] = (record) =>
-      workerFiles(record, pki, { nowMs: this.now(), names: namesOf(record) });
+      workerPkiFiles(record, pki, { nowMs: this.now(), names: namesOf(record) });
     return {
       pki,
       world,
@@ -266,7 +266,7 @@ export class Worker extends TestNode {
 
   async check(): Promise<void> {
     if ((await this.renew({ isForced: false })) === true) this.restart();
-    await putCertificates(this.cluster.storage, describeNode(this.folder, this.name));
+    await putCertificates(this.cluster.storage, inspectNodeCertificates(this.folder, this.name));
   }
 
   end(certificate: string, authority: string): End {

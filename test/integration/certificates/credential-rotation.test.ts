@@ -6,8 +6,8 @@ import {
   acceptWorkerReport,
   advanceCredentialRotation,
   findCredentialProblems,
-  followAsServer,
-  followAsWorker,
+  rotateServerCredentials,
+  rotateWorkerCredentials,
   isWorkerExposed,
   KubeletRenewal,
   readReplacementKeys,
@@ -16,7 +16,7 @@ import {
 } from "#cluster/credential-rotation/index.ts";
 import { isKubeletClientQuarantined } from "#cluster/credential-rotation/io.ts";
 import { createKey, unseal } from "#lib/pki/index.ts";
-import { nodeKey, readCaRecords, readNode, recordRemovedServer } from "#store/cluster/index.ts";
+import { nodeRecordKey, readCaRecords, readNodeRecord, putRemovedServerOp } from "#store/cluster/index.ts";
 import { deleteRecord } from "../../support/node-records.ts";
 import { CertificateCluster, Server, Worker } from "./cluster.ts";
 
@@ -37,13 +37,13 @@ async function setUp() {
       replaceNetworkKeys: async () => true,
     });
     const own = { log: world.log, nodeName: node.name, folder: node.folder, kubelet };
-    if (node instanceof Server) return followAsServer({ ...own, storage, tokenUsers: () => pods });
+    if (node instanceof Server) return rotateServerCredentials({ ...own, storage, tokenUsers: () => pods });
     const raw: Client["raw"] = async (_path, request) => {
       const given = { report: JSON.parse(request!.body as string), nowMs: world.clock.now() };
-      if (await acceptWorkerReport(storage, (await readNode(storage, node.name))!, given)) return new Response();
+      if (await acceptWorkerReport(storage, (await readNodeRecord(storage, node.name))!, given)) return new Response();
       throw new Error("the report was rejected");
     };
-    return followAsWorker({ ...own, client: { raw } }, await readRotationNotice(storage));
+    return rotateWorkerCredentials({ ...own, client: { raw } }, await readRotationNotice(storage));
   }
 
   /** Lets every running node and the leader act, in rounds of ten seconds. Returns the phase that was reached. */
@@ -100,7 +100,7 @@ test("a copy of a member's disk gets no new key or certificate", async () => {
     expect(() => unseal(serverCopy.folder.read("node.key"), replacement!.keys["s2"]!)).toThrow();
     expect(unseal(second.folder.read("node.key"), replacement!.keys["s2"]!)).toContain("PRIVATE KEY");
   }
-  const isExposed = async () => isWorkerExposed(storage, (await readNode(storage, "w1"))!);
+  const isExposed = async () => isWorkerExposed(storage, (await readNodeRecord(storage, "w1"))!);
   expect(await workerCopy.renew()).toEqual({
     problem: expect.stringContaining("another machine has replaced its keys"),
   });
@@ -142,7 +142,7 @@ test("the real worker can contest an attacker's approved keys, which stops the r
   expect(await thief.renew()).toEqual({ problem: expect.stringContaining("has not approved") });
   worker.isOff = true;
   expect(await runUntil("tokens", 6)).toBe("authorities");
-  await deleteRecord(storage, nodeKey("w1"));
+  await deleteRecord(storage, nodeRecordKey("w1"));
   expect(await runUntil("tokens")).toBe("tokens");
 });
 
@@ -225,8 +225,7 @@ test("pods get time to use their new tokens, and those that do not are named", a
 
 test("a credential rotation supersedes a CA rotation, and clears only the advice that is older than its keys", async () => {
   const { cluster, storage, coordinator, first, runUntil, start, approve } = await setUp();
-  const removeServer = (name: string) =>
-    storage.txn({ compare: [], success: [recordRemovedServer(name)], failure: [] });
+  const removeServer = (name: string) => storage.txn({ compare: [], success: [putRemovedServerOp(name)], failure: [] });
   await cluster.replace("ca");
   for (const node of cluster.nodes) await node.check();
   const stolen = first.pki.ca.keys;

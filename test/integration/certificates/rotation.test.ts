@@ -1,7 +1,7 @@
 /** Tests CA rotation with all nodes online, and with some offline. */
 import { expect, test } from "bun:test";
 import { LiveCertificates, renewAllCertificates } from "#cluster/certificates/index.ts";
-import { authorities, caRecordKey, nodeKey, readCaRecords } from "#store/cluster/index.ts";
+import { clusterCaNames, caRecordKey, nodeRecordKey, readCaRecords } from "#store/cluster/index.ts";
 import { isLongRun } from "../../support/long-run.ts";
 import { deleteRecord, putRecord } from "../../support/node-records.ts";
 import { CertificateCluster } from "./cluster.ts";
@@ -32,7 +32,7 @@ async function untilReplaced(cluster: CertificateCluster, actionsMax = 1_000): P
 test.each(isLongRun ? [1, 2, 3, 4] : [1])("no connection fails while all CAs are rotated (seed %d)", async (seed) => {
   const cluster = await startCluster(seed);
   const before = cluster.servers[0]!.pki;
-  await cluster.replace(...authorities);
+  await cluster.replace(...clusterCaNames);
   await untilReplaced(cluster);
   for (const { pki } of cluster.servers) {
     expect([pki.ca.trusted, pki.ca.keys].join()).not.toContain(before.ca.certificate);
@@ -60,7 +60,7 @@ test("a worker that was off during two rotations renews its certificates with it
   const [worker] = cluster.workers;
   worker!.isOff = true;
   for (let round = 0; round < 2; round++) {
-    await cluster.replace(...authorities);
+    await cluster.replace(...clusterCaNames);
     await cluster.exclude(worker!.name);
     await untilReplaced(cluster);
   }
@@ -76,7 +76,7 @@ test("a server cannot be skipped, and one that has missed a rotation gets no key
   server.isOff = true;
   await cluster.replace("etcd-ca");
   await expect(cluster.exclude(server.name)).rejects.toThrow('there is no worker "s3"');
-  await deleteRecord(cluster.storage, nodeKey(server.name));
+  await deleteRecord(cluster.storage, nodeRecordKey(server.name));
   await untilReplaced(cluster);
   await expect(server.check()).rejects.toThrow("this server missed the rotation of etcd-ca");
 });

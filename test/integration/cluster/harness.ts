@@ -8,13 +8,13 @@ import { CredentialRegistry } from "#cluster/users/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { loadOrCreateClusterPki, openPkiDirectory } from "#lib/pki/index.ts";
 import { RevocationList } from "#lib/pki/io.ts";
-import { type NodeRecord, putNode } from "#store/cluster/index.ts";
+import { type NodeRecord, putNodeRecord } from "#store/cluster/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { until } from "../../support/eventually.ts";
 import { electLeader, serverRecord, stubMember } from "../../support/node-records.ts";
 import { testFolder } from "../../support/test-folder.ts";
-import { faulty } from "../apiserver/faulty-storage.ts";
-import { admin, type Answer, startServer, type TestServer } from "../apiserver/harness.ts";
+import { createFaultyStorage } from "../apiserver/faulty-storage.ts";
+import { admin, type TestResponse, startServer, type TestServer } from "../apiserver/harness.ts";
 
 const { nodes, pods } = resourceReferences;
 
@@ -42,7 +42,7 @@ export const nodeUser = (name: string): UserInfo => ({
 });
 
 /** Formats an error response as `404 message`. */
-export const failureOf = ({ code, body }: Answer): string => `${code} ${body?.message}`;
+export const formatErrorResponse = ({ code, body }: TestResponse): string => `${code} ${body?.message}`;
 
 /**
  * Starts one API server for the test file. The returned function removes its Nodes and pods, and creates a cluster with
@@ -87,7 +87,7 @@ export function useClusters() {
 
 async function createCluster(api: TestServer) {
   const world = createFakeWorld();
-  const { storage, faults, watches } = faulty(createMemoryStorage(world));
+  const { storage, faults, watches } = createFaultyStorage(createMemoryStorage(world));
   /** `intercept` can respond in place of the API server. */
   const clientOf = (user: UserInfo, intercept?: (request: Request) => Promise<Response | undefined>) =>
     createClient({
@@ -95,7 +95,7 @@ async function createCluster(api: TestServer) {
       userAgent: "test",
     });
   const client = clientOf(admin);
-  await putNode(storage, serverRecord(1));
+  await putNodeRecord(storage, serverRecord(1));
   return {
     ...stubMember(),
     api,
@@ -110,7 +110,7 @@ async function createCluster(api: TestServer) {
       api.call(method, `/kubun/v1/${path}`, body, { user }),
     /** Creates a record and a Node. */
     addNode: async (record: NodeRecord, node: Partial<Node> = {}) => {
-      await putNode(storage, record);
+      await putNodeRecord(storage, record);
       return client.create(nodes, { ...node, metadata: { name: record.name, ...node.metadata } });
     },
     addPod: (name: string, nodeName: string, metadata: Pod["metadata"] = {}) =>

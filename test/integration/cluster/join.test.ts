@@ -1,38 +1,38 @@
 import { describe, expect, mock, test } from "bun:test";
 import { serverLabel } from "#api/index.ts";
 import { workerGroup } from "#apiserver/index.ts";
-import { isAccepted } from "#cluster/api/index.ts";
+import { isNodeCertificateAccepted } from "#cluster/api/index.ts";
 import { RotationCoordinator } from "#cluster/credential-rotation/index.ts";
 import {
-  askMembership,
+  queryMembership,
   findNode,
   joinCluster,
   promotionFormat,
   rejoinAdvice,
-  UnansweredJoin,
+  JoinNoResponseError,
 } from "#cluster/membership/index.ts";
-import type { JoinOptions, MembershipQuestion } from "#cluster/membership/join-client.ts";
-import { createKey, fingerprintOf, keyProof, publicKeyIn } from "#lib/pki/index.ts";
+import type { JoinOptions, MembershipQuery } from "#cluster/membership/join-client.ts";
+import { createKey, fingerprintOf, keyProof, extractPublicKey } from "#lib/pki/index.ts";
 import {
   caRecordKey,
-  clusterPaths,
+  clusterApiPaths,
   formatToken,
   formerMemberKey,
-  joinText,
-  membershipText,
+  joinProofPayload,
+  membershipProofPayload,
   parseToken,
-  putNode,
+  putNodeRecord,
   readExposures,
-  readNode,
+  readNodeRecord,
   recordHeartbeat,
-  recordRemovedServer,
-  rejoinText,
-  renewalText,
-  rotationText,
+  putRemovedServerOp,
+  rejoinProofPayload,
+  renewalProofPayload,
+  rotationProofPayload,
   tokenKey,
 } from "#store/cluster/index.ts";
 import { putRecord, readRecord, serverRecord, workerRecord } from "../../support/node-records.ts";
-import { failureOf, nodeUser, pki, settings, useClusters } from "./harness.ts";
+import { formatErrorResponse, nodeUser, pki, settings, useClusters } from "./harness.ts";
 
 const newCluster = useClusters();
 const own = createKey();
@@ -53,7 +53,7 @@ const node = {
   peerAddress: "w1:2380",
 } as const;
 const servers = [{ name: "m1", address: "192.0.2.1", port: 6443 }];
-const membership = { name: "w1", role: "worker", memberId: 0, proofs: [prove(membershipText("w1"))] } as const;
+const membership = { name: "w1", role: "worker", memberId: 0, proofs: [prove(membershipProofPayload("w1"))] } as const;
 const member = { type: "member", clusterId: "cluster-1", servers } as const;
 
 async function setUp(role = "worker") {
@@ -68,7 +68,7 @@ async function setUp(role = "worker") {
       keys,
       ...change,
     };
-    return cluster.call("POST", "join", { proof: prove(joinText(request)), ...request }, null);
+    return cluster.call("POST", "join", { proof: prove(joinProofPayload(request)), ...request }, null);
   };
   return { ...cluster, token, join };
 }
@@ -79,7 +79,7 @@ test.each(["deleted", "replaced"])("a %s token stays invalid when a restore brin
   const saved = await readRecord(storage, tokenKey(id));
   await (how === "deleted" ? call("DELETE", `tokens/${id}`) : call("POST", "tokens", { replaces: id }));
   await putRecord(storage, tokenKey(id), saved!);
-  expect(failureOf(await join())).toStartWith("401 the token is not known here");
+  expect(formatErrorResponse(await join())).toStartWith("401 the token is not known here");
   expect((await call("GET", "tokens")).text).not.toContain(id);
 });
 
@@ -92,8 +92,8 @@ test.each([
   async (_, role, former, exposures) => {
     const { join, storage, token, world } = await setUp(role);
     await putRecord(storage, formerMemberKey("w1"), { keys: [other.publicKey] });
-    await storage.txn({ compare: [], success: [recordRemovedServer("w1")], failure: [] });
-    const text = rejoinText({ token: parseToken(token)!, version: "", nowMs: world.clock.now(), node, keys });
+    await storage.txn({ compare: [], success: [putRemovedServerOp("w1")], failure: [] });
+    const text = rejoinProofPayload({ token: parseToken(token)!, version: "", nowMs: world.clock.now(), node, keys });
     expect((await join({ formerProofs: [keyProof.create(former.key, text)] })).code).toBe(201);
     expect(await readExposures(storage)).toHaveLength(exposures);
   },
@@ -103,7 +103,7 @@ test("no node joins while the credentials are being replaced", async () => {
   const { join, storage, world } = await setUp("server");
   const coordinator = new RotationCoordinator({ world, storage, pki });
   const id = await coordinator.start();
-  expect(failureOf(await join())).toStartWith("409 its credentials are being replaced");
+  expect(formatErrorResponse(await join())).toStartWith("409 its credentials are being replaced");
   await coordinator.cancel(id);
   expect((await join()).code).toBe(201);
 });
@@ -122,7 +122,7 @@ describe("a join request", () => {
   ])("changes nothing and fails with %s", async (failure, change) => {
     const { join, storage } = await setUp();
     const { revision } = storage;
-    expect(failureOf(await join(change))).toStartWith(failure);
+    expect(formatErrorResponse(await join(change))).toStartWith(failure);
     expect(storage.revision).toBe(revision);
   });
 
@@ -130,7 +130,7 @@ describe("a join request", () => {
     const { join } = await setUp();
     const guess = () => join({ token: { id: "a", secret: "b" } });
     for (let count = 0; count < 20; count++) await guess();
-    expect(failureOf(await guess())).toBe("429 too many wrong tokens were tried; wait ten seconds");
+    expect(formatErrorResponse(await guess())).toBe("429 too many wrong tokens were tried; wait ten seconds");
   });
 
   test.each([
@@ -161,7 +161,7 @@ test("anyone can read the CA certificates", async () => {
 test("only a member can contest the machine that runs under its name", async () => {
   const { call, storage } = await newCluster();
   const ask = (change: object) => call("POST", "membership", { ...membership, ...change }, null);
-  await putNode(storage, workerRecord("w1", { keys }));
+  await putNodeRecord(storage, workerRecord("w1", { keys }));
   expect((await ask({})).body).toEqual(member);
   expect((await ask({ instance: "second" })).body).toEqual({ ...member, claim: "free" });
   await recordHeartbeat(storage, {
@@ -172,21 +172,21 @@ test("only a member can contest the machine that runs under its name", async () 
   });
   expect((await ask({ instance: "second", proofs: [] })).body).toEqual({ type: "unknown" });
   expect((await ask({ instance: "second" })).body).toEqual({ ...member, claim: "contested" });
-  expect(failureOf(await ask({ proofs: "" }))).toBe(
+  expect(formatErrorResponse(await ask({ proofs: "" }))).toBe(
     "400 the body must have the name, the role, the member id and the proofs of a node",
   );
 });
 
 describe("renewing certificates", () => {
-  async function renew(record: ReturnType<typeof workerRecord>, proof: unknown = prove(renewalText("w1"))) {
+  async function renew(record: ReturnType<typeof workerRecord>, proof: unknown = prove(renewalProofPayload("w1"))) {
     const { call, storage } = await newCluster();
-    await putNode(storage, record);
+    await putNodeRecord(storage, record);
     return call("POST", "certificates", { name: "w1", proof }, null);
   }
 
   test("a worker gets certificates for the keys in its record", async () => {
     const { body, text } = await renew(workerRecord("w1", { keys }));
-    expect(publicKeyIn(body.files["pki/kubelet.crt"])).toBe(own.publicKey);
+    expect(extractPublicKey(body.files["pki/kubelet.crt"])).toBe(own.publicKey);
     expect(text).not.toContain("PRIVATE KEY");
   });
 
@@ -196,13 +196,15 @@ describe("renewing certificates", () => {
     ["a worker's node key", workerRecord("w1", { nodeKey: own.publicKey })],
     ["a server's node key, which a stolen disk has", serverRecord(2, { name: "w1", nodeKey: own.publicKey })],
   ])("fails with %s", async (_title, record) => {
-    expect(failureOf(await renew(record))).toStartWith("401 no node called w1 has joined with this key; to join again");
+    expect(formatErrorResponse(await renew(record))).toStartWith(
+      "401 no node called w1 has joined with this key; to join again",
+    );
   });
 
   test("requires a proof of this request", async () => {
     const record = workerRecord("w1", { keys });
-    expect(failureOf(await renew(record, null))).toBe("400 name and proof must be strings");
-    expect(failureOf(await renew(record, membership.proofs[0]))).toEndWith(rejoinAdvice);
+    expect(formatErrorResponse(await renew(record, null))).toBe("400 name and proof must be strings");
+    expect(formatErrorResponse(await renew(record, membership.proofs[0]))).toEndWith(rejoinAdvice);
   });
 });
 
@@ -210,15 +212,17 @@ test("only an eligible worker that was promoted gets the CA keys", async () => {
   const { call, storage, clientOf } = await newCluster();
   const user = nodeUser("m2");
   for (const fields of [{ role: "worker" }, { isEligible: false }] as const) {
-    await putNode(storage, serverRecord(2, fields));
-    expect(failureOf(await call("POST", "promotion", {}, user))).toBe("409 m2 is a worker and has not been promoted");
+    await putNodeRecord(storage, serverRecord(2, fields));
+    expect(formatErrorResponse(await call("POST", "promotion", {}, user))).toBe(
+      "409 m2 is a worker and has not been promoted",
+    );
   }
-  await putNode(storage, serverRecord(2));
-  expect(failureOf(await call("POST", "promotion", {}, { ...user, groups: nodeUser("w1").groups }))).toBe(
+  await putNodeRecord(storage, serverRecord(2));
+  expect(formatErrorResponse(await call("POST", "promotion", {}, { ...user, groups: nodeUser("w1").groups }))).toBe(
     "409 this is not the worker m2",
   );
-  expect(failureOf(await call("POST", "promotion"))).toBe('404 there is no node "" in the cluster');
-  const response = await clientOf(user).raw(clusterPaths.promotion, { method: "POST" });
+  expect(formatErrorResponse(await call("POST", "promotion"))).toBe('404 there is no node "" in the cluster');
+  const response = await clientOf(user).raw(clusterApiPaths.promotion, { method: "POST" });
   expect(promotionFormat.unpack(await response.bytes())).toMatchObject({
     memberId: 2,
     clusterId: "cluster-1",
@@ -231,17 +235,17 @@ test("a worker's certificate is accepted by a replica that lags, and by a replic
   const proxy = { username: "system:kube-proxy", groups: [workerGroup("w1")], publicKey: keys.proxy };
   const range = storage.range.bind(storage);
   const { revision } = storage;
-  await putNode(storage, workerRecord("w1", { keys }));
+  await putNodeRecord(storage, workerRecord("w1", { keys }));
   faults.range = (request) => range(request.serializable ? { ...request, revision } : request);
-  expect(await isAccepted(storage, proxy)).toBe(true);
+  expect(await isNodeCertificateAccepted(storage, proxy)).toBe(true);
   faults.range = (request) => (request.serializable ? range(request) : Promise.reject(new Error("no quorum")));
-  expect(await isAccepted(storage, proxy)).toBe(true);
+  expect(await isNodeCertificateAccepted(storage, proxy)).toBe(true);
   for (const change of [
     { publicKey: undefined },
     { username: "system:node:w1", groups: [] },
     { username: "oidc:system:node:w1", groups: ["system:nodes"] },
   ]) {
-    expect(isAccepted(storage, { ...proxy, ...change })).toBeUndefined();
+    expect(isNodeCertificateAccepted(storage, { ...proxy, ...change })).toBeUndefined();
   }
 });
 
@@ -278,8 +282,8 @@ describe("a joining node", () => {
           describeNode: () => node,
           ...options,
         }),
-      ask: (question: Partial<MembershipQuestion> = {}) =>
-        askMembership({ peer, trusted: pki.ca.trusted, token: undefined, request: membership, ...question }),
+      ask: (question: Partial<MembershipQuery> = {}) =>
+        queryMembership({ peer, trusted: pki.ca.trusted, token: undefined, request: membership, ...question }),
       [Symbol.asyncDispose]: () => server.stop(true),
     };
   }
@@ -297,7 +301,7 @@ describe("a joining node", () => {
       servers,
       observedAddress: node.address,
     });
-    expect(publicKeyIn(files["pki/kubelet.crt"]!)).toBe(own.publicKey);
+    expect(extractPublicKey(files["pki/kubelet.crt"]!)).toBe(own.publicKey);
     expect(Object.keys(files).filter((path) => !path.endsWith(".crt"))).toEqual([]);
     expect((await call("GET", "tokens")).body).toMatchObject([
       { uses: 1, lastUsed: "2026-01-01T00:00:00.000Z", lastUsedBy: "w1" },
@@ -315,7 +319,7 @@ describe("a joining node", () => {
     await expect(cluster.join()).rejects.toThrow("the cluster refuses this node: a node called w1 has joined before");
     const answer = await cluster.join({ proveFormerKeys: (text) => [keyProof.create(other.key, text)] });
     expect(answer.nodePodCidr).toBe("10.42.7.0/24,fd00::/64");
-    expect((await readNode(cluster.storage, "w1"))?.keys).toEqual(keys);
+    expect((await readNodeRecord(cluster.storage, "w1"))?.keys).toEqual(keys);
   });
 
   test("sends nothing to a cluster with another CA", async () => {
@@ -335,7 +339,7 @@ describe("a joining node", () => {
 
   test("sends nothing to an impostor that has copied the CA certificate", async () => {
     await using cluster = await listen(pki.kubeletServer);
-    await expect(cluster.join()).rejects.toBeInstanceOf(UnansweredJoin);
+    await expect(cluster.join()).rejects.toBeInstanceOf(JoinNoResponseError);
     await expect(cluster.ask()).rejects.toThrow();
     expect(cluster.methods).toEqual(["GET", "GET"]);
   });
@@ -343,7 +347,7 @@ describe("a joining node", () => {
   test("follows a CA rotation from the CA that it knows", async () => {
     await using cluster = await listen();
     const newest = fingerprintOf(pki.ca.certificate);
-    const proof = keyProof.create(pki.frontProxyCa.key, rotationText(fingerprintOf(foreignCa), newest));
+    const proof = keyProof.create(pki.frontProxyCa.key, rotationProofPayload(fingerprintOf(foreignCa), newest));
     const rotationProofs = [{ before: foreignCa, after: pki.ca.certificate, proof }];
     await putRecord(cluster.storage, caRecordKey("ca"), { name: "ca", newest, rotationProofs });
     await cluster.join({ token: cluster.tokenFor(foreignCa) });

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { affinityToNode, localAnnotations, localVolumeDriver, volumeMoves } from "#api/index.ts";
+import { affinityToNode, localVolumeAnnotations, localVolumeDriver, volumeMoves } from "#api/index.ts";
 import type { PersistentVolumeSpec, Pod } from "#api/types/core.v1.ts";
 import { kubeletKeysClaim } from "#apiserver/index.ts";
 import {
-  createDeparture,
+  createLeaveClient,
   deleteNodeAndPods,
   evictPods,
   findNode,
@@ -12,15 +12,15 @@ import {
   removeWorkersOfDeletedNodes,
   reportLostEntries,
   requestPodCidr,
-  startMove,
+  startVolumeMove,
 } from "#cluster/membership/index.ts";
 import {
   formerMemberKey,
-  nodeKey,
-  putNode,
+  nodeRecordKey,
+  putNodeRecord,
   readExposures,
-  readNode,
-  readNodes,
+  readNodeRecord,
+  readNodeRecords,
   registerServer,
 } from "#store/cluster/index.ts";
 import { until } from "../../support/eventually.ts";
@@ -33,9 +33,9 @@ import {
   workerRecord,
 } from "../../support/node-records.ts";
 import { statusResponse } from "../../support/status-response.ts";
-import { establish } from "../apiserver/establish.ts";
+import { establishCrd } from "../apiserver/establish.ts";
 import { admin } from "../apiserver/harness.ts";
-import { failureOf, nodeUser, useClusters } from "./harness.ts";
+import { formatErrorResponse, nodeUser, useClusters } from "./harness.ts";
 
 const newCluster = useClusters();
 const { nodes, pods, persistentVolumes, persistentVolumeClaims } = resourceReferences;
@@ -54,9 +54,9 @@ const noHooks = { beforeRemoval: async () => undefined, onRemoved: () => undefin
 describe("members", () => {
   test("are listed with their Raft role and progress", async () => {
     const { call, storage, update, member } = await newCluster();
-    for (const id of [2, 3, 42]) await putNode(storage, serverRecord(id, { awaitsPeering: true }));
-    await putNode(storage, workerRecord("w1", { awaitsPeering: true, peerAddress: "w1:2380", zone: "a" }));
-    await putNode(storage, workerRecord("w2"));
+    for (const id of [2, 3, 42]) await putNodeRecord(storage, serverRecord(id, { awaitsPeering: true }));
+    await putNodeRecord(storage, workerRecord("w1", { awaitsPeering: true, peerAddress: "w1:2380", zone: "a" }));
+    await putNodeRecord(storage, workerRecord("w2"));
     update({
       configuration: { voters: [[1], [2]], learners: [3] },
       followers: [
@@ -82,14 +82,14 @@ describe("members", () => {
       { ...worker, name: "w2" },
     ]);
     update({ leader: 0 });
-    await putNode(storage, serverRecord(0));
+    await putNodeRecord(storage, serverRecord(0));
     for (const each of [member, undefined])
       expect((await readMemberInfos(storage, each)).map(({ role }) => role)).not.toContain("leader");
   });
 
   test("and servers are listed without a quorum", async () => {
     const { call, storage, faults, member } = await newCluster();
-    await putNode(storage, workerRecord("w1"));
+    await putNodeRecord(storage, workerRecord("w1"));
     const range = storage.range.bind(storage);
     const noQuorum = () => Promise.reject(new Error("no quorum"));
     faults.range = (request) => (request.serializable ? range(request) : noQuorum());
@@ -107,10 +107,10 @@ describe("members", () => {
 
   test("report a role change that the leader does not make as a timeout", async () => {
     const { call, storage, update, tick } = await newCluster();
-    await putNode(storage, serverRecord(2));
+    await putNodeRecord(storage, serverRecord(2));
     update({ configuration: { voters: [[1]], learners: [2] }, followers: [acknowledging(2)] });
     const [answer] = await Promise.all([call("PATCH", "members/m2", { requestedRole: "voter" }), tick(60_000)]);
-    expect(failureOf(answer)).toStartWith("504 m2 is not a voter yet");
+    expect(formatErrorResponse(answer)).toStartWith("504 m2 is not a voter yet");
     update({ configuration: { voters: [[2]], learners: [1] } });
     expect((await call("PATCH", "members/m2", { requestedRole: "voter" })).body[1]).toMatchObject({ role: "voter" });
   });
@@ -118,40 +118,44 @@ describe("members", () => {
   test("keep their assigned role when they restart, but not when they rejoin", async () => {
     const { storage } = await newCluster();
     for (const requestedRole of ["promoted", "learner"] as const) {
-      await putNode(storage, serverRecord(2, { requestedRole }));
+      await putNodeRecord(storage, serverRecord(2, { requestedRole }));
       await registerServer(storage, serverRecord(2, { zone: "new" }));
-      expect(await readNode(storage, "m2")).toEqual(serverRecord(2, { requestedRole, zone: "new" }));
+      expect(await readNodeRecord(storage, "m2")).toEqual(serverRecord(2, { requestedRole, zone: "new" }));
     }
     await registerServer(storage, serverRecord(3, { name: "m2" }));
-    expect((await readNode(storage, "m2"))?.requestedRole).toBe("auto");
+    expect((await readNodeRecord(storage, "m2"))?.requestedRole).toBe("auto");
   });
 
   test("of a cluster on an external etcd can be removed only while another server is ready", async () => {
     const { call, addNode } = await newCluster({ member: undefined });
     await addNode(serverRecord(2));
-    expect(failureOf(await call("DELETE", "members/m1"))).toStartWith("409 m1 is the only server that is ready");
-    expect(failureOf(await call("PATCH", "members/m2", { requestedRole: "voter" }))).toContain("external etcd");
+    expect(formatErrorResponse(await call("DELETE", "members/m1"))).toStartWith(
+      "409 m1 is the only server that is ready",
+    );
+    expect(formatErrorResponse(await call("PATCH", "members/m2", { requestedRole: "voter" }))).toContain(
+      "external etcd",
+    );
     expect((await call("DELETE", "members/m2")).code).toBe(200);
   });
 
   test("can be removed again while an interrupted removal is still running", async () => {
     const { call, storage, update, beforeNextWrite } = await newCluster();
-    await putNode(storage, serverRecord(2));
+    await putNodeRecord(storage, serverRecord(2));
     update({ followers: [acknowledging(2)] });
-    beforeNextWrite(() => deleteRecord(storage, nodeKey("m2")));
+    beforeNextWrite(() => deleteRecord(storage, nodeRecordKey("m2")));
     expect((await call("DELETE", "members/m2")).code).toBe(200);
   });
 
   test("reject invalid changes", async () => {
     const { call, storage, update } = await newCluster();
-    await putNode(storage, serverRecord(2));
-    await putNode(storage, workerRecord("w1"));
+    await putNodeRecord(storage, serverRecord(2));
+    await putNodeRecord(storage, workerRecord("w1"));
     update({ followers: [acknowledging(2)] });
-    expect(failureOf(await call("DELETE", "members/m1"))).toContain('run "agent leave" on it');
-    expect(failureOf(await call("PATCH", "members/m2", { requestedRole: "worker" }))).toBe(
+    expect(formatErrorResponse(await call("DELETE", "members/m1"))).toContain('run "agent leave" on it');
+    expect(formatErrorResponse(await call("PATCH", "members/m2", { requestedRole: "worker" }))).toBe(
       '400 wants must be "voter" or "learner"',
     );
-    expect(failureOf(await call("PATCH", "members/w1", { requestedRole: "voter" }))).toBe(
+    expect(formatErrorResponse(await call("PATCH", "members/w1", { requestedRole: "voter" }))).toBe(
       "400 w1 is a worker; it holds no replica that could vote",
     );
   });
@@ -161,12 +165,12 @@ describe("members", () => {
     update({ followers: [acknowledging(2)] });
     const record = serverRecord(2, { nodeKey: "key" });
     await addNode(record);
-    await putNode(storage, workerRecord("w1"));
+    await putNodeRecord(storage, workerRecord("w1"));
     await putRecord(storage, kubeletKeysClaim("m2"), {});
     expect((await call("DELETE", "members/m2")).body).toEqual(record);
     expect((await call("DELETE", "members/m2")).code).toBe(200);
     await call("DELETE", "members/w1");
-    expect(await readNodes(storage)).toEqual([serverRecord(1)]);
+    expect(await readNodeRecords(storage)).toEqual([serverRecord(1)]);
     expect(await readRecord(storage, kubeletKeysClaim("m2"))).toBeUndefined();
     expect(await readRecord(storage, formerMemberKey("m2"))).toEqual({ keys: ["key"] });
     expect(await readRecord(storage, formerMemberKey("w1"))).toBeUndefined();
@@ -187,15 +191,17 @@ describe("leaving", () => {
 
   test("is rejected for the only server, for other users, and with invalid steps", async () => {
     const { call, storage } = await newCluster();
-    await putNode(storage, workerRecord("w1"));
+    await putNodeRecord(storage, workerRecord("w1"));
     const onlyServer = "409 m1 is the only server; without it there would be no cluster";
-    expect(failureOf(await call("DELETE", "members/m1"))).toBe(onlyServer);
-    expect(failureOf(await call("POST", "leave", { step: "forget" }, nodeUser("m1")))).toBe(onlyServer);
-    expect(failureOf(await call("POST", "leave", { step: "forget" }))).toStartWith("400 only nodes can leave;");
-    expect(failureOf(await call("POST", "leave", { step: "constructor" }, nodeUser("w1")))).toStartWith(
+    expect(formatErrorResponse(await call("DELETE", "members/m1"))).toBe(onlyServer);
+    expect(formatErrorResponse(await call("POST", "leave", { step: "forget" }, nodeUser("m1")))).toBe(onlyServer);
+    expect(formatErrorResponse(await call("POST", "leave", { step: "forget" }))).toStartWith(
+      "400 only nodes can leave;",
+    );
+    expect(formatErrorResponse(await call("POST", "leave", { step: "constructor" }, nodeUser("w1")))).toStartWith(
       "400 step must be",
     );
-    expect(await readNodes(storage)).toHaveLength(2);
+    expect(await readNodeRecords(storage)).toHaveLength(2);
   });
 
   test("cordons the node, and then deletes only its own Node, pods and record", async () => {
@@ -205,24 +211,24 @@ describe("leaving", () => {
       await addPod(`on-${name}`, name);
     }
     const beforeRemoval = async () => expect((await findNode(client, "w1"))?.spec?.unschedulable).toBe(true);
-    const departure = createDeparture({ client: clientOf(nodeUser("w1")), ...noHooks, beforeRemoval });
+    const departure = createLeaveClient({ client: clientOf(nodeUser("w1")), ...noHooks, beforeRemoval });
     expect(await departure.evict()).toEqual(["default/on-w1"]);
     await departure.finish();
     expect(await podNames()).toEqual(["on-w2"]);
     expect((await client.list(nodes)).items).toMatchObject([{ metadata: { name: "w2" } }]);
-    expect(await readNodes(storage)).toEqual([serverRecord(1), workerRecord("w2")]);
+    expect(await readNodeRecords(storage)).toEqual([serverRecord(1), workerRecord("w2")]);
   });
 
   test("does not remove an administrator's taint or cordon", async () => {
     const { storage } = (await newCluster()).api;
     const { client, clientOf } = await newCluster({ storage });
     const addNode = async (record: ReturnType<typeof workerRecord>) => {
-      await putNode(storage, record);
+      await putNodeRecord(storage, record);
       await client.create(nodes, { metadata: { name: record.name } });
     };
     const name = { name: "w1" };
     const own = clientOf(nodeUser("w1"));
-    const departure = createDeparture({ client: own, ...noHooks });
+    const departure = createLeaveClient({ client: own, ...noHooks });
     const rejoin = async () => {
       await departure.evict();
       await departure.finish();
@@ -312,7 +318,7 @@ describe("leaving", () => {
 
   test("moves the node's volumes that outlive their pods", async () => {
     const { api, client, clientOf, addNode } = await newCluster();
-    await establish(api, "volumemoves.kubun.dev");
+    await establishCrd(api, "volumemoves.kubun.dev");
     await addNode(workerRecord("w1"));
     const capacity = { storage: "1Gi" };
     const accessModes = ["ReadWriteOnce" as const];
@@ -322,7 +328,7 @@ describe("leaving", () => {
         spec: { accessModes, resources: { requests: capacity } },
       });
       await client.create(persistentVolumes, {
-        metadata: { name, annotations: { [localAnnotations.used]: "true" } },
+        metadata: { name, annotations: { [localVolumeAnnotations.used]: "true" } },
         spec: {
           accessModes,
           capacity,
@@ -348,9 +354,9 @@ describe("leaving", () => {
     await client.delete(persistentVolumeClaims, { namespace, name: "terminating" });
     await addVolume("unused");
     await client.patch(persistentVolumes, { name: "unused" }, { metadata: { annotations: null } }, merge);
-    await startMove(client, { volumeName: "elsewhere", sourceNodeName: "w2" });
+    await startVolumeMove(client, { volumeName: "elsewhere", sourceNodeName: "w2" });
 
-    const departure = createDeparture({ client: clientOf(nodeUser("w1")), ...noHooks });
+    const departure = createLeaveClient({ client: clientOf(nodeUser("w1")), ...noHooks });
     expect(await departure.plan()).toMatchObject({
       volumes: ["default/bound", "retained", "default/stateful", "default/uncontrolled"],
       blockers: [{ what: expect.stringContaining("default/foreign") }],
@@ -370,12 +376,12 @@ describe("leaving", () => {
 
   test("keeps a volume move in progress, and replaces a finished move", async () => {
     const { api, client } = await newCluster();
-    await establish(api, "volumemoves.kubun.dev");
+    await establishCrd(api, "volumemoves.kubun.dev");
     const spec = { volumeName: "data", sourceNodeName: "w3" };
     const move = await client.create(volumeMoves, { metadata: { name: "data", finalizers: ["kubun.dev/test"] }, spec });
-    expect(await startMove(client, spec)).toMatchObject(move);
+    expect(await startVolumeMove(client, spec)).toMatchObject(move);
     await api.call("PUT", `/apis/${move.apiVersion}/volumemoves/data/status`, { ...move, status: { phase: "Failed" } });
-    expect((await startMove(client, spec)).metadata.uid).not.toBe(move.metadata.uid);
+    expect((await startVolumeMove(client, spec)).metadata.uid).not.toBe(move.metadata.uid);
   });
 });
 
@@ -402,7 +408,7 @@ test("deleting a Node removes a worker, but neither a server nor a worker that h
   expect(await readRecord(storage, formerMemberKey("former"))).toBeUndefined();
 
   const rejoined = workerRecord("w2", { zone: "new" });
-  beforeNextWrite(() => putNode(storage, rejoined));
+  beforeNextWrite(() => putNodeRecord(storage, rejoined));
   await client.delete(nodes, { name: "w2" });
   await until(() => cluster.faults.txn === undefined);
   await world.settle();
@@ -412,7 +418,7 @@ test("deleting a Node removes a worker, but neither a server nor a worker that h
     world.logs.some(({ message, fields }) => message === "failed to remove a worker" && fields["node"] === "w3"),
   );
   stop();
-  expect(await readNodes(storage)).toEqual([serverRecord(1), rejoined, workerRecord("w3")]);
+  expect(await readNodeRecords(storage)).toEqual([serverRecord(1), rejoined, workerRecord("w3")]);
 });
 
 test("a new node creates a tainted Node, and waits for its pod CIDRs", async () => {

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { awaitedAnnotation } from "#api/kubun/index.ts";
+import { awaitingReconnectAnnotation } from "#api/kubun/index.ts";
 import { findNode, RestoredNodes } from "#cluster/membership/index.ts";
 import { withoutJitter } from "#lib/base/fake-world.ts";
 import { untilAborted } from "#lib/base/index.ts";
-import { nodeKey, type RestoredNode, restoredNodeKey } from "#store/cluster/index.ts";
+import { nodeRecordKey, type RestoredNode, restoredNodeKey } from "#store/cluster/index.ts";
 import { until } from "../../support/eventually.ts";
 import { deleteRecord, putRecord, readRecord, workerRecord } from "../../support/node-records.ts";
 import { statusResponse } from "../../support/status-response.ts";
@@ -50,7 +50,8 @@ async function setUp(worker: (request: Request) => Promise<Response> = async () 
       await restore(name, fields);
       return cluster.addNode(workerRecord(name));
     },
-    annotationOf: async (name: string) => (await findNode(client, name))!.metadata.annotations?.[awaitedAnnotation],
+    annotationOf: async (name: string) =>
+      (await findNode(client, name))!.metadata.annotations?.[awaitingReconnectAnnotation],
     recordOf: (name: string) => readRecord(storage, restoredNodeKey(name)),
     /** Runs rounds of one second each. */
     rounds: async (count: number) => {
@@ -76,7 +77,7 @@ test("an excluded node loses its Node and pods, but not its volumes", async () =
   await addRestored("rejoined", { state: "excluded" });
   await addRestored("removed", { role: "other" });
   await restore("gone", { state: "excluded" });
-  for (const name of ["excluded", "removed"]) await deleteRecord(storage, nodeKey(name));
+  for (const name of ["excluded", "removed"]) await deleteRecord(storage, nodeRecordKey(name));
   for (const name of ["excluded", "gone", "rejoined", "removed"]) await addPod(name, name);
   const other = { apiVersion: "v1", kind: "Node", name: "other", uid: "1" };
   const metadata = { name: "data", ownerReferences: [other, { ...other, name: "excluded", uid }] };
@@ -131,7 +132,7 @@ test("only workers with a record are offered the new servers, with backoff", asy
   const { task, world, storage, addRestored, rounds, offers, annotationOf } = await setUp();
   await addRestored("w1");
   await addRestored("w2");
-  await deleteRecord(storage, nodeKey("w2"));
+  await deleteRecord(storage, nodeRecordKey("w2"));
   await task.start();
   await rounds(8);
   expect(offers.map(({ atMs }) => atMs)).toEqual([0, 1_000, 3_000, 7_000]);

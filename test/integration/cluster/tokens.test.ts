@@ -3,7 +3,7 @@ import type { TokenInfo } from "#cluster/api/index.ts";
 import { fingerprintOf, sha256Hex } from "#lib/pki/index.ts";
 import { parseToken, tokenKey } from "#store/cluster/index.ts";
 import { readRecord } from "../../support/node-records.ts";
-import { failureOf, pki, useClusters } from "./harness.ts";
+import { formatErrorResponse, pki, useClusters } from "./harness.ts";
 
 const newCluster = useClusters();
 const dayMs = 86_400_000;
@@ -76,7 +76,8 @@ test.each<[string, unknown[], string]>([
 ])("%s cannot be any of %j", async (field, values, failure) => {
   const { call, create, list } = await setUp();
   await create();
-  for (const value of values) expect(failureOf(await call("POST", "tokens", { [field]: value }))).toBe(failure);
+  for (const value of values)
+    expect(formatErrorResponse(await call("POST", "tokens", { [field]: value }))).toBe(failure);
   expect(await list()).toEqual([defaults]);
 });
 
@@ -99,7 +100,7 @@ test("replacing or deleting a token leaves the other tokens", async () => {
   const { id, maxUses } = await create({ replaces: (await create()).id, maxUses: 3 });
   expect(maxUses).toBe(3);
   expect((await call("DELETE", `tokens/${id}`)).body).toEqual({ id });
-  expect(failureOf(await call("DELETE", `tokens/${id}`))).toBe(`404 there is no token "${id}"`);
+  expect(formatErrorResponse(await call("DELETE", `tokens/${id}`))).toBe(`404 there is no token "${id}"`);
   expect(await ids()).toEqual(new Set([other.id]));
 });
 
@@ -107,7 +108,7 @@ test("a token that is deleted concurrently gets no replacement", async () => {
   const { call, create, list, beforeNextWrite } = await setUp();
   const { id } = await create();
   beforeNextWrite(() => call("DELETE", `tokens/${id}`));
-  expect(failureOf(await call("POST", "tokens", { replaces: id }))).toBe(
+  expect(formatErrorResponse(await call("POST", "tokens", { replaces: id }))).toBe(
     `404 the token "${id}" was deleted in the meantime`,
   );
   expect(await list()).toEqual([]);

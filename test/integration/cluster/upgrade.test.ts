@@ -4,9 +4,9 @@ import { join } from "node:path";
 import type { NodeSystemInfo } from "#api/types/core.v1.ts";
 import {
   leadUpgrades,
-  OnDemand,
+  OnDemandTask,
   readUpgrade,
-  reportRange,
+  upgradeReportRange,
   type Upgrade,
   watchUpgrade,
 } from "#cluster/upgrade/index.ts";
@@ -14,11 +14,11 @@ import { BinaryStore } from "#cluster/upgrade/io.ts";
 import { upgradeKey } from "#cluster/upgrade/records.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { sha256Hex } from "#lib/pki/index.ts";
-import { putNode } from "#store/cluster/index.ts";
+import { putNodeRecord } from "#store/cluster/index.ts";
 import { until } from "../../support/eventually.ts";
 import { electLeader, putRecord, readRecord, serverRecord, workerRecord } from "../../support/node-records.ts";
 import { testFolder } from "../../support/test-folder.ts";
-import { failureOf, nodeUser, useClusters } from "./harness.ts";
+import { formatErrorResponse, nodeUser, useClusters } from "./harness.ts";
 
 const newCluster = useClusters();
 const sha256 = sha256Hex("binary");
@@ -60,7 +60,7 @@ describe("starting an upgrade", () => {
   test("stores it, and removes earlier reports and unused uploads", async () => {
     const { call, upload, store, stored, storage, directory } = await setUp();
     await store({ phase: "failed" });
-    await putRecord(storage, `${reportRange.key}m1`, prepared);
+    await putRecord(storage, `${upgradeReportRange.key}m1`, prepared);
     await upload();
     await upload("second", 0, otherSha256);
     const { code, body } = await call("POST", "upgrade", request);
@@ -73,7 +73,7 @@ describe("starting an upgrade", () => {
     };
     expect([code, body]).toEqual([201, { upgrade, nodes: [{ name: "m1", role: "leader" }] }]);
     expect(await stored()).toEqual(upgrade);
-    expect((await storage.range(reportRange)).kvs).toEqual([]);
+    expect((await storage.range(upgradeReportRange)).kvs).toEqual([]);
     expect(readdirSync(directory, { recursive: true })).toEqual([upgrade.id, `${upgrade.id}/${sha256}`]);
   });
 
@@ -112,7 +112,7 @@ describe("starting an upgrade", () => {
     await upload();
     await upload("sec", 0, otherSha256);
     for (const change of changes)
-      expect(failureOf(await call("POST", "upgrade", { ...request, ...change }))).toBe(`400 ${message}`);
+      expect(formatErrorResponse(await call("POST", "upgrade", { ...request, ...change }))).toBe(`400 ${message}`);
     expect(await stored()).toBeUndefined();
   });
 
@@ -121,10 +121,10 @@ describe("starting an upgrade", () => {
     const check = (change: object) => call("POST", "upgrade?dryRun=All", { ...request, ...change });
     await addWorker("pi", "arm64");
     await addWorker("down", "amd64", "False");
-    expect(failureOf(await check({}))).toBe(
+    expect(formatErrorResponse(await check({}))).toBe(
       "400 there is no binary for arm64, the architecture of pi; use a release with binaries for all architectures, or skip nodes with --without",
     );
-    expect(failureOf(await check({ without: ["pi"] }))).toBe(
+    expect(formatErrorResponse(await check({ without: ["pi"] }))).toBe(
       "409 the cluster is not healthy: down is not ready; repair it, or skip it with --without down",
     );
     const binaries = [binary, { architecture: "arm64", sha256: otherSha256, sizeBytes: 2 ** 30 }];
@@ -136,14 +136,14 @@ describe("starting an upgrade", () => {
     const { call, upload, store, stored, beforeNextWrite } = await setUp();
     await upload();
     beforeNextWrite(store);
-    expect(failureOf(await call("POST", "upgrade", request))).toBe(inProgress);
-    expect(failureOf(await call("POST", "upgrade", request))).toBe(inProgress);
+    expect(formatErrorResponse(await call("POST", "upgrade", request))).toBe(inProgress);
+    expect(formatErrorResponse(await call("POST", "upgrade", request))).toBe(inProgress);
     expect(await stored()).toEqual(begun);
   });
 
   test("fails if upgrades are disabled", async () => {
     const { call } = await newCluster();
-    expect(failureOf(await call("POST", "upgrade", request))).toBe(
+    expect(formatErrorResponse(await call("POST", "upgrade", request))).toBe(
       "409 this server runs with --disable upgrade or --api-only",
     );
   });
@@ -151,7 +151,7 @@ describe("starting an upgrade", () => {
 
 test("the status lists the nodes in upgrade order, with their health and current reports", async () => {
   const { call, storage, update, addWorker, addNode, store, report } = await setUp();
-  for (const id of [2, 3, 4, 5]) await putNode(storage, serverRecord(id));
+  for (const id of [2, 3, 4, 5]) await putNodeRecord(storage, serverRecord(id));
   update({
     followers: [
       { member: 2, match: 4_000, isActive: true },
@@ -164,7 +164,7 @@ test("the status lists the nodes in upgrade order, with their health and current
   await addNode(workerRecord("c"));
   await store();
   await report(prepared, "a");
-  await putRecord(storage, `${reportRange.key}b`, { ...prepared, id: "earlier" });
+  await putRecord(storage, `${upgradeReportRange.key}b`, { ...prepared, id: "earlier" });
   const worker = { role: "worker", architecture: "amd64", version: "v1" };
   expect((await call("GET", "upgrade")).body).toEqual({
     upgrade: begun,
@@ -188,7 +188,7 @@ test("the status lists the nodes in upgrade order, with their health and current
 test("aborting rolls back the latest state of the upgrade, once", async () => {
   const { call, store, stored, beforeNextWrite } = await setUp();
   await store({ phase: "succeeded" });
-  expect(failureOf(await call("DELETE", "upgrade"))).toBe("404 no upgrade is in progress");
+  expect(formatErrorResponse(await call("DELETE", "upgrade"))).toBe("404 no upgrade is in progress");
   await store();
   beforeNextWrite(() => store({ phase: "upgrading", step: { node: "m1", action: "keep" } }));
   const cause = "kubernetes-admin has aborted the upgrade";
@@ -223,9 +223,11 @@ describe("binaries", () => {
 
   test("an invalid upload is discarded", async () => {
     const { upload, call, directory } = await setUp();
-    expect(failureOf(await upload("forged"))).toBe(`400 the file does not have the checksum ${sha256}`);
-    expect(failureOf(await upload("bin", 0, "state.json"))).toBe("400 a binary's name must be its SHA-256 checksum");
-    expect(failureOf(await call("PUT", `upgrade/binaries/${sha256}?size=6`, "bin"))).toBe(
+    expect(formatErrorResponse(await upload("forged"))).toBe(`400 the file does not have the checksum ${sha256}`);
+    expect(formatErrorResponse(await upload("bin", 0, "state.json"))).toBe(
+      "400 a binary's name must be its SHA-256 checksum",
+    );
+    expect(formatErrorResponse(await call("PUT", `upgrade/binaries/${sha256}?size=6`, "bin"))).toBe(
       "400 offset must be a number of bytes, at most 1073741824",
     );
     expect(readdirSync(join(directory, "uploads"))).toEqual([]);
@@ -241,9 +243,9 @@ describe("binaries", () => {
     const { text, headers } = await download(sha256);
     expect([text, headers.get("content-type")]).toEqual(["nary", "application/octet-stream"]);
     writeFileSync(join(directory, id, "unlisted"), "secret");
-    for (const name of ["unlisted", otherSha256]) expect(failureOf(await download(name))).toBe(missing);
+    for (const name of ["unlisted", otherSha256]) expect(formatErrorResponse(await download(name))).toBe(missing);
     await store({ id, phase: "failed" });
-    expect(failureOf(await download(sha256))).toBe(missing);
+    expect(formatErrorResponse(await download(sha256))).toBe(missing);
   });
 });
 
@@ -272,7 +274,7 @@ describe("a node's report", () => {
       revision + 3,
       { ...prepared, runningBinary: "both" },
     ]);
-    for (let at = 1; at < 60; at++) await putNode(storage, workerRecord(`w${at}`));
+    for (let at = 1; at < 60; at++) await putNodeRecord(storage, workerRecord(`w${at}`));
     expect((await report(undefined)).body.order.pollIntervalMs).toBe(300);
   });
 
@@ -299,9 +301,9 @@ describe("a node's report", () => {
   test("must be valid and come from a member", async () => {
     const { report, store, call } = await setUp();
     await store();
-    expect(failureOf(await report({ id: "1" }))).toBe("400 this is not a valid node report");
-    expect(failureOf(await report(prepared, "gone"))).toBe('404 there is no node "gone" in the cluster');
-    expect(failureOf(await call("POST", "upgrade/reports", {}))).toBe("400 only nodes report on an upgrade");
+    expect(formatErrorResponse(await report({ id: "1" }))).toBe("400 this is not a valid node report");
+    expect(formatErrorResponse(await report(prepared, "gone"))).toBe('404 there is no node "gone" in the cluster');
+    expect(formatErrorResponse(await call("POST", "upgrade/reports", {}))).toBe("400 only nodes report on an upgrade");
   });
 });
 
@@ -384,7 +386,7 @@ test("the upgrade watch survives a closed watch and a failed read, until it is c
 test("on-demand work never overlaps, and runs once more if it was requested during a run", async () => {
   const world = createFakeWorld();
   const runningBinary: PromiseWithResolvers<void>[] = [];
-  const work = new OnDemand(world, () => {
+  const work = new OnDemandTask(world, () => {
     runningBinary.push(Promise.withResolvers());
     return runningBinary.at(-1)!.promise;
   });

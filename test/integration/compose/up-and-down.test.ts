@@ -3,13 +3,20 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
 import { type Cluster, startCluster } from "#cmd/library/node.ts";
 import { anonymousClaimName } from "#features/compose/api/convert/anonymous-volumes.ts";
-import { composeLabels, down, type ProjectHandle, stop, surveyCluster, up } from "#features/compose/api/index.ts";
+import {
+  composeLabels,
+  down,
+  type ProjectHandle,
+  stop,
+  readClusterInventory,
+  up,
+} from "#features/compose/api/index.ts";
 import type { DownOptions } from "#features/compose/api/run/down.ts";
 import { deleteObject, listObjects } from "#features/compose/api/run/objects.ts";
 import type { UpOptions } from "#features/compose/api/run/up.ts";
-import { convert } from "#features/compose/api/test-project.ts";
+import { convertTestProject } from "#features/compose/api/test-project.ts";
 import { newPod } from "../controllers/cluster.ts";
-import { claimOf, failure } from "../controllers/storage-objects.ts";
+import { claimOf, apiErrorResponse } from "../controllers/storage-objects.ts";
 
 const { configMaps, deployments, namespaces, persistentVolumeClaims: claims, pods } = resourceReferences;
 let cluster: Cluster;
@@ -74,7 +81,9 @@ class Project {
       configs: { site: { content: "text" } },
       secrets: { key: { file: "key" } },
     };
-    const conversion = convert(JSON.stringify(file), await surveyCluster(handle, (image) => image), { key: "sesame" });
+    const conversion = convertTestProject(JSON.stringify(file), await readClusterInventory(handle, (image) => image), {
+      key: "sesame",
+    });
     await up(handle, conversion, { services: [...conversion.services.keys()], ...options });
   }
 
@@ -299,7 +308,7 @@ describe("up", () => {
     const { namespace } = project;
     await cluster.client.delete(claims, { namespace, name: "data" });
     await cluster.client.create(claims, claimOf("shared", { metadata: { namespace } }));
-    project.intercept = (line) => line === "PATCH deployments/app" && failure(403, "Forbidden");
+    project.intercept = (line) => line === "PATCH deployments/app" && apiErrorResponse(403, "Forbidden");
     await expect(project.up({ db, app: { volumes: ["outside:/data"] } }, { orphans: "remove" })).rejects.toThrow(
       [
         "the PersistentVolumeClaim/data is still being deleted; try again when it is gone",
@@ -318,11 +327,11 @@ describe("up", () => {
     const project = await deploy({ app: {} });
     const key = { namespace: project.namespace, name: "app" };
     await cluster.client.patch(deployments, key, { spec: { replicas: 0 } }, { type: "merge" });
-    project.intercept = (line) => line.includes(namespaces.plural) && failure(403, "Forbidden");
+    project.intercept = (line) => line.includes(namespaces.plural) && apiErrorResponse(403, "Forbidden");
     await project.up({ app: {} });
     expect((await cluster.client.get(deployments, key)).spec!.replicas).toBe(1);
     for (const { plural } of [namespaces, deployments]) {
-      project.intercept = (line) => line.includes(` ${plural}/`) && failure(500, "InternalError");
+      project.intercept = (line) => line.includes(` ${plural}/`) && apiErrorResponse(500, "InternalError");
       await expect(project.up({ app: {} })).rejects.toMatchObject({ reason: "InternalError" });
     }
   });

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { ValidatingAdmissionPolicy, ValidatingAdmissionPolicySpec } from "#api/types/admissionregistration.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { define, definition, specSchema, startCustomCluster, version } from "../custom-resources/definitions.ts";
+import { createCrd, thingCrd, specSchema, startCustomCluster, crdVersion } from "../custom-resources/definitions.ts";
 import type { TestCluster } from "./cluster.ts";
 
 const rule = (apiGroup: string, resources: string[]) => ({
@@ -24,7 +24,7 @@ function statusOf({ informers, until }: TestCluster, name: string, generation: n
 test("the status of a policy has the type errors of its expressions", async () => {
   await using cluster = await startCustomCluster();
   const schema = specSchema({ size: { type: "integer" } });
-  await define(cluster, definition("example.com", [version("v1", schema)]));
+  await createCrd(cluster, thingCrd("example.com", [crdVersion("v1", schema)]));
   const spec: ValidatingAdmissionPolicySpec = {
     paramKind: { apiVersion: "example.com/v1", kind: "Thing" },
     matchConstraints: {

@@ -3,13 +3,13 @@ import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { certificateApprover } from "#control/controllers/certificates/controller.ts";
-import { planRules } from "#control/controllers/clusterrole-aggregation/plan.ts";
+import { planAggregatedRules } from "#control/controllers/clusterrole-aggregation/plan.ts";
 import { customResourceDefinitionController } from "#control/controllers/customresourcedefinition/controller.ts";
 import { resourceQuotaController } from "#control/controllers/resourcequota/controller.ts";
 import { rootCaPublisher } from "#control/controllers/root-ca/controller.ts";
-import { newRequest, type Subject } from "../../support/certificate-request.ts";
+import { newCsr, type Subject } from "../../support/certificate-request.ts";
 import { mergePatch, pod } from "../apiserver/fixtures.ts";
-import { SharedApi, Stepper } from "./stepper.ts";
+import { SharedApiServer, ControllerStepper } from "./stepper.ts";
 
 const {
   certificateSigningRequests,
@@ -20,10 +20,10 @@ const {
   resourceQuotas,
   validatingWebhookConfigurations,
 } = resourceReferences;
-const api = new SharedApi();
+const api = new SharedApiServer();
 
 const quotaStepper = () =>
-  new Stepper(
+  new ControllerStepper(
     api,
     resourceQuotaController,
     {},
@@ -68,7 +68,7 @@ async function establish({ group, plural, kind }: typeof things) {
     },
   };
   await api.add(customResourceDefinitions, definition);
-  const stepper = new Stepper(api, customResourceDefinitionController);
+  const stepper = new ControllerStepper(api, customResourceDefinitionController);
   await stepper.reconcile(name);
   return { name, stepper };
 }
@@ -118,9 +118,9 @@ test("a kubelet's CSR is checked again, because its requester may get the permis
   const subject: Subject = [{ O: ["system:nodes"] }, { CN: ["system:node:n1"] }];
   await api.add(
     certificateSigningRequests,
-    await newRequest({ name: "a", subject, signer: "kube-apiserver-client-kubelet" }),
+    await newCsr({ name: "a", subject, signer: "kube-apiserver-client-kubelet" }),
   );
-  const stepper = new Stepper(api, certificateApprover);
+  const stepper = new ControllerStepper(api, certificateApprover);
   stepper.intercept = (line) => line === "POST subjectaccessreviews" && Response.json({ status: { allowed: false } });
   expect(await stepper.reconcile("a")).toEqual({ requeueAfterMs: 500 });
   await stepper.world.advance(3_600_000);
@@ -129,7 +129,7 @@ test("a kubelet's CSR is checked again, because its requester may get the permis
 
 test("the root CA's ConfigMap gets its description back", async () => {
   await api.add(configMaps, { metadata: { name: "kube-root-ca.crt" }, data: { "ca.crt": "ca" } });
-  await new Stepper(api, rootCaPublisher, { rootCa: "ca" }).reconcile("default");
+  await new ControllerStepper(api, rootCaPublisher, { rootCa: "ca" }).reconcile("default");
   expect((await api.get(configMaps, "kube-root-ca.crt")).metadata.annotations).toContainKey(
     "kubernetes.io/description",
   );
@@ -138,7 +138,7 @@ test("the root CA's ConfigMap gets its description back", async () => {
 test("aggregated rules are in the order of the selectors", () => {
   const parts = ["a", "b"].map((name) => ({ metadata: { name, labels: { name } }, rules: [{ verbs: [name] }] }));
   const clusterRoleSelectors = ["b", "a"].map((name) => ({ matchLabels: { name } }));
-  expect(planRules({ metadata: { name: "all" }, aggregationRule: { clusterRoleSelectors } }, parts)).toEqual([
+  expect(planAggregatedRules({ metadata: { name: "all" }, aggregationRule: { clusterRoleSelectors } }, parts)).toEqual([
     { verbs: ["b"] },
     { verbs: ["a"] },
   ]);

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { attachmentName, isReason, uniqueVolumeName } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import type { PersistentVolumeSpec } from "#api/types/core.v1.ts";
-import { driverName, playAttacher } from "../../support/csi-driver.ts";
+import { driverName, startFakeAttacher } from "../../support/csi-driver.ts";
 import { eventually } from "../../support/eventually.ts";
 import { addNode, newNode, newPod, startCluster, type TestCluster } from "./cluster.ts";
 import { readiness } from "./storage-objects.ts";
@@ -63,7 +63,7 @@ const hasEvent = (cluster: TestCluster, text: string) =>
 test("an exclusive volume moves to another node only after the first one has unmounted it", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
-  using _ = { [Symbol.dispose]: playAttacher(client) };
+  using _ = { [Symbol.dispose]: startFakeAttacher(client) };
   for (const name of ["n1", "n2"]) await addNode(cluster, newNode(name));
   const attached = attachedNodes(cluster);
   await bind(cluster);

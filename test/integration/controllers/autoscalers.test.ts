@@ -4,7 +4,7 @@ import { resourceReferences } from "#api/client/index.ts";
 import { findCondition, noTraffic, serviceTraffic } from "#api/index.ts";
 import type { HorizontalPodAutoscalerSpec } from "#api/types/autoscaling.v2.ts";
 import { workerGroup } from "#apiserver/index.ts";
-import { newDeployment, playKubelet, startCluster, type TestCluster } from "./cluster.ts";
+import { newDeployment, startFakeKubelet, startCluster, type TestCluster } from "./cluster.ts";
 import { exposeWeb } from "./traffic.ts";
 
 const { deployments, horizontalPodAutoscalers } = resourceReferences;
@@ -29,7 +29,7 @@ function autoscale(cluster: TestCluster, name: string, spec: Partial<HorizontalP
 
 async function start() {
   const cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   await cluster.client.create(deployments, newDeployment("web", 1));
   const autoscalers = cluster.informers.informer(horizontalPodAutoscalers);
   const hasReason = (name: string, type: string, reason: string) =>

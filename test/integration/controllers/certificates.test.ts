@@ -4,7 +4,7 @@ import type { CertificateSigningRequest, KeyUsage } from "#api/types/certificate
 import type { UserInfo } from "#apiserver/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { createCa, signCertificateRequest } from "#lib/pki/index.ts";
-import { newRequest as requestOf, type Subject } from "../../support/certificate-request.ts";
+import { newCsr as requestOf, type Subject } from "../../support/certificate-request.ts";
 import { startCluster, type TestCluster } from "./cluster.ts";
 
 const { certificateSigningRequests: resource, clusterRoleBindings } = resourceReferences;

@@ -3,14 +3,14 @@ import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { statefulSetController } from "#control/controllers/statefulset/controller.ts";
 import { newDeployment } from "./cluster.ts";
-import { SharedApi, Stepper } from "./stepper.ts";
+import { SharedApiServer, ControllerStepper } from "./stepper.ts";
 import { claimOf } from "./storage-objects.ts";
 
 const { persistentVolumeClaims: claims, pods, statefulSets } = resourceReferences;
-const api = new SharedApi();
+const api = new SharedApiServer();
 const finalizers = ["example.com/hold"];
 
-async function start(): Promise<Stepper> {
+async function start(): Promise<ControllerStepper> {
   const { selector, template } = newDeployment("db", 1).spec!;
   await api.add(statefulSets, {
     metadata: { name: "db" },
@@ -21,7 +21,7 @@ async function start(): Promise<Stepper> {
       persistentVolumeClaimRetentionPolicy: { whenScaled: "Delete" },
     },
   });
-  const controller = new Stepper(api, statefulSetController);
+  const controller = new ControllerStepper(api, statefulSetController);
   await controller.settle();
   return controller;
 }

@@ -12,7 +12,7 @@ import {
   newDeployment,
   newNode,
   newPod,
-  playKubelet,
+  startFakeKubelet,
   setPodStatus,
   startCluster,
   testRootCa,
@@ -191,7 +191,7 @@ test("each namespace gets a service account and the root CA; they come back when
 
 test("a deleted namespace is emptied, waits for finalizers, and is removed", async () => {
   await using cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
   const namespaces = cluster.informers.informer(resources.namespaces);
   await client.create(resources.namespaces, namespaceOf("gone"));

@@ -21,12 +21,12 @@ import type { ControllerOptions, Controllers } from "#control/controllers/index.
 import { type Scheduler, startScheduler } from "#control/scheduler/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { testAuthority } from "../../support/test-authority.ts";
+import { testCaCertificate } from "../../support/test-authority.ts";
 import { admin, startServer, type TestServer } from "../apiserver/harness.ts";
 
 const { pods: podResource, nodes: nodeResource } = resourceReferences;
 
-export const testRootCa = testAuthority;
+export const testRootCa = testCaCertificate;
 
 export interface TestCluster extends AsyncDisposable {
   /** Acts as the administrator. */
@@ -198,7 +198,7 @@ export interface KubeletOptions {
 /**
  * Simulates all kubelets: runs bound pods, or with `anyPod` all pods, and deletes pods that have a deletionTimestamp.
  */
-export function playKubelet(
+export function startFakeKubelet(
   cluster: TestCluster,
   options: KubeletOptions & { readonly anyPod?: boolean } = {},
 ): () => void {
@@ -304,7 +304,7 @@ export function newPod(name: string, spec: Partial<Pod["spec"]> = {}): Pod {
 }
 
 /** Reads, modifies and writes the object, retrying on conflicts. */
-export async function modify<T extends KubeObject>(
+export async function updateWithRetry<T extends KubeObject>(
   client: Client,
   resource: Parameters<Client["get"]>[0] & { readonly object?: T },
   object: T,

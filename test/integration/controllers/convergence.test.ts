@@ -6,7 +6,15 @@ import { isReason } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { mulberry32 } from "#lib/base/fake-world.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { addNode, modify, newDeployment, newNode, playKubelet, setPodStatus, startCluster } from "./cluster.ts";
+import {
+  addNode,
+  updateWithRetry,
+  newDeployment,
+  newNode,
+  startFakeKubelet,
+  setPodStatus,
+  startCluster,
+} from "./cluster.ts";
 
 const { deployments, endpointSlices, pods, services } = resourceReferences;
 
@@ -15,7 +23,7 @@ for (const seed of [1, 2, 3]) {
     const random = mulberry32(seed);
     const pick = <T>(of: readonly T[]): T | undefined => of[Math.floor(random() * of.length)];
     await using cluster = await startCluster({ controllers: true, scheduler: true, watchDelayMs: 2 });
-    playKubelet(cluster);
+    startFakeKubelet(cluster);
     const { client } = cluster;
     for (const name of ["n1", "n2"]) await addNode(cluster, newNode(name));
     const spec = { selector: { app: "web" }, ports: [{ port: 80 }] };
@@ -43,11 +51,14 @@ for (const seed of [1, 2, 3]) {
       async (pod) => pod?.status?.phase === "Running" && setPodStatus(client, pod, { ready: random() < 0.5 }),
       () => {
         replicas = 1 + Math.floor(random() * 7);
-        return modify(client, deployments, created, (each) => ({ ...each, spec: { ...each.spec!, replicas } }));
+        return updateWithRetry(client, deployments, created, (each) => ({
+          ...each,
+          spec: { ...each.spec!, replicas },
+        }));
       },
       () => {
         image = `example.test/app:${Math.floor(random() * 3)}`;
-        return modify(client, deployments, created, (each) => {
+        return updateWithRetry(client, deployments, created, (each) => {
           each.spec!.template.spec!.containers[0]!.image = image;
           return each;
         });

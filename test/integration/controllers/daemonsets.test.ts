@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import type { DaemonSet } from "#api/types/apps.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { planRevision } from "#control/controllers/shared/revision-plan.ts";
-import { addNode, modify, newNode, newPod, playKubelet, startCluster } from "./cluster.ts";
+import { addNode, updateWithRetry, newNode, newPod, startFakeKubelet, startCluster } from "./cluster.ts";
 
 const { controllerRevisions, daemonSets, nodes } = resourceReferences;
 
@@ -19,7 +19,7 @@ const newDaemonSet = (name: string): DaemonSet => ({
 
 test("a DaemonSet runs a pod on new nodes, cordoned nodes, and nodes whose taint was removed", async () => {
   await using cluster = await startCluster({ controllers: true, scheduler: true });
-  playKubelet(cluster);
+  startFakeKubelet(cluster);
   const { client } = cluster;
   const sets = cluster.informers.informer(daemonSets);
   await addNode(cluster, newNode("n1"));
@@ -49,12 +49,12 @@ test("a DaemonSet runs a pod on new nodes, cordoned nodes, and nodes whose taint
   const third = await addNode(cluster, newNode("n3"));
   await settled(["n1", "n2", "n3"]);
   const taints = [{ key: "own", effect: "NoExecute" as const }];
-  await modify(client, nodes, third, (node) => ({ ...node, spec: { ...node.spec, taints } }));
+  await updateWithRetry(client, nodes, third, (node) => ({ ...node, spec: { ...node.spec, taints } }));
   await settled(["n1", "n2"]);
-  await modify(client, nodes, third, (node) => ({ ...node, spec: { ...node.spec, taints: [] } }));
+  await updateWithRetry(client, nodes, third, (node) => ({ ...node, spec: { ...node.spec, taints: [] } }));
   await settled(["n1", "n2", "n3"]);
 
-  await modify(client, daemonSets, created, (each) => {
+  await updateWithRetry(client, daemonSets, created, (each) => {
     each.spec!.template.spec!.containers[0]!.image = "example.test/app:2";
     return each;
   });

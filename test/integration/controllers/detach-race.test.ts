@@ -4,11 +4,11 @@ import { attachmentName, isDetaching } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { attachDetachController } from "#control/controllers/volumeattachment/controller.ts";
 import { newNode, newPod } from "./cluster.ts";
-import { SharedApi, Stepper } from "./stepper.ts";
-import { claimOf, failure } from "./storage-objects.ts";
+import { SharedApiServer, ControllerStepper } from "./stepper.ts";
+import { claimOf, apiErrorResponse } from "./storage-objects.ts";
 
 const { nodes, persistentVolumeClaims, persistentVolumes, pods, volumeAttachments } = resourceReferences;
-const api = new SharedApi();
+const api = new SharedApiServer();
 
 test("a detach is announced before the Node is checked, and a delayed deletion fails once it is canceled", async () => {
   const csi = { driver: "disk.example.com", volumeHandle: "disk-1" };
@@ -26,7 +26,7 @@ test("a detach is announced before the Node is checked, and a delayed deletion f
   await api.add(nodes, newNode("n1"));
   const pod = newPod("db", { nodeName: "n1", volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }] });
   await api.add(pods, pod);
-  const controller = new Stepper(api, attachDetachController);
+  const controller = new ControllerStepper(api, attachDetachController);
   await controller.settle();
 
   const name = await attachmentName(csi, "n1");
@@ -36,14 +36,14 @@ test("a detach is announced before the Node is checked, and a delayed deletion f
     if (line === "GET nodes/n1") wasAnnounced = isDetaching(await api.get(volumeAttachments, name));
     if (request.method !== "DELETE") return undefined;
     deleteOptions = (await request.json()) as object;
-    return failure(504, "Timeout");
+    return apiErrorResponse(504, "Timeout");
   };
   await api.remove(pods, "db");
   await expect(controller.settle()).rejects.toThrow();
   expect(wasAnnounced).toBe(true);
 
   await api.add(pods, pod);
-  await new Stepper(api, attachDetachController).settle();
+  await new ControllerStepper(api, attachDetachController).settle();
   await expect(api.client.delete(volumeAttachments, { name }, deleteOptions)).rejects.toThrow();
   expect(isDetaching(await api.get(volumeAttachments, name))).toBe(false);
 });

@@ -5,10 +5,10 @@ import { deviceTaintController } from "#control/controllers/device-taints/contro
 import { testRequest } from "#control/scheduler/devices/test-devices.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { newPod } from "./cluster.ts";
-import { SharedApi, Stepper } from "./stepper.ts";
+import { SharedApiServer, ControllerStepper } from "./stepper.ts";
 
 const { deviceTaintRules, pods, resourceClaims } = resourceReferences;
-const api = new SharedApi();
+const api = new SharedApiServer();
 
 async function addUsersOfTaintedDevice(...wanted: Pod[]): Promise<void> {
   const users = await Promise.all(wanted.map((pod) => api.add(pods, pod)));
@@ -28,13 +28,13 @@ async function addUsersOfTaintedDevice(...wanted: Pod[]): Promise<void> {
 
 test("a pod that is not bound yet is left to the scheduler", async () => {
   await addUsersOfTaintedDevice(newPod("bound", { nodeName: "n1" }), newPod("waiting"));
-  await new Stepper(api, deviceTaintController).reconcile("default/gpu");
+  await new ControllerStepper(api, deviceTaintController).reconcile("default/gpu");
   expect(await api.names(pods)).toEqual(["bound (terminating)", "waiting"]);
 });
 
 test("a pod that cannot be deleted does not keep other pods on the device", async () => {
   await addUsersOfTaintedDevice(newPod("a", { nodeName: "n1" }), newPod("b", { nodeName: "n1" }));
-  const controller = new Stepper(api, deviceTaintController);
+  const controller = new ControllerStepper(api, deviceTaintController);
   controller.intercept = (line) => line === "DELETE pods/a" && new Response("denied", { status: 403 });
   await expect(controller.reconcile("default/gpu")).rejects.toThrow();
   expect(await api.names(pods)).toEqual(["a", "b (terminating)"]);

@@ -4,11 +4,11 @@ import { resourceReferences } from "#api/client/index.ts";
 import { endpointsController } from "#control/controllers/endpoints/controller.ts";
 import { endpointSliceController } from "#control/controllers/endpointslice/controller.ts";
 import { endpointSliceMirroringController } from "#control/controllers/endpointslicemirroring/controller.ts";
-import { SharedApi, Stepper } from "./stepper.ts";
+import { SharedApiServer, ControllerStepper } from "./stepper.ts";
 import { nodeOf, podOf, terminating } from "./storage-objects.ts";
 
 const { endpoints, endpointSlices, nodes, pods, services } = resourceReferences;
-const api = new SharedApi();
+const api = new SharedApiServer();
 const selector = { app: "web" };
 const addService = (spec: object, metadata: object = {}) =>
   api.add(services, { metadata: { name: "web", ...metadata }, spec: { clusterIP: "None", ...spec } });
@@ -23,26 +23,26 @@ test("a pod is an endpoint without the named port, but not without its node", as
   await api.add(nodes, nodeOf("m1"));
   await addService({ selector, ports: [{ port: 80, targetPort: "missing" }] });
   await addPod();
-  await new Stepper(api, endpointSliceController).settle();
+  await new ControllerStepper(api, endpointSliceController).settle();
   expect(await addresses()).toEqual(["10.0.0.1"]);
   await api.remove(nodes, "m1");
-  await new Stepper(api, endpointSliceController).settle();
+  await new ControllerStepper(api, endpointSliceController).settle();
   expect(await addresses()).toEqual([]);
 });
 
 test("a recreated Service gets its own slices", async () => {
   await addService({ selector });
-  await new Stepper(api, endpointSliceController).settle();
+  await new ControllerStepper(api, endpointSliceController).settle();
   await api.remove(services, "web");
   const { uid } = (await addService({ selector })).metadata;
-  await new Stepper(api, endpointSliceController).settle();
+  await new ControllerStepper(api, endpointSliceController).settle();
   expect(await slices()).toMatchObject([{ metadata: { ownerReferences: [{ uid }] } }]);
 });
 
 test("the Endpoints of a terminating Service follow its pods", async () => {
   await addService({ selector }, { ...terminating, finalizers: ["example.com/hold"] });
   await addPod();
-  await new Stepper(api, endpointsController).settle();
+  await new ControllerStepper(api, endpointsController).settle();
   expect((await api.get(endpoints, "web")).subsets).toHaveLength(1);
 });
 
@@ -52,7 +52,10 @@ test("a user's Endpoints are mirrored in full, and deleted with their Service", 
   const ips = ["10.0.0.1", "10.0.0.2"];
   const subsets = [{ addresses: ips.map((ip) => ({ ip, targetRef })) }];
   await api.add(endpoints, { metadata: { name: "web", annotations }, subsets });
-  const controllers = [new Stepper(api, endpointsController), new Stepper(api, endpointSliceMirroringController)];
+  const controllers = [
+    new ControllerStepper(api, endpointsController),
+    new ControllerStepper(api, endpointSliceMirroringController),
+  ];
   for (const controller of controllers) expect(await controller.settle()).toEqual([]);
   await addService({});
   for (const controller of controllers) await controller.settle();

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { ApiError } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { newDeployment, playKubelet, startCluster, type TestCluster } from "./cluster.ts";
+import { newDeployment, startFakeKubelet, startCluster, type TestCluster } from "./cluster.ts";
 
 const { deployments, podDisruptionBudgets, pods } = resourceReferences;
 
@@ -20,7 +20,7 @@ async function evict(cluster: TestCluster, name: string): Promise<string> {
 test("a budget allows further evictions when the evicted pods are replaced", async () => {
   await using cluster = await startCluster({ controllers: true });
   let isQuick = true;
-  playKubelet(cluster, { anyPod: true, becomesReady: () => isQuick });
+  startFakeKubelet(cluster, { anyPod: true, becomesReady: () => isQuick });
   const { client } = cluster;
   const budgets = cluster.informers.informer(podDisruptionBudgets);
   await client.create(deployments, newDeployment("web", 3));

@@ -8,11 +8,11 @@ import { namespaceController } from "#control/controllers/namespace/controller.t
 import { podGarbageCollector } from "#control/controllers/pod-gc/controller.ts";
 import type { KindSubscriber } from "#control/controllers/shared/served-kinds.ts";
 import { newDeployment } from "./cluster.ts";
-import { SharedApi, Stepper } from "./stepper.ts";
-import { failure, nodeOf, podOf, terminating } from "./storage-objects.ts";
+import { SharedApiServer, ControllerStepper } from "./stepper.ts";
+import { apiErrorResponse, nodeOf, podOf, terminating } from "./storage-objects.ts";
 
 const { configMaps, deployments, events, namespaces, nodes, pods, secrets, serviceAccounts } = resourceReferences;
-const api = new SharedApi();
+const api = new SharedApiServer();
 const held = { finalizers: ["example.com/hold"] };
 
 describe("the garbage collector", () => {
@@ -39,7 +39,7 @@ describe("the garbage collector", () => {
     const follow = (follower: KindSubscriber) => {
       kinds = follower;
     };
-    const collector = new Stepper(api, garbageCollector, {}, { ready: Promise.resolve(), follow });
+    const collector = new ControllerStepper(api, garbageCollector, {}, { ready: Promise.resolve(), follow });
     for (const kind of all) kinds.added(kind);
     await collector.parts.watches[0]!.synced;
     return { collector, kinds };
@@ -52,7 +52,8 @@ describe("the garbage collector", () => {
     await add("shared", [owner, other]);
     const { collector } = await start();
     expect(await collector.sync()).toEqual([]);
-    collector.intercept = (line) => line.startsWith("GET") && failure(500, "an observed deletion needs no lookup");
+    collector.intercept = (line) =>
+      line.startsWith("GET") && apiErrorResponse(500, "an observed deletion needs no lookup");
     await remove("a", "Background");
     await collector.settle();
     expect([await api.names(secrets), await ownersOf("shared")]).toEqual([["b", "shared"], [other]]);
@@ -176,9 +177,9 @@ describe("the garbage collector", () => {
       return collector.reconcile(uid);
     };
     expect(await lookUp(Response.json({ metadata: gone }))).toEqual({ requeueAfterMs: 30_000 });
-    await expect(lookUp(failure(500, "InternalError"))).rejects.toThrow("InternalError");
+    await expect(lookUp(apiErrorResponse(500, "InternalError"))).rejects.toThrow("InternalError");
     // This 404 names no object, so it means that the kind is not served.
-    expect(await lookUp(failure(404, "NotFound"))).toBeUndefined();
+    expect(await lookUp(apiErrorResponse(404, "NotFound"))).toBeUndefined();
     expect(await api.names(secrets)).toEqual(["child"]);
     await lookUp(Response.json({ metadata: { ...gone, ...terminating, finalizers: ["foregroundDeletion"] } }));
     expect(await api.names(secrets)).toEqual([]);
@@ -191,7 +192,7 @@ describe("the garbage collector", () => {
     const third = await add("third", [owner, { ...gone, uid: "unseen" }]);
     const { collector } = await start();
     expect(await collector.reconcile(first.uid)).toBeUndefined();
-    collector.intercept = (line) => line.startsWith("GET") && failure(500, "InternalError");
+    collector.intercept = (line) => line.startsWith("GET") && apiErrorResponse(500, "InternalError");
     await collector.reconcile(second.uid);
     collector.intercept = () => Response.json({ metadata: { uid: "unseen" } });
     expect(await collector.reconcile(third.uid)).toEqual({ requeueAfterMs: 30_000 });
@@ -264,7 +265,7 @@ describe("the namespace controller", () => {
     await api.add(namespaces, { metadata: { name: namespace }, spec: { finalizers } });
     await api.add(secrets, { metadata: { namespace, name: "own" } });
     await api.add(secrets, { metadata: { name: "foreign" } });
-    return new Stepper(api, namespaceController);
+    return new ControllerStepper(api, namespaceController);
   }
   const remove = () => api.client.delete(namespaces, { name: namespace });
 
@@ -294,7 +295,7 @@ describe("the namespace controller", () => {
   test("reports errors and finalizers, and deletes the other objects", async () => {
     const controller = await start();
     for (const name of ["a", "b"]) await api.add(configMaps, { metadata: { namespace, name, ...held } });
-    controller.intercept = (line) => line === "DELETE jobs" && failure(403, "Forbidden");
+    controller.intercept = (line) => line === "DELETE jobs" && apiErrorResponse(403, "Forbidden");
     await remove();
     await controller.reconcile(namespace);
     expect(await problems()).toEqual([
@@ -359,7 +360,7 @@ describe("the pod garbage collector", () => {
     await api.add(nodes, nodeOf("m1"));
     await api.add(pods, podOf("running", [], { metadata: held }));
     await api.add(pods, podOf("unscheduled", [], { spec: { nodeName: "" } }));
-    const collector = new Stepper(api, podGarbageCollector);
+    const collector = new ControllerStepper(api, podGarbageCollector);
     await collector.sync();
     await collector.world.advance(60_000);
     await api.remove(nodes, "m1");
@@ -385,7 +386,7 @@ describe("the pod garbage collector", () => {
 
   test("keeps the pods of a node that its informer has not seen, and restarts the quarantine", async () => {
     await api.add(pods, podOf("web", []));
-    const collector = new Stepper(api, podGarbageCollector);
+    const collector = new ControllerStepper(api, podGarbageCollector);
     expect(await collector.sync()).toEqual(["cluster"]);
     await collector.world.advance(60_000);
     await api.add(nodes, nodeOf("m1"));
@@ -398,7 +399,7 @@ describe("the pod garbage collector", () => {
 
   test("deletes a pod that is bound to an unknown node, but only after it has marked the pod", async () => {
     await api.add(pods, podOf("web", [], { spec: { nodeName: "" } }));
-    const collector = new Stepper(api, podGarbageCollector, { orphanedPodQuarantineMs: 1_000 });
+    const collector = new ControllerStepper(api, podGarbageCollector, { orphanedPodQuarantineMs: 1_000 });
     await collector.settle();
     const metadata = { namespace: "default", name: "web" };
     await api.client.createSubresource(pods, metadata, "binding", {
@@ -409,7 +410,7 @@ describe("the pod garbage collector", () => {
     });
     await collector.sync();
     await collector.world.advance(1_000);
-    collector.intercept = (line) => line.endsWith("/status") && failure(409, "Conflict");
+    collector.intercept = (line) => line.endsWith("/status") && apiErrorResponse(409, "Conflict");
     await collector.reconcile("cluster");
     expect(await api.names(pods)).toEqual(["web"]);
     collector.intercept = () => undefined;
@@ -419,7 +420,7 @@ describe("the pod garbage collector", () => {
 
   test("force-deletes terminating pods as soon as their node is out of service", async () => {
     await api.add(nodes, nodeOf("m1", false));
-    const collector = new Stepper(api, podGarbageCollector);
+    const collector = new ControllerStepper(api, podGarbageCollector);
     await collector.settle();
     await api.add(pods, podOf("first", [], { metadata: terminating }));
     await api.patch(nodes, "m1", { spec: { unschedulable: true } });
@@ -440,15 +441,15 @@ describe("the pod garbage collector", () => {
       pods,
       podOf("pending", [], { metadata: { ...held, ...terminating }, spec: { nodeName: "" }, status: {} }),
     );
-    await new Stepper(api, podGarbageCollector).settle();
+    await new ControllerStepper(api, podGarbageCollector).settle();
     expect((await api.get(pods, "pending")).status!.phase).toBe("Failed");
   });
 
   test("deletes finished pods beyond the threshold, but never a successor with the same name", async () => {
     await api.add(nodes, nodeOf("m1"));
     for (const name of ["a", "b", "c"]) await api.add(pods, podOf(name, [], { status: { phase: "Failed" } }));
-    expect(await new Stepper(api, podGarbageCollector, { terminatedPodThreshold: 4 }).settle()).toEqual([]);
-    const collector = new Stepper(api, podGarbageCollector, { terminatedPodThreshold: 1 });
+    expect(await new ControllerStepper(api, podGarbageCollector, { terminatedPodThreshold: 4 }).settle()).toEqual([]);
+    const collector = new ControllerStepper(api, podGarbageCollector, { terminatedPodThreshold: 1 });
     await collector.sync();
     await api.remove(pods, "a");
     await api.add(pods, podOf("a", []));
@@ -459,8 +460,8 @@ describe("the pod garbage collector", () => {
 
 test("a stale informer does not make the namespace controller empty a recreated namespace", async () => {
   await api.add(namespaces, { metadata: { name: "reused", ...terminating } });
-  const controller = new Stepper(api, namespaceController);
-  controller.intercept = (line) => line === "DELETE secrets" && failure(405, "MethodNotAllowed");
+  const controller = new ControllerStepper(api, namespaceController);
+  controller.intercept = (line) => line === "DELETE secrets" && apiErrorResponse(405, "MethodNotAllowed");
   await controller.reconcile("reused");
   await api.add(namespaces, { metadata: { name: "reused" } });
   await controller.reconcileStale("reused");
@@ -471,8 +472,8 @@ test("pod GC deletes evicted pods first, and continues after a failure", async (
   const evicted = { status: { phase: "Failed", reason: "Evicted" } };
   await api.add(pods, podOf("a", [], { status: { phase: "Succeeded" } }));
   for (const name of ["b", "c"]) await api.add(pods, podOf(name, [], evicted));
-  const collector = new Stepper(api, podGarbageCollector, { terminatedPodThreshold: 1 });
-  collector.intercept = (line) => line === "DELETE pods/b" && failure(403, "Forbidden");
+  const collector = new ControllerStepper(api, podGarbageCollector, { terminatedPodThreshold: 1 });
+  collector.intercept = (line) => line === "DELETE pods/b" && apiErrorResponse(403, "Forbidden");
   await collector.reconcile("cluster");
   expect(await api.names(pods)).toEqual(["a", "b"]);
 });

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { findCondition } from "#api/index.ts";
 import type { Job, JobSpec } from "#api/types/batch.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { newPod, playKubelet, setPodStatus, startCluster, type TestCluster } from "./cluster.ts";
+import { newPod, startFakeKubelet, setPodStatus, startCluster, type TestCluster } from "./cluster.ts";
 
 const { cronJobs, jobs } = resourceReferences;
 
@@ -19,7 +19,7 @@ function newJob(name: string, spec: Partial<JobSpec> = {}): Job {
 
 /** Finishes every running pod with the phase from `phaseOf`. */
 function endPods(cluster: TestCluster, phaseOf: (index: string | undefined) => "Succeeded" | "Failed"): void {
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   cluster.pods.subscribe(({ type, object }) => {
     if (type === "deleted" || object.status?.phase !== "Running" || object.metadata.deletionTimestamp) return;
     const phase = phaseOf(object.metadata.labels?.["batch.kubernetes.io/job-completion-index"]);

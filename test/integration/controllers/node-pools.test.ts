@@ -1,15 +1,15 @@
 /** The node autoscaler with the real API server and scheduler, and a provider whose machines are Node objects. */
 import { expect, test } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
-import { clusterImages, findCondition, localVolumeDriver, snapshotDefinitions, snapshotResources } from "#api/index.ts";
+import { clusterImages, findCondition, localVolumeDriver, snapshotCrds, snapshotResources } from "#api/index.ts";
 import { problemCatalog } from "#cmd/agent/problems.ts";
 import { type NodePool, nodePools } from "#features/autoscaler/api/index.ts";
-import { NodeAutoscaler, type Provider } from "#features/autoscaler/controllers/index.ts";
+import { NodeAutoscaler, type MachineProvider } from "#features/autoscaler/controllers/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";
-import { addNode, newDeployment, newNode, playKubelet, startCluster, type TestCluster } from "./cluster.ts";
+import { addNode, newDeployment, newNode, startFakeKubelet, startCluster, type TestCluster } from "./cluster.ts";
 
-function startAutoscaler(cluster: TestCluster, provider: Provider): NodeAutoscaler {
+function startAutoscaler(cluster: TestCluster, provider: MachineProvider): NodeAutoscaler {
   const send = cluster.transportAs({ username: "system:node-autoscaler", groups: ["system:authenticated"] });
   // The agent serves join tokens. A bare API server does not.
   const transport = async (request: Request) =>
@@ -27,12 +27,12 @@ function createPool({ client }: TestCluster, name: string, spec: object): Promis
 test("nodes are created from the working pool, survive a leader change, and are deleted with their pool", async () => {
   await using cluster = await startCluster({ controllers: true, scheduler: true });
   const { client, until } = cluster;
-  playKubelet(cluster);
+  startFakeKubelet(cluster);
   const pools = cluster.informers.informer(nodePools);
   await pools.synced;
   const machines = new Set<string>();
   const asked = Promise.withResolvers<void>();
-  const provider: Provider = {
+  const provider: MachineProvider = {
     async create({ pool, machine }) {
       if (pool.metadata.name === "spot") throw new Error("sold out");
       machines.add(machine.name);
@@ -87,7 +87,7 @@ test("a halted pool and a retained machine are reported as conditions, Events an
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const { nodes, events, customResourceDefinitions } = resourceReferences;
-  for (const each of snapshotDefinitions()) await client.create(customResourceDefinitions, each);
+  for (const each of snapshotCrds()) await client.create(customResourceDefinitions, each);
   const machines = new Set<string>();
   const autoscaler = startAutoscaler(cluster, {
     async create({ machine }) {

@@ -3,9 +3,9 @@ import { resourceReferences } from "#api/client/index.ts";
 import { formatTime, isConditionTrue, outOfServiceTaint, unreachableTaint } from "#api/index.ts";
 import { isShutDown, rebootMsMax, shuttingDownMessage } from "#api/kubun/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { planHealth } from "#control/controllers/node/health.ts";
+import { planNodeHealth } from "#control/controllers/node/health.ts";
 import { withEffectiveTolerations } from "#control/controllers/node/pinned-pods.ts";
-import { evictionTimeMs, taintsInForce } from "#control/controllers/node/taints.ts";
+import { evictionTimeMs, effectiveTaints } from "#control/controllers/node/taints.ts";
 import { placeReplacements, takeSnapshot } from "#control/scheduler/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { addNode, newDeployment, newNode, newPod, startCluster, type TestCluster } from "./cluster.ts";
@@ -64,7 +64,7 @@ test("a shutdown replaces the pods that fit elsewhere, exclusive ones only after
   expect(on("a").filter(isMarked)).toEqual([find("a", "web")!]);
 
   // The machine is off now, and is declared lost at time 0.
-  const plan = planHealth({ node: announced, silentForMs: 1, graceMs: 1, nowMs: 0 });
+  const plan = planNodeHealth({ node: announced, silentForMs: 1, graceMs: 1, nowMs: 0 });
   const off: Node = { ...announced, status: { conditions: plan.conditions } };
   expect(isShutDown(off)).toBeTrue();
   const evictedAtMs = (pod: Pod, node = off) => {
@@ -84,7 +84,7 @@ test("a shutdown replaces the pods that fit elsewhere, exclusive ones only after
 });
 
 test("the taint of a node that has just returned does not evict the pods that waited for it", () => {
-  expect(taintsInForce(newNode("a", { taints: [{ key: unreachableTaint, effect: "NoExecute" }] }))).toEqual([]);
+  expect(effectiveTaints(newNode("a", { taints: [{ key: unreachableTaint, effect: "NoExecute" }] }))).toEqual([]);
 });
 
 test("a deleted pod is removed without its kubelet only if the shutdown has stopped it", async () => {

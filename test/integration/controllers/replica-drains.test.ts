@@ -1,12 +1,12 @@
 /** The replicas of `agent deploy` and Compose prefer different nodes, and are evicted one at a time. */
 import { expect, test } from "bun:test";
-import { manifestsOf } from "#api/application/index.ts";
+import { applicationManifestsOf } from "#api/application/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { findCondition, isConditionTrue, isReason } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import { awaitsReplacement } from "#apiserver/registry/lifecycle/eviction-pace.ts";
-import { addNode, newNode, playKubelet, setPodStatus, startCluster } from "./cluster.ts";
+import { addNode, newNode, startFakeKubelet, setPodStatus, startCluster } from "./cluster.ts";
 
 const { deployments, nodes, podDisruptionBudgets, pods } = resourceReferences;
 const web = { name: "web", namespace: "default" };
@@ -16,7 +16,7 @@ const merge = { type: "merge" } as const;
 async function start(replicas: number) {
   const cluster = await startCluster({ controllers: true, scheduler: true });
   const { client, until } = cluster;
-  playKubelet(cluster, { becomesReady: ({ spec }) => spec?.nodeName !== "slow" });
+  startFakeKubelet(cluster, { becomesReady: ({ spec }) => spec?.nodeName !== "slow" });
   const add = async (name: string, spec = {}, status = {}) => {
     const node = newNode(name);
     const metadata = { name, labels: { "kubernetes.io/hostname": name } };
@@ -25,7 +25,7 @@ async function start(replicas: number) {
   // The scheduler prefers a node that has the image.
   await add("old", {}, { images: [{ names: ["web:1"], sizeBytes: 5e9 }] });
   const application = { ...web, image: "web:1", args: [], port: 80, hosts: [], volumes: [], memory: undefined };
-  const [deployment] = manifestsOf({ ...application, env: new Map(), replicas });
+  const [deployment] = applicationManifestsOf({ ...application, env: new Map(), replicas });
   await client.create(deployments, { ...(deployment as Deployment), metadata: web });
   const all = () => [...cluster.pods.list()].filter(({ metadata }) => !metadata.deletionTimestamp);
   await until(() => all().filter(({ status }) => isConditionTrue(status?.conditions, "Ready")).length === replicas);

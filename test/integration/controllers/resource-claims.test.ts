@@ -6,7 +6,7 @@ import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
 import { resourceReferences as resources } from "#api/client/index.ts";
 import { testClass, testRequest, testSlice } from "#control/scheduler/devices/test-devices.ts";
-import { addNode, newDeployment, newNode, newPod, playKubelet, setPodStatus, startCluster } from "./cluster.ts";
+import { addNode, newDeployment, newNode, newPod, startFakeKubelet, setPodStatus, startCluster } from "./cluster.ts";
 
 async function startWithDevices(count: number) {
   const cluster = await startCluster({ controllers: true, scheduler: true });
@@ -48,7 +48,7 @@ test("a pod gets a claim of its own, which is deleted when the pod has finished"
 
 test("a rollout waits for free devices, and leaves no claims behind", async () => {
   await using cluster = await startWithDevices(3);
-  playKubelet(cluster);
+  startFakeKubelet(cluster);
   const { client, claims, pods } = cluster;
   await client.create(resources.resourceClaimTemplates, template);
   const deployment = newDeployment("web", 3);
@@ -71,7 +71,7 @@ test("a rollout waits for free devices, and leaves no claims behind", async () =
 
 test("a shared claim is released when its last pod is gone", async () => {
   await using cluster = await startWithDevices(1);
-  playKubelet(cluster);
+  startFakeKubelet(cluster);
   const { client, claims } = cluster;
   const claim = { metadata: { name: "shared", namespace: "default" }, spec: template.spec.spec };
   await client.create(resources.resourceClaims, claim);
@@ -108,7 +108,7 @@ test("an event says that the template is missing", async () => {
 
 test("pods are evicted from a tainted device when the toleration of their claim has expired", async () => {
   await using cluster = await startWithDevices(4);
-  playKubelet(cluster);
+  startFakeKubelet(cluster);
   const { client, pods } = cluster;
   const tolerate = (tolerationSeconds?: number) => [{ operator: "Exists" as const, tolerationSeconds }];
   const claimed = { calm: tolerate(), patient: tolerate(3600), brief: tolerate(1), touchy: [] };
@@ -133,7 +133,7 @@ test("pods are evicted from a tainted device when the toleration of their claim 
 
 test("a DeviceTaintRule previews its effect, evicts pods, and keeps new ones away until it is deleted", async () => {
   await using cluster = await startWithDevices(1);
-  playKubelet(cluster);
+  startFakeKubelet(cluster);
   const { client, pods } = cluster;
   const rules = cluster.informers.informer(resources.deviceTaintRules);
   const untilSays = (text: string) =>
@@ -161,7 +161,7 @@ test("a DeviceTaintRule previews its effect, evicts pods, and keeps new ones awa
 
 test("a device never has two claims, and all devices are free in the end", async () => {
   await using cluster = await startWithDevices(5);
-  playKubelet(cluster);
+  startFakeKubelet(cluster);
   const { client, claims, pods } = cluster;
   const owned = () => {
     const results = [...claims.list()].flatMap(({ status }) => status?.allocation?.devices?.results ?? []);

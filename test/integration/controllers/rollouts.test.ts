@@ -4,7 +4,7 @@ import { resourceReferences } from "#api/client/index.ts";
 import { findCondition } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { addNode, newDeployment, newNode, playKubelet, setPodStatus, startCluster } from "./cluster.ts";
+import { addNode, newDeployment, newNode, startFakeKubelet, setPodStatus, startCluster } from "./cluster.ts";
 import { exposeWeb } from "./traffic.ts";
 
 const { configMaps, deployments, events, nodes, pods, secrets } = resourceReferences;
@@ -19,7 +19,7 @@ const annotated = (deployment: Deployment, annotations: Record<string, string>):
 /** Pods with the image `broken` never become ready. */
 async function start(annotations: Record<string, string>, replicas: number, spec: Partial<Deployment["spec"]> = {}) {
   const cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true, becomesReady: (pod) => imageOf(pod) !== "broken" });
+  startFakeKubelet(cluster, { anyPod: true, becomesReady: (pod) => imageOf(pod) !== "broken" });
   const web = await exposeWeb(cluster);
   const { client, until } = cluster;
   const deployment = () => cluster.deployments.get("default/web");
@@ -136,7 +136,7 @@ test("new data in a ConfigMap or Secret starts a rollout; new labels and a delet
 test("the only replica is evicted when its replacement is ready", async () => {
   await using cluster = await startCluster({ controllers: true, scheduler: true });
   const { client, until } = cluster;
-  playKubelet(cluster, { becomesReady: ({ spec }) => spec?.nodeName === "old" });
+  startFakeKubelet(cluster, { becomesReady: ({ spec }) => spec?.nodeName === "old" });
   const podOn = (node: string) =>
     [...cluster.pods.list()].find(({ spec, status }) => spec?.nodeName === node && status?.podIP);
   await addNode(cluster, newNode("old"));

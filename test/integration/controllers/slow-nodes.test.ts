@@ -16,9 +16,9 @@ import {
   LiveNodes,
   type NodeRecord,
   NodeProber,
-  type ProbeAnswer,
+  type TcpProbeResult,
   ProbeResponder,
-  putNode,
+  putNodeRecord,
   recordHeartbeat,
 } from "#store/cluster/index.ts";
 import { createMemoryStorage, type Storage } from "#store/mvcc/index.ts";
@@ -102,7 +102,7 @@ class TestNode {
   }
 
   /** Returns the result of a server's probe of the kubelet port. */
-  answerTo(server: string): ProbeAnswer {
+  answerTo(server: string): TcpProbeResult {
     if (this.fault === "dead" || (this.fault === "cut off from the leader" && server === servers[0])) return "none";
     return "accepted";
   }
@@ -191,7 +191,7 @@ class TestSite implements AsyncDisposable {
       world,
       storage,
       name,
-      connect: async (target: { readonly name: string }): Promise<ProbeAnswer> => {
+      connect: async (target: { readonly name: string }): Promise<TcpProbeResult> => {
         const answer = this.nodes.find((node) => node.name === target.name)!.answerTo(name);
         if (answer === "none") await new Promise<void>((resolve) => world.clock.after(1_500, resolve));
         return answer;
@@ -211,7 +211,7 @@ class TestSite implements AsyncDisposable {
         zone: "",
         isEligible: true,
       };
-      await putNode(storage, record);
+      await putNodeRecord(storage, record);
       if (name !== servers[0]) new ProbeResponder(optionsOf(name)).start();
     }
     const put = { type: "put", key: "leader", value: new Uint8Array() } as const;

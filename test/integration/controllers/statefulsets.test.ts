@@ -4,7 +4,7 @@ import { isControlledBy } from "#api/index.ts";
 import type { StatefulSet, StatefulSetSpec } from "#api/types/apps.v1.ts";
 import type { ReplicationController } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { modify, newPod, playKubelet, startCluster, type TestCluster } from "./cluster.ts";
+import { updateWithRetry, newPod, startFakeKubelet, startCluster, type TestCluster } from "./cluster.ts";
 
 const { statefulSets, controllerRevisions, persistentVolumeClaims, pods, replicationControllers } = resourceReferences;
 
@@ -31,7 +31,7 @@ const imageOf = (cluster: TestCluster, name: string) =>
 
 test("pods are created in order, with their names and PVCs; rollout, undo and scaling", async () => {
   await using cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
   const sets = cluster.informers.informer(statefulSets);
   const order: string[] = [];
@@ -64,7 +64,7 @@ test("pods are created in order, with their names and PVCs; rollout, undo and sc
   expect(order.splice(0)).toEqual(["+0", "+1", "+2"]);
 
   const setImage = (version: number) =>
-    modify(client, statefulSets, created, (each) => {
+    updateWithRetry(client, statefulSets, created, (each) => {
       each.spec!.template.spec!.containers[0]!.image = `example.test/db:${version}`;
       return each;
     });
@@ -77,7 +77,7 @@ test("pods are created in order, with their names and PVCs; rollout, undo and sc
   expect(history.items.map((each) => each.revision).sort()).toEqual([2, 3]);
 
   order.length = 0;
-  await modify(client, statefulSets, created, (each) => ({ ...each, spec: { ...each.spec!, replicas: 1 } }));
+  await updateWithRetry(client, statefulSets, created, (each) => ({ ...each, spec: { ...each.spec!, replicas: 1 } }));
   await rolledOut(1, "1");
   expect(order.splice(0)).toEqual(["-2", "-1"]);
   const claims = await client.list(persistentVolumeClaims, { namespace: "default" });
@@ -86,7 +86,7 @@ test("pods are created in order, with their names and PVCs; rollout, undo and sc
 
 test("PVCs are deleted as the retention policy says", async () => {
   await using cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
   const claims = cluster.informers.informer(persistentVolumeClaims);
   const names = () => [...claims.list()].map((each) => each.metadata.name).sort();
@@ -104,7 +104,7 @@ test("PVCs are deleted as the retention policy says", async () => {
     }),
   );
   await cluster.until(() => names().length === 3, claims);
-  await modify(client, statefulSets, created, (each) => ({ ...each, spec: { ...each.spec!, replicas: 2 } }));
+  await updateWithRetry(client, statefulSets, created, (each) => ({ ...each, spec: { ...each.spec!, replicas: 2 } }));
   await cluster.until(() => names().length === 2, claims);
   expect(names()).toEqual(["data-db-0", "data-db-1"]);
   await client.delete(statefulSets, { name: "db", namespace: "default" }, { propagationPolicy: "Background" });
@@ -113,7 +113,7 @@ test("PVCs are deleted as the retention policy says", async () => {
 
 test("a ReplicationController keeps its pods, as a ReplicaSet does", async () => {
   await using cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
   const controllers = cluster.informers.informer(replicationControllers);
   const wanted: ReplicationController = {

@@ -28,7 +28,7 @@ import { startCluster, type TestCluster } from "./cluster.ts";
 export const startMs = Date.parse("2026-06-10T12:00:00Z");
 
 /** An API server for all tests of a file. The objects that a test creates are removed after it. */
-export class SharedApi {
+export class SharedApiServer {
   cluster!: TestCluster;
 
   constructor() {
@@ -102,7 +102,7 @@ export class SharedApi {
 const nameIn = ({ namespaced }: ResourceReference<KubeObject>, name: string, namespace = "default") =>
   namespaced ? { name, namespace } : { name };
 
-export class Stepper {
+export class ControllerStepper {
   readonly world = createFakeWorld({ startMs });
   /** The writes of the last reconciliation, such as `DELETE pods/web`. Omits the group and the namespace. */
   writes: string[] = [];
@@ -111,12 +111,12 @@ export class Stepper {
   /** Runs before each request, and may return its response. `line` has the format of `writes`. */
   intercept: (line: string, request: Request) => unknown = () => undefined;
   readonly parts: ControllerParts;
-  readonly #api: SharedApi;
+  readonly #api: SharedApiServer;
   readonly #informers = new Map<string, Informer<KubeObject> & { relist(): Promise<void> }>();
   readonly #queued = new Set<string>();
 
   constructor(
-    api: SharedApi,
+    api: SharedApiServer,
     { name, identity = name, setUp }: ControllerDescriptor<FeatureControllerOptions>,
     options: Partial<ControllerContext<FeatureControllerOptions>["options"]> = {},
     kinds: Partial<ServedKinds> = {},

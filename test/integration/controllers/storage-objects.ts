@@ -1,16 +1,22 @@
 /** Fixtures for tests of the controllers that bind, move, restore and delete volumes. */
-import { affinityToNode, localAnnotations, localFolderOf, localNodeOf, localVolumeDriver } from "#api/index.ts";
+import {
+  affinityToNode,
+  localVolumeAnnotations,
+  localFolderOf,
+  localVolumeNodeOf,
+  localVolumeDriver,
+} from "#api/index.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { newPod } from "./cluster.ts";
 
 /** Fields that replace a fixture's defaults. */
-export interface Changes {
+export interface FixtureOverrides {
   readonly metadata?: object;
   readonly spec?: object;
   readonly status?: object;
 }
 
-/** Metadata that makes `SharedApi.add` delete the object. */
+/** Metadata that makes `SharedApiServer.add` delete the object. */
 export const terminating = { deletionTimestamp: "now" };
 
 export const ownedBy = (kind: string) => ({
@@ -26,15 +32,15 @@ export const nodeOf = (name: string, isReady = true): Node => ({
   status: { ...readiness(isReady).status, addresses: [{ type: "InternalIP", address: "192.0.2.1" }] },
 });
 
-export const claimOf = (name: string, { metadata, spec, status }: Changes = {}): PersistentVolumeClaim => ({
+export const claimOf = (name: string, { metadata, spec, status }: FixtureOverrides = {}): PersistentVolumeClaim => ({
   metadata: { name, ...metadata },
   spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Ki" } }, storageClassName: "", ...spec },
   status,
 });
 
 /** A local volume with files on m1, which is bound to the claim of the same name. */
-export const volumeOf = (name: string, { metadata, spec, status }: Changes = {}): PersistentVolume => ({
-  metadata: { name, annotations: { [localAnnotations.used]: "once" }, ...metadata },
+export const volumeOf = (name: string, { metadata, spec, status }: FixtureOverrides = {}): PersistentVolume => ({
+  metadata: { name, annotations: { [localVolumeAnnotations.used]: "once" }, ...metadata },
   spec: {
     accessModes: ["ReadWriteOnce"],
     capacity: { storage: "1Ki" },
@@ -46,10 +52,10 @@ export const volumeOf = (name: string, { metadata, spec, status }: Changes = {})
   status: status ?? { phase: "Bound" },
 });
 
-export const foreignDriver = { csi: { driver: "disks.example.com", volumeHandle: "disk" } };
+export const thirdPartyCsiSource = { csi: { driver: "disks.example.com", volumeHandle: "disk" } };
 
 /** A running pod on m1 that a ReplicaSet owns. */
-export function podOf(name: string, claims: readonly string[], { metadata, spec, status }: Changes = {}): Pod {
+export function podOf(name: string, claims: readonly string[], { metadata, spec, status }: FixtureOverrides = {}): Pod {
   const volumes = claims.map((claimName) => ({ name: claimName, persistentVolumeClaim: { claimName } }));
   return {
     ...newPod(name, { nodeName: "m1", volumes, ...spec }),
@@ -59,8 +65,9 @@ export function podOf(name: string, claims: readonly string[], { metadata, spec,
 }
 
 /** Returns `NODE/DIRECTORY`. */
-export const locationOf = (volume: PersistentVolume): string => `${localNodeOf(volume)}/${localFolderOf(volume)}`;
+export const localVolumeLocation = (volume: PersistentVolume): string =>
+  `${localVolumeNodeOf(volume)}/${localFolderOf(volume)}`;
 
 /** An error response of the API server, whose message is its reason. */
-export const failure = (code: number, reason: string): Response =>
+export const apiErrorResponse = (code: number, reason: string): Response =>
   Response.json({ kind: "Status", status: "Failure", code, reason, message: reason }, { status: code });

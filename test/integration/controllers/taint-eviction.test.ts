@@ -4,11 +4,11 @@ import { resourceReferences } from "#api/client/index.ts";
 import { taintEvictionController } from "#control/controllers/node/eviction-controller.ts";
 import { staleDisruptionController } from "#control/controllers/poddisruptionbudget/stale-conditions.ts";
 import { formatTime } from "#api/index.ts";
-import { SharedApi, startMs, Stepper } from "./stepper.ts";
+import { SharedApiServer, startMs, ControllerStepper } from "./stepper.ts";
 import { nodeOf, podOf } from "./storage-objects.ts";
 
 const { nodes, pods } = resourceReferences;
-const api = new SharedApi();
+const api = new SharedApiServer();
 const taint = { key: "maintenance", effect: "NoExecute" } as const;
 
 test.each([
@@ -18,7 +18,7 @@ test.each([
   await api.add(nodes, { ...nodeOf("m1"), spec: { taints: [{ ...taint, timeAdded }] } });
   const tolerations = [60, 1].map((tolerationSeconds) => ({ ...taint, tolerationSeconds }));
   await api.add(pods, podOf("web", [], { spec: { tolerations } }));
-  const controller = new Stepper(api, taintEvictionController);
+  const controller = new ControllerStepper(api, taintEvictionController);
   expect(await controller.reconcile("m1")).toEqual({ requeueAfterMs: 60_000 });
   await controller.world.advance(60_000);
   await controller.reconcile("m1");
@@ -29,7 +29,7 @@ test("the DisruptionTarget condition of a pod that was not deleted is cleared af
   const condition = { type: "DisruptionTarget", status: "True", lastTransitionTime: formatTime(startMs) };
   for (const [name, reason] of Object.entries({ spared: "DeletionByTaintManager", stopping: "TerminationByKubelet" }))
     await api.add(pods, podOf(name, [], { status: { conditions: [{ ...condition, reason }] } }));
-  const controller = new Stepper(api, staleDisruptionController);
+  const controller = new ControllerStepper(api, staleDisruptionController);
   expect(await controller.sync()).toEqual(["default/spared"]);
   expect(await controller.reconcile("default/spared")).toEqual({ requeueAfterMs: 120_000 });
   await controller.world.advance(120_000);

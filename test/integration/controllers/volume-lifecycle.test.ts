@@ -17,13 +17,13 @@ import {
   ephemeralClaims,
   volumeProtection,
 } from "#control/controllers/persistentvolume/protection.ts";
-import { SharedApi, Stepper } from "./stepper.ts";
+import { SharedApiServer, ControllerStepper } from "./stepper.ts";
 import {
-  type Changes,
+  type FixtureOverrides,
   claimOf,
-  failure,
-  foreignDriver,
-  locationOf,
+  apiErrorResponse,
+  thirdPartyCsiSource,
+  localVolumeLocation,
   ownedBy,
   podOf,
   terminating,
@@ -37,7 +37,7 @@ const {
   storageClasses,
   volumeAttributesClasses,
 } = resourceReferences;
-const api = new SharedApi();
+const api = new SharedApiServer();
 
 // Admission would assign the built-in default class.
 beforeAll(() => api.remove(storageClasses, "local"));
@@ -49,7 +49,7 @@ const addClass = (name: string, more: object = {}) =>
 const reclaimFinalizer = "external-provisioner.volume.kubernetes.io/finalizer";
 
 describe("the binder", () => {
-  const addFree = ({ metadata, spec }: Changes = {}) =>
+  const addFree = ({ metadata, spec }: FixtureOverrides = {}) =>
     api.add(
       volumes,
       volumeOf("v", {
@@ -65,7 +65,7 @@ describe("the binder", () => {
     ["a reserved volume", {}, reservedFor("c"), byController, {}],
   ])("binds %s when it appears, and writes the volume first", async (_, spec, volumeSpec, onClaim, onVolume) => {
     const { metadata } = await api.add(claims, claimOf("c", { spec }));
-    const binder = new Stepper(api, claimBinder);
+    const binder = new ControllerStepper(api, claimBinder);
     expect(await binder.settle()).toEqual([]);
     await addFree({ spec: volumeSpec });
     expect(await binder.settle()).toEqual([
@@ -84,7 +84,7 @@ describe("the binder", () => {
   const named = { spec: { volumeName: "v" } };
   const taken = 'Warning FailedBinding c: volume "v" already bound to a different claim.';
   const none = "Normal FailedBinding c: no persistent volumes available for this claim and no storage class is set";
-  test.each<[string, Changes, Changes, string[]]>([
+  test.each<[string, FixtureOverrides, FixtureOverrides, string[]]>([
     ["another claim's volume", named, { spec: reservedFor("other") }, [taken]],
     ["the volume of an earlier claim with the same name", named, { spec: reservedFor("c", "old") }, [taken]],
     [
@@ -121,7 +121,7 @@ describe("the binder", () => {
     await addClass("late", { volumeBindingMode: "WaitForFirstConsumer" });
     await api.add(claims, claimOf("c", claim));
     await addFree(volume);
-    const binder = new Stepper(api, claimBinder);
+    const binder = new ControllerStepper(api, claimBinder);
     expect([await binder.settle(), binder.events]).toEqual([[], events]);
   });
 
@@ -130,14 +130,14 @@ describe("the binder", () => {
     const spec = { storageClassName: "late" };
     await api.add(claims, claimOf("c", { metadata: { annotations: { [selectedNodeAnnotation]: "m2" } }, spec }));
     await addFree({ spec });
-    expect(await new Stepper(api, claimBinder).settle()).toEqual(["PUT persistentvolumeclaims/c"]);
+    expect(await new ControllerStepper(api, claimBinder).settle()).toEqual(["PUT persistentvolumeclaims/c"]);
   });
 
   test("keeps a binding whose volume changes, and reports a lost volume", async () => {
     await addClass("late", { volumeBindingMode: "WaitForFirstConsumer" });
     await api.add(claims, claimOf("c", { spec: { storageClassName: "late" } }));
     await addFree({ spec: { ...reservedFor("c"), storageClassName: "late" } });
-    const binder = new Stepper(api, claimBinder);
+    const binder = new ControllerStepper(api, claimBinder);
     await binder.settle();
     await addClass("unrelated");
     expect(await binder.sync()).toEqual([]);
@@ -156,7 +156,7 @@ describe("the binder", () => {
     async (spec) => {
       await api.add(claims, claimOf("c", { metadata: { annotations: { [bindCompletedAnnotation]: "yes" } }, spec }));
       await addFree({ spec: reservedFor("other", "other") });
-      await new Stepper(api, claimBinder).settle();
+      await new ControllerStepper(api, claimBinder).settle();
       expect((await api.get(claims, "c")).status).toEqual({ phase: "Lost" });
     },
   );
@@ -167,7 +167,7 @@ describe("the binder", () => {
     await addClass("fast", { metadata: { name: "fast", annotations } });
     await addFree({ metadata: { name: "shared" }, spec: { accessModes: ["ReadWriteOnce", "ReadWriteMany"] } });
     await addFree({ spec: { capacity: { storage: "1Gi" } } });
-    await new Stepper(api, claimBinder).settle();
+    await new ControllerStepper(api, claimBinder).settle();
     expect((await api.get(claims, "c")).spec!.volumeName).toBe("v");
   });
 
@@ -179,7 +179,7 @@ describe("the binder", () => {
       claims,
       claimOf("beta", { spec, metadata: { annotations: { "volume.beta.kubernetes.io/storage-class": "old" } } }),
     );
-    const binder = new Stepper(api, claimBinder);
+    const binder = new ControllerStepper(api, claimBinder);
     await binder.settle();
     await addClass("fast", {
       metadata: { name: "fast", annotations: { "storageclass.kubernetes.io/is-default-class": "true" } },
@@ -213,7 +213,7 @@ describe("the releaser", () => {
       earlier: reservedFor("unbound", "old"),
     };
     for (const [name, spec] of Object.entries(specs)) await api.add(volumes, volumeOf(name, { spec, status: {} }));
-    const releaser = new Stepper(api, volumeReleaser);
+    const releaser = new ControllerStepper(api, volumeReleaser);
     await releaser.settle();
     const expected = {
       free: "Available",
@@ -233,11 +233,11 @@ describe("the releaser", () => {
 
   test("asks the API server before it releases a volume whose PVC it has not seen", async () => {
     await api.add(volumes, volumeOf("v", { spec: reservedFor("c", "new") }));
-    const releaser = new Stepper(api, volumeReleaser);
+    const releaser = new ControllerStepper(api, volumeReleaser);
     releaser.intercept = (line) =>
       line === "GET persistentvolumeclaims/c" && Response.json(claimOf("c", { metadata: { uid: "new" } }));
     expect(await releaser.settle()).toEqual([]);
-    releaser.intercept = (line) => line.startsWith("GET") && failure(500, "InternalError");
+    releaser.intercept = (line) => line.startsWith("GET") && apiErrorResponse(500, "InternalError");
     await expect(releaser.reconcile("v")).rejects.toThrow("InternalError");
   });
 });
@@ -255,7 +255,7 @@ describe("protection", () => {
       await api.add(claims, claimOf(name, { metadata: terminating }));
       await api.add(pods, podOf(name, [name], changes));
     }
-    const controller = new Stepper(api, claimProtection);
+    const controller = new ControllerStepper(api, claimProtection);
     expect(await controller.settle()).toHaveLength(2);
     expect(await api.names(claims)).toEqual(["finished (terminating)", "live", "running (terminating)"]);
     await api.remove(pods, "finished");
@@ -267,7 +267,7 @@ describe("protection", () => {
   test("keeps a PVC for a pod that the informer has not seen", async () => {
     await api.add(claims, claimOf("c", { metadata: terminating }));
     await api.add(pods, podOf("other", []));
-    const controller = new Stepper(api, claimProtection);
+    const controller = new ControllerStepper(api, claimProtection);
     await controller.sync();
     await api.add(pods, podOf("new", ["c"]));
     await controller.reconcileStale("default/c");
@@ -278,7 +278,7 @@ describe("protection", () => {
     await api.add(volumes, volumeOf("bound", { metadata: terminating }));
     await api.add(volumes, volumeOf("live", { status: { phase: "Released" } }));
     await api.add(volumes, volumeOf("released", { metadata: terminating, status: { phase: "Released" } }));
-    expect(await new Stepper(api, volumeProtection).settle()).toEqual(["PATCH persistentvolumes/released"]);
+    expect(await new ControllerStepper(api, volumeProtection).settle()).toEqual(["PATCH persistentvolumes/released"]);
     expect(await api.names(volumes)).toEqual(["bound (terminating)", "live"]);
   });
 
@@ -297,7 +297,7 @@ describe("protection", () => {
       }),
     );
     await api.add(volumes, volumeOf("v", { spec: { volumeAttributesClassName: "volume" } }));
-    const controller = new Stepper(api, attributesClassProtection);
+    const controller = new ControllerStepper(api, attributesClassProtection);
     expect(await controller.settle()).toEqual(["PATCH volumeattributesclasses/unused"]);
     await api.remove(claims, "c");
     await api.remove(volumes, "v");
@@ -315,7 +315,7 @@ describe("an ephemeral volume", () => {
     await api.add(pods, podOf("leaving", [], { spec, metadata: terminating }));
     await api.add(pods, podOf("done", [], { spec, status: { phase: "Succeeded" } }));
     await api.add(pods, podOf("plain", [], { spec: { automountServiceAccountToken: false } }));
-    const controller = new Stepper(api, ephemeralClaims);
+    const controller = new ControllerStepper(api, ephemeralClaims);
     expect([await controller.settle(), controller.events]).toEqual([["POST persistentvolumeclaims"], []]);
     const owner = { apiVersion: "v1", kind: "Pod", name: "db", uid, controller: true, blockOwnerDeletion: true };
     expect((await api.get(claims, "db-tmp")).metadata).toMatchObject({ ...metadata, ownerReferences: [owner] });
@@ -323,7 +323,7 @@ describe("an ephemeral volume", () => {
 
   test.each([{}, ownedBy("Pod")])("never adopts an existing PVC with the metadata %j", async (existing) => {
     await api.add(pods, podOf("db", [], { spec }));
-    const controller = new Stepper(api, ephemeralClaims);
+    const controller = new ControllerStepper(api, ephemeralClaims);
     await controller.sync();
     const claim = await api.add(claims, claimOf("db-tmp", { metadata: existing }));
     await controller.reconcileStale("default/db");
@@ -337,14 +337,14 @@ describe("an ephemeral volume", () => {
 describe("the local provisioner", () => {
   const requested = { [provisionerAnnotations[0]]: localVolumeDriver };
 
-  async function provision({ metadata, spec }: Changes = {}, storageClass: object = {}) {
+  async function provision({ metadata, spec }: FixtureOverrides = {}, storageClass: object = {}) {
     await addClass("disk", storageClass);
     const annotations = { ...requested, [selectedNodeAnnotation]: "m2" };
     const claim = await api.add(
       claims,
       claimOf("c", { metadata: { annotations, ...metadata }, spec: { storageClassName: "disk", ...spec } }),
     );
-    const controller = new Stepper(api, localVolumeProvisioner);
+    const controller = new ControllerStepper(api, localVolumeProvisioner);
     return { controller, result: await controller.reconcile("default/c"), name: `pvc-${claim.metadata.uid}` };
   }
 
@@ -354,7 +354,10 @@ describe("the local provisioner", () => {
   ] as const)("creates one volume with the policy %s on the selected node", async (reclaimPolicy, finalizers) => {
     const { controller, name } = await provision({}, { reclaimPolicy });
     const volume = await api.get(volumes, name);
-    expect([locationOf(volume), volume.spec!.persistentVolumeReclaimPolicy]).toEqual([`m2/${name}`, reclaimPolicy]);
+    expect([localVolumeLocation(volume), volume.spec!.persistentVolumeReclaimPolicy]).toEqual([
+      `m2/${name}`,
+      reclaimPolicy,
+    ]);
     expect(volume.metadata.finalizers).toEqual([...finalizers, "kubernetes.io/pv-protection"]);
     await controller.reconcileStale("default/c");
     await controller.reconcile("default/c");
@@ -364,7 +367,7 @@ describe("the local provisioner", () => {
     ]);
   });
 
-  test.each<[string, Changes, string?]>([
+  test.each<[string, FixtureOverrides, string?]>([
     ["another provisioner's class", { spec: { storageClassName: "other" } }],
     ["an unknown class", { spec: { storageClassName: "unknown" } }],
     ["a claim that names a volume", { spec: { volumeName: "v" } }],
@@ -403,13 +406,13 @@ describe("the local provisioner", () => {
     await api.add(volumes, volumeOf("data", { spec: reservedFor("data", metadata.uid) }));
     await controller.reconcile("default/c");
     const volume = await api.get(volumes, name);
-    expect(locationOf(volume)).toBe(`m1/${name}`);
+    expect(localVolumeLocation(volume)).toBe(`m1/${name}`);
     expect(volume.metadata).toMatchObject(copying("localVolumes/data"));
   });
 });
 
 describe("a local volume", () => {
-  const add = (name: string, policy: string, phase: string, { metadata, spec }: Changes = {}) =>
+  const add = (name: string, policy: string, phase: string, { metadata, spec }: FixtureOverrides = {}) =>
     api.add(
       volumes,
       volumeOf(name, { metadata, spec: { persistentVolumeReclaimPolicy: policy, ...spec }, status: { phase } }),
@@ -419,7 +422,7 @@ describe("a local volume", () => {
   const patch = "PATCH persistentvolumes/v";
 
   function start() {
-    const controller = new Stepper(api, localVolumeController);
+    const controller = new ControllerStepper(api, localVolumeController);
     const kubelet = { status: 200, query: "" };
     controller.intercept = (line, { url }) => {
       if (!line.includes("/proxy/")) return undefined;
@@ -429,10 +432,10 @@ describe("a local volume", () => {
     return { controller, kubelet };
   }
 
-  test.each<[string, string, Changes, string[], boolean]>([
+  test.each<[string, string, FixtureOverrides, string[], boolean]>([
     ["Delete", "Released", { metadata: held }, [removal, "DELETE persistentvolumes/v"], true],
     ["Delete", "Released", { metadata: { ...held, ...terminating } }, [removal, patch], false],
-    ["Delete", "Released", { spec: foreignDriver }, [], false],
+    ["Delete", "Released", { spec: thirdPartyCsiSource }, [], false],
     ["Delete", "Bound", { metadata: { annotations: undefined } }, [patch], true],
     ["Delete", "Bound", { metadata: terminating }, [], false],
     ["Delete", "Bound", { metadata: { ...held, ...terminating } }, [], true],
@@ -498,15 +501,15 @@ test("protection returns after an update has dropped the finalizer", async () =>
   await api.add(volumes, volumeOf("c"));
   await api.patch(claims, "c", { metadata: { finalizers: null } });
   await api.patch(volumes, "c", { metadata: { finalizers: null } });
-  expect(await new Stepper(api, claimProtection).settle()).toEqual(["PATCH persistentvolumeclaims/c"]);
-  expect(await new Stepper(api, volumeProtection).settle()).toEqual(["PATCH persistentvolumes/c"]);
+  expect(await new ControllerStepper(api, claimProtection).settle()).toEqual(["PATCH persistentvolumeclaims/c"]);
+  expect(await new ControllerStepper(api, volumeProtection).settle()).toEqual(["PATCH persistentvolumes/c"]);
 });
 
 test("a recreated pod gets its ephemeral PVC once the old one is gone", async () => {
   await api.add(claims, claimOf("db-0-scratch"));
   const ephemeral = { volumeClaimTemplate: { spec: claimOf("").spec } };
   await api.add(pods, podOf("db-0", [], { spec: { volumes: [{ name: "scratch", ephemeral }] } }));
-  const controller = new Stepper(api, ephemeralClaims);
+  const controller = new ControllerStepper(api, ephemeralClaims);
   expect(await controller.settle()).toEqual([]);
   await api.remove(claims, "db-0-scratch");
   expect(await controller.settle()).toEqual(["POST persistentvolumeclaims"]);

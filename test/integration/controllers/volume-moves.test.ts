@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { affinityToNode, formatTime, localAnnotations, type VolumeMoveStatus, volumeMoves } from "#api/index.ts";
+import { affinityToNode, formatTime, localVolumeAnnotations, type VolumeMoveStatus, volumeMoves } from "#api/index.ts";
 import { volumeMoveController } from "#control/controllers/volume-move/controller.ts";
-import { predecessorOf, refusalOf } from "#control/controllers/volume-move/plan.ts";
-import { SharedApi, startMs, Stepper } from "./stepper.ts";
+import { precedingMoveOf, moveBlockerOf } from "#control/controllers/volume-move/plan.ts";
+import { SharedApiServer, startMs, ControllerStepper } from "./stepper.ts";
 import {
   claimOf,
-  failure,
-  foreignDriver,
-  locationOf,
+  apiErrorResponse,
+  thirdPartyCsiSource,
+  localVolumeLocation,
   nodeOf,
   ownedBy,
   podOf,
@@ -17,7 +17,7 @@ import {
 } from "./storage-objects.ts";
 
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
-const api = new SharedApi();
+const api = new SharedApiServer();
 const spec = { volumeName: "data", sourceNodeName: "m1" };
 const planned = (name: string) => ({ name, sourceDirectory: name, targetDirectory: `${name}.new` });
 const inPhase = (phase: VolumeMoveStatus["phase"]) => ({
@@ -36,7 +36,7 @@ async function start(status?: VolumeMoveStatus, changes: object = {}) {
     spec: { ...spec, ...changes },
     status,
   });
-  const controller = new Stepper(api, volumeMoveController, {
+  const controller = new ControllerStepper(api, volumeMoveController, {
     chooseNodeForVolumes: async ({ targetNodeName, volumeNames }) =>
       targetNodeName === "full" ? { reason: `no space for ${volumeNames.join()}` } : { nodeName: "m2" },
   });
@@ -56,13 +56,13 @@ async function start(status?: VolumeMoveStatus, changes: object = {}) {
 
 const place = (nodeName: string, folder: string, moving: string | null = null) =>
   api.patch(volumes, "data", {
-    metadata: { annotations: { [localAnnotations.folder]: folder, [localAnnotations.moving]: moving } },
+    metadata: { annotations: { [localVolumeAnnotations.folder]: folder, [localVolumeAnnotations.moving]: moving } },
     spec: { nodeAffinity: affinityToNode(nodeName) },
   });
 
 async function volumeState(): Promise<string> {
   const volume = await api.get(volumes, "data");
-  return `${locationOf(volume)}${volume.metadata.annotations![localAnnotations.moving] ? " (moving)" : ""}`;
+  return `${localVolumeLocation(volume)}${volume.metadata.annotations![localVolumeAnnotations.moving] ? " (moving)" : ""}`;
 }
 
 describe("a volume move", () => {
@@ -134,7 +134,11 @@ describe("a volume move", () => {
 
   test.each<[string, object, () => unknown]>([
     ["x is not a local volume", { volumeName: "x" }, () => undefined],
-    ["y is not a local volume", { volumeName: "y" }, () => api.add(volumes, volumeOf("y", { spec: foreignDriver }))],
+    [
+      "y is not a local volume",
+      { volumeName: "y" },
+      () => api.add(volumes, volumeOf("y", { spec: thirdPartyCsiSource })),
+    ],
     ["the node m1 is not ready, so its files cannot be read", {}, () => api.patch(nodes, "m1", readiness(false))],
     [
       "the node has not reported files of data yet",
@@ -167,7 +171,7 @@ describe("a volume move", () => {
   test("waits for an earlier move, and needs a scheduler", async () => {
     await api.add(volumeMoves, { metadata: { name: "first" }, spec });
     expect(await (await start()).step()).toMatchObject({ phase: "Pending", message: "waiting for move first" });
-    await new Stepper(api, volumeMoveController).settle();
+    await new ControllerStepper(api, volumeMoveController).settle();
     expect((await api.get(volumeMoves, "first")).status!.message).toBe("this cluster cannot move volumes");
   });
 
@@ -180,7 +184,7 @@ describe("a volume move", () => {
     ["Copying", "Forbidden", "Forbidden"],
   ] as const)("stays in %s if the eviction returns %s", async (phase, reason, message) => {
     const { step, faults } = await start(inPhase(phase));
-    faults.set("POST pods/db/eviction", () => failure(400, reason));
+    faults.set("POST pods/db/eviction", () => apiErrorResponse(400, reason));
     expect(await step()).toMatchObject({ phase, message });
   });
 
@@ -254,7 +258,7 @@ describe("a volume move", () => {
       message: "the cause",
       lastTransitionTime: formatTime(startMs),
     });
-    faults.set("GET persistentvolumes/data", () => failure(500, "InternalError"));
+    faults.set("GET persistentvolumes/data", () => apiErrorResponse(500, "InternalError"));
     await controller.world.advance(60_000);
     expect(await controller.reconcile("move")).toEqual({ requeueAfterMs: 3_000 });
     await controller.world.advance(29_999);
@@ -282,7 +286,7 @@ test("only --force deletes a bare pod or an ephemeral volume", () => {
     spec: { volumes: [{ name: "a" }, { name: "b", ephemeral: {} }] },
   });
   const refusal = (force: boolean) =>
-    refusalOf({ volumes: [], pods: [pod] }, { metadata: {}, spec: { ...spec, force } });
+    moveBlockerOf({ volumes: [], pods: [pod] }, { metadata: {}, spec: { ...spec, force } });
   expect(refusal(false)).toBe(
     "the pod db has an ephemeral volume, which would be deleted with it; allow that with --force",
   );
@@ -301,5 +305,5 @@ test.each<[string, string, VolumeMoveStatus, boolean]>([
     { metadata: { name: "a" }, spec: { ...spec, sourceNodeName: "m4" } },
     { metadata: { name }, spec: { ...spec, sourceNodeName }, status },
   ];
-  expect(predecessorOf({ metadata: { name: "move" }, spec }, others) !== undefined).toBe(waits);
+  expect(precedingMoveOf({ metadata: { name: "move" }, spec }, others) !== undefined).toBe(waits);
 });

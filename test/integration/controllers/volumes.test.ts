@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { modify, newPod, playKubelet, startCluster } from "./cluster.ts";
+import { updateWithRetry, newPod, startFakeKubelet, startCluster } from "./cluster.ts";
 
 const { persistentVolumeClaims, persistentVolumes, pods } = resourceReferences;
 
@@ -57,13 +57,13 @@ test("a PVC gets a volume, is protected while a pod uses it, and then releases t
 
 test("a PVC of the default class gets a directory on the node of its pod", async () => {
   await using cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
   const claims = cluster.informers.informer(persistentVolumeClaims);
   const volumes = cluster.informers.informer(persistentVolumes);
   const created = await client.create(persistentVolumeClaims, newClaim("data"));
   expect(created.spec!.storageClassName).toBe("local");
-  await modify(client, persistentVolumeClaims, created, (each) => {
+  await updateWithRetry(client, persistentVolumeClaims, created, (each) => {
     each.metadata.annotations = { ...each.metadata.annotations, "volume.kubernetes.io/selected-node": "n1" };
     return each;
   });

@@ -9,17 +9,17 @@ import { jobController } from "#control/controllers/job/controller.ts";
 import { replicaSetController } from "#control/controllers/replicaset/controller.ts";
 import { trackingFinalizer } from "#control/controllers/job/job-pod.ts";
 import { newDeployment, newNode, newPod } from "./cluster.ts";
-import { SharedApi, startMs, Stepper } from "./stepper.ts";
+import { SharedApiServer, startMs, ControllerStepper } from "./stepper.ts";
 
 const { controllerRevisions, cronJobs, daemonSets, deployments, jobs, nodes, pods, replicaSets } = resourceReferences;
-const api = new SharedApi();
+const api = new SharedApiServer();
 const metadata = { name: "w" };
 const { selector, template } = newDeployment("w", 1).spec!;
 const jobSpec = { template: { spec: newPod("w", { restartPolicy: "Never" }).spec! } };
 
 test("suspending a Job counts no failure, even if its pod has just changed", async () => {
   await api.add(jobs, { metadata, spec: jobSpec });
-  const controller = new Stepper(api, jobController);
+  const controller = new ControllerStepper(api, jobController);
   await controller.settle();
   await api.patch(jobs, "w", { spec: { suspend: true } });
   await controller.sync();
@@ -29,11 +29,11 @@ test("suspending a Job counts no failure, even if its pod has just changed", asy
   expect([await api.names(pods), (await api.get(jobs, "w")).status?.failed]).toEqual([[], undefined]);
 });
 
-async function startDaemonSet(): Promise<Stepper> {
+async function startDaemonSet(): Promise<ControllerStepper> {
   await api.add(nodes, newNode("n"));
   await api.patch(nodes, "n", { spec: { taints: null } });
   await api.add(daemonSets, { metadata, spec: { selector, template } });
-  const controller = new Stepper(api, daemonSetController);
+  const controller = new ControllerStepper(api, daemonSetController);
   await controller.settle();
   return controller;
 }
@@ -56,7 +56,7 @@ test("a deleted revision is recreated", async () => {
 test("a ReplicaSet that was just deleted does not replace the pods that it orphaned", async () => {
   await api.add(replicaSets, { metadata, spec: { selector, template } });
   await api.add(pods, { ...newPod("a"), metadata: { name: "a", ...template.metadata } });
-  const controller = new Stepper(api, replicaSetController);
+  const controller = new ControllerStepper(api, replicaSetController);
   await controller.sync();
   await api.remove(replicaSets, "w");
   await Promise.allSettled([controller.reconcileStale("default/w")]);
@@ -75,7 +75,7 @@ test("a CronJob runs even if it cannot delete an old Job", async () => {
     spec: jobSpec,
     status: { startTime: formatTime(startMs), conditions },
   });
-  const controller = new Stepper(api, cronJobController);
+  const controller = new ControllerStepper(api, cronJobController);
   controller.intercept = (line) => line === "DELETE jobs/old" && new Response("denied", { status: 403 });
   await controller.world.advance(60_000);
   await controller.reconcile("default/w");
@@ -84,7 +84,7 @@ test("a CronJob runs even if it cannot delete an old Job", async () => {
 
 test("a Deployment's generation covers the user's annotations, but not its revision", async () => {
   await api.add(deployments, newDeployment("w", 1));
-  await new Stepper(api, deploymentController).settle();
+  await new ControllerStepper(api, deploymentController).settle();
   const annotated = await api.patch(deployments, "w", { metadata: { annotations: { a: "b" } } });
   expect(annotated.metadata).toMatchObject({
     generation: 2,
@@ -94,7 +94,7 @@ test("a Deployment's generation covers the user's annotations, but not its revis
 
 test("a Deployment with the longest possible name gets a ReplicaSet", async () => {
   await api.add(deployments, { ...newDeployment("w", 1), metadata: { name: "w".repeat(253) } });
-  await new Stepper(api, deploymentController).settle();
+  await new ControllerStepper(api, deploymentController).settle();
   expect(await api.names(replicaSets)).toHaveLength(1);
 });
 
@@ -109,7 +109,7 @@ const impostorOf = (owner: KubeObject, labels = template.metadata!.labels) => ({
 test.each([0, 5])("a ReplicaSet with minReadySeconds %d ignores pods in other namespaces", async (minReadySeconds) => {
   const owner = await api.add(replicaSets, { metadata, spec: { selector, template, minReadySeconds } });
   await api.add(pods, { ...newPod("a"), metadata: impostorOf(owner) });
-  await new Stepper(api, replicaSetController).settle();
+  await new ControllerStepper(api, replicaSetController).settle();
   expect(await api.names(pods)).toEqual([expect.stringMatching(/^w-/), "impostor"]);
 });
 
@@ -120,14 +120,14 @@ test("a pod in another namespace cannot complete a Job", async () => {
     metadata: { ...impostorOf(owner, owner.spec!.selector!.matchLabels), finalizers: [trackingFinalizer] },
     status: { phase: "Succeeded" },
   });
-  await new Stepper(api, jobController).settle();
+  await new ControllerStepper(api, jobController).settle();
   expect((await api.get(jobs, "w")).status?.active).toBe(1);
 });
 
 test("a Deployment ignores ReplicaSets in other namespaces", async () => {
   const owner = await api.add(deployments, newDeployment("w", 1));
   await api.add(replicaSets, { metadata: impostorOf(owner), spec: { selector, template } });
-  expect(await new Stepper(api, deploymentController).settle()).toContain("POST replicasets");
+  expect(await new ControllerStepper(api, deploymentController).settle()).toContain("POST replicasets");
 });
 
 test("revisions in other namespaces are not part of a workload's history", async () => {
@@ -139,7 +139,7 @@ test("revisions in other namespaces are not part of a workload's history", async
 
 test("a Job stops at its deadline even if a pod's finalizer cannot be removed", async () => {
   await api.add(jobs, { metadata, spec: { ...jobSpec, parallelism: 2, activeDeadlineSeconds: 10 } });
-  const controller = new Stepper(api, jobController);
+  const controller = new ControllerStepper(api, jobController);
   await controller.settle();
   const [done, running] = await api.names(pods);
   await api.patch(pods, done!, { status: { phase: "Succeeded" } });
@@ -152,7 +152,7 @@ test("a Job stops at its deadline even if a pod's finalizer cannot be removed", 
 
 test("a suspended Job deletes only the pods whose finalizer it could remove", async () => {
   await api.add(jobs, { metadata, spec: { ...jobSpec, parallelism: 2 } });
-  const controller = new Stepper(api, jobController);
+  const controller = new ControllerStepper(api, jobController);
   await controller.settle();
   const [stuck] = await api.names(pods);
   controller.intercept = (line) => line === `PATCH pods/${stuck}` && new Response("denied", { status: 403 });

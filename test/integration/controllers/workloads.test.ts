@@ -7,7 +7,14 @@ import { isConditionTrue, findCondition, isControlledBy } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { resourceReferences, type Informer } from "#api/client/index.ts";
-import { modify, newDeployment, playKubelet, setPodStatus, startCluster, type TestCluster } from "./cluster.ts";
+import {
+  updateWithRetry,
+  newDeployment,
+  startFakeKubelet,
+  setPodStatus,
+  startCluster,
+  type TestCluster,
+} from "./cluster.ts";
 
 const { deployments, replicaSets, pods } = resourceReferences;
 
@@ -54,7 +61,7 @@ test("controllers do not become owners of fields that a user applies", async () 
 
 test("a deployment comes up, is scaled, rolled out, rolled back and deleted", async () => {
   await using cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
   const created = await client.create(deployments, newDeployment("web", 3));
   const first = await untilRolledOut(cluster, "web", 3);
@@ -65,11 +72,11 @@ test("a deployment comes up, is scaled, rolled out, rolled back and deleted", as
   expect(original!.metadata.name).toBe(`web-${original!.metadata.labels!["pod-template-hash"]}`);
   expect(runningPods(cluster).every((pod) => isControlledBy(pod, original!))).toBe(true);
 
-  await modify(client, deployments, created, (each) => ({ ...each, spec: { ...each.spec!, replicas: 5 } }));
+  await updateWithRetry(client, deployments, created, (each) => ({ ...each, spec: { ...each.spec!, replicas: 5 } }));
   await untilRolledOut(cluster, "web", 5);
 
   const setImage = (image: string) =>
-    modify(client, deployments, created, (each) => {
+    updateWithRetry(client, deployments, created, (each) => {
       each.spec!.template.spec!.containers[0]!.image = image;
       return each;
     });
@@ -94,7 +101,7 @@ test("a deployment comes up, is scaled, rolled out, rolled back and deleted", as
 
 test("a rollout respects its limits, even when pods fail", async () => {
   await using cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
   const strategy = { type: "RollingUpdate" as const, rollingUpdate: { maxSurge: 1, maxUnavailable: 1 } };
   const created = await client.create(deployments, newDeployment("web", 6, { strategy } as never));
@@ -113,7 +120,7 @@ test("a rollout respects its limits, even when pods fail", async () => {
     );
   });
   for (const image of ["example.test/app:2", "example.test/app:3"]) {
-    await modify(client, deployments, created, (each) => {
+    await updateWithRetry(client, deployments, created, (each) => {
       each.spec!.template.spec!.containers[0]!.image = image;
       return each;
     });
@@ -125,7 +132,7 @@ test("a rollout respects its limits, even when pods fail", async () => {
 
 test("Recreate waits until the last old pod is gone", async () => {
   await using cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
   const created = await client.create(deployments, newDeployment("db", 2, { strategy: { type: "Recreate" } } as never));
   await untilRolledOut(cluster, "db", 2);
@@ -134,7 +141,7 @@ test("Recreate waits until the last old pod is gone", async () => {
     const hashes = new Set([...cluster.pods.list()].map((pod) => pod.metadata.labels!["pod-template-hash"]!));
     generations.add([...hashes].sort().join("+"));
   });
-  await modify(client, deployments, created, (each) => {
+  await updateWithRetry(client, deployments, created, (each) => {
     each.spec!.template.spec!.containers[0]!.image = "example.test/app:2";
     return each;
   });
@@ -145,11 +152,11 @@ test("Recreate waits until the last old pod is gone", async () => {
 
 test("a paused Deployment creates no pods of a new template", async () => {
   await using cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
   const created = await client.create(deployments, newDeployment("web", 2));
   await untilRolledOut(cluster, "web", 2);
-  await modify(client, deployments, created, (each) => {
+  await updateWithRetry(client, deployments, created, (each) => {
     each.spec!.paused = true;
     each.spec!.template.spec!.containers[0]!.image = "example.test/app:2";
     return each;
@@ -160,14 +167,14 @@ test("a paused Deployment creates no pods of a new template", async () => {
     return progressing?.reason === "DeploymentPaused" && status?.observedGeneration === metadata.generation;
   });
   expect([...cluster.replicaSets.list()].length).toBe(1);
-  await modify(client, deployments, created, (each) => ({ ...each, spec: { ...each.spec!, paused: false } }));
+  await updateWithRetry(client, deployments, created, (each) => ({ ...each, spec: { ...each.spec!, paused: false } }));
   await untilRolledOut(cluster, "web", 2);
   expect([...cluster.replicaSets.list()].length).toBe(2);
 });
 
 test("a ReplicaSet replaces failed and deleted pods, and adopts and releases by its selector", async () => {
   await using cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
   const template = {
     metadata: { labels: { app: "rs" } },
@@ -207,7 +214,7 @@ test("a ReplicaSet replaces failed and deleted pods, and adopts and releases by 
 
 test("a hundred replicas are created once each, and the status counts them", async () => {
   await using cluster = await startCluster({ controllers: true });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   let made = 0;
   cluster.pods.subscribe(({ type }) => {
     if (type === "added") made++;
@@ -221,7 +228,7 @@ test("a hundred replicas are created once each, and the status counts them", asy
 
 test("delayed informers do not cause duplicates", async () => {
   await using cluster = await startCluster({ controllers: true, watchDelayMs: 15 });
-  playKubelet(cluster, { anyPod: true });
+  startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
   const made = { pods: 0, slices: 0, replicaSets: 0 };
   const slices = cluster.informers.informer(resourceReferences.endpointSlices);
@@ -246,7 +253,7 @@ test("delayed informers do not cause duplicates", async () => {
 
   // Scaling down deletes exactly the surplus. Terminating pods are not deleted twice, and no other pods are deleted in
   // their place.
-  await modify(client, deployments, created, (each) => ({ ...each, spec: { ...each.spec!, replicas: 4 } }));
+  await updateWithRetry(client, deployments, created, (each) => ({ ...each, spec: { ...each.spec!, replicas: 4 } }));
   await untilRolledOut(cluster, "web", 4);
   await cluster.until(() => endpointsOf(slices) === 4, slices as never);
   expect(made.pods).toBe(10);

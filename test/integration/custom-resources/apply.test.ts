@@ -2,7 +2,16 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { TestCluster } from "../controllers/cluster.ts";
 import { mergePatch } from "../apiserver/fixtures.ts";
-import { define, definition, refusal, specSchema, startCustomCluster, text, things, version } from "./definitions.ts";
+import {
+  createCrd,
+  thingCrd,
+  codeAndMessageOf,
+  specSchema,
+  startCustomCluster,
+  stringJsonSchema,
+  thingsPath,
+  crdVersion,
+} from "./definitions.ts";
 
 let cluster: TestCluster;
 beforeAll(async () => {
@@ -23,15 +32,15 @@ const applyAs = (manager: string, path: string, apiVersion: string, spec: object
 const port = {
   type: "object",
   required: ["number"],
-  properties: { number: { type: "integer" }, name: text },
+  properties: { number: { type: "integer" }, name: stringJsonSchema },
 };
 const schema = specSchema(
   {
     replicas: { type: "integer" },
     ports: { type: "array", items: port, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["number"] },
-    tags: { type: "array", items: text, "x-kubernetes-list-type": "set" },
-    lines: { type: "array", items: text },
-    whole: { type: "object", "x-kubernetes-map-type": "atomic", additionalProperties: text },
+    tags: { type: "array", items: stringJsonSchema, "x-kubernetes-list-type": "set" },
+    lines: { type: "array", items: stringJsonSchema },
+    whole: { type: "object", "x-kubernetes-map-type": "atomic", additionalProperties: stringJsonSchema },
   },
   { "x-kubernetes-validations": [{ rule: "!has(self.ports) || size(self.ports) < 3", message: "two ports at most" }] },
 );
@@ -39,9 +48,9 @@ const scale = { specReplicasPath: ".spec.replicas", statusReplicasPath: ".status
 
 test("ServerSideApply should work for CRDs", async () => {
   const group = "apply.example.com";
-  await define(cluster, definition(group, [version("v1", schema, { subresources: { status: {}, scale } })]));
+  await createCrd(cluster, thingCrd(group, [crdVersion("v1", schema, { subresources: { status: {}, scale } })]));
   const apply = (manager: string, spec: object, query?: string) =>
-    applyAs(manager, things(group), `${group}/v1`, spec, query);
+    applyAs(manager, thingsPath(group), `${group}/v1`, spec, query);
 
   const created = await apply("a", { replicas: 1, ports: [{ number: 80, name: "x" }], tags: ["a"], lines: ["1"] });
   expect([created.code, created.body.metadata.managedFields[0].operation]).toEqual([201, "Apply"]);
@@ -53,23 +62,23 @@ test("ServerSideApply should work for CRDs", async () => {
     lines: ["1"],
   });
 
-  expect(refusal(await apply("b", { replicas: 2 }))).toEqual([
+  expect(codeAndMessageOf(await apply("b", { replicas: 2 }))).toEqual([
     409,
     'Apply failed with 1 conflict: conflict with "a": .spec.replicas',
   ]);
   const forced = await apply("b", { replicas: 2 }, "&force=true");
   expect(forced.body.spec).toEqual({ replicas: 2, ports: [{ number: 80, name: "x" }], tags: ["a"], lines: ["1"] });
 
-  await cluster.api.call("PATCH", `${things(group)}/one/scale`, { spec: { replicas: 5 } }, mergePatch);
-  expect(refusal(await apply("b", { replicas: 2 }))[0]).toBe(409);
+  await cluster.api.call("PATCH", `${thingsPath(group)}/one/scale`, { spec: { replicas: 5 } }, mergePatch);
+  expect(codeAndMessageOf(await apply("b", { replicas: 2 }))[0]).toBe(409);
 
   const ports = [1, 2, 3].map((number) => ({ number }));
-  expect(refusal(await apply("c", { ports }))).toEqual([
+  expect(codeAndMessageOf(await apply("c", { ports }))).toEqual([
     422,
     'Thing.apply.example.com "one" is invalid: spec: Invalid value: two ports at most',
   ]);
   const unknown = await apply("c", { color: "red" });
-  expect(refusal(unknown)).toEqual([
+  expect(codeAndMessageOf(unknown)).toEqual([
     400,
     "failed to create typed patch object (/one; apply.example.com/v1, Kind=Thing): .spec.color: field not declared in schema",
   ]);
@@ -77,10 +86,10 @@ test("ServerSideApply should work for CRDs", async () => {
 
 test("fields applied in one version are also owned in others", async () => {
   const group = "versions.example.com";
-  await define(cluster, definition(group, [version("v1", schema), version("v1beta1", schema)]));
-  const path = (name: string) => things(group, name);
+  await createCrd(cluster, thingCrd(group, [crdVersion("v1", schema), crdVersion("v1beta1", schema)]));
+  const path = (name: string) => thingsPath(group, name);
   await applyAs("a", path("v1beta1"), `${group}/v1beta1`, { replicas: 1, tags: ["a"] });
-  expect(refusal(await applyAs("b", path("v1"), `${group}/v1`, { replicas: 2 }))).toEqual([
+  expect(codeAndMessageOf(await applyAs("b", path("v1"), `${group}/v1`, { replicas: 2 }))).toEqual([
     409,
     `Apply failed with 1 conflict: conflict with "a": .spec.replicas`,
   ]);
@@ -90,12 +99,12 @@ test("fields applied in one version are also owned in others", async () => {
 
 test("an atomic list can become a map", async () => {
   const group = "changes.example.com";
-  const list = (own: object) => specSchema({ list: { type: "array", items: text, ...own } });
-  const made = await define(cluster, definition(group, [version("v1", list({}))]));
-  await applyAs("a", things(group), `${group}/v1`, { list: ["a", "b"] });
+  const list = (own: object) => specSchema({ list: { type: "array", items: stringJsonSchema, ...own } });
+  const made = await createCrd(cluster, thingCrd(group, [crdVersion("v1", list({}))]));
+  await applyAs("a", thingsPath(group), `${group}/v1`, { list: ["a", "b"] });
   const set = {
     ...made,
-    spec: { ...made.spec, versions: [version("v1", list({ "x-kubernetes-list-type": "set" }), { storage: true })] },
+    spec: { ...made.spec, versions: [crdVersion("v1", list({ "x-kubernetes-list-type": "set" }), { storage: true })] },
   };
   const { code } = await cluster.api.call(
     "PUT",
@@ -103,6 +112,6 @@ test("an atomic list can become a map", async () => {
     set,
   );
   expect(code).toBe(200);
-  const more = await applyAs("b", things(group), `${group}/v1`, { list: ["c"] });
+  const more = await applyAs("b", thingsPath(group), `${group}/v1`, { list: ["c"] });
   expect(more.body.spec).toEqual({ list: ["a", "b", "c"] });
 });

@@ -6,15 +6,15 @@ import type { Role, RoleBinding } from "#api/types/rbac.v1.ts";
 import { type Informer, type ResourceReference, resourceReferences } from "#api/client/index.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
 import {
-  anything,
-  define,
-  definition,
-  refusal,
+  preserveUnknownSchema,
+  createCrd,
+  thingCrd,
+  codeAndMessageOf,
   startCustomCluster,
   thing,
-  things,
-  undefine,
-  version,
+  thingsPath,
+  deleteCrd,
+  crdVersion,
 } from "./definitions.ts";
 
 const { configMaps, customResourceDefinitions, namespaces, resourceQuotas, roles, roleBindings } = resourceReferences;
@@ -54,24 +54,27 @@ function ownedBy({ apiVersion, kind, metadata }: KubeObject, own: object = {}) {
 describe("Garbage collector", () => {
   test("should support cascading deletion of custom resources", async () => {
     const group = "cascade.example.com";
-    await define(cluster, definition(group, [version("v1", anything)]));
-    const owner = await create(things(group), thing(group, "owner"));
+    await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]));
+    const owner = await create(thingsPath(group), thing(group, "owner"));
     const middle = thing(group, "dependent");
-    const dependent = await create(things(group), { ...middle, metadata: { ...middle.metadata, ...ownedBy(owner) } });
+    const dependent = await create(thingsPath(group), {
+      ...middle,
+      metadata: { ...middle.metadata, ...ownedBy(owner) },
+    });
     await create("/api/v1/namespaces/default/configmaps", {
       metadata: { name: "last", ...ownedBy(dependent, { blockOwnerDeletion: true }) },
     });
     const copies = cluster.informers.informer(configMaps);
     await becomes(copies, "default/last", (object) => object !== undefined);
-    await cluster.api.call("DELETE", `${things(group)}/owner`);
+    await cluster.api.call("DELETE", `${thingsPath(group)}/owner`);
     await becomes(copies, "default/last", isGone);
-    expect((await cluster.api.call("GET", `${things(group)}/dependent`)).code).toBe(404);
+    expect((await cluster.api.call("GET", `${thingsPath(group)}/dependent`)).code).toBe(404);
   });
 
   test("should support orphan deletion of custom resources", async () => {
     const group = "orphans.example.com";
-    await define(cluster, definition(group, [version("v1", anything)]));
-    const owner = await create(things(group), thing(group, "owner"));
+    await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]));
+    const owner = await create(thingsPath(group), thing(group, "owner"));
     await create("/api/v1/namespaces/default/configmaps", { metadata: { name: "orphan", ...ownedBy(owner) } });
     await cluster.client.delete(
       referenceOf(group),
@@ -87,18 +90,18 @@ describe("Garbage collector", () => {
     const group = "gone.example.com";
     const copies = cluster.informers.informer(configMaps);
     const createOwned = async (name: string) => {
-      const owner = await create(things(group), thing(group, name));
+      const owner = await create(thingsPath(group), thing(group, name));
       await create("/api/v1/namespaces/default/configmaps", { metadata: { name, ...ownedBy(owner) } });
       await becomes(copies, `default/${name}`, (object) => object !== undefined);
     };
     for (const _round of [1, 2]) {
-      await define(cluster, definition(group, [version("v1", anything)]));
+      await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]));
       // The garbage collector watches the kind after it has collected one object.
       await createOwned("first");
-      await cluster.api.call("DELETE", `${things(group)}/first`);
+      await cluster.api.call("DELETE", `${thingsPath(group)}/first`);
       await becomes(copies, "default/first", isGone);
       await createOwned("second");
-      await undefine(cluster, `things.${group}`);
+      await deleteCrd(cluster, `things.${group}`);
       await becomes(copies, "default/second", isGone);
     }
   });
@@ -106,7 +109,7 @@ describe("Garbage collector", () => {
 
 test("deleting a namespace deletes its custom resources after their finalizers", async () => {
   const group = "spaces.example.com";
-  await define(cluster, definition(group, [version("v1", anything)]));
+  await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]));
   const path = `/apis/${group}/v1/namespaces/leaving/things`;
   await create("/api/v1/namespaces", { metadata: { name: "leaving" } });
   const object = thing(group, "held");
@@ -139,30 +142,30 @@ test("ResourceQuota should create a ResourceQuota and capture the life of a cust
     spec: { hard: { [name]: "1" } },
   });
   await usedBecomes("0");
-  await define(cluster, definition(group, [version("v1", anything)]));
-  await create(things(group), thing(group, "first"));
+  await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]));
+  await create(thingsPath(group), thing(group, "first"));
   await usedBecomes("1");
-  expect(refusal(await cluster.api.call("POST", things(group), thing(group, "second")))).toEqual([
+  expect(codeAndMessageOf(await cluster.api.call("POST", thingsPath(group), thing(group, "second")))).toEqual([
     403,
     `things.${group} "second" is forbidden: exceeded quota: q, requested: ${name}=1, used: ${name}=1, limited: ${name}=1`,
   ]);
-  await cluster.api.call("DELETE", `${things(group)}/first`);
+  await cluster.api.call("DELETE", `${thingsPath(group)}/first`);
   await usedBecomes("0");
-  await create(things(group), thing(group, "second"));
+  await create(thingsPath(group), thing(group, "second"));
   await usedBecomes("1");
-  await undefine(cluster, `things.${group}`);
+  await deleteCrd(cluster, `things.${group}`);
   await usedBecomes("0");
 });
 
 test("roles work for custom resources and their subresources", async () => {
   const group = "roles.example.com";
   const schema = {
-    ...anything,
+    ...preserveUnknownSchema,
     properties: { spec: { type: "object", properties: { replicas: { type: "integer" } } } },
   };
   const scale = { specReplicasPath: ".spec.replicas", statusReplicasPath: ".status.replicas" };
-  await define(cluster, definition(group, [version("v1", schema, { subresources: { scale, status: {} } })]));
-  await create(things(group), thing(group, "one", { spec: { replicas: 1 } }));
+  await createCrd(cluster, thingCrd(group, [crdVersion("v1", schema, { subresources: { scale, status: {} } })]));
+  await create(thingsPath(group), thing(group, "one", { spec: { replicas: 1 } }));
   await cluster.client.create(roles, {
     metadata: { name: "scaler", namespace: "default" },
     rules: [
@@ -192,14 +195,14 @@ test.each([
 ])("a CRD that serves %s instead of the stored one is deleted with its objects", async (_name, served) => {
   const group = `unserved-${served}.example.com`;
   const name = `things.${group}`;
-  await define(cluster, definition(group, [version("v1", anything)]));
-  await create(things(group), thing(group, "one"));
+  await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]));
+  await create(thingsPath(group), thing(group, "one"));
   const versions = [
-    version("v1", anything, { served: false, storage: true }),
-    version("v2", anything, { served, storage: false }),
+    crdVersion("v1", preserveUnknownSchema, { served: false, storage: true }),
+    crdVersion("v2", preserveUnknownSchema, { served, storage: false }),
   ];
   await cluster.client.patch(customResourceDefinitions, { name }, { spec: { versions } }, { type: "merge" });
-  await undefine(cluster, name);
-  await define(cluster, definition(group, [version("v1", anything)]));
-  expect((await cluster.api.call("GET", things(group))).body.items).toEqual([]);
+  await deleteCrd(cluster, name);
+  await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]));
+  expect((await cluster.api.call("GET", thingsPath(group))).body.items).toEqual([]);
 });

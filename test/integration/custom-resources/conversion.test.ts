@@ -6,17 +6,17 @@ import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import { mergePatch } from "../apiserver/fixtures.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
 import {
-  anything,
-  define,
-  definition,
-  definitionsPath,
-  refusal,
+  preserveUnknownSchema,
+  createCrd,
+  thingCrd,
+  crdCollectionPath,
+  codeAndMessageOf,
   specSchema,
   startCustomCluster,
-  text,
+  stringJsonSchema,
   thing,
-  things,
-  version,
+  thingsPath,
+  crdVersion,
 } from "./definitions.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any
@@ -56,8 +56,10 @@ afterAll(async () => {
 });
 
 /** v1 has `spec.hostPort`, v2 has `spec.host` and `spec.port`. */
-const v1 = version("v1", specSchema({ hostPort: text }));
-const v2 = version("v2", specSchema({ host: text, port: text }), { selectableFields: [{ jsonPath: ".spec.host" }] });
+const v1 = crdVersion("v1", specSchema({ hostPort: stringJsonSchema }));
+const v2 = crdVersion("v2", specSchema({ host: stringJsonSchema, port: stringJsonSchema }), {
+  selectableFields: [{ jsonPath: ".spec.host" }],
+});
 
 function split(objects: Converted[], apiVersion: string): object {
   const convertedObjects = objects.map((object) => {
@@ -73,7 +75,7 @@ async function defineConverted(group: string, convert = split): Promise<void> {
   webhooks.set(`/${group}`, convert);
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/${group}`;
   const webhook = { clientConfig: { url, caBundle }, conversionReviewVersions: ["v1"] };
-  await define(cluster, definition(group, [v1, v2], { conversion: { strategy: "Webhook", webhook } }));
+  await createCrd(cluster, thingCrd(group, [v1, v2], { conversion: { strategy: "Webhook", webhook } }));
 }
 
 const first = { spec: { hostPort: "a:1" } };
@@ -82,26 +84,35 @@ describe("CustomResourceConversionWebhook", () => {
   test("should be able to convert from CR v1 to CR v2", async () => {
     const group = "convert.example.com";
     await defineConverted(group);
-    const made = await cluster.api.call("POST", things(group), thing(group, "a", first));
-    const { body } = await cluster.api.call("GET", `${things(group, "v2")}/a`);
+    const made = await cluster.api.call("POST", thingsPath(group), thing(group, "a", first));
+    const { body } = await cluster.api.call("GET", `${thingsPath(group, "v2")}/a`);
     expect(body).toEqual({ ...made.body, apiVersion: `${group}/v2`, spec: { host: "a", port: "1" } });
-    const changed = await cluster.api.call("PATCH", `${things(group, "v2")}/a`, { spec: { port: "2" } }, mergePatch);
+    const changed = await cluster.api.call(
+      "PATCH",
+      `${thingsPath(group, "v2")}/a`,
+      { spec: { port: "2" } },
+      mergePatch,
+    );
     expect([changed.body.apiVersion, changed.body.spec]).toEqual([`${group}/v2`, { host: "a", port: "2" }]);
-    expect((await cluster.api.call("GET", `${things(group)}/a`)).body.spec).toEqual({ hostPort: "a:2" });
+    expect((await cluster.api.call("GET", `${thingsPath(group)}/a`)).body.spec).toEqual({ hostPort: "a:2" });
   });
 
   test("should be able to convert a non homogeneous list of CRs", async () => {
     const group = "lists.example.com";
     await defineConverted(group);
-    await cluster.api.call("POST", things(group), thing(group, "a", first));
+    await cluster.api.call("POST", thingsPath(group), thing(group, "a", first));
     const stored = [
       { ...v1, storage: false },
       { ...v2, storage: true },
     ];
-    await cluster.api.call("PATCH", `${definitionsPath}/things.${group}`, { spec: { versions: stored } }, mergePatch);
-    await cluster.api.call("POST", things(group, "v2"), thing(group, "b", { spec: { host: "b", port: "2" } }, "v2"));
+    await cluster.api.call("PATCH", `${crdCollectionPath}/things.${group}`, { spec: { versions: stored } }, mergePatch);
+    await cluster.api.call(
+      "POST",
+      thingsPath(group, "v2"),
+      thing(group, "b", { spec: { host: "b", port: "2" } }, "v2"),
+    );
     const specs = async (of: string, query = "") =>
-      (await cluster.api.call("GET", things(group, of) + query)).body.items.map((each: Converted) => each.spec);
+      (await cluster.api.call("GET", thingsPath(group, of) + query)).body.items.map((each: Converted) => each.spec);
     expect(await specs("v1")).toEqual([{ hostPort: "a:1" }, { hostPort: "b:2" }]);
     expect(await specs("v2")).toEqual([
       { host: "a", port: "1" },
@@ -118,12 +129,12 @@ describe("CustomResourceConversionWebhook", () => {
 test("a watch has all changes in its version and in order", async () => {
   const group = "watched.example.com";
   await defineConverted(group);
-  await cluster.api.call("POST", things(group), thing(group, "a", first));
-  const events = await cluster.api.watch(`${things(group, "v2")}?fieldSelector=spec.host=a`);
+  await cluster.api.call("POST", thingsPath(group), thing(group, "a", first));
+  const events = await cluster.api.watch(`${thingsPath(group, "v2")}?fieldSelector=spec.host=a`);
   const change = (hostPort: string) =>
-    cluster.api.call("PATCH", `${things(group)}/a`, { spec: { hostPort } }, mergePatch);
+    cluster.api.call("PATCH", `${thingsPath(group)}/a`, { spec: { hostPort } }, mergePatch);
   for (const hostPort of ["a:2", "b:3", "a:4"]) await change(hostPort);
-  await cluster.api.call("DELETE", `${things(group)}/a`);
+  await cluster.api.call("DELETE", `${thingsPath(group)}/a`);
   const seen = [];
   while (seen.length < 5) {
     const { type, object } = (await events.next())!;
@@ -164,11 +175,11 @@ describe("the webhook", () => {
   ])("fails the request if it %s", async (why, convert, expected) => {
     const group = `${why.replaceAll(" ", "-")}.example.com`;
     await defineConverted(group, convert);
-    await cluster.api.call("POST", things(group), thing(group, "a", first));
-    const [code, message] = refusal(await cluster.api.call("GET", `${things(group, "v2")}/a`));
+    await cluster.api.call("POST", thingsPath(group), thing(group, "a", first));
+    const [code, message] = codeAndMessageOf(await cluster.api.call("GET", `${thingsPath(group, "v2")}/a`));
     const text = `Internal error occurred: conversion webhook for ${group}/v1, Kind=Thing ${expected.replaceAll("GROUP", group)}`;
     expect([code, message]).toEqual([500, text]);
-    expect((await cluster.api.call("GET", `${things(group)}/a`)).code).toBe(200);
+    expect((await cluster.api.call("GET", `${thingsPath(group)}/a`)).code).toBe(200);
   });
 
   test("can only change labels and annotations in the metadata", async () => {
@@ -181,17 +192,17 @@ describe("the webhook", () => {
         metadata: { ...metadata, labels: { of: "v2" }, finalizers: ["example.com/x"] },
       })),
     }));
-    await cluster.api.call("POST", things(group), thing(group, "a"));
-    const { metadata } = (await cluster.api.call("GET", `${things(group, "v2")}/a`)).body;
+    await cluster.api.call("POST", thingsPath(group), thing(group, "a"));
+    const { metadata } = (await cluster.api.call("GET", `${thingsPath(group, "v2")}/a`)).body;
     expect([metadata.labels, metadata.finalizers]).toEqual([{ of: "v2" }, undefined]);
   });
 });
 
 test("without a webhook, each version has the fields of its schema", async () => {
   const group = "none.example.com";
-  await define(cluster, definition(group, [version("v1", anything), v2]));
+  await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema), v2]));
   const both = { spec: { hostPort: "a:1", host: "h" } };
-  await cluster.api.call("POST", things(group), thing(group, "a", both));
-  expect((await cluster.api.call("GET", `${things(group, "v2")}/a`)).body.spec).toEqual({ host: "h" });
-  expect((await cluster.api.call("GET", `${things(group)}/a`)).body.spec).toEqual(both.spec);
+  await cluster.api.call("POST", thingsPath(group), thing(group, "a", both));
+  expect((await cluster.api.call("GET", `${thingsPath(group, "v2")}/a`)).body.spec).toEqual({ host: "h" });
+  expect((await cluster.api.call("GET", `${thingsPath(group)}/a`)).body.spec).toEqual(both.spec);
 });

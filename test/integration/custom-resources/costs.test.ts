@@ -1,9 +1,17 @@
 /** The expected costs are those that the Kubernetes 1.37 libraries report for the same expressions. */
 import { expect, test } from "bun:test";
-import { Budget, compile, deviceEnvironment, deviceSizeAt, estimateCost, evaluate, fromJson } from "#api/cel/index.ts";
+import {
+  CostBudget,
+  compileCel,
+  deviceEnvironment,
+  deviceSizeAt,
+  estimateCost,
+  evaluateCel,
+  fromJson,
+} from "#api/cel/index.ts";
 import { celTypeOf } from "#api/crd/cel-type.ts";
 import { SchemaSizes } from "#api/crd/definition/schema-sizes.ts";
-import { environmentOf } from "#api/crd/object/validate-rules.ts";
+import { ruleEnvironmentOf } from "#api/crd/object/validate-rules.ts";
 import upstream from "../../testdata/custom-resources/upstream-costs.json";
 
 /** A cost that depends on an unknown size has more digits than a double holds. */
@@ -13,9 +21,9 @@ test("rules have upstream's estimate, cost and result", () => {
   const type = celTypeOf(upstream.schema, "self")!;
   const self = fromJson(upstream.value, type);
   const found = upstream.rules.map(({ rule }) => {
-    const environment = environmentOf({ rule }, type);
-    const budget = new Budget(Infinity);
-    const result = evaluate(compile(rule, environment).program!, { self, oldSelf: self }, budget);
+    const environment = ruleEnvironmentOf({ rule }, type);
+    const budget = new CostBudget(Infinity);
+    const result = evaluateCel(compileCel(rule, environment).program!, { self, oldSelf: self }, budget);
     const estimate = figure(estimateCost(rule, environment, new SchemaSizes().below(upstream.schema)));
     return { rule, estimate, cost: budget.cost, result };
   });

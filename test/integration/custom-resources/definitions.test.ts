@@ -4,18 +4,18 @@ import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { mergePatch } from "../apiserver/fixtures.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
 import {
-  anything,
-  define,
-  definition,
-  definitionsPath,
-  refusal,
+  preserveUnknownSchema,
+  createCrd,
+  thingCrd,
+  crdCollectionPath,
+  codeAndMessageOf,
   specSchema,
   startCustomCluster,
-  text,
+  stringJsonSchema,
   thing,
-  things,
-  undefine,
-  version,
+  thingsPath,
+  deleteCrd,
+  crdVersion,
 } from "./definitions.ts";
 
 let cluster: TestCluster;
@@ -29,7 +29,10 @@ const conditionsOf = ({ status }: CustomResourceDefinition) =>
 
 describe("CustomResourceDefinition resources", () => {
   test("Simple CustomResourceDefinition creating/deleting custom resource definition objects works", async () => {
-    const established = await define(cluster, definition("simple.example.com", [version("v1", anything)]));
+    const established = await createCrd(
+      cluster,
+      thingCrd("simple.example.com", [crdVersion("v1", preserveUnknownSchema)]),
+    );
     expect(established.status).toMatchObject({
       acceptedNames: { plural: "things", singular: "thing", kind: "Thing", listKind: "ThingList" },
       storedVersions: ["v1"],
@@ -38,18 +41,18 @@ describe("CustomResourceDefinition resources", () => {
       NamesAccepted: "True NoConflicts",
       Established: "True InitialNamesAccepted",
     });
-    await undefine(cluster, "things.simple.example.com");
+    await deleteCrd(cluster, "things.simple.example.com");
     expect((await cluster.api.call("GET", "/apis/simple.example.com")).code).toBe(404);
   });
 
   test("Simple CustomResourceDefinition listing custom resource definition objects works", async () => {
     const groups = ["one.list.example.com", "two.list.example.com"];
     for (const group of groups) {
-      const labelled = definition(group, [version("v1", anything)]);
+      const labelled = thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]);
       labelled.metadata.labels = { suite: "list" };
-      await define(cluster, labelled);
+      await createCrd(cluster, labelled);
     }
-    const selected = `${definitionsPath}?labelSelector=suite=list`;
+    const selected = `${crdCollectionPath}?labelSelector=suite=list`;
     const { body } = await cluster.api.call("GET", selected);
     expect(body.items.map((each: CustomResourceDefinition) => each.spec.group)).toEqual(groups);
     const events = await cluster.api.watch(`${selected}&resourceVersion=${body.metadata.resourceVersion}`);
@@ -60,8 +63,11 @@ describe("CustomResourceDefinition resources", () => {
   });
 
   test("Simple CustomResourceDefinition getting/updating/patching custom resource definition status sub-resource works", async () => {
-    const { metadata } = await define(cluster, definition("status.example.com", [version("v1", anything)]));
-    const path = `${definitionsPath}/${metadata.name}/status`;
+    const { metadata } = await createCrd(
+      cluster,
+      thingCrd("status.example.com", [crdVersion("v1", preserveUnknownSchema)]),
+    );
+    const path = `${crdCollectionPath}/${metadata.name}/status`;
     const { body } = await cluster.api.call("GET", path);
     const added = { type: "StatusUpdate", status: "True", reason: "E2E", message: "Set from e2e test" };
     const changed = { ...body, spec: { ...body.spec, scope: "Cluster" } };
@@ -85,30 +91,32 @@ describe("CustomResourceDefinition resources", () => {
 
   test("custom resource defaulting for requests and from storage works", async () => {
     const group = "defaults.example.com";
-    const schema = specSchema({ a: { type: "string", default: "A" }, b: text });
-    const { metadata } = await define(cluster, definition(group, [version("v1", schema)]));
-    const made = await cluster.api.call("POST", things(group), thing(group, "one", { spec: {} }));
+    const schema = specSchema({ a: { type: "string", default: "A" }, b: stringJsonSchema });
+    const { metadata } = await createCrd(cluster, thingCrd(group, [crdVersion("v1", schema)]));
+    const made = await cluster.api.call("POST", thingsPath(group), thing(group, "one", { spec: {} }));
     expect(made.body.spec).toEqual({ a: "A" });
     const withB = specSchema({ a: { type: "string", default: "A" }, b: { type: "string", default: "B" } });
-    const patch = { spec: { versions: [version("v1", withB, { storage: true })] } };
-    expect((await cluster.api.call("PATCH", `${definitionsPath}/${metadata.name}`, patch, mergePatch)).code).toBe(200);
-    const one = await cluster.api.call("GET", `${things(group)}/one`);
+    const patch = { spec: { versions: [crdVersion("v1", withB, { storage: true })] } };
+    expect((await cluster.api.call("PATCH", `${crdCollectionPath}/${metadata.name}`, patch, mergePatch)).code).toBe(
+      200,
+    );
+    const one = await cluster.api.call("GET", `${thingsPath(group)}/one`);
     expect([one.body.spec, one.body.metadata.resourceVersion]).toEqual([
       { a: "A", b: "B" },
       made.body.metadata.resourceVersion,
     ]);
-    expect((await cluster.api.call("GET", things(group))).body.items[0].spec).toEqual({ a: "A", b: "B" });
+    expect((await cluster.api.call("GET", thingsPath(group))).body.items[0].spec).toEqual({ a: "A", b: "B" });
   });
 });
 
 describe("CustomResourceDefinition Watch", () => {
   test("watch on custom resource definition objects", async () => {
     const group = "watch.example.com";
-    await define(cluster, definition(group, [version("v1", anything)]));
-    const events = await cluster.api.watch(things(group));
-    await cluster.api.call("POST", things(group), thing(group, "a"));
-    await cluster.api.call("PATCH", `${things(group)}/a`, { metadata: { labels: { x: "y" } } }, mergePatch);
-    await cluster.api.call("DELETE", `${things(group)}/a`);
+    await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]));
+    const events = await cluster.api.watch(thingsPath(group));
+    await cluster.api.call("POST", thingsPath(group), thing(group, "a"));
+    await cluster.api.call("PATCH", `${thingsPath(group)}/a`, { metadata: { labels: { x: "y" } } }, mergePatch);
+    await cluster.api.call("DELETE", `${thingsPath(group)}/a`);
     expect(await events.names(3)).toEqual(["ADDED a", "MODIFIED a", "DELETED a"]);
     events.close();
   });
@@ -118,11 +126,11 @@ describe("names", () => {
   test("the first CRD is assigned the names, and the next CRD once they are free", async () => {
     const group = "names.example.com";
     const named = (plural: string, kind: string, shortNames: string[]) =>
-      definition(group, [version("v1", anything)], { names: { plural, kind, shortNames } });
-    await define(cluster, named("firsts", "First", ["f"]));
-    await cluster.api.call("POST", definitionsPath, named("seconds", "Second", ["f"]));
-    const path = `${definitionsPath}/seconds.${group}`;
-    const events = await cluster.api.watch(`${definitionsPath}?fieldSelector=metadata.name=seconds.${group}`);
+      thingCrd(group, [crdVersion("v1", preserveUnknownSchema)], { names: { plural, kind, shortNames } });
+    await createCrd(cluster, named("firsts", "First", ["f"]));
+    await cluster.api.call("POST", crdCollectionPath, named("seconds", "Second", ["f"]));
+    const path = `${crdCollectionPath}/seconds.${group}`;
+    const events = await cluster.api.watch(`${crdCollectionPath}?fieldSelector=metadata.name=seconds.${group}`);
     const conditions = async (wanted: string): Promise<Record<string, string>> => {
       for (let event = await events.next(); event !== undefined; event = await events.next()) {
         const found = conditionsOf(event.object);
@@ -136,7 +144,7 @@ describe("names", () => {
     });
     expect((await cluster.api.call("GET", path)).body.status.conditions[0].message).toBe('"f" is already in use');
     expect((await cluster.api.call("GET", `/apis/${group}/v1/seconds`)).code).toBe(404);
-    await undefine(cluster, `firsts.${group}`);
+    await deleteCrd(cluster, `firsts.${group}`);
     expect(await conditions("True")).toEqual({
       NamesAccepted: "True NoConflicts",
       Established: "True InitialNamesAccepted",
@@ -149,62 +157,76 @@ describe("names", () => {
 describe("deletion", () => {
   test("deletes the objects first and waits for their finalizers", async () => {
     const group = "cleanup.example.com";
-    const { metadata } = await define(cluster, definition(group, [version("v1", anything)]));
+    const { metadata } = await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]));
     const held = thing(group, "held");
-    await cluster.api.call("POST", things(group), {
+    await cluster.api.call("POST", thingsPath(group), {
       ...held,
       metadata: { name: "held", finalizers: ["example.com/mine"] },
     });
-    await cluster.api.call("POST", things(group), thing(group, "free"));
-    const objects = await cluster.api.watch(things(group));
+    await cluster.api.call("POST", thingsPath(group), thing(group, "free"));
+    const objects = await cluster.api.watch(thingsPath(group));
     expect(await objects.names(2)).toEqual(["ADDED free", "ADDED held"]);
-    const gone = undefine(cluster, metadata.name!);
+    const gone = deleteCrd(cluster, metadata.name!);
     const first = [await objects.next(), await objects.next()];
     expect(first.map((event) => [event!.type, event!.object.metadata.name]).sort()).toEqual([
       ["DELETED", "free"],
       ["MODIFIED", "held"],
     ]);
-    const refused = await cluster.api.call("POST", things(group), thing(group, "late"));
-    expect(refusal(refused)).toEqual([405, "create not allowed while custom resource definition is terminating"]);
+    const refused = await cluster.api.call("POST", thingsPath(group), thing(group, "late"));
+    expect(codeAndMessageOf(refused)).toEqual([
+      405,
+      "create not allowed while custom resource definition is terminating",
+    ]);
     const apply = { headers: { "content-type": "application/apply-patch+yaml" } };
     const applied = await cluster.api.call(
       "PATCH",
-      `${things(group)}/late?fieldManager=me`,
+      `${thingsPath(group)}/late?fieldManager=me`,
       thing(group, "late"),
       apply,
     );
-    expect(refusal(applied)).toEqual(refusal(refused));
-    await cluster.api.call("PATCH", `${things(group)}/held`, { metadata: { finalizers: null } }, mergePatch);
+    expect(codeAndMessageOf(applied)).toEqual(codeAndMessageOf(refused));
+    await cluster.api.call("PATCH", `${thingsPath(group)}/held`, { metadata: { finalizers: null } }, mergePatch);
     await gone;
     expect(await objects.names(9)).toEqual(["DELETED held"]);
-    expect((await cluster.api.call("GET", things(group))).code).toBe(404);
+    expect((await cluster.api.call("GET", thingsPath(group))).code).toBe(404);
   });
 });
 
 describe("changes", () => {
   test("a change ends watches, and a version that is no longer served is not found", async () => {
     const group = "served.example.com";
-    const { metadata } = await define(cluster, definition(group, [version("v1", anything), version("v2", anything)]));
-    const watches = await Promise.all([things(group), things(group, "v2")].map((path) => cluster.api.watch(path)));
+    const { metadata } = await createCrd(
+      cluster,
+      thingCrd(group, [crdVersion("v1", preserveUnknownSchema), crdVersion("v2", preserveUnknownSchema)]),
+    );
+    const watches = await Promise.all(
+      [thingsPath(group), thingsPath(group, "v2")].map((path) => cluster.api.watch(path)),
+    );
     const patch = [{ op: "replace", path: "/spec/versions/1/served", value: false }];
     const options = { headers: { "content-type": "application/json-patch+json" } };
-    await cluster.api.call("PATCH", `${definitionsPath}/${metadata.name}`, patch, options);
+    await cluster.api.call("PATCH", `${crdCollectionPath}/${metadata.name}`, patch, options);
     for (const each of watches) expect(await each.next()).toBeUndefined();
-    expect((await cluster.api.call("GET", things(group, "v2"))).code).toBe(404);
-    expect((await cluster.api.call("GET", things(group))).code).toBe(200);
+    expect((await cluster.api.call("GET", thingsPath(group, "v2"))).code).toBe(404);
+    expect((await cluster.api.call("GET", thingsPath(group))).code).toBe(200);
   });
 
   test("stored objects stay readable, and storedVersions has their version", async () => {
     const group = "stored.example.com";
-    const { metadata } = await define(cluster, definition(group, [version("v1", anything), version("v2", anything)]));
-    await cluster.api.call("POST", things(group), thing(group, "old"));
-    const path = `${definitionsPath}/${metadata.name}`;
-    const versions = [version("v1", anything), version("v2", anything, { storage: true })];
+    const { metadata } = await createCrd(
+      cluster,
+      thingCrd(group, [crdVersion("v1", preserveUnknownSchema), crdVersion("v2", preserveUnknownSchema)]),
+    );
+    await cluster.api.call("POST", thingsPath(group), thing(group, "old"));
+    const path = `${crdCollectionPath}/${metadata.name}`;
+    const versions = [
+      crdVersion("v1", preserveUnknownSchema),
+      crdVersion("v2", preserveUnknownSchema, { storage: true }),
+    ];
     const moved = await cluster.api.call("PATCH", path, { spec: { versions } }, mergePatch);
     expect(moved.body.status.storedVersions).toEqual(["v1", "v2"]);
-    await cluster.api.call("POST", things(group), thing(group, "new"));
+    await cluster.api.call("POST", thingsPath(group), thing(group, "new"));
     for (const of of ["v1", "v2"]) {
-      const { body } = await cluster.api.call("GET", things(group, of));
+      const { body } = await cluster.api.call("GET", thingsPath(group, of));
       expect(body.items.map((each: { apiVersion: string }) => each.apiVersion)).toEqual(
         Array(2).fill(`${group}/${of}`),
       );
@@ -217,15 +239,19 @@ describe("changes", () => {
   });
 
   test("rejects changes of fixed names and invalid values", async () => {
-    const { metadata } = await define(cluster, definition("fixed.example.com", [version("v1", anything)]));
-    const path = `${definitionsPath}/${metadata.name}`;
-    const change = async (spec: object) => refusal(await cluster.api.call("PATCH", path, { spec }, mergePatch))[1];
+    const { metadata } = await createCrd(
+      cluster,
+      thingCrd("fixed.example.com", [crdVersion("v1", preserveUnknownSchema)]),
+    );
+    const path = `${crdCollectionPath}/${metadata.name}`;
+    const change = async (spec: object) =>
+      codeAndMessageOf(await cluster.api.call("PATCH", path, { spec }, mergePatch))[1];
     expect(await change({ scope: "Cluster" })).toContain('spec.scope: Invalid value: "Cluster": field is immutable');
-    expect(await change({ versions: [version("v1", {}, { storage: true })] })).toContain(
+    expect(await change({ versions: [crdVersion("v1", {}, { storage: true })] })).toContain(
       "spec.validation.openAPIV3Schema.type: Required value: must not be empty at the root",
     );
-    const wrong = { ...definition("k8s.io", [version("v1", anything)]), metadata: { name: "x" } };
-    expect(refusal(await cluster.api.call("POST", definitionsPath, wrong))[1]).toContain(
+    const wrong = { ...thingCrd("k8s.io", [crdVersion("v1", preserveUnknownSchema)]), metadata: { name: "x" } };
+    expect(codeAndMessageOf(await cluster.api.call("POST", crdCollectionPath, wrong))[1]).toContain(
       'metadata.name: Invalid value: "x": must be spec.names.plural+"."+spec.group',
     );
   });

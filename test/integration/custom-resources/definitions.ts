@@ -5,13 +5,13 @@ import type {
   CustomResourceDefinitionVersion,
   JSONSchemaProps,
 } from "#api/types/apiextensions.v1.ts";
-import type { Answer } from "../apiserver/harness.ts";
+import type { TestResponse } from "../apiserver/harness.ts";
 import { startCluster, type TestCluster } from "../controllers/cluster.ts";
 
-export const definitionsPath = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+export const crdCollectionPath = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-export const text: JSONSchemaProps = { type: "string" };
-export const anything: JSONSchemaProps = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
+export const stringJsonSchema: JSONSchemaProps = { type: "string" };
+export const preserveUnknownSchema: JSONSchemaProps = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
 
 export const specSchema = (
   properties: Record<string, JSONSchemaProps>,
@@ -21,7 +21,7 @@ export const specSchema = (
   properties: { spec: { type: "object", properties, ...own } },
 });
 
-export const version = (
+export const crdVersion = (
   name: string,
   schema: JSONSchemaProps,
   own: Partial<CustomResourceDefinitionVersion> = {},
@@ -33,8 +33,8 @@ export const version = (
   ...own,
 });
 
-/** A definition of `things.<group>`. The first version is the storage version. */
-export function definition(
+/** A definition of `thingsPath.<group>`. The first version is the storage version. */
+export function thingCrd(
   group: string,
   versions: readonly CustomResourceDefinitionVersion[],
   own: Partial<CustomResourceDefinitionSpec> = {},
@@ -57,15 +57,15 @@ export function definition(
 export const startCustomCluster = (): Promise<TestCluster> => startCluster({ controllers: true });
 
 /** Creates the definition and waits until its resource is served. */
-export async function define(
+export async function createCrd(
   { api }: TestCluster,
   wanted: CustomResourceDefinition,
 ): Promise<CustomResourceDefinition> {
-  const { code, body, text: message } = await api.call("POST", definitionsPath, wanted);
+  const { code, body, text: message } = await api.call("POST", crdCollectionPath, wanted);
   if (code !== 201) throw new Error(message);
   const { name, resourceVersion } = body.metadata;
   const events = await api.watch(
-    `${definitionsPath}?fieldSelector=metadata.name=${name}&resourceVersion=${resourceVersion}`,
+    `${crdCollectionPath}?fieldSelector=metadata.name=${name}&resourceVersion=${resourceVersion}`,
   );
   try {
     for (;;) {
@@ -81,10 +81,10 @@ export async function define(
 }
 
 /** Deletes the definition and waits until it and its objects are gone. */
-export async function undefine({ api }: TestCluster, name: string): Promise<void> {
-  const { body } = await api.call("DELETE", `${definitionsPath}/${name}`);
+export async function deleteCrd({ api }: TestCluster, name: string): Promise<void> {
+  const { body } = await api.call("DELETE", `${crdCollectionPath}/${name}`);
   const events = await api.watch(
-    `${definitionsPath}?fieldSelector=metadata.name=${name}&resourceVersion=${body.metadata.resourceVersion}`,
+    `${crdCollectionPath}?fieldSelector=metadata.name=${name}&resourceVersion=${body.metadata.resourceVersion}`,
   );
   for (let event = await events.next(); event?.type !== "DELETED"; event = await events.next()) {
     if (event === undefined) throw new Error(`${name} does not go`);
@@ -92,7 +92,7 @@ export async function undefine({ api }: TestCluster, name: string): Promise<void
   events.close();
 }
 
-export function things(group: string, name = "v1"): string {
+export function thingsPath(group: string, name = "v1"): string {
   return `/apis/${group}/${name}/namespaces/default/things`;
 }
 
@@ -104,4 +104,4 @@ export const thing = (group: string, name: string, own: object = {}, of = "v1") 
 });
 
 /** Returns an error's status code and message. */
-export const refusal = ({ code, body }: Answer): [number, string] => [code, body.message];
+export const codeAndMessageOf = ({ code, body }: TestResponse): [number, string] => [code, body.message];

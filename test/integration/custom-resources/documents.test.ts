@@ -5,15 +5,15 @@ import { eventually } from "../../support/eventually.ts";
 import { mergePatch } from "../apiserver/fixtures.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
 import {
-  anything,
-  define,
-  definition,
-  definitionsPath,
+  preserveUnknownSchema,
+  createCrd,
+  thingCrd,
+  crdCollectionPath,
   specSchema,
   startCustomCluster,
-  text,
-  undefine,
-  version,
+  stringJsonSchema,
+  deleteCrd,
+  crdVersion,
 } from "./definitions.ts";
 
 let cluster: TestCluster;
@@ -50,7 +50,11 @@ const foo: JSONSchemaProps = {
       bars: {
         description: "List of Bars and their specs.",
         type: "array",
-        items: { type: "object", required: ["name"], properties: { name: text, age: { ...text, default: "1" } } },
+        items: {
+          type: "object",
+          required: ["name"],
+          properties: { name: stringJsonSchema, age: { ...stringJsonSchema, default: "1" } },
+        },
       },
       port: { "x-kubernetes-int-or-string": true },
       mood: { type: "string", enum: ["Great", "Down"], nullable: true },
@@ -62,7 +66,7 @@ const foo: JSONSchemaProps = {
 describe("CustomResourcePublishOpenAPI", () => {
   test("works for CRD with validation schema", async () => {
     const group = "schema.example.com";
-    await define(cluster, definition(group, [version("v1", foo)]));
+    await createCrd(cluster, thingCrd(group, [crdVersion("v1", foo)]));
     const published = await v3(group, nameOf(group));
     expect(published["x-kubernetes-group-version-kind"]).toEqual([{ group, kind: "Thing", version: "v1" }]);
     const { spec } = foo.properties!;
@@ -75,7 +79,7 @@ describe("CustomResourcePublishOpenAPI", () => {
     expect(old.properties.spec.properties).toEqual({
       bars: {
         ...spec!.properties!["bars"],
-        items: { type: "object", required: ["name"], properties: { name: text, age: text } },
+        items: { type: "object", required: ["name"], properties: { name: stringJsonSchema, age: stringJsonSchema } },
       },
       port: { "x-kubernetes-int-or-string": true },
       mood: { enum: ["Great", "Down"] },
@@ -84,21 +88,24 @@ describe("CustomResourcePublishOpenAPI", () => {
 
   test("works for CRD without validation schema", async () => {
     const group = "empty.example.com";
-    await define(cluster, definition(group, [version("v1", { type: "object" })]));
+    await createCrd(cluster, thingCrd(group, [crdVersion("v1", { type: "object" })]));
     expect(own(await v2(nameOf(group)))).toEqual({ type: "object", properties: {} });
   });
 
   test("works for CRD preserving unknown fields at the schema root", async () => {
     const group = "root.example.com";
-    await define(cluster, definition(group, [version("v1", { ...foo, "x-kubernetes-preserve-unknown-fields": true })]));
+    await createCrd(
+      cluster,
+      thingCrd(group, [crdVersion("v1", { ...foo, "x-kubernetes-preserve-unknown-fields": true })]),
+    );
     const { "x-kubernetes-group-version-kind": _, ...published } = await v2(nameOf(group));
     expect(published).toEqual({ type: "object" });
   });
 
   test("works for CRD preserving unknown fields in an embedded object", async () => {
     const group = "nested.example.com";
-    const open = { ...anything, description: "Anything", properties: { known: text } };
-    await define(cluster, definition(group, [version("v1", { type: "object", properties: { spec: open } })]));
+    const open = { ...preserveUnknownSchema, description: "Anything", properties: { known: stringJsonSchema } };
+    await createCrd(cluster, thingCrd(group, [crdVersion("v1", { type: "object", properties: { spec: open } })]));
     const { properties: _properties, type: _type, ...shown } = open;
     expect(own(await v2(nameOf(group))).properties.spec).toEqual(shown);
     expect(own(await v3(group, nameOf(group))).properties.spec).toEqual(open);
@@ -106,9 +113,9 @@ describe("CustomResourcePublishOpenAPI", () => {
 
   test("works for multiple CRDs of different groups, of one group but different versions, and of different kinds", async () => {
     const others = { names: { plural: "others", kind: "Other" } };
-    await define(cluster, definition("multi.example.com", [version("v2", foo), version("v3", foo)]));
-    await define(cluster, definition("multi.example.com", [version("v2", foo)], others));
-    await define(cluster, definition("second.example.com", [version("v2", foo)]));
+    await createCrd(cluster, thingCrd("multi.example.com", [crdVersion("v2", foo), crdVersion("v3", foo)]));
+    await createCrd(cluster, thingCrd("multi.example.com", [crdVersion("v2", foo)], others));
+    await createCrd(cluster, thingCrd("second.example.com", [crdVersion("v2", foo)]));
     const { definitions } = (await cluster.api.call("GET", "/openapi/v2")).body;
     for (const name of [
       nameOf("multi.example.com", "v2"),
@@ -122,11 +129,11 @@ describe("CustomResourcePublishOpenAPI", () => {
 
   test("updates the published spec when one version gets renamed", async () => {
     const group = "renamed.example.com";
-    await define(cluster, definition(group, [version("v2", foo), version("v3", foo)]));
+    await createCrd(cluster, thingCrd(group, [crdVersion("v2", foo), crdVersion("v3", foo)]));
     const index = async () => (await cluster.api.call("GET", "/openapi/v3")).body.paths;
     const before = await index();
-    const versions = [version("v2", foo, { storage: true }), version("v4", foo)];
-    await cluster.api.call("PATCH", `${definitionsPath}/things.${group}`, { spec: { versions } }, mergePatch);
+    const versions = [crdVersion("v2", foo, { storage: true }), crdVersion("v4", foo)];
+    await cluster.api.call("PATCH", `${crdCollectionPath}/things.${group}`, { spec: { versions } }, mergePatch);
     const after = await index();
     expect([`apis/${group}/v3` in after, `apis/${group}/v4` in after]).toEqual([false, true]);
     expect(await v3(group, nameOf(group, "v4"), "v4")).toBeDefined();
@@ -137,10 +144,10 @@ describe("CustomResourcePublishOpenAPI", () => {
 
   test("removes definition from spec when one version gets changed to not be served", async () => {
     const group = "unserved.example.com";
-    await define(cluster, definition(group, [version("v5", foo), version("v6alpha1", foo)]));
+    await createCrd(cluster, thingCrd(group, [crdVersion("v5", foo), crdVersion("v6alpha1", foo)]));
     expect(await v2(nameOf(group, "v6alpha1"))).toBeDefined();
-    const versions = [version("v5", foo, { storage: true }), version("v6alpha1", foo, { served: false })];
-    await cluster.api.call("PATCH", `${definitionsPath}/things.${group}`, { spec: { versions } }, mergePatch);
+    const versions = [crdVersion("v5", foo, { storage: true }), crdVersion("v6alpha1", foo, { served: false })];
+    await cluster.api.call("PATCH", `${crdCollectionPath}/things.${group}`, { spec: { versions } }, mergePatch);
     expect([await v2(nameOf(group, "v6alpha1")), (await v2(nameOf(group, "v5"))) !== undefined]).toEqual([
       undefined,
       true,
@@ -162,8 +169,11 @@ describe("AggregatedDiscovery", () => {
   test("should support aggregated discovery interface for CRDs", async () => {
     const group = "discovered.example.com";
     const names = { plural: "things", kind: "Thing", shortNames: ["th"], categories: ["all"] };
-    const versions = [version("v1beta1", anything), version("v1", anything, { subresources: { status: {} } })];
-    await define(cluster, definition(group, versions, { names, scope: "Cluster" }));
+    const versions = [
+      crdVersion("v1beta1", preserveUnknownSchema),
+      crdVersion("v1", preserveUnknownSchema, { subresources: { status: {} } }),
+    ];
+    await createCrd(cluster, thingCrd(group, versions, { names, scope: "Cluster" }));
     const found = (await groups()).find(({ metadata }) => metadata.name === group);
     const verbs = ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
     const resource = {
@@ -179,7 +189,7 @@ describe("AggregatedDiscovery", () => {
       { version: "v1", freshness: "Current", resources: [{ ...resource, subresources: [{ subresource: "status" }] }] },
       { version: "v1beta1", resources: [resource] },
     ]);
-    await undefine(cluster, `things.${group}`);
+    await deleteCrd(cluster, `things.${group}`);
     expect((await groups()).some(({ metadata }) => metadata.name === group)).toBe(false);
   });
 });
@@ -187,8 +197,8 @@ describe("AggregatedDiscovery", () => {
 test.each([{ $schema: "x" }, { dependencies: {} }])(
   "a schema with %j cannot be published, and is refused",
   async (own) => {
-    const sent = definition("refused.example.com", [version("v1", specSchema({}, own))]);
-    expect((await cluster.api.call("POST", definitionsPath, sent)).body.message).toEndWith("is not supported");
+    const sent = thingCrd("refused.example.com", [crdVersion("v1", specSchema({}, own))]);
+    expect((await cluster.api.call("POST", crdCollectionPath, sent)).body.message).toEndWith("is not supported");
   },
 );
 
@@ -203,9 +213,9 @@ test("the deletion of a StorageClass returns the object, as its document says", 
 });
 
 test("an installed group is listed before kubun's group, so kubectl prefers it for an ambiguous name", async () => {
-  await define(
+  await createCrd(
     cluster,
-    definition("velero.io", [version("v1", anything)], { names: { plural: "backups", kind: "Backup" } }),
+    thingCrd("velero.io", [crdVersion("v1", preserveUnknownSchema)], { names: { plural: "backups", kind: "Backup" } }),
   );
   const names = async () => (await cluster.api.call("GET", "/apis")).body.groups.map(({ name }: Schema) => name);
   await eventually("the kinds of kubun", async () => (await names()).includes("kubun.dev"));
@@ -218,9 +228,11 @@ test("kubectl resolves `workloads` to Kueue's CRD, as it does where the built-in
       .map(({ name }: Schema) => name)
       .filter((name: string) => /^(scheduling|node|kueue)\./.test(name));
   expect(await order()).toEqual(["scheduling.k8s.io", "node.k8s.io"]);
-  await define(
+  await createCrd(
     cluster,
-    definition("kueue.x-k8s.io", [version("v1", anything)], { names: { plural: "workloads", kind: "Workload" } }),
+    thingCrd("kueue.x-k8s.io", [crdVersion("v1", preserveUnknownSchema)], {
+      names: { plural: "workloads", kind: "Workload" },
+    }),
   );
   expect(await order()).toEqual(["node.k8s.io", "kueue.x-k8s.io", "scheduling.k8s.io"]);
 });

@@ -7,10 +7,19 @@ import { mergePatch } from "../apiserver/fixtures.ts";
 import { admin } from "../apiserver/harness.ts";
 import { patchWith, startWebhookServer, webhook } from "../apiserver/webhook-server.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
-import { anything, define, definition, specSchema, startCustomCluster, thing, things, version } from "./definitions.ts";
+import {
+  preserveUnknownSchema,
+  createCrd,
+  thingCrd,
+  specSchema,
+  startCustomCluster,
+  thing,
+  thingsPath,
+  crdVersion,
+} from "./definitions.ts";
 
 const group = "integers.example.com";
-const path = things(group);
+const path = thingsPath(group);
 const largest = 2n ** 63n - 1n;
 const odd = 2n ** 53n + 1n;
 const integer = { type: "integer" };
@@ -22,16 +31,16 @@ const schema = specSchema({
   chosen: { ...integer, enum: [odd] },
   ruled: { ...integer, "x-kubernetes-validations": [{ rule: `self == ${odd}` }] },
   set: { type: "array", items: integer, "x-kubernetes-list-type": "set" },
-  free: anything,
+  free: preserveUnknownSchema,
 });
 
 let cluster: TestCluster;
 beforeAll(async () => {
   cluster = await startCustomCluster();
   const additionalPrinterColumns = [{ name: "Value", type: "integer", jsonPath: ".spec.value" }];
-  await define(
+  await createCrd(
     cluster,
-    definition(group, [version("v1", schema, { additionalPrinterColumns }), version("v2", schema)]),
+    thingCrd(group, [crdVersion("v1", schema, { additionalPrinterColumns }), crdVersion("v2", schema)]),
   );
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
@@ -46,7 +55,7 @@ test("a custom resource preserves 64-bit integers in every version and format", 
   const spec = { value: largest, free: { list: [-largest - 1n] } };
   const text = `{"value":${largest},"free":{"list":[-9223372036854775808]},"preset":${odd}}`;
   expect((await create("read", spec)).text).toContain(text);
-  expect(await readText(things(group, "v2"))).toContain(text);
+  expect(await readText(thingsPath(group, "v2"))).toContain(text);
   expect(await readText(path, "application/yaml")).toContain(`value: ${largest}\n`);
   expect(await readText(path, "application/json;as=Table;v=v1;g=meta.k8s.io")).toContain(`["read",${largest}]`);
   const events = (await read(`${path}?watch=1&fieldSelector=metadata.name=read`)).body!.getReader();

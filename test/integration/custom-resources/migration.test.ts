@@ -2,7 +2,15 @@
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
-import { anything, define, definition, startCustomCluster, thing, things, version } from "./definitions.ts";
+import {
+  preserveUnknownSchema,
+  createCrd,
+  thingCrd,
+  startCustomCluster,
+  thing,
+  thingsPath,
+  crdVersion,
+} from "./definitions.ts";
 
 const { storageVersionMigrations, customResourceDefinitions } = resourceReferences;
 const group = "migration.example.com";
@@ -21,13 +29,16 @@ async function migrate(cluster: TestCluster, resource: string, ofGroup = group):
 test("a migration writes all objects in the new storage version, so that the old one can be removed", async () => {
   await using cluster = await startCustomCluster();
   const { api, client } = cluster;
-  await define(cluster, definition(group, [version("v1", anything), version("v2", anything)]));
-  for (let at = 0; at < 25; at++) await api.call("POST", things(group), thing(group, `t${at}`));
+  await createCrd(
+    cluster,
+    thingCrd(group, [crdVersion("v1", preserveUnknownSchema), crdVersion("v2", preserveUnknownSchema)]),
+  );
+  for (let at = 0; at < 25; at++) await api.call("POST", thingsPath(group), thing(group, `t${at}`));
   const name = { name: `things.${group}` };
   const setVersions = (...names: string[]) => {
-    const { versions } = definition(
+    const { versions } = thingCrd(
       group,
-      names.map((each) => version(each, anything)),
+      names.map((each) => crdVersion(each, preserveUnknownSchema)),
     ).spec;
     return client.patch(customResourceDefinitions, name, { spec: { versions } }, { type: "merge" });
   };
@@ -47,6 +58,6 @@ test("a migration waits for the CRD of its resource, and fails for a resource th
   const early = migrate(cluster, "things");
   // The controller runs migrations sequentially, so it has seen the earlier one by the time this one fails.
   expect(await migrate(cluster, "tokenreviews", "authentication.k8s.io")).toBe("Failed");
-  await define(cluster, definition(group, [version("v1", anything)]));
+  await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]));
   expect(await early).toBe("Succeeded");
 });

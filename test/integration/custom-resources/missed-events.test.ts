@@ -5,13 +5,17 @@ import { resourceReferences } from "#api/client/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { startCluster, type TestCluster } from "../controllers/cluster.ts";
-import { anything, define, definition, thing, things, undefine, version } from "./definitions.ts";
+import { preserveUnknownSchema, createCrd, thingCrd, thing, thingsPath, deleteCrd, crdVersion } from "./definitions.ts";
 
 const { configMaps, resourceQuotas } = resourceReferences;
 
 const group = "missed.example.com";
 const namespace = "default";
-const paths = { ofInformer: `/apis/${group}/v1/things`, ofCount: things(group), ofThing: `${things(group)}/one` };
+const paths = {
+  ofInformer: `/apis/${group}/v1/things`,
+  ofCount: thingsPath(group),
+  ofThing: `${thingsPath(group)}/one`,
+};
 
 /** The periodic checks of controllers wait at least this long. */
 const periodMsMin = 20_000;
@@ -53,8 +57,8 @@ async function start() {
 }
 
 async function defineWithThing(cluster: TestCluster): Promise<KubeObject> {
-  await define(cluster, definition(group, [version("v1", anything)]));
-  const { code, body } = await cluster.api.call("POST", things(group), thing(group, "one"));
+  await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]));
+  const { code, body } = await cluster.api.call("POST", thingsPath(group), thing(group, "one"));
   expect(code).toBe(201);
   return body;
 }
@@ -90,7 +94,7 @@ describe("a quota frees the share of an object", () => {
   test("whose kind went away before the first list of the informer", async () => {
     await using cluster = await start();
     const firstList = await countThing(cluster);
-    await undefine(cluster, `things.${group}`);
+    await deleteCrd(cluster, `things.${group}`);
     firstList.release();
     await usedBecomes(cluster, "0");
   });
@@ -103,7 +107,7 @@ describe("a quota frees the share of an object", () => {
     const patch = { spec: { hard: { [counted]: "2" } } };
     await cluster.client.patch(resourceQuotas, { name: "q", namespace }, patch, { type: "merge" });
     await count.arrived;
-    await undefine(cluster, `things.${group}`);
+    await deleteCrd(cluster, `things.${group}`);
     count.release();
     await usedBecomes(cluster, "0");
     expect(cluster.controllers!.stats()["resourcequota-controller"]!.errors).toBe(0);

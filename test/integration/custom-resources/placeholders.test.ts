@@ -1,20 +1,20 @@
 /** CRDs that a user installs must replace the bundled third-party placeholders. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { isPlaceholder, snapshotDefinitions } from "#api/index.ts";
+import { isPlaceholder, snapshotCrds } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
-import { keepPlaceholders } from "#control/controllers/shared/placeholders.ts";
+import { ensurePlaceholderCrds } from "#control/controllers/shared/placeholders.ts";
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
 import { mergePatch } from "../apiserver/fixtures.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
 import {
-  anything,
-  define,
-  definition,
-  definitionsPath,
+  preserveUnknownSchema,
+  createCrd,
+  thingCrd,
+  crdCollectionPath,
   startCustomCluster,
   thing,
-  things,
-  version,
+  thingsPath,
+  crdVersion,
 } from "./definitions.ts";
 
 let cluster: TestCluster;
@@ -24,20 +24,20 @@ beforeAll(async () => {
 afterAll(() => cluster[Symbol.asyncDispose]());
 
 function release(group: string, annotations: Record<string, string>, served = "v1"): CustomResourceDefinition {
-  const made = definition(group, [version(served, anything)]);
+  const made = thingCrd(group, [crdVersion(served, preserveUnknownSchema)]);
   return { ...made, metadata: { ...made.metadata, annotations } };
 }
 
 const placeholder = (group: string, number = "1") =>
   release(group, { channel: "standard", "kubun.dev/placeholder": number });
 const older = (group: string, channel = "standard") => release(group, { channel }, "v1alpha1");
-const pathOf = (group: string) => `${definitionsPath}/things.${group}`;
+const pathOf = (group: string) => `${crdCollectionPath}/things.${group}`;
 const keep = (...bundled: CustomResourceDefinition[]) =>
-  keepPlaceholders(cluster.client, bundled, cluster.api.options.world.log);
+  ensurePlaceholderCrds(cluster.client, bundled, cluster.api.options.world.log);
 const stored = async (group: string) => (await cluster.api.call("GET", pathOf(group))).body;
 
 const create = (sent: CustomResourceDefinition) =>
-  cluster.api.call("POST", `${definitionsPath}?fieldManager=user`, sent);
+  cluster.api.call("POST", `${crdCollectionPath}?fieldManager=user`, sent);
 const patch = (sent: CustomResourceDefinition) =>
   cluster.api.call("PATCH", `${pathOf(sent.spec.group)}?fieldManager=user`, sent, mergePatch);
 const apply = (sent: CustomResourceDefinition, query = "") =>
@@ -46,21 +46,21 @@ const apply = (sent: CustomResourceDefinition, query = "") =>
   });
 
 test("all preinstalled third-party CRDs are placeholders", () => {
-  expect([...gatewayDefinitions(), ...snapshotDefinitions()].filter((each) => !isPlaceholder(each))).toEqual([]);
+  expect([...gatewayDefinitions(), ...snapshotCrds()].filter((each) => !isPlaceholder(each))).toEqual([]);
 });
 
 test.each(Object.entries({ create, patch, apply }))(
   "%s installs an older CRD release, which is not overwritten",
   async (way, install) => {
     const group = `${way}.example.com`;
-    const { metadata } = await define(cluster, placeholder(group));
-    await cluster.api.call("POST", things(group), thing(group, "kept", { spec: { size: 1 } }));
+    const { metadata } = await createCrd(cluster, placeholder(group));
+    await cluster.api.call("POST", thingsPath(group), thing(group, "kept", { spec: { size: 1 } }));
     const { body, headers } = await install(older(group));
     expect(body).toMatchObject({ metadata: { uid: metadata.uid }, status: { storedVersions: ["v1alpha1"] } });
     expect(headers.get("warning")).toContain("kubun ignores each Thing");
     await keep(placeholder(group, "2"));
     expect((await stored(group)).metadata.annotations).toEqual({ channel: "standard" });
-    expect((await cluster.api.call("GET", things(group, "v1alpha1"))).body.items).toMatchObject([
+    expect((await cluster.api.call("GET", thingsPath(group, "v1alpha1"))).body.items).toMatchObject([
       { spec: { size: 1 } },
     ]);
     expect((await create(older(group))).body.reason).toBe("AlreadyExists");
@@ -69,14 +69,14 @@ test.each(Object.entries({ create, patch, apply }))(
 
 test("after a client-side apply, the cluster owns no field", async () => {
   const group = "owners.example.com";
-  await define(cluster, placeholder(group));
+  await createCrd(cluster, placeholder(group));
   await patch(older(group));
   expect((await apply(older(group, "experimental"))).code).toBe(200);
 });
 
 test("a placeholder CRD survives a label change, a dry run, and CRDs that cannot replace it", async () => {
   const group = "lasting.example.com";
-  await define(cluster, placeholder(group));
+  await createCrd(cluster, placeholder(group));
   const sent = older(group);
   const answers = [
     await cluster.api.call("PATCH", pathOf(group), { metadata: { labels: { team: "a" } } }, mergePatch),
@@ -97,16 +97,16 @@ test("permission to create CRDs does not allow replacing a placeholder", async (
   const binding = { roleRef: { kind: "ClusterRole", ...metadata }, subjects: [{ kind: "User", ...metadata }] };
   await cluster.api.call("POST", `${rbac}/clusterroles`, { metadata, rules });
   await cluster.api.call("POST", `${rbac}/clusterrolebindings`, { metadata, ...binding });
-  await define(cluster, placeholder(group));
+  await createCrd(cluster, placeholder(group));
   const user = { username: "creator", groups: [] };
-  expect((await cluster.api.call("POST", definitionsPath, older(group), { user })).body.reason).toBe("AlreadyExists");
+  expect((await cluster.api.call("POST", crdCollectionPath, older(group), { user })).body.reason).toBe("AlreadyExists");
 });
 
 test("Helm can neither find nor delete a placeholder", async () => {
   const group = "helm.example.com";
   const helm = async (method: string) =>
     (await cluster.api.call(method, pathOf(group), undefined, { headers: { "user-agent": "Helm/4.2.0" } })).code;
-  await define(cluster, placeholder(group));
+  await createCrd(cluster, placeholder(group));
   expect([await helm("GET"), await helm("DELETE")]).toEqual([404, 404]);
   await create(older(group));
   expect([await helm("GET"), await helm("DELETE")]).toEqual([200, 200]);

@@ -5,21 +5,21 @@ import {
   patchWith,
   startWebhookServer,
   webhook,
-  type Answer,
+  type WebhookHandler,
   type WebhookServer,
 } from "../apiserver/webhook-server.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
 import {
-  define,
-  definition,
-  definitionsPath,
-  refusal,
+  createCrd,
+  thingCrd,
+  crdCollectionPath,
+  codeAndMessageOf,
   specSchema,
   startCustomCluster,
-  text,
+  stringJsonSchema,
   thing,
-  things,
-  version,
+  thingsPath,
+  crdVersion,
 } from "./definitions.ts";
 
 const group = "hooked.example.com";
@@ -29,8 +29,8 @@ let hooks: WebhookServer;
 beforeAll(async () => {
   cluster = await startCustomCluster();
   hooks = await startWebhookServer();
-  const schema = specSchema({ color: text, size: { ...text, default: "small" } });
-  await define(cluster, definition(group, [version("v1", schema), version("v2", schema)]));
+  const schema = specSchema({ color: stringJsonSchema, size: { ...stringJsonSchema, default: "small" } });
+  await createCrd(cluster, thingCrd(group, [crdVersion("v1", schema), crdVersion("v2", schema)]));
 });
 afterAll(async () => {
   hooks[Symbol.dispose]();
@@ -41,7 +41,7 @@ async function withHook<T>(
   kind: "mutating" | "validating",
   name: string,
   rule: object,
-  answer: Answer,
+  answer: WebhookHandler,
   use: () => Promise<T>,
 ) {
   const path = `/apis/admissionregistration.k8s.io/v1/${kind}webhookconfigurations`;
@@ -56,42 +56,42 @@ async function withHook<T>(
   }
 }
 
-const denies: Answer = () => ({ allowed: false, status: { message: "no" } });
+const denies: WebhookHandler = () => ({ allowed: false, status: { message: "no" } });
 
 test("creation, update and deletion can be denied", async () => {
   const { api } = cluster;
-  await api.call("POST", things(group), thing(group, "there"));
+  await api.call("POST", thingsPath(group), thing(group, "there"));
   await withHook("validating", "deny", {}, denies, async () => {
     const refused = [400, 'admission webhook "deny.example.com" denied the request: no'] as [number, string];
-    expect(refusal(await api.call("POST", things(group), thing(group, "new")))).toEqual(refused);
+    expect(codeAndMessageOf(await api.call("POST", thingsPath(group), thing(group, "new")))).toEqual(refused);
     const patch = { spec: { color: "red" } };
-    expect(refusal(await api.call("PATCH", `${things(group)}/there`, patch, mergePatch))).toEqual(refused);
-    expect(refusal(await api.call("DELETE", `${things(group)}/there`))).toEqual(refused);
+    expect(codeAndMessageOf(await api.call("PATCH", `${thingsPath(group)}/there`, patch, mergePatch))).toEqual(refused);
+    expect(codeAndMessageOf(await api.call("DELETE", `${thingsPath(group)}/there`))).toEqual(refused);
   });
 });
 
 test("a mutation that only sets an empty value is kept", async () => {
-  const adds: Answer = () => patchWith({ op: "add", path: "/spec/color", value: "" });
+  const adds: WebhookHandler = () => patchWith({ op: "add", path: "/spec/color", value: "" });
   const { body } = await withHook("mutating", "empty", {}, adds, () =>
-    cluster.api.call("POST", things(group), { ...thing(group, "empty"), spec: {} }),
+    cluster.api.call("POST", thingsPath(group), { ...thing(group, "empty"), spec: {} }),
   );
   expect(body.spec).toEqual({ color: "", size: "small" });
 });
 
 test("mutated objects are pruned and get defaults", async () => {
   const value = { color: "red", unknown: true };
-  const adds: Answer = () => patchWith({ op: "add", path: "/spec", value });
+  const adds: WebhookHandler = () => patchWith({ op: "add", path: "/spec", value });
   await withHook("mutating", "prune", {}, adds, async () => {
-    const { body } = await cluster.api.call("POST", things(group), thing(group, "pruned"));
+    const { body } = await cluster.api.call("POST", thingsPath(group), thing(group, "pruned"));
     expect(body.spec).toEqual({ color: "red", size: "small" });
   });
 });
 
 test("a webhook gets objects in the version that it supports", async () => {
-  const adds: Answer = ({ object }) =>
+  const adds: WebhookHandler = ({ object }) =>
     patchWith({ op: "add", path: "/spec/color", value: (object as { apiVersion: string }).apiVersion });
   await withHook("mutating", "versions", {}, adds, async () => {
-    const made = await cluster.api.call("POST", things(group, "v2"), thing(group, "other", { spec: {} }, "v2"));
+    const made = await cluster.api.call("POST", thingsPath(group, "v2"), thing(group, "other", { spec: {} }, "v2"));
     expect([made.code, made.body.apiVersion, made.body.spec.color]).toEqual([201, `${group}/v2`, `${group}/v1`]);
     const [seen] = hooks.asked.get("/versions")!;
     expect([seen!.kind!.version, seen!.requestKind!.version]).toEqual(["v1", "v2"]);
@@ -101,8 +101,8 @@ test("a webhook gets objects in the version that it supports", async () => {
 test("a webhook can deny CRDs", async () => {
   const rule = { apiGroups: ["apiextensions.k8s.io"], apiVersions: ["*"], resources: ["customresourcedefinitions"] };
   await withHook("validating", "definitions", rule, denies, async () => {
-    const wanted = definition("denied.example.com", [version("v1", specSchema({}))]);
-    expect(refusal(await cluster.api.call("POST", definitionsPath, wanted))).toEqual([
+    const wanted = thingCrd("denied.example.com", [crdVersion("v1", specSchema({}))]);
+    expect(codeAndMessageOf(await cluster.api.call("POST", crdCollectionPath, wanted))).toEqual([
       400,
       'admission webhook "definitions.example.com" denied the request: no',
     ]);
@@ -114,7 +114,7 @@ test("a group of custom resources has APIServices while it is served", async () 
   const events = await cluster.api.watch(`${path}?fieldSelector=metadata.name=v2.${group}`);
   const { object } = (await events.next())!;
   expect(object.spec).toEqual({ group, version: "v2", groupPriorityMinimum: 1000, versionPriority: 100 });
-  await cluster.api.call("DELETE", `${definitionsPath}/things.${group}`);
+  await cluster.api.call("DELETE", `${crdCollectionPath}/things.${group}`);
   expect(await events.names(1)).toEqual([`DELETED v2.${group}`]);
   events.close();
 });

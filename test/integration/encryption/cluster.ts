@@ -25,15 +25,15 @@ export interface TestCluster extends Disposable {
 }
 
 /** Starts an API server on the encrypted store. */
-export function serve(
+export function startEncryptedServer(
   { storage }: Pick<Encryption, "storage">,
   options: Partial<ApiServerOptions> = {},
 ): Promise<TestServer> {
-  return startServer({ world, storage: viewOf(storage), ...options });
+  return startServer({ world, storage: nonClosingStorage(storage), ...options });
 }
 
 /** The store must outlive individual servers, and closes only with the cluster. */
-export const viewOf = (storage: Storage): MemoryStorage => ({
+export const nonClosingStorage = (storage: Storage): MemoryStorage => ({
   get revision() {
     return storage.revision;
   },

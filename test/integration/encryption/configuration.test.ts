@@ -3,11 +3,11 @@ import { afterEach, describe, expect, test } from "bun:test";
 import * as grpc from "@grpc/grpc-js";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { decrypt, encrypt, status } from "#apiserver/encryption/kms/kms-api.ts";
-import type { ClientMethod, Init } from "#lib/grpc/index.ts";
+import { kmsDecryptMethod, kmsEncryptMethod, kmsStatusMethod } from "#apiserver/encryption/kms/kms-api.ts";
+import type { ClientMethod, MessageInit } from "#lib/grpc/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { testFolder } from "../../support/test-folder.ts";
-import { createTestCluster, serve, type TestCluster, world } from "./cluster.ts";
+import { createTestCluster, startEncryptedServer, type TestCluster, world } from "./cluster.ts";
 
 const secrets = "/api/v1/namespaces/default/secrets";
 const secret = (name: string) => ({ apiVersion: "v1", kind: "Secret", metadata: { name }, data: { n: "c2VjcmV0" } });
@@ -56,7 +56,7 @@ describe("the providers of upstream", () => {
     test(`${type} writes upstream's form and reads it again`, async () => {
       using cluster = createTestCluster();
       const text = head + rule("secrets", keys(type, ["k1", key], ["k2", other]), "{ identity: {} }");
-      await using api = await serve(await start(cluster, { text }));
+      await using api = await startEncryptedServer(await start(cluster, { text }));
       await api.call("POST", secrets, secret("a"));
       expect(await cluster.raw("/registry/secrets/default/a")).toStartWith(prefix);
       expect((await api.call("GET", `${secrets}/a`)).body.data).toEqual({ n: "c2VjcmV0" });
@@ -74,7 +74,7 @@ describe("the providers of upstream", () => {
     const sealed = Buffer.concat([nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
     await cluster.put("/registry/secrets/default/a", Buffer.concat([Buffer.from("k8s:enc:aesgcm:v1:k1:"), sealed]));
     const text = head + rule("secrets", keys("aesgcm", ["k1", key]));
-    await using api = await serve(await start(cluster, { text }));
+    await using api = await startEncryptedServer(await start(cluster, { text }));
     expect((await api.call("GET", `${secrets}/a`)).body.metadata.name).toBe("a");
   });
 
@@ -84,7 +84,7 @@ describe("the providers of upstream", () => {
       head +
       rule("secrets", keys("secretbox", ["k1", key])) +
       rule(`"*.*"`, keys("aesgcm", ["k1", key]), "{ identity: {} }");
-    await using api = await serve(await start(cluster, { text }));
+    await using api = await startEncryptedServer(await start(cluster, { text }));
     await api.call("POST", secrets, secret("a"));
     await api.call("POST", "/api/v1/namespaces/default/services", {
       metadata: { name: "s" },
@@ -102,9 +102,11 @@ describe("the providers of upstream", () => {
 
   test("without identity, a plain value is refused, as upstream does", async () => {
     using cluster = createTestCluster();
-    await using plain = await serve({ storage: cluster.storage });
+    await using plain = await startEncryptedServer({ storage: cluster.storage });
     await plain.call("POST", secrets, secret("a"));
-    await using api = await serve(await start(cluster, { text: head + rule("secrets", keys("aesgcm", ["k1", key])) }));
+    await using api = await startEncryptedServer(
+      await start(cluster, { text: head + rule("secrets", keys("aesgcm", ["k1", key])) }),
+    );
     const { code, body } = await api.call("GET", `${secrets}/a`);
     expect([code, body.message]).toEqual([500, expect.stringContaining("no matching prefix found")]);
   });
@@ -115,7 +117,7 @@ test("a change of the file takes effect without a restart, and an invalid file c
   const time = impatientWorld();
   const file = { text: head + rule("secrets", keys("aesgcm", ["k1", key]), "{ identity: {} }"), reloads: true };
   const encryption = await start(cluster, file, time);
-  await using api = await serve(encryption);
+  await using api = await startEncryptedServer(encryption);
   await api.call("POST", secrets, secret("a"));
   const stop = encryption.lead(await cluster.leaderKey());
   const reaches = (prefix: string) =>
@@ -147,7 +149,7 @@ test("values are re-encrypted only when all servers have the new settings, so no
   );
   const first = await encryptions[0]!;
   const second = await encryptions[1]!;
-  await using late = await serve(second);
+  await using late = await startEncryptedServer(second);
   const stop = first.lead(await cluster.leaderKey());
   await eventually("nothing is left to do", async () => (await first.status()).isSettled);
 
@@ -187,7 +189,7 @@ afterEach(() => cleanups.splice(0).forEach((each) => each()));
 function handler<Request, Response>(
   plugin: Plugin,
   method: ClientMethod<Request, Response>,
-  answer: (request: Request) => Init<Response>,
+  answer: (request: Request) => MessageInit<Response>,
 ) {
   const { path } = method;
   const same = (value: Buffer) => value;
@@ -226,17 +228,17 @@ async function startPlugin(): Promise<Plugin> {
     async start() {
       server = new grpc.Server();
       const methods = {
-        status: handler(plugin, status, () => {
+        status: handler(plugin, kmsStatusMethod, () => {
           plugin.calls.status += 1;
           return { version: "v2", healthz: plugin.healthz, keyId: plugin.keyId };
         }),
-        encrypt: handler(plugin, encrypt, ({ plaintext }) => {
+        encrypt: handler(plugin, kmsEncryptMethod, ({ plaintext }) => {
           plugin.calls.encrypt += 1;
           const annotations = [{ key: "version.example.com", value: Buffer.from("1") }];
           const ciphertext = plugin.lie === "encrypt" ? Buffer.from("not this one") : plaintext.toReversed();
           return { ciphertext, keyId: plugin.keyId, annotations };
         }),
-        decrypt: handler(plugin, decrypt, ({ ciphertext, annotations }) => {
+        decrypt: handler(plugin, kmsDecryptMethod, ({ ciphertext, annotations }) => {
           plugin.calls.decrypt += 1;
           if (plugin.lie === "decrypt") return { plaintext: Buffer.alloc(32) };
           return { plaintext: annotations[0]?.key === "version.example.com" ? ciphertext.toReversed() : ciphertext };
@@ -273,13 +275,13 @@ describe("a KMS plugin", () => {
     const plugin = await startPlugin();
     const time = impatientWorld();
     const encryption = await start(cluster, { text: kmsRule(plugin) }, time);
-    await using api = await serve(encryption);
+    await using api = await startEncryptedServer(encryption);
     for (let i = 0; i < 20; i++) expect((await api.call("POST", secrets, secret(`s${i}`))).code).toBe(201);
     expect(await cluster.raw("/registry/secrets/default/s1")).toStartWith("k8s:enc:kms:v2:cloud:");
     expect(plugin.calls).toEqual({ status: 1, encrypt: 1, decrypt: 1 });
 
     const again = await start(cluster, { text: kmsRule(plugin) }, { name: "m2" });
-    await using second = await serve(again);
+    await using second = await startEncryptedServer(again);
     expect((await second.call("GET", secrets)).body.items).toHaveLength(20);
     expect(plugin.calls).toEqual({ status: 2, encrypt: 2, decrypt: 3 });
     // A value with a seed that the first server has not seen reaches its watch.
@@ -299,13 +301,13 @@ describe("a KMS plugin", () => {
   test("that returns wrong data causes no data loss: only decryptable values are written, and bad responses are not cached", async () => {
     using cluster = createTestCluster();
     const plugin = await startPlugin();
-    await using writer = await serve(await start(cluster, { text: kmsRule(plugin) }));
+    await using writer = await startEncryptedServer(await start(cluster, { text: kmsRule(plugin) }));
     await writer.call("POST", secrets, secret("a"));
 
     plugin.lie = "decrypt";
     const time = impatientWorld();
     const encryption = await start(cluster, { text: kmsRule(plugin) }, { name: "m2", ...time });
-    await using api = await serve(encryption, { checks: encryption.checks });
+    await using api = await startEncryptedServer(encryption, { checks: encryption.checks });
     expect((await api.call("GET", `${secrets}/a`)).code).toBe(500);
     plugin.lie = "encrypt";
     expect((await api.call("GET", `${secrets}/a`)).body.data).toEqual({ n: "c2VjcmV0" });
@@ -335,12 +337,12 @@ describe("a KMS plugin", () => {
   test("that is killed or slow affects only the requests that need it, and fails the health checks", async () => {
     using cluster = createTestCluster();
     const plugin = await startPlugin();
-    await using writer = await serve(await start(cluster, { text: kmsRule(plugin) }));
+    await using writer = await startEncryptedServer(await start(cluster, { text: kmsRule(plugin) }));
     await writer.call("POST", secrets, secret("a"));
     plugin.kill();
 
     const encryption = await start(cluster, { text: kmsRule(plugin, "300ms") }, { name: "m2" });
-    await using api = await serve(encryption, { checks: encryption.checks });
+    await using api = await startEncryptedServer(encryption, { checks: encryption.checks });
     const livez = await api.call("GET", "/livez?verbose");
     expect([livez.code, livez.text]).toEqual([500, expect.stringContaining("[-]kms-provider-0 failed: ")]);
     const refused = await api.call("GET", `${secrets}/a`);

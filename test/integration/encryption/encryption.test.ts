@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { HistoryRecorder, openArchive } from "#store/history/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { testFolder } from "../../support/test-folder.ts";
-import { createTestCluster, serve, world } from "./cluster.ts";
+import { createTestCluster, startEncryptedServer, world } from "./cluster.ts";
 
 const secrets = "/api/v1/namespaces/default/secrets";
 const secret = (name: string, value = "hunter2") => ({
@@ -19,7 +19,7 @@ const encoded = Buffer.from("hunter2").toString("base64");
 describe("the keys of the cluster", () => {
   test("encrypt Secrets from the first one on, and nothing else", async () => {
     using cluster = createTestCluster();
-    await using api = await serve(await cluster.start("m1"));
+    await using api = await startEncryptedServer(await cluster.start("m1"));
     expect((await api.call("POST", secrets, secret("a"))).code).toBe(201);
     await api.call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name: "a" }, data: { n: encoded } });
     expect(await cluster.raw(keyOf("a"))).toMatch(/^k8s:enc:kubun:v1:[0-9a-f]{16}:/);
@@ -39,7 +39,7 @@ describe("the keys of the cluster", () => {
 
   test("two equal values differ in the store, and each belongs to its key", async () => {
     using cluster = createTestCluster();
-    await using api = await serve(await cluster.start("m1"));
+    await using api = await startEncryptedServer(await cluster.start("m1"));
     await api.call("POST", secrets, secret("admin", "strong"));
     await api.call("POST", secrets, secret("mine", "known"));
     const mine = await cluster.storage.range({ key: keyOf("mine") });
@@ -57,7 +57,7 @@ const mergePatch = { headers: { "content-type": "application/merge-patch+json" }
 describe("a value that cannot be decrypted", () => {
   test("fails only its own reads: every flipped bit is detected, and other objects are served", async () => {
     using cluster = createTestCluster();
-    await using api = await serve(await cluster.start("m1"));
+    await using api = await startEncryptedServer(await cluster.start("m1"));
     await api.call("POST", "/api/v1/namespaces", { metadata: { name: "other" } });
     await api.call("POST", "/api/v1/namespaces/other/secrets", secret("b"));
     await api.call("POST", secrets, secret("a"));
@@ -85,7 +85,7 @@ describe("a value that cannot be decrypted", () => {
   test("does not block the re-encryption of other values, even if it is unreadable", async () => {
     using cluster = createTestCluster(["m1"]);
     const encryption = await cluster.start("m1");
-    await using api = await serve(encryption);
+    await using api = await startEncryptedServer(encryption);
     await api.call("POST", secrets, secret("a"));
     await cluster.put(keyOf("damaged"), `k8s:enc:kubun:v1:${"x".repeat(100)}`);
     const stop = encryption.lead(await cluster.leaderKey());
@@ -98,7 +98,7 @@ describe("a value that cannot be decrypted", () => {
 
   test("can be deleted by authorized users; a readable object keeps its finalizers", async () => {
     using cluster = createTestCluster();
-    await using api = await serve(await cluster.start("m1"));
+    await using api = await startEncryptedServer(await cluster.start("m1"));
     const held = { ...secret("a"), metadata: { name: "a", finalizers: ["example.com/held"] } };
     await api.call("POST", secrets, held);
     const unsafe = `${secrets}/a?ignoreStoreReadErrorWithClusterBreakingPotential=true`;
@@ -141,7 +141,7 @@ test("the history stores values encrypted, and returns them decrypted", async ()
   });
   await history.start();
   const encryption = await cluster.start("m1");
-  await using api = await serve(encryption, { history: encryption.history(history) });
+  await using api = await startEncryptedServer(encryption, { history: encryption.history(history) });
   const created = await api.call("POST", secrets, secret("a"));
   await api.call("PATCH", `${secrets}/a`, { data: { password: "bmV3" } }, mergePatch);
   const at = created.body.metadata.resourceVersion;

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import type { Encryption } from "#apiserver/encryption/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { TestServer } from "../apiserver/harness.ts";
-import { createTestCluster, memoryKeyFile, serve, type TestCluster, world } from "./cluster.ts";
+import { createTestCluster, memoryKeyFile, startEncryptedServer, type TestCluster, world } from "./cluster.ts";
 
 const secrets = "/api/v1/namespaces/default/secrets";
 const mergePatch = { headers: { "content-type": "application/merge-patch+json" } };
@@ -21,13 +21,13 @@ async function formsOf({ storage }: TestCluster): Promise<readonly string[]> {
 describe("an upgrade from a version without encryption", () => {
   test("encrypts nothing until all servers can decrypt, and then everything", async () => {
     using cluster = createTestCluster(["m1", "m2"]);
-    await using old = await serve({ storage: cluster.storage });
+    await using old = await startEncryptedServer({ storage: cluster.storage });
     for (const name of ["a", "b", "c"]) await old.call("POST", secrets, secret(name));
 
     const first = await cluster.start("m1");
     const stop = first.lead(await cluster.leaderKey());
     await eventually("the key is made", async () => (await first.status()).keys.length === 1);
-    await using one = await serve(first);
+    await using one = await startEncryptedServer(first);
     await one.call("POST", secrets, secret("d"));
     expect(await formsOf(cluster)).toEqual(["{"]);
     expect((await first.status()).keys[0]!.missingOn).toEqual(["m2"]);
@@ -37,7 +37,7 @@ describe("an upgrade from a version without encryption", () => {
     await eventually("every value is encrypted", isSettled(first));
     const [{ name } = { name: "" }] = (await first.status()).keys;
     expect(await formsOf(cluster)).toEqual([`k8s:enc:kubun:v1:${name}:`]);
-    await using two = await serve(second);
+    await using two = await startEncryptedServer(second);
     expect((await two.call("GET", secrets)).body.items).toHaveLength(4);
     // The keys are on disk, and no longer in the store.
     const { count } = await cluster.storage.range({
@@ -57,8 +57,8 @@ describe("a new key", () => {
     const [first, second] = encryptions;
     let stop = first.lead(await cluster.leaderKey());
     await eventually("the first key is in use", isSettled(first));
-    await using one = await serve(first);
-    await using two = await serve(second);
+    await using one = await startEncryptedServer(first);
+    await using two = await startEncryptedServer(second);
     const names = Array.from({ length: 40 }, (_, i) => `s${i}`);
     for (const name of names) await one.call("POST", secrets, secret(name));
 
@@ -109,7 +109,7 @@ describe("a new key", () => {
     await eventually("the first key is in use", isSettled(first));
     before.close();
     const key = await first.rotate();
-    await using api = await serve(first);
+    await using api = await startEncryptedServer(first);
     await api.call("POST", secrets, secret("a"));
     expect((await first.status()).keys.map(({ isWriteKey }) => isWriteKey)).toEqual([true, false]);
     expect(await formsOf(cluster)).not.toContain(`k8s:enc:kubun:v1:${key}:`);
@@ -143,7 +143,7 @@ describe("a new key", () => {
     const stopBefore = before.lead(await cluster.leaderKey());
     await cluster.start("m2");
     await eventually("the first key is in use", isSettled(before));
-    await using old = await serve(before);
+    await using old = await startEncryptedServer(before);
     await old.call("POST", secrets, secret("a"));
     stopBefore();
     cluster.stopAll();
@@ -155,8 +155,8 @@ describe("a new key", () => {
       const { isSettled: isDone, keys } = await first.status();
       return isDone && keys.length === 2;
     });
-    await using one = await serve(first);
-    await using two = await serve(second);
+    await using one = await startEncryptedServer(first);
+    await using two = await startEncryptedServer(second);
     expect((await one.call("POST", "/api/v1/namespaces", { metadata: { name: "other" } })).code).toBe(201);
     expect((await one.call("POST", "/api/v1/namespaces/other/secrets", secret("b"))).code).toBe(201);
     expect((await two.call("GET", "/api/v1/namespaces/other/secrets/b")).code).toBe(200);
@@ -188,7 +188,7 @@ describe("a new key", () => {
     };
     const file = memoryKeyFile();
     const encryption = await cluster.start("m1", { file, world: { ...world, clock }, keepKeysMs: 48 * 3_600_000 });
-    await using api = await serve(encryption);
+    await using api = await startEncryptedServer(encryption);
     await api.call("POST", secrets, secret("a"));
     const stop = encryption.lead(await cluster.leaderKey());
     const key = await encryption.rotate();

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import type { Encryption } from "#apiserver/encryption/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { createTestCluster, memoryKeyFile, type TestCluster, viewOf, world } from "./cluster.ts";
+import { createTestCluster, memoryKeyFile, type TestCluster, nonClosingStorage, world } from "./cluster.ts";
 
 const secretKey = "/registry/secrets/default/a";
 const ringKey = "/kubun/encryption/ring";
@@ -18,7 +18,7 @@ class SlowServer {
   static async start(cluster: TestCluster, name: string): Promise<SlowServer> {
     const server = new SlowServer();
     const inner = cluster.storage;
-    const storage: Storage = Object.assign(viewOf(inner), {
+    const storage: Storage = Object.assign(nonClosingStorage(inner), {
       async range(request) {
         const answer = await inner.range(request);
         await server.#pass(`after reading ${request.key}`);

@@ -1,9 +1,9 @@
 /** Tests how each node resolves image names, and what nodes may do to each other. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type ClusterImage, clusterImages } from "#api/index.ts";
-import { objectNameOf } from "#node/images/plan.ts";
+import { clusterImageNameOf } from "#node/images/plan.ts";
 import { until } from "../../support/eventually.ts";
-import { buildImage, failure, fakeRegistry, serveImage, sha256, tarOf } from "../../support/registry.ts";
+import { buildImage, expectImageError, fakeRegistry, serveImage, sha256, tarOf } from "../../support/registry.ts";
 import { cannotRun, noRoot } from "../../support/skip.ts";
 import { type ImageCluster, startCluster } from "./cluster.ts";
 
@@ -39,7 +39,7 @@ describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
     await node("s2").shared.pull("app:1", {});
     lies.set("s1", (blob) => (blob.size > 5000 ? new Blob([new Uint8Array(blob.size)]) : blob));
     lies.set("s2", (blob) => (blob.size > 5000 ? new Blob([new Uint8Array(blob.size + 1)]) : blob));
-    const { message } = await failure(node("w1").shared.pull("app:1", {}));
+    const { message } = await expectImageError(node("w1").shared.pull("app:1", {}));
     for (const reason of ["s1: content digest mismatch", "s2: the response is longer", "w2: does not have it"]) {
       expect(message).toContain(`node ${reason}`);
     }
@@ -75,10 +75,10 @@ describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
   test("a stolen worker cannot forge or delete entries", async () => {
     await node("s1").load("kubun.local/base:1", "base");
     const { client, images } = node("w1");
-    const name = objectNameOf("kubun.local/base:1", images.architecture);
+    const name = clusterImageNameOf("kubun.local/base:1", images.architecture);
     const entry = await client.get(clusterImages, { name });
     const forged = (change: Partial<ClusterImage["spec"]>): ClusterImage => ({
-      metadata: { name: objectNameOf("docker.io/library/redis:1", images.architecture) },
+      metadata: { name: clusterImageNameOf("docker.io/library/redis:1", images.architecture) },
       spec: { ...entry.spec, nodeName: "w1", nodeRole: "worker", ...change },
     });
     for (const attack of [
@@ -111,7 +111,9 @@ describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
     const blobs = new Map([forged, secret.config, other].map((each) => [sha256(each), new Blob([each])]));
     const sources = [{ name: "thief", open: async (digest: string) => blobs.get(digest)!.stream() }];
     const image = { reference: "kubun.local/thief:1", id: sha256(secret.config), digest: sha256(forged) };
-    expect((await failure(node("w2").images.copy(image, { sources, isOwn: false }))).message).toContain("mismatch");
+    expect((await expectImageError(node("w2").images.copy(image, { sources, isOwn: false }))).message).toContain(
+      "mismatch",
+    );
     expect(node("w2").textOf(image.reference)).toBeUndefined();
   });
 });

@@ -12,8 +12,8 @@ import { ClusterImages, imageCommands } from "#node/images/index.ts";
 import { download } from "#node/runtime/images/index.ts";
 import { RuntimeError } from "#node/runtime/index.ts";
 import { until } from "../../support/eventually.ts";
-import { createService, scratch, tarOf } from "../../support/registry.ts";
-import { establish } from "../apiserver/establish.ts";
+import { createTestImageService, newScratchDirectory, tarOf } from "../../support/registry.ts";
+import { establishCrd } from "../apiserver/establish.ts";
 import { admin, startServer } from "../apiserver/harness.ts";
 
 export type ImageCluster = Awaited<ReturnType<typeof startCluster>>;
@@ -40,7 +40,7 @@ export async function startCluster(names: readonly string[]) {
     const nodeRole = nodeName.startsWith("s") ? "server" : "worker";
     const groups = ["system:nodes", ...(nodeRole === "server" ? ["kubun:servers"] : [])];
     const client = clientOf({ username: `system:node:${nodeName}`, groups });
-    const images = createService(path);
+    const images = createTestImageService(path);
     const shared = new ClusterImages({
       world,
       client,
@@ -67,7 +67,7 @@ export async function startCluster(names: readonly string[]) {
       shared,
       /** Imports an image whose only file contains `text`, and waits until all nodes know about it. */
       async load(reference: string, text: string) {
-        const tar = join(scratch(), "root.tar");
+        const tar = join(newScratchDirectory(), "root.tar");
         writeFileSync(tar, tarOf(`printf ${text} > file`));
         const loaded = await shared.publishing((hooks) => images.import(tar, { reference, ...hooks }));
         if (loaded.warnings.length > 0) return loaded;
@@ -83,7 +83,7 @@ export async function startCluster(names: readonly string[]) {
   }
 
   /** Without `path`, the node starts with an empty disk. */
-  const start = (name: string, path = scratch()) => nodes.set(name, createNode(name, path)).get(name)!;
+  const start = (name: string, path = newScratchDirectory()) => nodes.set(name, createNode(name, path)).get(name)!;
 
   function stop(name: string): void {
     node(name).shared.stop();
@@ -105,7 +105,7 @@ export async function startCluster(names: readonly string[]) {
       .filter(({ object }) => object.kind === "ClusterImage");
   }
 
-  await establish(api, "clusterimages.kubun.dev");
+  await establishCrd(api, "clusterimages.kubun.dev");
   nodeInformer.start();
   for (const name of names) {
     const status = {
@@ -122,7 +122,7 @@ export async function startCluster(names: readonly string[]) {
   const [first] = names as [string];
   const registry: Registry = new Registry({
     world,
-    folder: scratch(),
+    folder: newScratchDirectory(),
     nodeName: first,
     architecture: node(first).images.architecture,
     images: imageCommands(node(first).images, node(first).shared, async () => {}),

@@ -5,11 +5,19 @@ import { join } from "node:path";
 import { resourceReferences } from "#api/client/index.ts";
 import { clusterImages } from "#api/index.ts";
 import { imageCommands } from "#node/images/index.ts";
-import { objectNameOf } from "#node/images/plan.ts";
+import { clusterImageNameOf } from "#node/images/plan.ts";
 import { ImageCollector, type ImageCollectorOptions } from "#node/kubelet/eviction/image-collector.ts";
 import { mustRun } from "#scripts/run.ts";
 import { until } from "../../support/eventually.ts";
-import { buildImage, failure, fakeRegistry, scratch, serveImage, sha256, tarOf } from "../../support/registry.ts";
+import {
+  buildImage,
+  expectImageError,
+  fakeRegistry,
+  newScratchDirectory,
+  serveImage,
+  sha256,
+  tarOf,
+} from "../../support/registry.ts";
 import { cannotRun, noRoot } from "../../support/skip.ts";
 import { type ImageCluster, startCluster } from "./cluster.ts";
 
@@ -33,7 +41,7 @@ function freeDisk(cluster: ImageCluster, name: string, onListed?: () => Promise<
 }
 
 async function fileOf(bytes: AsyncIterable<Uint8Array>): Promise<string> {
-  const path = join(scratch(), "images.tar");
+  const path = join(newScratchDirectory(), "images.tar");
   writeFileSync(path, Buffer.concat(await Array.fromAsync(bytes)));
   return path;
 }
@@ -174,7 +182,7 @@ describe.skipIf(cannotRun(noRoot))("a loaded image", () => {
     const { images, textOf } = cluster.node("w1");
     const built = buildImage([tarOf("printf both > file")]);
     using registry = fakeRegistry(serveImage(built).content);
-    const folder = scratch();
+    const folder = newScratchDirectory();
     writeFileSync(join(folder, "config"), built.config);
     writeFileSync(join(folder, "layer"), built.layers[0]!.tar);
     writeFileSync(join(folder, "manifest.json"), '[{"Config":"config","RepoTags":["mine:1"],"Layers":["layer"]}]');
@@ -192,9 +200,9 @@ describe.skipIf(cannotRun(noRoot))("a loaded image", () => {
     await using cluster = await startCluster(["s1"]);
     const { images, shared, load, textOf } = cluster.node("s1");
     await load("web:1", "one");
-    const broken = join(scratch(), "broken.tar");
+    const broken = join(newScratchDirectory(), "broken.tar");
     writeFileSync(broken, "x".repeat(2048));
-    await failure(images.import(broken, { reference: "web:1" }));
+    await expectImageError(images.import(broken, { reference: "web:1" }));
     await fileOf(shared.archive());
     expect(textOf("web:1")).toBe("one");
   });
@@ -209,7 +217,7 @@ describe.skipIf(cannotRun(noRoot))("a loaded image", () => {
       { ...spec, reference: "kubun.local/absent:1", digest: sha256("absent") },
     ];
     for (const each of forged) {
-      const metadata = { name: objectNameOf(each.reference, spec.architecture) };
+      const metadata = { name: clusterImageNameOf(each.reference, spec.architecture) };
       await cluster.administrator.create(clusterImages, {
         metadata,
         spec: { ...each, nodeName: "w1", nodeRole: "worker" },
@@ -226,7 +234,7 @@ describe.skipIf(cannotRun(noRoot))("a loaded image", () => {
     const skipped = await commands.saveUsable(references, "");
     expect(skipped.map(({ reference }) => reference)).toEqual(references.slice(0, 2));
     // Some corruption is detected only when an image is loaded.
-    const unpacked = scratch();
+    const unpacked = newScratchDirectory();
     await mustRun(["tar", "-xf", file, "-C", unpacked]);
     const index = await Bun.file(join(unpacked, "index.json")).json();
     const broken = { ...index.manifests[0], annotations: { "io.containerd.image.name": "kubun.local/B:1" } };

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type ClusterImage, clusterImages } from "#api/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
-import { objectNameOf } from "#node/images/plan.ts";
+import { clusterImageNameOf } from "#node/images/plan.ts";
 import { until } from "../../support/eventually.ts";
 import { buildImage, type Bytes, manifestOf, sha256, tarOf } from "../../support/registry.ts";
 import { cannotRun, noRoot } from "../../support/skip.ts";
@@ -15,7 +15,7 @@ const pusher: UserInfo = { username: "ci", groups: [] };
 describe.skipIf(cannotRun(noRoot))("owners of images", () => {
   let cluster: ImageCluster;
   const node = (name: string) => cluster.node(name);
-  const nameOf = (reference: string) => objectNameOf(reference, node("s1").images.architecture);
+  const nameOf = (reference: string) => clusterImageNameOf(reference, node("s1").images.architecture);
   const entryOf = (reference: string) => cluster.administrator.get(clusterImages, { name: nameOf(reference) });
 
   beforeAll(async () => {

@@ -1,6 +1,6 @@
 /** Tests session affinity. Debian's nginx has no module for it, so there is no comparison with nginx. */
 import { expect, test } from "bun:test";
-import { type RawRequest, send, startBackend } from "./raw-http.ts";
+import { type RawRequest, sendRawRequest, startBackend } from "./raw-http.ts";
 import { type RouteOptions, startTestProxy } from "./test-proxy.ts";
 
 /** Starts four pods, each of which responds with its number. */
@@ -12,7 +12,7 @@ async function start(annotations: NonNullable<RouteOptions["annotations"]>) {
   front.service("app", ports);
   front.route("app", { host: "a.test", path: "/shop", annotations });
   const owned = stack.move();
-  const ask = (request: RawRequest = {}) => send(front.port, { target: "/shop", ...request });
+  const ask = (request: RawRequest = {}) => sendRawRequest(front.port, { target: "/shop", ...request });
   return {
     ask,
     async podsOf(requestOf: (index: number) => RawRequest): Promise<readonly string[]> {

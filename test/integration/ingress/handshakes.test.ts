@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type ConnectionOptions } from "node:tls";
 import { loadTlsContext } from "#lib/http/io.ts";
 import { createChallengeCertificate } from "#lib/pki/index.ts";
-import { address, asSecret, makePair, startTestProxy, type TestProxy } from "./test-proxy.ts";
+import { address, tlsSecretData, createTestKeyPair, startTestProxy, type TestProxy } from "./test-proxy.ts";
 
 let front: TestProxy;
 
@@ -12,7 +12,7 @@ beforeAll(async () => {
   const { certificate: cert, key } = await createChallengeCertificate(request);
   const challenge = loadTlsContext({ cert, key });
   front = await startTestProxy({ findChallenge: (name) => (name === "a.test" ? challenge : undefined) });
-  for (const name of ["named", "unnamed"]) front.data("Secret", name, asSecret(await makePair(name)));
+  for (const name of ["named", "unnamed"]) front.data("Secret", name, tlsSecretData(await createTestKeyPair(name)));
   front.route("named", { host: "a.test", tls: [{ secretName: "named" }] });
   front.route("unnamed", { tls: [{ secretName: "unnamed" }] });
 });

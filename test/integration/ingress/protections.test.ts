@@ -5,19 +5,22 @@ import { systemClock } from "#lib/base/io.ts";
 import { loadX509 } from "#lib/pki/load-x509.ts";
 import { signingAlgorithm } from "#lib/pki/x509.ts";
 import { until } from "../../support/eventually.ts";
-import { basic, type Reply, type Seen, send, startBackend } from "./raw-http.ts";
+import { basicAuthHeader, type BackendReply, type ReceivedRequest, sendRawRequest, startBackend } from "./raw-http.ts";
 import {
-  asSecret,
+  tlsSecretData,
   type CertificateAuthority,
-  makeAuthority,
-  makePair,
+  createTestCa,
+  createTestKeyPair,
   type RouteOptions,
   startTestProxy,
 } from "./test-proxy.ts";
-import { textOf } from "../../support/problems.ts";
+import { diagnosesText } from "../../support/problems.ts";
 
 /** `/admin` of `a.test` has the annotations. All other paths lead to the same backend without any. */
-async function start(annotations: RouteOptions["annotations"], reply?: (seen: Seen) => Reply | undefined) {
+async function start(
+  annotations: RouteOptions["annotations"],
+  reply?: (seen: ReceivedRequest) => BackendReply | undefined,
+) {
   await using stack = new AsyncDisposableStack();
   const backend = stack.use(await startBackend(reply));
   const front = stack.use(await startTestProxy());
@@ -25,9 +28,9 @@ async function start(annotations: RouteOptions["annotations"], reply?: (seen: Se
   front.route("open", { host: "a.test", service: "app" });
   front.route("admin", { host: "a.test", path: "/admin", service: "app", annotations: annotations ?? {} });
   const owned = stack.move();
-  const ask = (request: Parameters<typeof send>[1] = {}) =>
-    send(request.tls ? front.tlsPort : front.port, { target: "/admin", ...request });
-  const status = async (request?: Parameters<typeof send>[1]) => (await ask(request)).status;
+  const ask = (request: Parameters<typeof sendRawRequest>[1] = {}) =>
+    sendRawRequest(request.tls ? front.tlsPort : front.port, { target: "/admin", ...request });
+  const status = async (request?: Parameters<typeof sendRawRequest>[1]) => (await ask(request)).status;
   return { ...front, backend, ask, status, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
 
@@ -149,7 +152,9 @@ describe("basic authentication", () => {
   test("a line of the file may have a plain password, and a comment after a second colon", async () => {
     await using front = await start(basicAuth);
     front.data("Secret", "users", { auth: "ada:{PLAIN}sécret:Ada Lovelace" });
-    const tries = ["ada:sécret", "ada:sécret:Ada Lovelace"].map((each) => front.status({ headers: basic(each) }));
+    const tries = ["ada:sécret", "ada:sécret:Ada Lovelace"].map((each) =>
+      front.status({ headers: basicAuthHeader(each) }),
+    );
     expect(await Promise.all(tries)).toEqual([200, 401]);
   });
 
@@ -167,7 +172,7 @@ describe("basic authentication", () => {
     expect([refused.status, refused.headers["www-authenticate"]]).toEqual([401, 'Basic realm="Staff"']);
     const tries = ["ada:sécret:1", "ada:sécret:1", "ada:sécret", "ada:", "bob:sécret:1"];
     const statuses = await Promise.all(
-      tries.map((each) => front.status({ headers: basic(each), method: "POST", body: "x" })),
+      tries.map((each) => front.status({ headers: basicAuthHeader(each), method: "POST", body: "x" })),
     );
     expect(statuses).toEqual([200, 200, 401, 401, 401]);
     expect(front.backend.seen[0]!.headers["authorization"]).toBeUndefined();
@@ -178,7 +183,7 @@ describe("basic authentication", () => {
     const statuses: number[] = [];
     for (const auth of ["ada:{PLAIN}a", "ada:{PLAIN}b", "ada:abJnggxhB/yWI", undefined]) {
       front.data("Secret", "users", auth === undefined ? undefined : { auth });
-      statuses.push(await front.status({ headers: basic("ada:a") }));
+      statuses.push(await front.status({ headers: basicAuthHeader("ada:a") }));
     }
     expect(statuses).toEqual([200, 401, 503, 503]);
   });
@@ -218,7 +223,7 @@ describe("forward authentication", () => {
       using auth = await startBackend();
       await using front = await start({ "auth-url": `http://${host}:${auth.port}/` });
       expect([await front.status(), auth.seen]).toEqual([503, []]);
-      expect(textOf(front.proxy.problems())).toMatch(/link-local|inside the cluster/);
+      expect(diagnosesText(front.proxy.problems())).toMatch(/link-local|inside the cluster/);
       front.ingresses.delete(front.ingresses.get("default/admin")!);
       expect([await front.status(), front.proxy.problems()]).toEqual([200, []]);
     },
@@ -229,7 +234,7 @@ describe("forward authentication", () => {
     await using front = await start({ "auth-url": "http://auth.guarded.svc/" });
     front.service("guarded/auth", [auth.port]);
     expect([await front.status(), auth.seen]).toEqual([503, []]);
-    expect(textOf(front.proxy.problems())).toContain(
+    expect(diagnosesText(front.proxy.problems())).toContain(
       "annotate service auth --overwrite kubun.dev/allow-auth-from=default",
     );
     const service = front.services.get("guarded/auth")!;
@@ -282,26 +287,26 @@ test("a request with two Authorization headers reaches no backend", async () => 
 
 describe("client certificates", () => {
   test("are accepted only from the CA, and only on a connection opened for that host", async () => {
-    const authority = await makeAuthority("staff");
-    const [ada, stranger] = await Promise.all([makePair("ada", authority), makePair("ada")]);
+    const authority = await createTestCa("staff");
+    const [ada, stranger] = await Promise.all([createTestKeyPair("ada", authority), createTestKeyPair("ada")]);
     await using front = await start({ "auth-tls-secret": "default/ca", "auth-tls-match-cn": "CN=(ada|eve)" });
     front.data("Secret", "ca", { "ca.crt": authority.certificate });
-    const tries = [ada, stranger, {}, await makePair("bob", authority), { ...ada, servername: "other.test" }];
+    const tries = [ada, stranger, {}, await createTestKeyPair("bob", authority), { ...ada, servername: "other.test" }];
     expect(await Promise.all(tries.map((tls) => front.status({ tls })))).toEqual([200, 400, 400, 403, 421]);
     expect(
       front.backend.seen.map(({ headers }) => [headers["ssl-client-verify"], headers["ssl-client-subject-dn"]]),
     ).toEqual([["SUCCESS", "CN=ada"]]);
     // As in ingress-nginx, they protect the whole host.
     expect([await front.status({ target: "/", tls: {} }), await front.status({ target: "/" })]).toEqual([400, 308]);
-    front.data("Secret", "ca", { "ca.crt": (await makeAuthority("staff")).certificate });
+    front.data("Secret", "ca", { "ca.crt": (await createTestCa("staff")).certificate });
     expect(await front.status({ tls: ada })).toBe(400);
     front.data("Secret", "ca", { "ca.crt": authority.certificate, "ca.crl": "unreadable" });
     expect(await front.status({ tls: ada })).toBe(503);
   });
 
   test("are rejected if they have expired since the handshake", async () => {
-    const authority = await makeAuthority("staff");
-    const ada = await makePair("ada", authority);
+    const authority = await createTestCa("staff");
+    const ada = await createTestKeyPair("ada", authority);
     await using front = await start({ "auth-tls-secret": "default/ca" });
     front.data("Secret", "ca", { "ca.crt": authority.certificate });
     expect(await front.status({ tls: ada })).toBe(200);
@@ -311,8 +316,8 @@ describe("client certificates", () => {
   });
 
   test("are rejected if the CA has revoked them", async () => {
-    const authority = await makeAuthority("staff");
-    const [ada, eve] = await Promise.all([makePair("ada", authority), makePair("eve", authority)]);
+    const authority = await createTestCa("staff");
+    const [ada, eve] = await Promise.all([createTestKeyPair("ada", authority), createTestKeyPair("eve", authority)]);
     await using front = await start({ "auth-tls-secret": "default/ca" });
     front.data("Secret", "ca", { "ca.crt": authority.certificate, "ca.crl": await revoke(authority, eve.cert) });
     expect([await front.status({ tls: ada }), await front.status({ tls: eve })]).toEqual([200, 400]);
@@ -371,12 +376,12 @@ test("a connection limit counts the running requests of each client", async () =
 
 describe("TLS up to the backend", () => {
   test("its certificate is verified if the Ingress says so, and a refusal is reported as a problem", async () => {
-    const authority = await makeAuthority();
-    using backend = await startBackend(undefined, await makePair("inner.test", authority));
+    const authority = await createTestCa();
+    using backend = await startBackend(undefined, await createTestKeyPair("inner.test", authority));
     await using front = await startTestProxy();
     front.service("app", [backend.port]);
     front.data("Secret", "right", { "ca.crt": authority.certificate });
-    front.data("Secret", "wrong", { "ca.crt": (await makeAuthority()).certificate });
+    front.data("Secret", "wrong", { "ca.crt": (await createTestCa()).certificate });
     const verified = (secret: string, name: string) => ({
       "proxy-ssl-verify": "on",
       "proxy-ssl-secret": secret,
@@ -390,7 +395,7 @@ describe("TLS up to the backend", () => {
       verified("right", "other.test"),
     ]) {
       front.route("app", { annotations: { "backend-protocol": "HTTPS", ...more } });
-      statuses.push((await send(front.port)).status);
+      statuses.push((await sendRawRequest(front.port)).status);
     }
     expect([statuses, backend.seen.length]).toEqual([[200, 200, 502, 502], 2]);
     expect(front.proxy.problems()).toMatchObject([
@@ -399,18 +404,18 @@ describe("TLS up to the backend", () => {
   });
 
   test("passthrough leaves the handshake to the backend, and keeps the allow list", async () => {
-    using backend = await startBackend(undefined, await makePair("backend"));
+    using backend = await startBackend(undefined, await createTestKeyPair("backend"));
     await using front = await startTestProxy();
     front.service("app", [backend.port]);
     front.route("app", {
       host: "a.test",
       annotations: { "ssl-passthrough": "true", "allowlist-source-range": "127.0.0.1" },
     });
-    expect(await send(front.tlsPort, { tls: {} })).toMatchObject({ status: 200, certificate: "backend" });
+    expect(await sendRawRequest(front.tlsPort, { tls: {} })).toMatchObject({ status: 200, certificate: "backend" });
     const others = [
-      send(front.tlsPort, { tls: {}, from: "127.0.0.2" }),
-      send(front.tlsPort, { tls: { servername: "b.test" } }),
-      send(front.port),
+      sendRawRequest(front.tlsPort, { tls: {}, from: "127.0.0.2" }),
+      sendRawRequest(front.tlsPort, { tls: { servername: "b.test" } }),
+      sendRawRequest(front.port),
     ];
     expect([(await Promise.all(others)).map(({ status }) => status), backend.seen.length]).toEqual([[0, 421, 308], 1]);
   });
@@ -426,8 +431,8 @@ describe("the host of one namespace", () => {
       await using front = await startTestProxy();
       front.service("shop/web", [own.port]);
       front.service("evil/grab", [evil.port]);
-      front.data("Secret", "evil/e", asSecret(await makePair("EVIL")));
-      front.data("Secret", "shop/shop.example.com-kubun-tls", asSecret(await makePair("shop")));
+      front.data("Secret", "evil/e", tlsSecretData(await createTestKeyPair("EVIL")));
+      front.data("Secret", "shop/shop.example.com-kubun-tls", tlsSecretData(await createTestKeyPair("shop")));
       front.claims.put({ metadata: { name: "shop" }, spec: { host: "shop.example.com", namespace: "shop" } });
       const attack = () =>
         front.route("evil/grab", {
@@ -437,7 +442,7 @@ describe("the host of one namespace", () => {
       if (order === "before") attack();
       const shop = front.route("shop/web", { host: "shop.example.com", path: "/api" });
       if (order === "after") attack();
-      const ask = (target: string) => send(front.tlsPort, { host: "shop.example.com", target, tls: {} });
+      const ask = (target: string) => sendRawRequest(front.tlsPort, { host: "shop.example.com", target, tls: {} });
       expect([await ask("/api"), await ask("/login")]).toMatchObject([
         { status: 200, certificate: "shop" },
         { status: 404 },

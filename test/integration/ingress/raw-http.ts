@@ -36,7 +36,7 @@ export interface RawResponse {
 }
 
 /** Sends one request on a new connection. */
-export async function send(port: number, request: RawRequest = {}): Promise<RawResponse> {
+export async function sendRawRequest(port: number, request: RawRequest = {}): Promise<RawResponse> {
   const {
     host = "a.test",
     target = "/",
@@ -93,14 +93,14 @@ const joined = (headers: readonly Header[]): Record<string, string> =>
     ),
   );
 
-export interface Seen {
+export interface ReceivedRequest {
   readonly method: string;
   readonly target: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly socket: Socket;
 }
 
-export interface Reply {
+export interface BackendReply {
   readonly status?: number;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
@@ -108,7 +108,7 @@ export interface Reply {
 
 export interface Backend extends Disposable {
   readonly port: number;
-  readonly seen: Seen[];
+  readonly seen: ReceivedRequest[];
 }
 
 /**
@@ -116,10 +116,10 @@ export interface Backend extends Disposable {
  * connection.
  */
 export async function startBackend(
-  reply: (seen: Seen) => Reply | undefined = () => ({}),
+  reply: (seen: ReceivedRequest) => BackendReply | undefined = () => ({}),
   tls?: TlsOptions,
 ): Promise<Backend> {
-  const seen: Seen[] = [];
+  const seen: ReceivedRequest[] = [];
   const sockets = new Set<Socket>();
   const serve = (socket: Socket): void => {
     let text = "";
@@ -156,4 +156,6 @@ export async function startBackend(
   };
 }
 
-export const basic = (credentials: string) => ({ authorization: `Basic ${Buffer.from(credentials).toBase64()}` });
+export const basicAuthHeader = (credentials: string) => ({
+  authorization: `Basic ${Buffer.from(credentials).toBase64()}`,
+});

@@ -6,7 +6,7 @@ import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import type { HostClaim } from "#features/ingress/api/index.ts";
 import { nameOfReference, nginxPrefix } from "#features/ingress/api/routing/index.ts";
 import { type IngressOptions, IngressProxy } from "#features/ingress/proxy/index.ts";
-import { acceptConnections, machineParts } from "#features/ingress/proxy/io.ts";
+import { acceptConnections, nativeProxyOptions } from "#features/ingress/proxy/io.ts";
 import { cidrsOf } from "#lib/base/index.ts";
 import { createSystemWorld, lookupAddresses } from "#lib/base/io.ts";
 import { ConnectionPool, createClientLimits } from "#lib/http/io.ts";
@@ -47,7 +47,7 @@ export async function startTestProxy(
   const upstream = new ConnectionPool(process.platform === "linux" ? { limitReceiveWindow } : {});
   const system = createSystemWorld({ level: "error" });
   const proxy = new IngressProxy({
-    ...machineParts,
+    ...nativeProxyOptions,
     world: system,
     nodeName: "n1",
     clusterDomain: "cluster.local",
@@ -65,7 +65,7 @@ export async function startTestProxy(
     services,
     endpointSlices,
     claims,
-    defaultCertificate: await makePair("default"),
+    defaultCertificate: await createTestKeyPair("default"),
     watch(reference, onChange) {
       const name = nameOfReference(reference);
       watchers.set(name, onChange);
@@ -159,11 +159,11 @@ export async function startTestProxy(
 
 export type CertificateAuthority = Awaited<ReturnType<typeof createCa>>;
 
-export const makeAuthority = (commonName = "test"): Promise<CertificateAuthority> =>
+export const createTestCa = (commonName = "test"): Promise<CertificateAuthority> =>
   createCa({ commonName, nowMs: Date.now(), validDays: 1 });
 
 /** Returns a certificate that is valid both as a server with this name and as a client. */
-export async function makePair(
+export async function createTestKeyPair(
   name: string,
   authority?: CertificateAuthority,
 ): Promise<{ readonly cert: string; readonly key: string }> {
@@ -174,11 +174,11 @@ export async function makePair(
     nowMs: Date.now(),
     validDays: 1,
   } as const;
-  const { certificate: cert, key } = await issueCertificate(authority ?? (await makeAuthority()), request);
+  const { certificate: cert, key } = await issueCertificate(authority ?? (await createTestCa()), request);
   return { cert, key };
 }
 
-export const asSecret = ({ cert, key }: { readonly cert: string; readonly key: string }) => ({
+export const tlsSecretData = ({ cert, key }: { readonly cert: string; readonly key: string }) => ({
   "tls.crt": cert,
   "tls.key": key,
 });

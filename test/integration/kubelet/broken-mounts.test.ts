@@ -1,11 +1,11 @@
 /** CSI volumes that stop working while they are mounted, as CephFS volumes do. */
 import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
-import { start, user } from "./csi-harness.ts";
+import { startCsiKubelet, podSpecWithClaim } from "./csi-harness.ts";
 
-/** Starts the pod `user` on a volume whose current mounts `breakMounts` breaks, as the exit of a FUSE daemon would. */
+/** Starts the pod `podSpecWithClaim` on a volume whose current mounts `breakMounts` breaks, as the exit of a FUSE daemon would. */
 async function startOnFuse() {
-  const s = await start();
+  const s = await startCsiKubelet();
   const { t, driver } = s;
   const broken = new Set<string>();
   t.host.storage.findBrokenMounts = async (paths) =>
@@ -16,7 +16,7 @@ async function startOnFuse() {
     unpublish: ({ targetPath }) => broken.delete(targetPath),
   };
   await s.bind();
-  await t.createPod("user", user);
+  await t.createPod("user", podSpecWithClaim);
   await t.untilPhase("user", "Running");
   return {
     ...s,
@@ -32,7 +32,7 @@ test("a broken mount is reported as a problem until its pod is deleted, and a ne
   await using s = await startOnFuse();
   const { t, driver } = s;
   s.breakMounts();
-  await t.createPod("new", user);
+  await t.createPod("new", podSpecWithClaim);
   await t.untilPhase("new", "Running");
   await s.passChecks();
   expect(t.kubelet.problems()).toEqual([
@@ -69,7 +69,7 @@ test("a broken mount is replaced before a crashed container restarts", async () 
 test("a volume that hangs is reported as a problem until it answers, and other volumes are not blamed", async () => {
   await using s = await startOnFuse();
   const { t, driver } = s;
-  await t.createPod("other", { ...user, volumes: [{ name: "v", nfs: { server: "files", path: "/" } }] });
+  await t.createPod("other", { ...podSpecWithClaim, volumes: [{ name: "v", nfs: { server: "files", path: "/" } }] });
   await t.untilPhase("other", "Running");
   let isHanging = true;
   t.host.storage.findBrokenMounts = async (paths) => {

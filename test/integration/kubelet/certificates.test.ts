@@ -5,8 +5,8 @@ import { resourceReferences } from "#api/client/index.ts";
 import type { PodCertificateRequest } from "#api/types/certificates.v1.ts";
 import type { Pod, VolumeProjection } from "#api/types/core.v1.ts";
 import { createCa } from "#lib/pki/index.ts";
-import { denied, issued, signerName } from "../../support/pod-signer.ts";
-import { testAuthority } from "../../support/test-authority.ts";
+import { withDeniedCondition, withIssuedCertificate, signerName } from "../../support/pod-signer.ts";
+import { testCaCertificate } from "../../support/test-authority.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";
 import { isReady } from "./pods.ts";
 
@@ -21,7 +21,10 @@ function fileOf(t: TestKubelet, { metadata }: Pod, name: string): string {
 }
 
 /** Waits for a pending request, and issues or denies it. */
-async function answer(t: TestKubelet, how: typeof issued | typeof denied): Promise<PodCertificateRequest> {
+async function answer(
+  t: TestKubelet,
+  how: typeof withIssuedCertificate | typeof withDeniedCondition,
+): Promise<PodCertificateRequest> {
   const events = await t.api.watch("/apis/certificates.k8s.io/v1/podcertificaterequests");
   let event = await events.next();
   while (event!.object.status?.conditions) event = await events.next();
@@ -39,7 +42,7 @@ test.each(["ED25519", "ECDSAP256", "ECDSAP384", "ECDSAP521", "RSA3072"])(
     const pod = await createPod(t, {
       podCertificate: { signerName, keyType, userAnnotations: { "a.b/c": "d" }, ...paths },
     });
-    const { spec, status } = await answer(t, issued);
+    const { spec, status } = await answer(t, withIssuedCertificate);
     expect(spec).toMatchObject({
       podUID: pod.metadata.uid,
       maxExpirationSeconds: 86_400,
@@ -55,14 +58,14 @@ test.each(["ED25519", "ECDSAP256", "ECDSAP384", "ECDSAP521", "RSA3072"])(
 test("a certificate is renewed, and a denied renewal leaves the old one in place", async () => {
   await using t = await startKubelet();
   const pod = await createPod(t, { podCertificate: { signerName, keyType: "ED25519", certificateChainPath: "chain" } });
-  const first = await answer(t, issued);
+  const first = await answer(t, withIssuedCertificate);
   await t.until("p", isReady);
   await t.world.advance(601_000);
-  await answer(t, denied);
+  await answer(t, withDeniedCondition);
   await t.eventually(async () => (await t.events("p")).some((line) => /^Denied: .* by the test$/.test(line)));
   expect(fileOf(t, pod, "chain")).toBe(first.status!.certificateChain!);
   await t.world.advance(601_000);
-  const second = await answer(t, issued);
+  const second = await answer(t, withIssuedCertificate);
   await t.until("p", () => fileOf(t, pod, "chain") === second.status!.certificateChain);
 });
 
@@ -82,12 +85,12 @@ test("a pod waits for its trust bundle, and its file follows the bundles of the 
   await t.eventually(async () =>
     (await t.events("p")).some((line) => line.includes("matched zero ClusterTrustBundles")),
   );
-  await publish("a", `a comment\n${testAuthority}`);
+  await publish("a", `a comment\n${testCaCertificate}`);
   await t.until("p", isReady);
-  expect([fileOf(t, pod, "ca"), fileOf(t, pod, "without-selector")]).toEqual([testAuthority, ""]);
+  expect([fileOf(t, pod, "ca"), fileOf(t, pod, "without-selector")]).toEqual([testCaCertificate, ""]);
   const authority = async () => (await createCa({ commonName: "x", nowMs: 0, validDays: 1 })).certificate;
   const next = await authority();
   await publish("other", await authority(), {});
-  await publish("b", testAuthority + next);
-  await t.until("p", () => fileOf(t, pod, "ca") === [testAuthority, next].toSorted().join(""));
+  await publish("b", testCaCertificate + next);
+  await t.until("p", () => fileOf(t, pod, "ca") === [testCaCertificate, next].toSorted().join(""));
 });

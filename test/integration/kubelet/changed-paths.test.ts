@@ -2,12 +2,12 @@
 import { expect, spyOn, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { isNodeReady } from "#api/index.ts";
-import type { KubeletParts } from "#node/kubelet/extension.ts";
+import type { KubeletExtensionContext } from "#node/kubelet/extension.ts";
 import { type FileSystemMount, UnresponsiveError } from "#node/kubelet/storage/storage-host.ts";
 import { VolumeCaptures } from "#features/backup/node/volume-captures.ts";
 import { Hono } from "hono";
 import { nodeName, startKubelet } from "./harness.ts";
-import { isReady, statusOf, waitingReason } from "./pods.ts";
+import { isReady, containerStatusByName, waitingReason } from "./pods.ts";
 
 const path = "/mnt/usb/db";
 const root = { point: "/", root: "/", type: "ext4", id: "UUID=root" };
@@ -17,7 +17,7 @@ const { signal } = new AbortController();
 
 /** Starts the pod `db` with `path`. Changing `disk` changes what everything in /mnt and the volumes directory leads to. */
 async function start(mount: FileSystemMount = usb) {
-  let parts: KubeletParts;
+  let parts: KubeletExtensionContext;
   const t = await startKubelet({
     extensions: [
       {
@@ -48,8 +48,8 @@ async function start(mount: FileSystemMount = usb) {
     disk,
     parts: () => parts,
     codes: () => t.kubelet.problems().map(({ code }) => code),
-    crash: async () => t.runtime.exit(statusOf(await t.pod("db"), "app")!.containerID!.split("//")[1]!, 1),
-    untilRestarted: () => t.until("db", (pod) => isReady(pod) && statusOf(pod, "app")!.restartCount === 1),
+    crash: async () => t.runtime.exit(containerStatusByName(await t.pod("db"), "app")!.containerID!.split("//")[1]!, 1),
+    untilRestarted: () => t.until("db", (pod) => isReady(pod) && containerStatusByName(pod, "app")!.restartCount === 1),
     untilProblem: () => t.until("db", (pod) => !isReady(pod) && t.kubelet.problems().length > 0),
     [Symbol.asyncDispose]: t[Symbol.asyncDispose],
   };
@@ -169,7 +169,7 @@ test("while all file access is blocked, neither the node nor its pods are ready"
   host.list = (each) => pool.promise.then(() => list(each));
   host.readFile = (each) => pool.promise.then(() => readFile(each));
   await s.crash();
-  expect(statusOf(await s.untilProblem(), "app")!.ready).toBe(false);
+  expect(containerStatusByName(await s.untilProblem(), "app")!.ready).toBe(false);
   expect(s.codes()).toEqual(["KubeletStalled"]);
   await s.t.eventually(async () => !(await isUp()));
 

@@ -2,7 +2,15 @@ import { describe, expect, spyOn, test } from "bun:test";
 import { podSummary } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { nodeName, startKubelet } from "./harness.ts";
-import { configOf, container, image, isReady, remove, statusOf, waitingReason } from "./pods.ts";
+import {
+  readContainerConfig,
+  container,
+  image,
+  isReady,
+  deleteTestPod,
+  containerStatusByName,
+  waitingReason,
+} from "./pods.ts";
 
 describe("configuration", () => {
   test("reaches the container: environment, arguments, resources, user", async () => {
@@ -37,7 +45,7 @@ describe("configuration", () => {
       securityContext: { fsGroup: 2000, supplementalGroups: [3000] },
     });
     await t.until("p", isReady);
-    const config = await configOf(t);
+    const config = await readContainerConfig(t);
     const env = Object.fromEntries(config.env.map(({ name, value }) => [name, value]));
     expect(env).toMatchObject({
       COLOR: "red",
@@ -87,7 +95,7 @@ describe("configuration", () => {
       ],
     });
     const pod = await t.until("p", (each) => waitingReason(each) === "CreateContainerConfigError");
-    expect(statusOf(pod, "app")!.state!.waiting!.message).toBe('configmap "late" not found');
+    expect(containerStatusByName(pod, "app")!.state!.waiting!.message).toBe('configmap "late" not found');
     expect(await t.events("p")).toContain('Failed: Error: configmap "late" not found');
     const beganMs = t.world.clock.now();
     await t.client.create(resourceReferences.configMaps, {
@@ -102,7 +110,7 @@ describe("configuration", () => {
     await using t = await startKubelet();
     await t.createPod("p", { containers: [container("app", { securityContext: { runAsNonRoot: true } })] });
     const pod = await t.until("p", (each) => waitingReason(each) === "CreateContainerConfigError");
-    expect(statusOf(pod, "app")!.state!.waiting!.message).toBe(
+    expect(containerStatusByName(pod, "app")!.state!.waiting!.message).toBe(
       `container has runAsNonRoot and image will run as root (pod: "p_default(${pod.metadata.uid})", container: app)`,
     );
   });
@@ -115,11 +123,13 @@ describe("configuration", () => {
       keys.map((key) => ({ name: key, valueFrom: { secretKeyRef: { name: "s", key, optional: true } } }));
     await t.createPod("p", { containers: [container("app", { env: env("marked", "valueOf") })] });
     await t.until("p", isReady);
-    const own = (await configOf(t)).env.filter(({ name }) => !name.startsWith("KUBERNETES_"));
+    const own = (await readContainerConfig(t)).env.filter(({ name }) => !name.startsWith("KUBERNETES_"));
     expect(own).toEqual([{ name: "marked", value: "\ufeffa" }]);
     await t.createPod("q", { containers: [container("app", { env: env("binary") })] });
     const pod = await t.until("q", (each) => waitingReason(each) === "CreateContainerConfigError");
-    expect(statusOf(pod, "app")!.state!.waiting!.message).toContain('"binary": value contains a null byte');
+    expect(containerStatusByName(pod, "app")!.state!.waiting!.message).toContain(
+      '"binary": value contains a null byte',
+    );
   });
 });
 
@@ -158,7 +168,7 @@ describe("volumes", () => {
         .map(({ path: name, content, mode }) => [name, new TextDecoder().decode(content), mode]);
     expect(files("kubernetes.io~configmap/config")).toEqual([["sub/a", "1", 0o400]]);
     expect(files("kubernetes.io~downward-api/down")).toEqual([["labels", 'app="p"', 0o644]]);
-    const { mounts } = await configOf(t);
+    const { mounts } = await readContainerConfig(t);
     expect(mounts).toContainEqual({
       hostPath: `${root}/kubernetes.io~configmap/config`,
       isInDataDirectory: true,
@@ -177,7 +187,7 @@ describe("volumes", () => {
       { type: "merge" },
     );
     await t.eventually(() => files("kubernetes.io~downward-api/down")[0]![1] === 'app="p"\nx="y"');
-    await remove(t, "p");
+    await deleteTestPod(t, "p");
     await t.until("p", (each) => each === undefined);
     await t.eventually(() => t.host.volumes.size === 0);
   });
@@ -310,14 +320,14 @@ describe("the node", () => {
     await t.createPod("p", {});
     await t.until("p", isReady);
     t.runtime.killSandbox((await t.runtime.listSandboxes())[0]!.id);
-    const pod = await t.until("p", (each) => isReady(each) && statusOf(each, "app")!.restartCount === 1);
+    const pod = await t.until("p", (each) => isReady(each) && containerStatusByName(each, "app")!.restartCount === 1);
     expect(pod.status!.podIP).toBe("10.42.0.2");
     // The old sandbox stays as long as it holds the previous container.
     const attempts = async () => (await t.runtime.listSandboxes()).map(({ attempt }) => attempt).join();
     expect(await attempts()).toBe("0,1");
     expect(await t.runtime.usage()).toHaveLength(1);
     t.runtime.killSandbox((await t.runtime.listSandboxes())[1]!.id);
-    await t.until("p", (each) => isReady(each) && statusOf(each, "app")!.restartCount === 2);
+    await t.until("p", (each) => isReady(each) && containerStatusByName(each, "app")!.restartCount === 2);
     await t.eventually(async () => (await attempts()) === "1,2");
   });
 
@@ -327,8 +337,11 @@ describe("the node", () => {
     await t.until("p", isReady);
     const patch = { spec: { containers: [{ name: "app", image: "busybox:1.37" }] } };
     await t.client.patch(resourceReferences.pods, { name: "p", namespace: "default" }, patch, { type: "strategic" });
-    const pod = await t.until("p", (each) => isReady(each) && statusOf(each, "app")!.image === "busybox:1.37");
-    expect(statusOf(pod, "app")!.restartCount).toBe(1);
+    const pod = await t.until(
+      "p",
+      (each) => isReady(each) && containerStatusByName(each, "app")!.image === "busybox:1.37",
+    );
+    expect(containerStatusByName(pod, "app")!.restartCount).toBe(1);
     expect(await t.events("p")).toContain("Killing: Container app definition changed, will be restarted");
   });
 
@@ -337,11 +350,11 @@ describe("the node", () => {
     await t.createPod("p", {});
     await t.until("p", isReady);
     t.runtime.exit((await t.runtime.listContainers())[0]!.id, 7);
-    await t.until("p", (pod) => isReady(pod) && statusOf(pod, "app")!.restartCount === 1);
+    await t.until("p", (pod) => isReady(pod) && containerStatusByName(pod, "app")!.restartCount === 1);
     await t.kubelet.stop();
     t.runtime.exit((await t.runtime.listContainers()).find(({ state }) => state === "running")!.id, 8);
     await t.restart();
-    const pod = await t.until("p", (each) => isReady(each) && statusOf(each, "app")!.restartCount === 2);
-    expect(statusOf(pod, "app")!.lastState!.terminated!.exitCode).toBe(8);
+    const pod = await t.until("p", (each) => isReady(each) && containerStatusByName(each, "app")!.restartCount === 2);
+    expect(containerStatusByName(pod, "app")!.lastState!.terminated!.exitCode).toBe(8);
   });
 });

@@ -1,18 +1,26 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { startKubelet } from "./harness.ts";
-import { byName, container, isReady, namesOf, remove, statusOf, waitingReason } from "./pods.ts";
+import {
+  scriptsByContainer,
+  container,
+  isReady,
+  containerNamesInState,
+  deleteTestPod,
+  containerStatusByName,
+  waitingReason,
+} from "./pods.ts";
 
 describe("init containers", () => {
   test("run one after another, before app containers", async () => {
     await using t = await startKubelet({
-      simulation: byName({ first: { exitAfterMs: 1000 }, second: { exitAfterMs: 1000 } }),
+      simulation: scriptsByContainer({ first: { exitAfterMs: 1000 }, second: { exitAfterMs: 1000 } }),
     });
     await t.createPod("p", {
       initContainers: [container("first"), container("second")],
       containers: [container("app")],
     });
-    const early = await t.until("p", (pod) => statusOf(pod, "first")?.state?.running !== undefined);
+    const early = await t.until("p", (pod) => containerStatusByName(pod, "first")?.state?.running !== undefined);
     expect(early.status!.phase).toBe("Pending");
     expect(waitingReason(early, "second")).toBe("PodInitializing");
     expect(waitingReason(early, "app")).toBe("PodInitializing");
@@ -24,22 +32,24 @@ describe("init containers", () => {
         message: "containers with incomplete status: [first second]",
       }),
     );
-    expect(await namesOf(t, "running")).toEqual(["first"]);
-    await t.until("p", (pod) => statusOf(pod, "second")?.state?.running !== undefined);
-    expect(await namesOf(t, "running")).toEqual(["second"]);
+    expect(await containerNamesInState(t, "running")).toEqual(["first"]);
+    await t.until("p", (pod) => containerStatusByName(pod, "second")?.state?.running !== undefined);
+    expect(await containerNamesInState(t, "running")).toEqual(["second"]);
     const done = await t.until("p", isReady);
-    expect(statusOf(done, "first")).toMatchObject({ ready: true, state: { terminated: { exitCode: 0 } } });
+    expect(containerStatusByName(done, "first")).toMatchObject({ ready: true, state: { terminated: { exitCode: 0 } } });
   });
 
   test("fail the pod if they fail and are not restarted", async () => {
-    await using t = await startKubelet({ simulation: byName({ first: { exitAfterMs: 100, exitCode: 1 } }) });
+    await using t = await startKubelet({
+      simulation: scriptsByContainer({ first: { exitAfterMs: 100, exitCode: 1 } }),
+    });
     await t.createPod("p", {
       restartPolicy: "Never",
       initContainers: [container("first")],
       containers: [container("app")],
     });
     const pod = await t.untilPhase("p", "Failed");
-    expect(statusOf(pod, "first")).toMatchObject({ ready: false, state: { terminated: { exitCode: 1 } } });
+    expect(containerStatusByName(pod, "first")).toMatchObject({ ready: false, state: { terminated: { exitCode: 1 } } });
     expect(waitingReason(pod)).toBe("PodInitializing");
     expect(t.runtime.calls.createContainer).toBe(1);
   });
@@ -54,7 +64,7 @@ describe("init containers", () => {
     await t.createPod("p", { initContainers: [container("first")], containers: [container("app")] });
     await t.until("p", (pod) => waitingReason(pod, "first") === "CrashLoopBackOff");
     const pod = await t.until("p", isReady);
-    expect(statusOf(pod, "first")).toMatchObject({ restartCount: 2, ready: true });
+    expect(containerStatusByName(pod, "first")).toMatchObject({ restartCount: 2, ready: true });
   });
 });
 
@@ -63,7 +73,7 @@ describe("sidecars", () => {
 
   test("start before app containers, and stop after them in reverse order", async () => {
     await using t = await startKubelet({
-      simulation: byName({ app: { stopDelayMs: 2000 }, b: { stopDelayMs: 1000 } }),
+      simulation: scriptsByContainer({ app: { stopDelayMs: 2000 }, b: { stopDelayMs: 1000 } }),
     });
     await t.createPod("p", { initContainers: [sidecar("a"), sidecar("b")], containers: [container("app")] });
     await t.until("p", isReady);
@@ -71,32 +81,32 @@ describe("sidecars", () => {
     expect(started).toEqual(["a", "b", "app"]);
     const ends: string[] = [];
     const recordEnds = async () => {
-      for (const name of await namesOf(t, "exited")) if (!ends.includes(name)) ends.push(name);
+      for (const name of await containerNamesInState(t, "exited")) if (!ends.includes(name)) ends.push(name);
     };
     t.runtime.onChange(() => void recordEnds());
-    await remove(t, "p");
+    await deleteTestPod(t, "p");
     await t.until("p", (pod) => pod === undefined);
     expect(ends).toEqual(["app", "b", "a"]);
   });
 
   test("are restarted after a crash, but not when the app containers have ended", async () => {
-    await using t = await startKubelet({ simulation: byName({ app: { exitAfterMs: 60_000 }, a: {} }) });
+    await using t = await startKubelet({ simulation: scriptsByContainer({ app: { exitAfterMs: 60_000 }, a: {} }) });
     await t.createPod("p", { restartPolicy: "Never", initContainers: [sidecar("a")], containers: [container("app")] });
     await t.until("p", isReady);
     const running = (await t.runtime.listContainers()).find(({ name }) => name === "a")!;
     t.runtime.exit(running.id, 1);
-    await t.until("p", (pod) => statusOf(pod, "a")?.restartCount === 1 && isReady(pod));
+    await t.until("p", (pod) => containerStatusByName(pod, "a")?.restartCount === 1 && isReady(pod));
     await t.untilPhase("p", "Succeeded");
-    expect(await namesOf(t, "running")).toEqual([]);
+    expect(await containerNamesInState(t, "running")).toEqual([]);
   });
 
   test("delay the next container until their startup probe succeeds", async () => {
     await using t = await startKubelet();
     const startupProbe = { httpGet: { port: 8080 }, periodSeconds: 1 };
     await t.createPod("p", { initContainers: [{ ...sidecar("a"), startupProbe }], containers: [container("app")] });
-    await t.until("p", (pod) => statusOf(pod, "a")?.state?.running !== undefined);
+    await t.until("p", (pod) => containerStatusByName(pod, "a")?.state?.running !== undefined);
     await t.world.advance(2000);
-    expect(await namesOf(t, "running")).toEqual(["a"]);
+    expect(await containerNamesInState(t, "running")).toEqual(["a"]);
     t.host.onHttp = () => ({ status: 200, body: "" });
     await t.until("p", isReady);
   });
@@ -138,7 +148,7 @@ describe("probes", () => {
       }),
     );
     expect(await t.events("p")).toContain("Unhealthy: Readiness probe failed: HTTP probe failed with statuscode: 500");
-    expect(statusOf(await t.pod("p"), "app")!.restartCount).toBe(0);
+    expect(containerStatusByName(await t.pod("p"), "app")!.restartCount).toBe(0);
   });
 
   test("a probe that is redirected to another host succeeds, with a warning", async () => {
@@ -164,10 +174,10 @@ describe("probes", () => {
     await t.world.advance(1500);
     healthy = true;
     await t.world.advance(5000);
-    expect(statusOf(await t.pod("p"), "app")!.restartCount).toBe(0);
+    expect(containerStatusByName(await t.pod("p"), "app")!.restartCount).toBe(0);
     healthy = false;
-    const pod = await t.until("p", (each) => statusOf(each, "app")!.restartCount === 1, { seconds: 10 });
-    expect(statusOf(pod, "app")!.lastState!.terminated).toMatchObject({ exitCode: 143 });
+    const pod = await t.until("p", (each) => containerStatusByName(each, "app")!.restartCount === 1, { seconds: 10 });
+    expect(containerStatusByName(pod, "app")!.lastState!.terminated).toMatchObject({ exitCode: 143 });
     const events = await t.events("p");
     expect(events).toContain("Unhealthy: Liveness probe failed: sick");
     expect(events).toContain("Killing: Container app failed liveness probe, will be restarted");
@@ -185,7 +195,7 @@ describe("probes", () => {
     await t.untilPhase("p", "Running");
     await t.world.advance(5_000);
     expect((await t.events("p")).join()).toContain(`Liveness probe errored and resulted in unknown state: ${cause}`);
-    expect(statusOf(await t.pod("p"), "app")).toMatchObject({ restartCount: 0, ready: true });
+    expect(containerStatusByName(await t.pod("p"), "app")).toMatchObject({ restartCount: 0, ready: true });
   });
 
   test("variables are expanded in a probe's command, but not in a hook's", async () => {
@@ -217,9 +227,9 @@ describe("probes", () => {
         }),
       ],
     });
-    const pod = await t.until("p", (each) => statusOf(each, "app")?.state?.running !== undefined);
-    expect(statusOf(pod, "app")).toMatchObject({ started: false, ready: false });
-    await t.until("p", (each) => statusOf(each, "app")!.restartCount === 1, { seconds: 10 });
+    const pod = await t.until("p", (each) => containerStatusByName(each, "app")?.state?.running !== undefined);
+    expect(containerStatusByName(pod, "app")).toMatchObject({ started: false, ready: false });
+    await t.until("p", (each) => containerStatusByName(each, "app")!.restartCount === 1, { seconds: 10 });
     expect(t.host.requests).toEqual([]);
     expect(await t.events("p")).toContain("Killing: Container app failed startup probe, will be restarted");
     t.host.onTcp = () => undefined;
@@ -238,9 +248,9 @@ describe("images", () => {
     await t.createPod("p", { containers: [{ name: "app", image: "registry.example/thing:1" }] });
     const failed = await t.until("p", (pod) => waitingReason(pod) === "ErrImagePull");
     expect(failed.status!.phase).toBe("Pending");
-    expect(statusOf(failed, "app")!.state!.waiting!.message).toBe("manifest unknown");
+    expect(containerStatusByName(failed, "app")!.state!.waiting!.message).toBe("manifest unknown");
     const held = await t.until("p", (pod) => waitingReason(pod) === "ImagePullBackOff");
-    expect(statusOf(held, "app")!.state!.waiting!.message).toBe(
+    expect(containerStatusByName(held, "app")!.state!.waiting!.message).toBe(
       'Back-off pulling image "registry.example/thing:1": ErrImagePull: manifest unknown',
     );
     broken = false;
@@ -340,7 +350,7 @@ describe("hooks", () => {
     await t.createPod("p", { containers: [container("app", { lifecycle })] });
     await t.until("p", isReady);
     expect(commands).toEqual(["hello"]);
-    await remove(t, "p");
+    await deleteTestPod(t, "p");
     await t.until("p", (pod) => pod === undefined);
     expect(commands).toEqual(["hello", "bye"]);
   });
@@ -360,7 +370,7 @@ describe("hooks", () => {
     const lifecycle = { preStop: { exec: { command: ["bye"] } } };
     await t.createPod("p", { terminationGracePeriodSeconds: 5, containers: [container("app", { lifecycle })] });
     await t.until("p", isReady);
-    await remove(t, "p");
+    await deleteTestPod(t, "p");
     const beganMs = t.world.clock.now();
     await t.until("p", (pod) => pod === undefined, { seconds: 20 });
     expect(t.world.clock.now() - beganMs).toBeLessThan(8000);
@@ -373,10 +383,10 @@ describe("termination", () => {
     await using t = await startKubelet({ simulation: { script: () => ({ stopDelayMs: Infinity }) } });
     await t.createPod("p", { terminationGracePeriodSeconds: 20 });
     await t.until("p", isReady);
-    await remove(t, "p");
+    await deleteTestPod(t, "p");
     await t.world.advance(15_000);
     expect(isReady(await t.client.get(resourceReferences.pods, { name: "p", namespace: "default" }))).toBe(true);
-    expect(await namesOf(t, "running")).toEqual(["app"]);
+    expect(await containerNamesInState(t, "running")).toEqual(["app"]);
     await t.until("p", (each) => each === undefined, { seconds: 10 });
   });
 
@@ -384,7 +394,7 @@ describe("termination", () => {
     await using t = await startKubelet({ simulation: { script: () => ({ stopDelayMs: Infinity }) } });
     await t.createPod("p", { terminationGracePeriodSeconds: 3600 });
     await t.until("p", isReady);
-    await remove(t, "p");
+    await deleteTestPod(t, "p");
     await t.world.advance(10_000);
     await t.client.delete(resourceReferences.pods, { name: "p", namespace: "default" }, { gracePeriodSeconds: 1 });
     await t.until("p", (each) => each === undefined, { seconds: 10 });
@@ -414,8 +424,12 @@ describe("termination", () => {
     expect(mounts).toContainEqual(expect.objectContaining({ hostPath: path, containerPath: "/tmp/why" }));
     t.host.put(path, "because");
     for (const { id } of await t.runtime.listContainers()) t.runtime.exit(id, 1);
-    expect(statusOf(await t.untilPhase("file", "Failed"), "app")!.state!.terminated!.message).toBe("because");
-    expect(statusOf(await t.untilPhase("log", "Failed"), "app")!.state!.terminated!.message).toBe("bad\nend\n");
+    expect(containerStatusByName(await t.untilPhase("file", "Failed"), "app")!.state!.terminated!.message).toBe(
+      "because",
+    );
+    expect(containerStatusByName(await t.untilPhase("log", "Failed"), "app")!.state!.terminated!.message).toBe(
+      "bad\nend\n",
+    );
   });
 });
 
@@ -430,8 +444,8 @@ test("no container starts before the network of the pod is ready", async () => {
   });
   await t.createPod("p", { containers: [container("a"), container("b")] });
   const waiting = await t.until("p", (pod) => waitingReason(pod, "a") === "NetworkNotReady");
-  expect(statusOf(waiting, "a")?.state?.waiting?.message).toBe(refusal);
-  expect(await namesOf(t, "running")).toEqual([]);
+  expect(containerStatusByName(waiting, "a")?.state?.waiting?.message).toBe(refusal);
+  expect(await containerNamesInState(t, "running")).toEqual([]);
   refusal = undefined;
   const { status } = await t.until("p", isReady);
   const before = asked.length;

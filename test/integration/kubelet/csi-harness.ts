@@ -6,28 +6,28 @@ import { driverName, TestCsiDriver } from "../../support/csi-driver.ts";
 import { nodeName, startKubelet } from "./harness.ts";
 
 const { csiDrivers, nodes, persistentVolumeClaims, persistentVolumes, pods } = resourceReferences;
-export const socket = `/var/lib/kubelet/plugins_registry/${driverName}-reg.sock`;
-export const csi = { driver: driverName, volumeHandle: "disk-1", fsType: "ext4" };
+export const csiRegistrationSocket = `/var/lib/kubelet/plugins_registry/${driverName}-reg.sock`;
+export const csiVolumeSource = { driver: driverName, volumeHandle: "disk-1", fsType: "ext4" };
 export const claimName = { namespace: "default", name: "data" };
-export const status = { type: "merge", subresource: "status" } as const;
+export const statusPatchOptions = { type: "merge", subresource: "status" } as const;
 const app = { name: "app", image: "busybox:1.36" };
-export const user: Partial<PodSpec> = {
+export const podSpecWithClaim: Partial<PodSpec> = {
   volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }],
   containers: [{ ...app, volumeMounts: [{ name: "v", mountPath: "/data" }] }],
 };
 
-export async function start(spec: CSIDriverSpec = { attachRequired: false }) {
+export async function startCsiKubelet(spec: CSIDriverSpec = { attachRequired: false }) {
   const driver = new TestCsiDriver();
   const t = await startKubelet({ callPlugin: driver.call });
   const { client } = t;
   await client.create(csiDrivers, { metadata: { name: driverName }, spec });
-  t.host.putSocket(socket, "1");
+  t.host.putSocket(csiRegistrationSocket, "1");
   await t.eventually(() => driver.registrations.length > 0);
   return {
     t,
     driver,
     client,
-    async bind(volume: PersistentVolumeSpec = { csi }) {
+    async bind(volume: PersistentVolumeSpec = { csi: csiVolumeSource }) {
       const size = { storage: "1Gi" };
       const shared = { accessModes: ["ReadWriteOnce" as const], volumeMode: volume.volumeMode ?? "Filesystem" };
       const claim = await client.create(persistentVolumeClaims, {
@@ -39,7 +39,12 @@ export async function start(spec: CSIDriverSpec = { attachRequired: false }) {
         metadata: { name: "pv" },
         spec: { ...shared, capacity: size, claimRef, ...volume },
       });
-      await client.patch(persistentVolumeClaims, claimName, { status: { phase: "Bound", capacity: size } }, status);
+      await client.patch(
+        persistentVolumeClaims,
+        claimName,
+        { status: { phase: "Bound", capacity: size } },
+        statusPatchOptions,
+      );
     },
     async remove(name: string) {
       await client.delete(pods, { namespace: "default", name }, { gracePeriodSeconds: 1 });

@@ -4,11 +4,18 @@ import { affinityToNode, attachmentName, detachingAnnotation } from "#api/index.
 import { resourceReferences } from "#api/client/index.ts";
 import { RpcError } from "#lib/grpc/index.ts";
 import { nodeCapabilities } from "#node/kubelet/storage/csi/node-api.ts";
-import { driverName, recordOf } from "../../support/csi-driver.ts";
-import { claimName, csi, socket, start, status, user } from "./csi-harness.ts";
+import { driverName, entriesToRecord } from "../../support/csi-driver.ts";
+import {
+  claimName,
+  csiVolumeSource,
+  csiRegistrationSocket,
+  startCsiKubelet,
+  statusPatchOptions,
+  podSpecWithClaim,
+} from "./csi-harness.ts";
 import { nodeName, startKubelet } from "./harness.ts";
-import { configOf, statusOf } from "./pods.ts";
-import { textOf } from "../../support/problems.ts";
+import { readContainerConfig, containerStatusByName } from "./pods.ts";
+import { diagnosesText } from "../../support/problems.ts";
 
 const { csiDrivers, csiNodes, nodes, persistentVolumeClaims, persistentVolumes, pods, secrets, volumeAttachments } =
   resourceReferences;
@@ -21,7 +28,7 @@ test("the directories that the manifests of drivers mount exist before the first
 });
 
 test("a driver appears in the CSINode and on the Node while it is registered", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   const { t, client, driver } = s;
   const listed = async () => (await client.get(csiNodes, { name: nodeName })).spec.drivers ?? [];
   expect(await listed()).toEqual([
@@ -31,28 +38,28 @@ test("a driver appears in the CSINode and on the Node while it is registered", a
     labels: { "example.com/zone": "north" },
     annotations: { "csi.volume.kubernetes.io/nodeid": `{"${driverName}":"machine-7"}` },
   });
-  t.host.putSocket(socket, undefined);
+  t.host.putSocket(csiRegistrationSocket, undefined);
   await s.pass(async () => (await listed()).length === 0);
   driver.zone = "south";
-  t.host.putSocket(socket, "2");
+  t.host.putSocket(csiRegistrationSocket, "2");
   await t.eventually(() => driver.registrations.length > 1);
   expect(driver.registrations[1]).toContain("detected topology value collision");
 });
 
 test("a volume is reported, attached, staged once and published for each pod, and all is undone in reverse", async () => {
-  await using s = await start({ podInfoOnMount: true });
+  await using s = await startCsiKubelet({ podInfoOnMount: true });
   const { t, client, driver } = s;
   await client.create(secrets, { metadata: { namespace: "default", name: "key" }, stringData: { password: "sésame" } });
   await s.bind({
-    csi: { ...csi, nodeStageSecretRef: { namespace: "default", name: "key" } },
+    csi: { ...csiVolumeSource, nodeStageSecretRef: { namespace: "default", name: "key" } },
     mountOptions: ["noatime"],
   });
-  const first = await t.createPod("first", user);
-  await t.createPod("second", user);
+  const first = await t.createPod("first", podSpecWithClaim);
+  await t.createPod("second", podSpecWithClaim);
   await s.pass(async () => (await s.inUse()).length > 0);
   expect([await s.inUse(), driver.order]).toEqual([[`kubernetes.io/csi/${driverName}^disk-1`], []]);
 
-  const name = await attachmentName(csi, nodeName);
+  const name = await attachmentName(csiVolumeSource, nodeName);
   await client.create(volumeAttachments, {
     metadata: { name },
     spec: { attacher: driverName, nodeName, source: { persistentVolumeName: "pv" } },
@@ -61,7 +68,7 @@ test("a volume is reported, attached, staged once and published for each pod, an
     volumeAttachments,
     { name },
     { status: { attached: true, attachmentMetadata: { lun: "3" } } },
-    status,
+    statusPatchOptions,
   );
   for (const each of ["first", "second"]) await t.untilPhase(each, "Running");
   const [stage] = driver.requests("stage");
@@ -69,10 +76,13 @@ test("a volume is reported, attached, staged once and published for each pod, an
     mount: { fsType: "ext4", mountFlags: ["noatime"] },
     accessMode: { mode: 1 },
   });
-  expect([recordOf(stage!.secrets), recordOf(stage!.publishContext)]).toEqual([{ password: "sésame" }, { lun: "3" }]);
+  expect([entriesToRecord(stage!.secrets), entriesToRecord(stage!.publishContext)]).toEqual([
+    { password: "sésame" },
+    { lun: "3" },
+  ]);
   const target = `/var/lib/kubelet/pods/${first.metadata.uid}/volumes/kubernetes.io~csi/pv/mount`;
   const publish = driver.requests("publish").find(({ targetPath }) => targetPath === target)!;
-  expect(recordOf(publish.volumeContext)).toMatchObject({ "csi.storage.k8s.io/pod.name": "first" });
+  expect(entriesToRecord(publish.volumeContext)).toMatchObject({ "csi.storage.k8s.io/pod.name": "first" });
 
   await s.remove("first");
   expect(await s.inUse()).toHaveLength(1);
@@ -82,15 +92,15 @@ test("a volume is reported, attached, staged once and published for each pod, an
 });
 
 test("a volume is not mounted while the controller is about to detach it", async () => {
-  await using s = await start({ attachRequired: true });
+  await using s = await startCsiKubelet({ attachRequired: true });
   await s.bind();
-  const name = await attachmentName(csi, nodeName);
+  const name = await attachmentName(csiVolumeSource, nodeName);
   await s.client.create(volumeAttachments, {
     metadata: { name, annotations: { [detachingAnnotation]: "true" } },
     spec: { attacher: driverName, nodeName, source: { persistentVolumeName: "pv" } },
   });
-  await s.client.patch(volumeAttachments, { name }, { status: { attached: true } }, status);
-  await s.t.createPod("user", user);
+  await s.client.patch(volumeAttachments, { name }, { status: { attached: true } }, statusPatchOptions);
+  await s.t.createPod("user", podSpecWithClaim);
   await s.pass(async () => (await s.inUse()).length > 0);
   const polls = new Set<Request>();
   s.t.isLost = (request) => {
@@ -104,9 +114,9 @@ test("a volume is not mounted while the controller is about to detach it", async
 });
 
 test("a pod stops waiting for its attachment when the CSIDriver no longer asks for one", async () => {
-  await using s = await start({ attachRequired: true });
+  await using s = await startCsiKubelet({ attachRequired: true });
   await s.bind();
-  await s.t.createPod("user", user);
+  await s.t.createPod("user", podSpecWithClaim);
   await s.pass(async () => (await s.inUse()).length > 0);
   await s.client.delete(csiDrivers, { name: driverName });
   await s.client.create(csiDrivers, { metadata: { name: driverName }, spec: { attachRequired: false } });
@@ -116,40 +126,40 @@ test("a pod stops waiting for its attachment when the CSIDriver no longer asks f
 });
 
 test("a pod fails if the node can attach no further volume, and its driver reports changing limits", async () => {
-  await using s = await start({ nodeAllocatableUpdatePeriodSeconds: 600 });
+  await using s = await startCsiKubelet({ nodeAllocatableUpdatePeriodSeconds: 600 });
   await s.bind();
-  const name = await attachmentName(csi, nodeName);
+  const name = await attachmentName(csiVolumeSource, nodeName);
   const spec = { attacher: driverName, nodeName, source: { persistentVolumeName: "pv" } };
   await s.client.create(volumeAttachments, { metadata: { name }, spec });
   const attachError = { errorCode: 8, message: "no free slot" };
-  await s.client.patch(volumeAttachments, { name }, { status: { attached: false, attachError } }, status);
-  await s.t.createPod("user", user);
+  await s.client.patch(volumeAttachments, { name }, { status: { attached: false, attachError } }, statusPatchOptions);
+  await s.t.createPod("user", podSpecWithClaim);
   expect((await s.t.untilPhase("user", "Failed")).status!.reason).toBe("VolumeAttachmentLimitExceeded");
   await s.pass(async () => (await s.inUse()).length === 0);
 });
 
 test("a pod is not removed until its driver has unmounted, even across a restart of the kubelet", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   const { t, client, driver } = s;
   await s.bind();
-  await t.createPod("user", user);
+  await t.createPod("user", podSpecWithClaim);
   await t.untilPhase("user", "Running");
-  t.host.putSocket(socket, undefined);
+  t.host.putSocket(csiRegistrationSocket, undefined);
   await client.delete(pods, { namespace: "default", name: "user" }, { gracePeriodSeconds: 1 });
   await s.pass(() => s.hasEvent("user", "not found in the list of registered CSI drivers"));
   await t.restart();
   await t.world.advance(10_000);
   expect(await t.pod("user")).toBeDefined();
-  t.host.putSocket(socket, "2");
+  t.host.putSocket(csiRegistrationSocket, "2");
   await t.until("user", (pod) => pod === undefined);
   expect([driver.published.size, driver.staged.size]).toEqual([0, 0]);
 });
 
 test("the volumes of a pod that was deleted while the kubelet was down are unmounted", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   const { t, client, driver } = s;
   await s.bind();
-  await t.createPod("user", user);
+  await t.createPod("user", podSpecWithClaim);
   await t.untilPhase("user", "Running");
   await t.kubelet.stop();
   await client.delete(pods, { namespace: "default", name: "user" }, { gracePeriodSeconds: 0 });
@@ -162,26 +172,26 @@ test.each([
   ["InvalidArgument", []],
   ["DeadlineExceeded", ["unstage"]],
 ] as const)("after a stage that fails with %s, the driver is asked to undo %p", async (code, undone) => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   s.driver.onCall.stage = () => Promise.reject(new RpcError(code, "no luck"));
   await s.bind();
-  await s.t.createPod("user", user);
+  await s.t.createPod("user", podSpecWithClaim);
   await s.pass(() => s.hasEvent("user", `rpc error: code = ${code} desc = no luck`));
   await s.remove("user");
   expect(s.driver.order.filter((each) => each !== "stage")).toEqual([...undone]);
 });
 
 test("an unstage that fails blocks no pod, is reported as a problem, and is retried even after a restart", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   const { t, driver } = s;
   driver.onCall.unstage = () => Promise.reject(new RpcError("Internal", "the device is busy"));
   await s.bind();
   for (const name of ["first", "second"]) {
-    await t.createPod(name, user);
+    await t.createPod(name, podSpecWithClaim);
     await t.untilPhase(name, "Running");
     expect(t.kubelet.problems()).toEqual([]);
     await s.remove(name);
-    await s.pass(() => textOf(t.kubelet.problems()).includes("the device is busy"));
+    await s.pass(() => diagnosesText(t.kubelet.problems()).includes("the device is busy"));
   }
   expect(driver.requests("stage")).toHaveLength(2);
 
@@ -193,7 +203,11 @@ test("an unstage that fails blocks no pod, is reported as a problem, and is retr
 
 test("an inline volume gets tokens and its Secret, and is republished periodically", async () => {
   const tokenRequests = [{ audience: "vault" }];
-  await using s = await start({ volumeLifecycleModes: ["Ephemeral"], tokenRequests, requiresRepublish: true });
+  await using s = await startCsiKubelet({
+    volumeLifecycleModes: ["Ephemeral"],
+    tokenRequests,
+    requiresRepublish: true,
+  });
   const { t, client, driver } = s;
   await client.create(secrets, { metadata: { namespace: "default", name: "key" }, stringData: { a: "b" } });
   const inline = {
@@ -202,19 +216,19 @@ test("an inline volume gets tokens and its Secret, and is republished periodical
     volumeAttributes: { path: "x" },
     nodePublishSecretRef: { name: "key" },
   };
-  await t.createPod("user", { ...user, volumes: [{ name: "v", csi: inline }] });
+  await t.createPod("user", { ...podSpecWithClaim, volumes: [{ name: "v", csi: inline }] });
   await t.untilPhase("user", "Running");
   await s.pass(() => driver.requests("publish").length === 2);
   const publish = driver.requests("publish")[1]!;
   expect(publish).toMatchObject({ readOnly: true, stagingPath: "", secrets: [{ key: "a", value: "b" }] });
-  const tokens = JSON.parse(recordOf(publish.volumeContext)["csi.storage.k8s.io/serviceAccount.tokens"]!);
+  const tokens = JSON.parse(entriesToRecord(publish.volumeContext)["csi.storage.k8s.io/serviceAccount.tokens"]!);
   expect(tokens.vault.token).toBeString();
 });
 
 test.each([driverName, "local.kubun.dev"])("a pod cannot name a volume of %s inline", async (driver) => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   await s.t.createPod("thief", {
-    ...user,
+    ...podSpecWithClaim,
     volumes: [{ name: "v", csi: { driver, volumeAttributes: { volumeHandle: "disk-1" } } }],
   });
   await s.pass(() => s.hasEvent("thief", "FailedMount"));
@@ -222,9 +236,9 @@ test.each([driverName, "local.kubun.dev"])("a pod cannot name a volume of %s inl
 });
 
 test("a PVC that only names a volume does not get it", async () => {
-  await using s = await start();
-  await s.bind({ csi, claimRef: { namespace: "other", name: "data", uid: "of-another-tenant" } });
-  await s.t.createPod("thief", user);
+  await using s = await startCsiKubelet();
+  await s.bind({ csi: csiVolumeSource, claimRef: { namespace: "other", name: "data", uid: "of-another-tenant" } });
+  await s.t.createPod("thief", podSpecWithClaim);
   await s.pass(() => s.hasEvent("thief", "was not found"));
   expect(s.driver.order).toEqual([]);
 });
@@ -236,50 +250,50 @@ test.each([
   { policy: "None", fsType: "ext4", isChanged: false },
   { policy: "File", fsType: "ext4", isChanged: false, mountGroup: "2000" },
 ])("fsGroup is applied according to the driver's settings: %j", async ({ policy, fsType, isChanged, mountGroup }) => {
-  await using s = await start({ attachRequired: false, fsGroupPolicy: policy });
+  await using s = await startCsiKubelet({ attachRequired: false, fsGroupPolicy: policy });
   if (mountGroup) s.driver.capabilities = [nodeCapabilities.mountGroup];
   const groups: number[] = [];
   s.t.host.setGroup = async (_path, gid) => void groups.push(gid);
-  await s.bind({ csi: { ...csi, fsType } });
-  await s.t.createPod("user", { ...user, securityContext: { fsGroup: 2000 } });
+  await s.bind({ csi: { ...csiVolumeSource, fsType } });
+  await s.t.createPod("user", { ...podSpecWithClaim, securityContext: { fsGroup: 2000 } });
   await s.t.untilPhase("user", "Running");
   expect(groups).toEqual(isChanged ? [2000] : []);
   expect(s.driver.requests("publish")[0]!.capability!.mount!.volumeMountGroup).toBe(mountGroup ?? "");
 });
 
 test.each([
-  { source: { csi }, expected: [2000, 3000] },
+  { source: { csi: csiVolumeSource }, expected: [2000, 3000] },
   { source: { csi: undefined, local: { path: "/disk" }, nodeAffinity: affinityToNode(nodeName) }, expected: [2000] },
 ])("fsGroup is applied once per pod, and never to a local volume in use: $expected", async ({ source, expected }) => {
-  await using s = await start({ attachRequired: false, fsGroupPolicy: "File" });
+  await using s = await startCsiKubelet({ attachRequired: false, fsGroupPolicy: "File" });
   const groups: number[] = [];
   s.t.host.setGroup = async (_path, gid) => void groups.push(gid);
   await s.t.host.makeDirectory("/disk", 0o755);
   await s.bind(source);
-  await s.t.createPod("first", { ...user, securityContext: { fsGroup: 2000 } });
+  await s.t.createPod("first", { ...podSpecWithClaim, securityContext: { fsGroup: 2000 } });
   await s.t.untilPhase("first", "Running");
   await s.t.restart();
-  await s.t.createPod("second", { ...user, securityContext: { fsGroup: 3000 } });
+  await s.t.createPod("second", { ...podSpecWithClaim, securityContext: { fsGroup: 3000 } });
   await s.t.untilPhase("second", "Running");
   expect(groups).toEqual([...expected]);
 });
 
 test("fsGroup is applied again after a reboot", async () => {
-  await using s = await start({ attachRequired: false, fsGroupPolicy: "File" });
+  await using s = await startCsiKubelet({ attachRequired: false, fsGroupPolicy: "File" });
   const groups: number[] = [];
   s.t.host.setGroup = async (_path, gid) => void groups.push(gid);
   await s.bind();
-  await s.t.createPod("user", { ...user, securityContext: { fsGroup: 2000 } });
+  await s.t.createPod("user", { ...podSpecWithClaim, securityContext: { fsGroup: 2000 } });
   await s.t.untilPhase("user", "Running");
   await s.t.kubelet.stop();
   s.t.runtime.killSandbox((await s.t.runtime.listSandboxes())[0]!.id);
   await s.t.restart();
-  await s.t.until("user", (pod) => statusOf(pod, "app")?.restartCount === 1);
+  await s.t.until("user", (pod) => containerStatusByName(pod, "app")?.restartCount === 1);
   expect(groups).toEqual([2000, 2000]);
 });
 
 test("a local volume passes its group annotation and its ro option to the container", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   await s.bind({
     csi: undefined,
     local: { path: "/disk" },
@@ -289,25 +303,25 @@ test("a local volume passes its group annotation and its ro option to the contai
   const volume = (await s.client.list(resourceReferences.persistentVolumes)).items[0]!;
   volume.metadata.annotations = { "pv.beta.kubernetes.io/gid": "1234" };
   await s.client.update(resourceReferences.persistentVolumes, volume);
-  await s.t.createPod("user", user);
+  await s.t.createPod("user", podSpecWithClaim);
   await s.t.untilPhase("user", "Running");
-  const { security, mounts } = await configOf(s.t);
+  const { security, mounts } = await readContainerConfig(s.t);
   expect([security.supplementalGroups, mounts[0]!.readOnly]).toEqual([[1234], true]);
 });
 
 test("a local volume of another node is not mounted", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   await s.bind({ csi: undefined, local: { path: "/disk" }, nodeAffinity: affinityToNode("other") });
-  await s.t.createPod("user", user);
+  await s.t.createPod("user", podSpecWithClaim);
   await s.t.eventually(async () => (await s.t.events("user")).length > 0);
   expect(await s.t.events("user")).toEqual([expect.stringMatching(/^FailedMount.*node affinity/)]);
 });
 
 test("a mounted volume is expanded when its PVC requests it, and a rejection is recorded in the PVC", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   const { t, client, driver } = s;
   await s.bind();
-  await t.createPod("user", user);
+  await t.createPod("user", podSpecWithClaim);
   await t.untilPhase("user", "Running");
   const claim = async () => (await client.get(persistentVolumeClaims, claimName)).status!;
   const resize = async (storage: string) => {
@@ -317,7 +331,7 @@ test("a mounted volume is expanded when its PVC requests it, and a rejection is 
       persistentVolumeClaims,
       claimName,
       { status: { conditions, allocatedResourceStatuses: { storage: "NodeResizePending" } } },
-      status,
+      statusPatchOptions,
     );
   };
   await resize("2Gi");
@@ -337,17 +351,17 @@ test("a mounted volume is expanded when its PVC requests it, and a rejection is 
 });
 
 test("a volume grows for an older resizer, which only sets a condition", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   const { t, client, driver } = s;
   await s.bind();
-  await t.createPod("user", user);
+  await t.createPod("user", podSpecWithClaim);
   await t.untilPhase("user", "Running");
   const claim = async () => (await client.get(persistentVolumeClaims, claimName)).status!;
   const capacity = { storage: "2Gi" };
   const conditions = [{ type: "FileSystemResizePending", status: "True" }];
   driver.onCall.expand = () => Promise.reject(new RpcError("NotFound", "no device"));
   await client.patch(persistentVolumes, { name: "pv" }, { spec: { capacity } }, { type: "merge" });
-  await client.patch(persistentVolumeClaims, claimName, { status: { conditions } }, status);
+  await client.patch(persistentVolumeClaims, claimName, { status: { conditions } }, statusPatchOptions);
   await s.pass(() => s.hasEvent("user", "no device"));
   delete driver.onCall.expand;
   await s.pass(async () => (await claim()).capacity!["storage"] === "2Gi");
@@ -355,10 +369,10 @@ test("a volume grows for an older resizer, which only sets a condition", async (
 });
 
 test("an expansion that keeps failing is given up when the PVC asks for less", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   const { t, client, driver } = s;
   await s.bind();
-  await t.createPod("user", user);
+  await t.createPod("user", podSpecWithClaim);
   await t.untilPhase("user", "Running");
   const request = (storage: string) =>
     client.patch(
@@ -375,7 +389,7 @@ test("an expansion that keeps failing is given up when the PVC asks for less", a
     allocatedResources: { storage: "9Gi" },
     allocatedResourceStatuses: { storage: "NodeResizePending" },
   };
-  await client.patch(persistentVolumeClaims, claimName, { status: pending }, status);
+  await client.patch(persistentVolumeClaims, claimName, { status: pending }, statusPatchOptions);
   await s.pass(() => driver.requests("expand").length > 1);
   expect(await state()).toBe("NodeResizeInProgress");
   await request("5Gi");
@@ -383,12 +397,12 @@ test("an expansion that keeps failing is given up when the PVC asks for less", a
 });
 
 test("a ReadWriteOncePod volume is mounted for one pod at a time, even across a restart of the kubelet", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   const { t } = s;
-  await s.bind({ csi, accessModes: ["ReadWriteOncePod"] });
-  await t.createPod("old", user);
+  await s.bind({ csi: csiVolumeSource, accessModes: ["ReadWriteOncePod"] });
+  await t.createPod("old", podSpecWithClaim);
   await t.untilPhase("old", "Running");
-  await t.createPod("new", user);
+  await t.createPod("new", podSpecWithClaim);
   await s.pass(() => s.hasEvent("new", "already in use by another pod"));
   await t.restart();
   await t.world.advance(120_000);
@@ -398,23 +412,23 @@ test("a ReadWriteOncePod volume is mounted for one pod at a time, even across a 
 });
 
 test("a block volume cannot be mounted", async () => {
-  await using s = await start();
-  await s.bind({ csi, volumeMode: "Block" });
-  await s.t.createPod("user", user);
+  await using s = await startCsiKubelet();
+  await s.bind({ csi: csiVolumeSource, volumeMode: "Block" });
+  await s.t.createPod("user", podSpecWithClaim);
   await s.pass(() => s.hasEvent("user", "has volumeMode Block, but is specified in volumeMounts"));
 });
 
 test("an NFS volume is mounted with its options, and a server that hangs blocks only its own pods", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   const { t } = s;
   const { mountNfs } = t.host.storage;
   t.host.storage.mountNfs = (share, target, signal) =>
     share.server === "silent"
       ? new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))))
       : mountNfs(share, target, signal);
-  await t.createPod("waiting", { ...user, volumes: [{ name: "v", nfs: { server: "silent", path: "/" } }] });
+  await t.createPod("waiting", { ...podSpecWithClaim, volumes: [{ name: "v", nfs: { server: "silent", path: "/" } }] });
   await s.bind({ nfs: { server: "files", path: "/export", readOnly: true }, mountOptions: ["hard"] });
-  await t.createPod("user", user);
+  await t.createPod("user", podSpecWithClaim);
   await t.untilPhase("user", "Running");
   expect([...t.host.mounts.values()]).toEqual([{ server: "files", path: "/export", options: ["hard", "ro"] }]);
   for (const name of ["waiting", "user"]) await s.remove(name);
@@ -422,7 +436,7 @@ test("an NFS volume is mounted with its options, and a server that hangs blocks 
 });
 
 test("a device of a local volume is mounted for each pod, and for one pod at a time", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   const { t } = s;
   const { mountDisk } = t.host.storage;
   const formatted = Promise.withResolvers<void>();
@@ -434,7 +448,7 @@ test("a device of a local volume is mounted for each pod, and for one pod at a t
   const here = { key: "kubernetes.io/hostname", operator: "In" as const, values: [nodeName] };
   const nodeAffinity = { required: { nodeSelectorTerms: [{ matchExpressions: [here] }] } };
   await s.bind({ local: { path: "/dev/sdb", fsType: "xfs" }, mountOptions: ["noatime"], nodeAffinity });
-  for (const name of ["one", "two"]) await t.createPod(name, user);
+  for (const name of ["one", "two"]) await t.createPod(name, podSpecWithClaim);
   await s.pass(() => [...t.host.directories].filter((path) => path.endsWith("~local-volume/v")).length === 2);
   expect(calls).toBe(1);
   formatted.resolve();
@@ -446,13 +460,13 @@ test("a device of a local volume is mounted for each pod, and for one pod at a t
 });
 
 test("a local directory is refused until its host mount has the restrictions in mountOptions", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   const { t } = s;
   await t.host.makeDirectory("/data", 0o755);
   t.host.storage.mountOptionsOf = async () => ["rw", "nodev"];
   const mountOptions = ["noatime", "nodev,noexec,ro"];
   await s.bind({ local: { path: "/data" }, mountOptions, nodeAffinity: affinityToNode(nodeName) });
-  await t.createPod("user", user);
+  await t.createPod("user", podSpecWithClaim);
   await s.pass(async () => (await t.events("user")).join().includes("/data is not mounted with noexec;"));
   expect(await t.runtime.listContainers()).toEqual([]);
   t.host.storage.mountOptionsOf = async () => ["rw", "nodev", "noexec"];
@@ -462,13 +476,13 @@ test("a local directory is refused until its host mount has the restrictions in 
 });
 
 test("a deleted PVC that has lost its protection is not mounted", async () => {
-  await using s = await start();
+  await using s = await startCsiKubelet();
   const { t, client } = s;
   await s.bind({ nfs: { server: "files", path: "/export" } });
   const patch = { metadata: { finalizers: ["example.com/other"] } };
   await client.patch(persistentVolumeClaims, claimName, patch, { type: "merge" });
   await client.delete(persistentVolumeClaims, claimName);
-  await t.createPod("user", user);
+  await t.createPod("user", podSpecWithClaim);
   await s.pass(async () => (await t.events("user")).join().includes("is being deleted"));
   expect(t.host.mounts.size).toBe(0);
 });

@@ -3,15 +3,15 @@ import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { untilAborted } from "#lib/base/index.ts";
-import { type Method, RpcError } from "#lib/grpc/index.ts";
+import { type GrpcMethod, RpcError } from "#lib/grpc/index.ts";
 import { registerPath } from "#node/kubelet/devices/device-plugin-api.ts";
 import type { PluginCall, PluginWatch } from "#node/kubelet/plugins/plugin-call.ts";
 import { nodeName, startKubelet } from "./harness.ts";
-import { textOf } from "../../support/problems.ts";
+import { diagnosesText } from "../../support/problems.ts";
 
 const resource = "example.com/stick";
 
-function callMethod(methods: ReadonlyMap<string, Method>, path: string, request: object): unknown {
+function callMethod(methods: ReadonlyMap<string, GrpcMethod>, path: string, request: object): unknown {
   const method = methods.get(path)!;
   if (method.type !== "unary") throw new Error(`${path} is a stream`);
   return method.handle(request as never);
@@ -120,14 +120,16 @@ test("a pod gets the device that the plugin prefers, and the node and the pod sh
   await t.untilNodeHas("1/2");
   await t.until("user", (pod) => healthIn(pod) === "b Unhealthy");
   await t.untilEvent(nodeName, `DeviceUnhealthy: ${resource} has unhealthy devices: b`);
-  expect(textOf(t.kubelet.problems())).toStartWith(`The device b (${resource}) of the pod default/user has failed.`);
+  expect(diagnosesText(t.kubelet.problems())).toStartWith(
+    `The device b (${resource}) of the pod default/user has failed.`,
+  );
 
   t.endPlugin();
   await t.untilNodeHas("0/2");
   await t.until("user", (pod) => healthIn(pod) === "b Unknown");
   await t.world.advance(5 * 60_000);
   await t.untilNodeHas("0/0");
-  expect(textOf(t.kubelet.problems())).toEndWith("Restart the plugin.");
+  expect(diagnosesText(t.kubelet.problems())).toEndWith("Restart the plugin.");
   await t.startPlugin();
   expect(t.kubelet.problems()).toEqual([]);
 });
@@ -139,7 +141,7 @@ test("a damaged record of devices is reported as a problem until its pod is dele
   await t.untilPhase("user", "Running");
   t.host.put(`/var/lib/kubelet/device-allocations/${metadata.uid}.json`, "{");
   await t.restart();
-  expect(textOf(t.kubelet.problems())).toEndWith("Delete that pod.");
+  expect(diagnosesText(t.kubelet.problems())).toEndWith("Delete that pod.");
 
   await t.client.delete(resourceReferences.pods, { namespace: "default", name: "user" });
   await t.eventually(async () => (await t.host.list("/var/lib/kubelet/device-allocations")).length === 0);

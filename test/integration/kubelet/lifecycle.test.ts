@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { nodeName, startKubelet } from "./harness.ts";
-import { textOf } from "../../support/problems.ts";
+import { diagnosesText } from "../../support/problems.ts";
 
 test("a status that the API refuses is reported as a problem of the node, until the policy is gone", async () => {
   await using t = await startKubelet();
@@ -19,7 +19,7 @@ test("a status that the API refuses is reported as a problem of the node, until 
   await t.client.create(bindings, { metadata, spec: { policyName: "frozen", validationActions: ["Deny"] } });
   await t.createPod("web", {});
   await t.until("web", () => t.kubelet.problems().length > 0);
-  expect(textOf(t.kubelet.problems())).toMatch(/pod default\/web.*pods do not change.*pods\/status/);
+  expect(diagnosesText(t.kubelet.problems())).toMatch(/pod default\/web.*pods do not change.*pods\/status/);
   await t.client.delete(bindings, metadata);
   await t.untilPhase("web", "Running");
   await t.eventually(() => t.kubelet.problems().length === 0);

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { type CacheFiles, type CachePart, type LinkState, OfflineCache, withCache } from "#node/offline-mode/index.ts";
 import { nodeName, startKubelet } from "./harness.ts";
-import { container, namesOf, remove, statusOf } from "./pods.ts";
+import { container, containerNamesInState, deleteTestPod, containerStatusByName } from "./pods.ts";
 
 const { configMaps, nodes, pods, secrets } = resourceReferences;
 
@@ -41,7 +41,7 @@ async function startNode() {
     disk,
     pass,
     problem: () => cache!.problem,
-    running: async () => (await namesOf(t, "running")).sort(),
+    running: async () => (await containerNamesInState(t, "running")).sort(),
     async run(...[name, spec, metadata]: Parameters<typeof t.createPod>) {
       await t.createPod(name, { containers: [container(name)], ...spec }, metadata);
       await t.untilPhase(name, "Running");
@@ -72,7 +72,10 @@ test("a stale cache stops no pod that it lacks, and no container that is newer",
   await node.run("new", {});
   const patch = { spec: { containers: [{ name: "old", image: "docker.io/library/busybox:1.36" }] } };
   await t.client.patch(pods, { namespace: "default", name: "old" }, patch, { type: "strategic" });
-  await t.until("old", (pod) => statusOf(pod, "old")?.restartCount === 1 && statusOf(pod, "old")!.ready);
+  await t.until(
+    "old",
+    (pod) => containerStatusByName(pod, "old")?.restartCount === 1 && containerStatusByName(pod, "old")!.ready,
+  );
   const before = await t.runtime.listContainers();
   await node.startOffline();
   expect(await t.runtime.listContainers()).toEqual(before);
@@ -90,7 +93,7 @@ test("a stale cache starts no pod that was deleted, or has finished unseen by th
   await node.run("deleted", {});
   await node.run("web", { automountServiceAccountToken: true });
   node.disk.isBehind = true;
-  await remove(t, "deleted");
+  await deleteTestPod(t, "deleted");
   await t.until("deleted", (pod) => pod === undefined);
   t.isLost = () => true;
   t.runtime.exit((await t.runtime.listContainers()).find(({ name }) => name === "job")!.id, 0);
@@ -122,7 +125,7 @@ test("an idle node writes nothing, and a Secret and a token leave the disk with 
   const { writes } = disk;
   await node.pass(400);
   expect([disk.writes, found()]).toEqual([writes, [true, true]]);
-  await remove(t, "web");
+  await deleteTestPod(t, "web");
   await t.until("web", (pod) => pod === undefined);
   await node.pass(35);
   expect(found()).toEqual([false, false]);
@@ -133,7 +136,7 @@ test("a full disk blocks no deletion, and is reported as a problem until space i
   await node.run("web", {});
   await node.run("deleted", {});
   node.disk.isFull = true;
-  await remove(node.t, "deleted");
+  await deleteTestPod(node.t, "deleted");
   await node.t.until("deleted", (pod) => pod === undefined);
   await node.pass(3);
   expect(node.problem()?.detail).toContain("the disk is full");

@@ -2,7 +2,16 @@ import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import type { Pod, PodSpec } from "#api/types/core.v1.ts";
 import { nodeName, startKubelet, type TestKubelet } from "./harness.ts";
-import { byName, configOf, container, image, isReady, namesOf, statusOf, waitingReason } from "./pods.ts";
+import {
+  scriptsByContainer,
+  readContainerConfig,
+  container,
+  image,
+  isReady,
+  containerNamesInState,
+  containerStatusByName,
+  waitingReason,
+} from "./pods.ts";
 
 const { pods, nodes } = resourceReferences;
 const key = { name: "p", namespace: "default" };
@@ -20,15 +29,15 @@ describe("an ephemeral container", () => {
     await t.createPod("p", {});
     await t.until("p", isReady);
     await debug(t, { targetContainerName: "app" });
-    await t.until("p", (each) => statusOf(each, "debug")?.state?.running !== undefined);
-    expect((await configOf(t, "debug")).targetContainerId).toBe(await runningId(t, "app"));
+    await t.until("p", (each) => containerStatusByName(each, "debug")?.state?.running !== undefined);
+    expect((await readContainerConfig(t, "debug")).targetContainerId).toBe(await runningId(t, "app"));
     const id = await runningId(t, "debug");
     t.runtime.exit(id, 1);
-    await t.until("p", (each) => statusOf(each, "debug")?.state?.terminated !== undefined);
+    await t.until("p", (each) => containerStatusByName(each, "debug")?.state?.terminated !== undefined);
     await t.runtime.removeContainer(id);
     await t.restart();
     await t.world.advance(60_000);
-    expect(await namesOf(t, "running")).toEqual(["app"]);
+    expect(await containerNamesInState(t, "running")).toEqual(["app"]);
     expect(isReady(await t.pod("p"))).toBe(true);
   });
 
@@ -105,7 +114,7 @@ describe("the node", () => {
       securityContext: { seccompProfile: { type: "Localhost", localhostProfile: "a/b.json" } },
     });
     await t.until("p", isReady);
-    expect((await configOf(t)).security.seccomp).toEqual({ path: "/var/lib/kubelet/seccomp/a/b.json" });
+    expect((await readContainerConfig(t)).security.seccomp).toEqual({ path: "/var/lib/kubelet/seccomp/a/b.json" });
   });
 
   test("warns of fields that have no effect", async () => {
@@ -127,13 +136,13 @@ test("a pod without probes is ready whenever it is Running, even while its image
   await t.createPod("p", { restartPolicy: "Never" });
   await t.until("p", isReady);
   await patchSpec(t, { containers: [{ name: "app", image: "busybox:1.37" }] });
-  await t.until("p", (each) => statusOf(each, "app")?.image === "busybox:1.37" && isReady(each));
+  await t.until("p", (each) => containerStatusByName(each, "app")?.image === "busybox:1.37" && isReady(each));
   const later = written.filter(({ status }) => status?.phase !== "Pending");
   expect(new Set(later.map(isReady))).toEqual(new Set([true]));
 });
 
 test("RestartAllContainers begins again with the init containers, in the same sandbox", async () => {
-  await using t = await startKubelet({ simulation: byName({ setup: { exitAfterMs: 500 } }) });
+  await using t = await startKubelet({ simulation: scriptsByContainer({ setup: { exitAfterMs: 500 } }) });
   const restartPolicyRules = [{ action: "RestartAllContainers", exitCodes: { operator: "In", values: [42] } }];
   await t.createPod("p", {
     restartPolicy: "Never",
@@ -146,7 +155,9 @@ test("RestartAllContainers begins again with the init containers, in the same sa
   await t.restart();
   await t.until("p", (each) => waitingReason(each, "other") === "RestartingAllContainers");
   const pod = await t.until("p", isReady);
-  expect(["setup", "sidecar", "app", "other"].map((name) => statusOf(pod, name)!.restartCount)).toEqual([1, 1, 1, 1]);
+  expect(["setup", "sidecar", "app", "other"].map((name) => containerStatusByName(pod, name)!.restartCount)).toEqual([
+    1, 1, 1, 1,
+  ]);
   expect(await t.runtime.listSandboxes()).toHaveLength(1);
   t.runtime.exit(await runningId(t, "app"), 0);
   t.runtime.exit(await runningId(t, "other"), 0);
@@ -163,11 +174,13 @@ test("the image of a volume is pulled and mounted, and the container waits for i
   await t.until("p", (each) => waitingReason(each) === "ImagePullBackOff");
   error = undefined;
   await t.until("p", isReady);
-  expect((await configOf(t)).imageMounts).toEqual([{ image: "model:1", subPath: "weights", containerPath: "/model" }]);
+  expect((await readContainerConfig(t)).imageMounts).toEqual([
+    { image: "model:1", subPath: "weights", containerPath: "/model" },
+  ]);
 });
 
 test("a variable comes from the file that an init container has written", async () => {
-  await using t = await startKubelet({ simulation: byName({ setup: { exitAfterMs: 1000 } }) });
+  await using t = await startKubelet({ simulation: scriptsByContainer({ setup: { exitAfterMs: 1000 } }) });
   const from = (name: string, optional: boolean) => ({
     name,
     valueFrom: { fileKeyRef: { volumeName: "config", path: "env", key: name, optional } },
@@ -180,7 +193,7 @@ test("a variable comes from the file that an init container has written", async 
   });
   t.host.put(`/var/lib/kubelet/pods/${metadata.uid}/volumes/kubernetes.io~empty-dir/config/env`, "TOKEN='a b'\n");
   await t.until("p", isReady);
-  expect((await configOf(t)).env.filter(({ name }) => !name.startsWith("KUBERNETES"))).toEqual([
+  expect((await readContainerConfig(t)).env.filter(({ name }) => !name.startsWith("KUBERNETES"))).toEqual([
     { name: "TOKEN", value: "a b" },
   ]);
 });
@@ -203,12 +216,12 @@ test("stop signal, strict groups and recursive read-only mounts reach the runtim
     volumes: [{ name: "v", emptyDir: {} }],
     containers: [container("app", { volumeMounts, lifecycle: { stopSignal: "SIGQUIT" } })],
   });
-  expect(statusOf(await t.until("p", isReady), "app")).toMatchObject({
+  expect(containerStatusByName(await t.until("p", isReady), "app")).toMatchObject({
     stopSignal: "SIGQUIT",
     user: { linux: { uid: 7, gid: 8, supplementalGroups: [8, 9] } },
     volumeMounts: [{ recursiveReadOnly: "Enabled" }],
   });
-  const config = await configOf(t);
+  const config = await readContainerConfig(t);
   expect(config).toMatchObject({ stopSignal: "SIGQUIT", security: { hasStrictGroups: true } });
   expect(config.mounts[0]).toMatchObject({ isRecursiveReadOnly: true });
 });

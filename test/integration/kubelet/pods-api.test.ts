@@ -1,8 +1,8 @@
 /** The kubelet's gRPC API for pods, over its socket. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { readMessage } from "#api/codec/protobuf-read.ts";
-import { kinds, typeOf } from "#api/index.ts";
+import { readProtobufMessage } from "#api/codec/protobuf-read.ts";
+import { kinds, resolveStructType } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { bytes, byteArrays, callSocket, connectGrpc, int, message, string } from "#lib/grpc/index.ts";
@@ -18,7 +18,7 @@ const getPod = { path: "/v1alpha1.Pods/GetPod", request, response: message({ pod
 const watchPods = { path: "/v1alpha1.Pods/WatchPods", request, response: message({ type: int(1), pod: bytes(2) }) };
 
 function summaryOf(encoded: Uint8Array): string {
-  const { metadata, status } = readMessage(encoded, typeOf(kinds.pods.type)) as unknown as Pod;
+  const { metadata, status } = readProtobufMessage(encoded, resolveStructType(kinds.pods.type)) as unknown as Pod;
   return `${metadata?.name} ${status?.phase}`;
 }
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { startKubelet } from "./harness.ts";
-import { container, isReady, statusOf } from "./pods.ts";
+import { container, isReady, containerStatusByName } from "./pods.ts";
 
 const httpGet = { port: 80 };
 
@@ -11,7 +11,7 @@ test.each(["livenessProbe", "startupProbe"])("a %s leaves a new container one pe
   await t.createPod("p", {
     containers: [container("app", { [kind]: { httpGet, periodSeconds: 2, failureThreshold: 1 } })],
   });
-  await t.until("p", (pod) => statusOf(pod, "app")?.restartCount === 1);
+  await t.until("p", (pod) => containerStatusByName(pod, "app")?.restartCount === 1);
   expect(t.world.clock.now() - beganMs).toBeWithin(2000, 4000);
 });
 
@@ -26,5 +26,5 @@ test("a pod that was marked unready while its kubelet was down must pass its pro
   await t.client.update(resourceReferences.pods, pod, { subresource: "status" });
   t.host.onHttp = () => ({ status: 500, body: "" });
   await t.restart();
-  await t.until("p", (each) => statusOf(each, "app")?.ready === false, { seconds: 5 });
+  await t.until("p", (each) => containerStatusByName(each, "app")?.ready === false, { seconds: 5 });
 });

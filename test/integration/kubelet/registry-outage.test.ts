@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { startKubelet } from "./harness.ts";
-import { container, isReady, statusOf, waitingReason } from "./pods.ts";
+import { container, isReady, containerStatusByName, waitingReason } from "./pods.ts";
 
 const spec = { containers: [container("app", { image: "registry.example/web" })] };
 const outage = "dial tcp 192.0.2.9:443: connect: connection refused";
@@ -11,11 +11,12 @@ async function start() {
   const registry: { error?: string } = {};
   const t = await startKubelet({ simulation: { registry: () => registry } });
   await t.createPod("web", spec);
-  const first = statusOf(await t.until("web", isReady), "app")!;
+  const first = containerStatusByName(await t.until("web", isReady), "app")!;
   const untilPullFails = (name: string, error: string) =>
     t.until(
       name,
-      (pod) => waitingReason(pod) === "ErrImagePull" && statusOf(pod, "app")!.state!.waiting!.message === error,
+      (pod) =>
+        waitingReason(pod) === "ErrImagePull" && containerStatusByName(pod, "app")!.state!.waiting!.message === error,
     );
   return Object.assign(t, {
     registry,
@@ -30,8 +31,11 @@ test("during an outage, a container restarts from its image, but no other pod or
   t.registry.error = outage;
   t.crash();
   await t.restart();
-  const restarted = await t.until("web", (pod) => isReady(pod) && statusOf(pod, "app")!.restartCount === 1);
-  expect(statusOf(restarted, "app")!.imageID).toBe(t.first.imageID);
+  const restarted = await t.until(
+    "web",
+    (pod) => isReady(pod) && containerStatusByName(pod, "app")!.restartCount === 1,
+  );
+  expect(containerStatusByName(restarted, "app")!.imageID).toBe(t.first.imageID);
 
   await t.createPod("other", spec);
   await t.untilPullFails("other", outage);

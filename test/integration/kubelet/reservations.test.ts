@@ -3,7 +3,7 @@ import { allocatableOf } from "#node/kubelet/eviction/allocatable.ts";
 import type { Reservations } from "#node/kubelet/eviction/reserved.ts";
 import type { AllPodsCgroup, AllPodsLimits } from "#node/runtime/index.ts";
 import { startKubelet } from "./harness.ts";
-import { textOf } from "../../support/problems.ts";
+import { diagnosesText } from "../../support/problems.ts";
 
 const gibibyte = 2 ** 30;
 
@@ -55,8 +55,8 @@ test("a failure to lift old reservations is reported as a problem until a retry 
   reservations = {};
   await t.restart();
   await t.world.advance(70_000);
-  expect(textOf(t.kubelet.problems())).toContain("failed to lift");
+  expect(diagnosesText(t.kubelet.problems())).toContain("failed to lift");
   allPodsCgroup.setLimits = async () => undefined;
   await t.world.advance(10_000);
-  expect(textOf(t.kubelet.problems())).not.toContain("failed to lift");
+  expect(diagnosesText(t.kubelet.problems())).not.toContain("failed to lift");
 });

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import type { Container, Pod, ResourceRequirements } from "#api/types/core.v1.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";
-import { container, isReady, remove, statusOf } from "./pods.ts";
+import { container, isReady, deleteTestPod, containerStatusByName } from "./pods.ts";
 
 const mebibyte = 2 ** 20;
 const size = (cpu: string, memory: string): ResourceRequirements => ({
@@ -46,7 +46,7 @@ describe("a resize", () => {
     await t.until("p", isReady);
     await resize(t, "p", app(size("300m", "32Mi")));
     const pod = await t.until("p", isResized);
-    expect(statusOf(pod, "app")).toMatchObject({
+    expect(containerStatusByName(pod, "app")).toMatchObject({
       restartCount: 0,
       allocatedResources: { cpu: "300m", memory: "32Mi" },
       resources: size("300m", "32Mi"),
@@ -64,7 +64,7 @@ describe("a resize", () => {
     await t.until("p", isReady);
     const restartsAfter = async (cpu: string, memory: string) => {
       await resize(t, "p", app(size(cpu, memory)));
-      return statusOf(await t.until("p", isResized, { seconds: 8 }), "app")!.restartCount;
+      return containerStatusByName(await t.until("p", isResized, { seconds: 8 }), "app")!.restartCount;
     };
     expect(await restartsAfter("200m", "64Mi")).toBe(0);
     expect(await restartsAfter("200m", "128Mi")).toBe(1);
@@ -89,9 +89,9 @@ describe("a resize", () => {
       message: "Node didn't have enough resource: cpu, requested: 3000, used: 2000, capacity: 4000",
       observedGeneration: 3,
     });
-    expect(statusOf(waiting, "app")!.allocatedResources).toEqual({ cpu: "1", memory: "64Mi" });
+    expect(containerStatusByName(waiting, "app")!.allocatedResources).toEqual({ cpu: "1", memory: "64Mi" });
     expect(await limitsOf(t, "p")).toEqual(["100000/64", "100000/64"]);
-    await remove(t, "big");
+    await deleteTestPod(t, "big");
     await t.until("p", isResized);
     expect(await limitsOf(t, "p")).toEqual(["300000/64", "300000/64"]);
   });
@@ -116,7 +116,7 @@ describe("a resize", () => {
     await resize(t, "p", app(size("100m", "32Mi")));
     const pod = await t.until("p", (each) => conditionOf(each, "PodResizeInProgress")?.reason === "Error");
     expect(conditionOf(pod, "PodResizeInProgress")!.message).toContain("memory limit (33554432) below current usage");
-    expect(statusOf(pod, "app")).toMatchObject({
+    expect(containerStatusByName(pod, "app")).toMatchObject({
       allocatedResources: { memory: "32Mi" },
       resources: size("100m", "64Mi"),
     });

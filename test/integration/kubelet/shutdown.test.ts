@@ -3,7 +3,14 @@ import { resourceReferences } from "#api/client/index.ts";
 import { isShutDown } from "#api/kubun/index.ts";
 import { stopRemainingPods } from "#node/kubelet/shutdown/remaining-pods.ts";
 import { nodeName, startKubelet, type TestKubelet } from "./harness.ts";
-import { byName, container, isReady, namesOf, remove, statusOf } from "./pods.ts";
+import {
+  scriptsByContainer,
+  container,
+  isReady,
+  containerNamesInState,
+  deleteTestPod,
+  containerStatusByName,
+} from "./pods.ts";
 
 const { nodes, pods, priorityClasses } = resourceReferences;
 const periods = [
@@ -25,7 +32,7 @@ async function run(t: TestKubelet, name: string, spec: object = {}, metadata: ob
 }
 
 test("pods leave their Services, stop by priority in bounded time, and return with the node", async () => {
-  const simulation = byName({ low: { stopDelayMs: Infinity }, high: { stopDelayMs: 1000 } });
+  const simulation = scriptsByContainer({ low: { stopDelayMs: Infinity }, high: { stopDelayMs: 1000 } });
   await using t = await startKubelet({ manifestDirectory: "/manifests", simulation });
   await t.client.create(priorityClasses, { metadata: { name: "high" }, value: 1000 });
   const spec = { containers: [container("static")] };
@@ -41,11 +48,13 @@ test("pods leave their Services, stop by priority in bounded time, and return wi
   await t.createPod("late", {});
   await t.until("low", (pod) => !isReady(pod));
   expect(isShutDown(await t.client.get(nodes, { name: nodeName }))).toBeTrue();
-  expect(await namesOf(t, "running")).toHaveLength(3);
-  await t.until("low", (pod) => statusOf(pod, "low")?.state?.terminated?.reason === "NodeShutdown", { seconds: 6 });
-  expect(await namesOf(t, "running")).toEqual(["high"]);
+  expect(await containerNamesInState(t, "running")).toHaveLength(3);
+  await t.until("low", (pod) => containerStatusByName(pod, "low")?.state?.terminated?.reason === "NodeShutdown", {
+    seconds: 6,
+  });
+  expect(await containerNamesInState(t, "running")).toEqual(["high"]);
   expect(await finish(t, done)).toBeLessThan(2000);
-  expect(await namesOf(t, "running")).toEqual([]);
+  expect(await containerNamesInState(t, "running")).toEqual([]);
 
   await t.restart();
   expect(isShutDown(await t.client.get(nodes, { name: nodeName }))).toBeFalse();
@@ -56,7 +65,7 @@ test("a deleted pod serves until its endpoint is withdrawn, and a pod that is to
   await using t = await startKubelet();
   for (const name of ["deleted", "told"]) await run(t, name);
   const done = t.kubelet.shutDown(periods);
-  await remove(t, "deleted");
+  await deleteTestPod(t, "deleted");
   const status = { conditions: [{ type: "DisruptionTarget", status: "True", reason: "NodeShutdown" }] };
   await t.client.patch(
     pods,
@@ -65,7 +74,7 @@ test("a deleted pod serves until its endpoint is withdrawn, and a pod that is to
     { type: "strategic", subresource: "status" },
   );
   await t.until("told", (pod) => !isReady(pod));
-  expect(await namesOf(t, "running")).toEqual(["deleted", "told"]);
+  expect(await containerNamesInState(t, "running")).toEqual(["deleted", "told"]);
   await finish(t, done);
   expect(await t.pod("deleted")).toBeUndefined();
   expect((await t.pod("told"))?.status).toMatchObject({ phase: "Failed", reason: "Terminated" });
@@ -99,5 +108,5 @@ test.each(Object.keys(ways))("work that is interrupted %s is not complete, altho
   const { status } = await t.untilPhase("never", "Failed");
   expect(status!.conditions).toContainEqual(expect.objectContaining({ type: "DisruptionTarget", status: "True" }));
   for (const name of ["retried", "compose"])
-    await t.until(name, (pod) => isReady(pod) && statusOf(pod, name)?.restartCount === 1);
+    await t.until(name, (pod) => isReady(pod) && containerStatusByName(pod, name)?.restartCount === 1);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { nodeName, startKubelet, type TestKubelet } from "./harness.ts";
-import { container, isReady, namesOf, remove, statusOf } from "./pods.ts";
+import { container, isReady, containerNamesInState, deleteTestPod, containerStatusByName } from "./pods.ts";
 
 const manifestDirectory = "/etc/manifests";
 const file = `${manifestDirectory}/web.yaml`;
@@ -13,7 +13,7 @@ const manifest = (name: string, spec: object = {}) =>
     spec: { containers: [container(name)], ...spec },
   });
 const untilRunning = (t: TestKubelet, ...names: string[]) =>
-  t.eventually(async () => (await namesOf(t, "running")).join() === names.join());
+  t.eventually(async () => (await containerNamesInState(t, "running")).join() === names.join());
 
 describe("a static pod", () => {
   test("is shown by a mirror pod, whose deletion does not touch it", async () => {
@@ -21,10 +21,10 @@ describe("a static pod", () => {
     t.host.put(file, manifest("app"));
     const first = await t.until(mirror, isReady);
     expect(first.metadata.ownerReferences).toMatchObject([{ kind: "Node", name: nodeName }]);
-    await remove(t, mirror);
+    await deleteTestPod(t, mirror);
     await t.restart();
     const second = await t.until(mirror, (each) => isReady(each) && each!.metadata.uid !== first.metadata.uid);
-    expect(statusOf(second, "app")!.containerID).toBe(statusOf(first, "app")!.containerID);
+    expect(containerStatusByName(second, "app")!.containerID).toBe(containerStatusByName(first, "app")!.containerID);
     t.host.put(file, undefined);
     await t.until(mirror, (each) => each === undefined);
     expect(await t.runtime.listSandboxes()).toEqual([]);
@@ -39,11 +39,11 @@ describe("a static pod", () => {
     t.host.put(file, manifest("two"));
     const restarted = t.restart();
     await t.eventually(() => t.runtime.calls["stopContainer"] === 1);
-    expect(await namesOf(t, "running")).toEqual(["one"]);
+    expect(await containerNamesInState(t, "running")).toEqual(["one"]);
     await t.world.advance(5000);
     await untilRunning(t, "two");
     t.isLost = () => false;
-    await t.until(mirror, (each) => statusOf(each, "two")?.ready === true);
+    await t.until(mirror, (each) => containerStatusByName(each, "two")?.ready === true);
     await restarted;
   });
 

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import type { Container } from "#api/types/core.v1.ts";
 import type { ContainerScript } from "#node/runtime/index.ts";
 import { startKubelet } from "./harness.ts";
-import { container, isReady, remove, statusOf } from "./pods.ts";
+import { container, isReady, deleteTestPod, containerStatusByName } from "./pods.ts";
 
 const preStop = { exec: { command: ["drain"] } };
 const hooked = (name: string, extra: Partial<Container> = {}) => container(name, { lifecycle: { preStop }, ...extra });
@@ -37,7 +37,7 @@ test("the grace period starts when the kubelet learns of the deletion", async ()
   await t.createPod("p", { terminationGracePeriodSeconds: 15, containers: [hooked("app")] });
   await t.until("p", isReady);
   await t.kubelet.stop();
-  await remove(t, "p");
+  await deleteTestPod(t, "p");
   await t.world.advance(17_000);
   await t.restart();
   await t.until("p", (pod) => !pod);
@@ -58,7 +58,7 @@ test("a failed stop is retried with backoff, and without repeating the hook", as
   await t.until("p", isReady);
   t.faults.stops = 5;
   const beganMs = t.world.clock.now();
-  await remove(t, "p");
+  await deleteTestPod(t, "p");
   await t.until("p", (pod) => !pod);
   expect(t.world.clock.now() - beganMs).toBeGreaterThan(3000);
   expect(t.calls.filter((each) => each === "drain app")).toHaveLength(1);
@@ -69,7 +69,7 @@ test("a container whose postStart hook fails gets its preStop hook", async () =>
   await using t = await start();
   const lifecycle = { preStop, postStart: { exec: { command: ["false"] } } };
   await t.createPod("p", { restartPolicy: "Never", containers: [container("app", { lifecycle })] });
-  await t.until("p", (pod) => statusOf(pod, "app")?.state?.terminated !== undefined);
+  await t.until("p", (pod) => containerStatusByName(pod, "app")?.state?.terminated !== undefined);
   expect(t.calls).toEqual(["false app", "drain app", "stop app 30"]);
 });
 
@@ -82,6 +82,6 @@ test("a termination message is the end of its file, and the containers of a pod 
     [...t.host.files.keys()].find((path) => path.endsWith("/a/0"))!,
     `head${"x".repeat(4096)}`,
   );
-  const pod = await t.until("p", (each) => statusOf(each, "a")?.state?.terminated !== undefined);
-  expect(statusOf(pod, "a")!.state!.terminated!.message).toBe("x".repeat(3072));
+  const pod = await t.until("p", (each) => containerStatusByName(each, "a")?.state?.terminated !== undefined);
+  expect(containerStatusByName(pod, "a")!.state!.terminated!.message).toBe("x".repeat(3072));
 });

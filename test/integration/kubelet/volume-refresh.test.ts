@@ -1,9 +1,9 @@
 /** Refreshing the volumes of a running pod must not damage them. */
 import { expect, spyOn, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { testAuthority } from "../../support/test-authority.ts";
+import { testCaCertificate } from "../../support/test-authority.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";
-import { isReady, statusOf } from "./pods.ts";
+import { isReady, containerStatusByName } from "./pods.ts";
 
 const { clusterTrustBundles, pods } = resourceReferences;
 
@@ -14,7 +14,7 @@ function contentOf({ host }: TestKubelet, name: string): string {
 
 test("an optional trust bundle keeps its content while a restarted kubelet cannot list bundles", async () => {
   await using t = await startKubelet();
-  await t.client.create(clusterTrustBundles, { metadata: { name: "ca" }, spec: { trustBundle: testAuthority } });
+  await t.client.create(clusterTrustBundles, { metadata: { name: "ca" }, spec: { trustBundle: testCaCertificate } });
   const sources = [{ clusterTrustBundle: { name: "ca", optional: true, path: "ca" } }];
   await t.createPod("p", { volumes: [{ name: "v", projected: { sources } }] });
   await t.until("p", isReady);
@@ -24,7 +24,7 @@ test("an optional trust bundle keeps its content while a restarted kubelet canno
     await t.world.advance(5_000);
     return (await t.events("p")).some((line) => line.startsWith("FailedMount"));
   });
-  expect(contentOf(t, "ca")).toBe(testAuthority);
+  expect(contentOf(t, "ca")).toBe(testCaCertificate);
 });
 
 test("neither a refresh nor a container restart creates a host path again", async () => {
@@ -43,8 +43,8 @@ test("neither a refresh nor a container restart creates a host path again", asyn
     );
     await t.until("p", () => contentOf(t, "labels").includes(round));
   }
-  t.runtime.exit(statusOf(pod, "app")!.containerID!.split("//")[1]!, 1);
-  await t.until("p", (each) => statusOf(each, "app")!.restartCount === 1);
+  t.runtime.exit(containerStatusByName(pod, "app")!.containerID!.split("//")[1]!, 1);
+  await t.until("p", (each) => containerStatusByName(each, "app")!.restartCount === 1);
   expect(prepare).not.toHaveBeenCalled();
 });
 

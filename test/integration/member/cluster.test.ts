@@ -3,10 +3,10 @@ import { expect, test } from "bun:test";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createEtcdStorage } from "#store/etcd/index.ts";
 import type { EtcdStorage } from "#store/etcd/index.ts";
-import type { Followers } from "#store/member/index.ts";
+import type { ReplicationStatus } from "#store/member/index.ts";
 import { StorageError } from "#store/mvcc/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
-import { put, show, write } from "../../conformance/storage/harness.ts";
+import { put, formatKeyValue, write } from "../../conformance/storage/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { MemberCluster } from "../../members/member-cluster.ts";
 import type { MemberProcess } from "../../members/member-cluster.ts";
@@ -32,7 +32,7 @@ async function persist(storage: Storage, key: string, value: string): Promise<vo
 
 async function lines(storage: Storage): Promise<string[]> {
   const { kvs } = await storage.range({ key: "k", rangeEnd: "l" });
-  return kvs.map((kv) => show(kv).split(" ")[0]!).sort();
+  return kvs.map((kv) => formatKeyValue(kv).split(" ")[0]!).sort();
 }
 
 test("every member accepts writes; a killed leader is replaced, and catches up after its restart", async () => {
@@ -76,7 +76,7 @@ test("all members detect which member is unresponsive", async () => {
   const [victim, other] = cluster.members.filter((member) => member !== leader);
   await victim!.kill();
   const isVictimActive = async (): Promise<boolean | undefined> => {
-    const { followers } = (await other!.ask("followers")) as Followers;
+    const { followers } = (await other!.ask("followers")) as ReplicationStatus;
     return followers.find(({ member }) => member === victim!.id)?.isActive;
   };
   await eventually("the silence is known", async () => (await isVictimActive()) === false);

@@ -3,14 +3,14 @@
  */
 import type { Socket } from "bun";
 import { afterEach, describe, expect, test } from "bun:test";
-import { type Clock, formats, type LogFields, type Logger } from "#lib/base/index.ts";
+import { type Clock, formatVersions, type LogFields, type Logger } from "#lib/base/index.ts";
 import { systemClock, systemRandom } from "#lib/base/io.ts";
 import { createPeerTransport } from "#store/member/index.ts";
 import type { PeerHandler, TlsPeers, TlsPeersOptions } from "#store/member/index.ts";
 import { ManualClock } from "../../conformance/storage/harness.ts";
 import { PeerFrameReader } from "#store/member/peers/peer-frame.ts";
 import { peerTls } from "../../members/certificates.ts";
-import type { Named } from "../../members/certificates.ts";
+import type { PeerCertificateSubject } from "../../members/certificates.ts";
 import { until } from "../../support/eventually.ts";
 
 const clusterId = "c1";
@@ -37,7 +37,7 @@ class End {
 
   static async open(
     memberId: number,
-    more: Partial<Named> & { readonly port?: number; readonly clock?: Clock } = {},
+    more: Partial<PeerCertificateSubject> & { readonly port?: number; readonly clock?: Clock } = {},
   ): Promise<End> {
     const { port = 0, clock = systemClock, ...named } = more;
     const tls = await peerTls({ clusterId, memberId, ...named });
@@ -493,7 +493,7 @@ async function rawMember(memberId: number): Promise<RawMember> {
   const reader = new PeerFrameReader((kind, payload) => {
     if (kind === "message") messages.push(payload.slice());
     if (kind !== "hello") return;
-    socket?.write(Uint8Array.of(2, 0, 0, 0, formats.raftPeers.writes, 0));
+    socket?.write(Uint8Array.of(2, 0, 0, 0, formatVersions.raftPeers.writes, 0));
     hasGreeted = true;
   });
   const listener = Bun.listen({

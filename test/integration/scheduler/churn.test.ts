@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
 import { resourceReferences as resources } from "#api/client/index.ts";
-import { addNode, newNode, newPod, playKubelet, startCluster } from "../controllers/cluster.ts";
+import { addNode, newNode, newPod, startFakeKubelet, startCluster } from "../controllers/cluster.ts";
 
 const asking = (name: string, cpu: string, priorityClassName?: string): Pod =>
   newPod(name, {
@@ -14,7 +14,7 @@ const asking = (name: string, cpu: string, priorityClassName?: string): Pod =>
 test("high-priority pods do not wait for lower-priority pods", async () => {
   await using cluster = await startCluster({ scheduler: true });
   const { client, pods } = cluster;
-  playKubelet(cluster);
+  startFakeKubelet(cluster);
   await client.create(resources.priorityClasses, { metadata: { name: "high" }, value: 1000 });
   await Promise.all(Array.from({ length: 10 }, (_, at) => addNode(cluster, newNode(`n${at}`))));
   const before = Array.from({ length: 40 }, (_, at) => client.create(resources.pods, asking(`low-${at}`, "900m")));

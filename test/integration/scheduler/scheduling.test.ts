@@ -8,7 +8,7 @@ import {
   newDeployment,
   newNode,
   newPod,
-  playKubelet,
+  startFakeKubelet,
   startCluster,
   type TestCluster,
 } from "../controllers/cluster.ts";
@@ -117,7 +117,7 @@ test("a new label, a freed port and an uncordoned node wake the pods that waited
 test("a high-priority pod preempts the lowest-priority pod, which gets a condition and an Event", async () => {
   await using cluster = await startCluster({ scheduler: true });
   const { client } = cluster;
-  playKubelet(cluster);
+  startFakeKubelet(cluster);
   for (const [name, value] of [
     ["low", 10],
     ["high", 1000],
@@ -173,7 +173,7 @@ test("a finished pod frees its resources", async () => {
 
 test("no node is over-committed, and equal nodes share the load", async () => {
   await using cluster = await startCluster({ controllers: true, scheduler: true });
-  playKubelet(cluster);
+  startFakeKubelet(cluster);
   for (const name of ["n1", "n2", "n3"]) await addNode(cluster, newNode(name));
   const deployment = newDeployment("web", 20);
   deployment.spec!.template.spec!.containers[0]!.resources = { requests: { cpu: "900m" } };

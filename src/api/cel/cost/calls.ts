@@ -1,15 +1,15 @@
 /** Upstream's cost for each call: the worst-case estimate, and the actual cost at evaluation. Most calls cost 1. */
 import { lookupTable } from "#lib/base/index.ts";
 import type { Overload } from "../functions.ts";
-import type { Format } from "../library/formats.ts";
+import type { NamedFormat } from "../library/formats.ts";
 import type { Cidr } from "../library/network.ts";
 import { bytesType, type CelType, formatType, stringType } from "../types.ts";
-import { type Budget, isList, MapValue, Opaque, Optional, StructValue, type Value } from "../values.ts";
+import { type CostBudget, isList, MapValue, OpaqueValue, Optional, StructValue, type CelValue } from "../values.ts";
 import { creationCosts } from "./constructs.ts";
-import { between, exactly, type Size, sizeOfValue, unbounded, upTo } from "./sizes.ts";
+import { sizeBetween, exactSize, type SizeEstimate, sizeOfValue, unboundedSize, sizeUpTo } from "./sizes.ts";
 
 /** What is known about a receiver or argument before evaluation. */
-export interface Operand extends Size {
+export interface CallOperand extends SizeEstimate {
   readonly type: CelType;
   /** The value, if the operand is an int literal. */
   readonly literal: number | undefined;
@@ -20,18 +20,18 @@ export interface Operand extends Size {
 export interface CallEstimate {
   readonly cost: number;
   /** Size of the result. */
-  readonly size?: Size | undefined;
+  readonly size?: SizeEstimate | undefined;
 }
 
-export type ActualCost = (values: readonly Value[], result: Value, budget: Budget) => number;
+export type ActualCost = (values: readonly CelValue[], result: CelValue, budget: CostBudget) => number;
 
 interface CallCost {
   /** The receiver of a method is its first operand. */
-  estimate(...operands: Operand[]): CallEstimate;
+  estimate(...operands: CallOperand[]): CallEstimate;
   readonly actual: ActualCost;
 }
 
-export function estimateCall(overload: Overload, operands: readonly Operand[]): CallEstimate {
+export function estimateCall(overload: Overload, operands: readonly CallOperand[]): CallEstimate {
   return costOf(overload).estimate(...operands);
 }
 
@@ -61,15 +61,18 @@ const fixed = (cost: number): CallCost => ({ estimate: () => ({ cost }), actual:
 const unit = fixed(1);
 
 /** Defines a cost that depends on the sizes of the first two operands. */
-function bySizes(cost: (a: number, b: number) => number, size?: (...operands: Operand[]) => Size): CallCost {
+function bySizes(
+  cost: (a: number, b: number) => number,
+  size?: (...operands: CallOperand[]) => SizeEstimate,
+): CallCost {
   return {
     estimate: (...operands) => ({ cost: cost(operands[0]!.max, operands[1]?.max ?? 1), size: size?.(...operands) }),
     actual: (values) => cost(sizeOfValue(values[0]!), sizeOfValue(values[1] ?? null)),
   };
 }
 
-const sameSize = ({ min, max }: Size): Size => between(min, max);
-const bothSizes = (a: Size, b: Size): Size => between(a.min + b.min, a.max + b.max);
+const sameSize = ({ min, max }: SizeEstimate): SizeEstimate => sizeBetween(min, max);
+const bothSizes = (a: SizeEstimate, b: SizeEstimate): SizeEstimate => sizeBetween(a.min + b.min, a.max + b.max);
 
 const comparison = bySizes((a, b) => scan(Math.min(a, b)));
 
@@ -80,7 +83,7 @@ const inequality: CallCost = {
     const b = values[1] instanceof Optional ? values[1].value : values[1];
     const areStructs = a instanceof StructValue && b instanceof StructValue;
     if (areStructs) return scan(Math.min(a.fields().length, b.fields().length));
-    return a instanceof Opaque ? 1 : comparison.actual(values, result, budget);
+    return a instanceof OpaqueValue ? 1 : comparison.actual(values, result, budget);
   },
 };
 
@@ -91,7 +94,7 @@ const equality: CallCost = {
   estimate(a, b) {
     const name = a.type.kind === "simple" && formatType(b.type) === a.type.name ? a.type.name : "";
     if (name === "kubernetes.NamedFormat") return { cost: scan(formatSizeMax) };
-    if (name === "kubernetes.URL" && b.max < unbounded) return { cost: scan(b.max) };
+    if (name === "kubernetes.URL" && b.max < unboundedSize) return { cost: scan(b.max) };
     return /^(kubernetes|net)\./.test(name) ? { cost: 1 } : comparison.estimate(a, b);
   },
   actual: inequality.actual,
@@ -109,7 +112,7 @@ const traversal: CallCost = {
  * Traversal consumes steps, because a small expression can build a list that contains the same list a huge number of
  * times.
  */
-function traverse(value: Value, budget: Budget): number {
+function traverse(value: CelValue, budget: CostBudget): number {
   if (typeof value === "string" || value instanceof Uint8Array) return Math.floor(value.length * 0.1);
   const parts = partsOf(value);
   if (parts === undefined) return 1;
@@ -117,45 +120,45 @@ function traverse(value: Value, budget: Budget): number {
   return parts.reduce<number>((cost, part) => cost + traverse(part, budget), 0);
 }
 
-function partsOf(value: Value): readonly Value[] | undefined {
+function partsOf(value: CelValue): readonly CelValue[] | undefined {
   if (value instanceof MapValue) return [...value.keys()].flatMap((key) => [key, value.get(key)!]);
   if (value instanceof StructValue) return value.fields().flatMap((field) => [field, value.get(field)!]);
   return isList(value) ? value : undefined;
 }
 
-function sizeAfterReplace(text: Size, part: Size, by: Size): Size {
-  const length = (end: keyof Size, partSize: number, staysAsItIs: boolean): number => {
+function sizeAfterReplace(text: SizeEstimate, part: SizeEstimate, by: SizeEstimate): SizeEstimate {
+  const length = (end: keyof SizeEstimate, partSize: number, staysAsItIs: boolean): number => {
     if (partSize === 0) return (text[end] + 1) * by[end] + text[end];
     return staysAsItIs ? text[end] : Math.ceil(text[end] / partSize) * by[end];
   };
-  return between(length("min", part.max, part.max <= by.min), length("max", part.min, by.max <= part.min));
+  return sizeBetween(length("min", part.max, part.max <= by.min), length("max", part.min, by.max <= part.min));
 }
 
 /** Upstream reads a negative count as an unsigned number. */
-const unsigned = (count: number): number => (count < 0 ? unbounded : count);
-const countOf = ({ literal }: Operand, otherwise: number): number => Math.max(literal ?? otherwise, 0);
+const unsigned = (count: number): number => (count < 0 ? unboundedSize : count);
+const countOf = ({ literal }: CallOperand, otherwise: number): number => Math.max(literal ?? otherwise, 0);
 
-const split = bySizes(scanTwice, (text, _, limit?: Operand) => upTo(unsigned(limit?.literal ?? text.max)));
+const split = bySizes(scanTwice, (text, _, limit?: CallOperand) => sizeUpTo(unsigned(limit?.literal ?? text.max)));
 
 const join: CallCost = {
-  estimate(list, separator?: Operand) {
+  estimate(list, separator?: CallOperand) {
     const items = list.type.kind === "list" ? list.max * list.itemSizeMax() : 0;
-    const separators = (end: keyof Size): number => (separator?.[end] ?? 0) * Math.max(list[end] - 1, 0);
-    const size = between(separators("min"), items + separators("max"));
+    const separators = (end: keyof SizeEstimate): number => (separator?.[end] ?? 0) * Math.max(list[end] - 1, 0);
+    const size = sizeBetween(separators("min"), items + separators("max"));
     return { cost: scan(size.max), size };
   },
   actual: (_, result) => scanTwice(sizeOfValue(result)),
 };
 
 /** Defines the cost of a function that takes one step for each element of the list that it returns. */
-const listOf = (length: (...operands: Operand[]) => number): CallCost => ({
-  estimate: (...operands) => ({ cost: newList(length(...operands)), size: exactly(length(...operands)) }),
+const listOf = (length: (...operands: CallOperand[]) => number): CallCost => ({
+  estimate: (...operands) => ({ cost: newList(length(...operands)), size: exactSize(length(...operands)) }),
   actual: (_, result) => newList(sizeOfValue(result)),
 });
 
 const flatten: CallCost = {
-  estimate: (list, depth?: Operand) => ({
-    cost: newList(list.max * (depth ? countOf(depth, unbounded) : 1)),
+  estimate: (list, depth?: CallOperand) => ({
+    cost: newList(list.max * (depth ? countOf(depth, unboundedSize) : 1)),
     size: sameSize(list),
   }),
   actual: ([list, depth = 1n]) => newList(sizeOfValue(list!) * Number(depth)),
@@ -165,20 +168,20 @@ const pairWork = (length: number, hasText: boolean): number => length * length *
 
 /** Upstream assumes that all pairs of elements are compared, and uses the number of pairs as the result size. */
 function estimatePairs(length: number, hasText: boolean): CallEstimate {
-  return { cost: newList(Math.ceil(pairWork(length, hasText))), size: upTo(length * length) };
+  return { cost: newList(Math.ceil(pairWork(length, hasText))), size: sizeUpTo(length * length) };
 }
 
 export const estimateSort = (length: number, key: CelType): CallEstimate =>
   estimatePairs(length, isText(key) || key.kind === "dyn");
 
-export function actualSortCost(keys: readonly Value[]): number {
+export function actualSortCost(keys: readonly CelValue[]): number {
   const hasText = typeof keys[0] === "string" || keys[0] instanceof Uint8Array;
   return newList(Math.floor(pairWork(keys.length, hasText)));
 }
 
 const sort: CallCost = {
   estimate: ({ max, type }) => estimateSort(max, type.kind === "list" ? type.element : type),
-  actual: ([list]) => actualSortCost(list as readonly Value[]),
+  actual: ([list]) => actualSortCost(list as readonly CelValue[]),
 };
 
 const distinct: CallCost = { estimate: ({ max }) => estimatePairs(max, false), actual: sort.actual };
@@ -212,7 +215,7 @@ const estimatedPatternSize = 128;
 
 const validate: CallCost = {
   estimate: (_, text) => ({ cost: scan(text.max) * estimatedPatternSize * 0.25 }),
-  actual: ([format, text]) => match(sizeOfValue(text!), patternSizes[(format as Format).name]!),
+  actual: ([format, text]) => match(sizeOfValue(text!), patternSizes[(format as NamedFormat).name]!),
 };
 
 /** A selector can have a requirement for every two characters. */
@@ -235,13 +238,13 @@ const table: readonly (readonly [calls: readonly string[], cost: CallCost])[] = 
   [["_+_(list, list)"], bySizes(() => 1, bothSizes)],
   [["@in(parameter, list)"], bySizes((_, list) => list)],
 
-  [["bytes(string)"], bySizes(scan, ({ min, max }) => between(min, 4 * max))],
-  [["string(bytes)"], bySizes(scan, ({ min, max }) => between(Math.floor(min / 4), max))],
-  [["strings.quote"], bySizes(scan, ({ min, max }) => between(min + 2, 2 * max + 2))],
+  [["bytes(string)"], bySizes(scan, ({ min, max }) => sizeBetween(min, 4 * max))],
+  [["string(bytes)"], bySizes(scan, ({ min, max }) => sizeBetween(Math.floor(min / 4), max))],
+  [["strings.quote"], bySizes(scan, ({ min, max }) => sizeBetween(min + 2, 2 * max + 2))],
   [["startsWith", "endsWith"], bySizes((_, part) => scan(part))],
   [["contains"], bySizes((text, part) => scan(text) * scan(part))],
   [["matches"], bySizes(match)],
-  [["find", "findAll"], bySizes(match, ({ max }) => upTo(max))],
+  [["find", "findAll"], bySizes(match, ({ max }) => sizeUpTo(max))],
   [["lowerAscii", "upperAscii", "substring", "trim", "url", "jsonpatch.escapeKey"], bySizes(scan, sameSize)],
   [["replace"], bySizes(scanTwice, sizeAfterReplace)],
   [["split"], split],
@@ -249,7 +252,7 @@ const table: readonly (readonly [calls: readonly string[], cost: CallCost])[] = 
 
   [["isSorted", "sum", "min", "max", "indexOf", "lastIndexOf"], traversal],
   [["slice"], listOf((list, start, end) => unsigned(countOf(end, list.max) - countOf(start, 0)))],
-  [["lists.range"], listOf((count) => countOf(count, unbounded))],
+  [["lists.range"], listOf((count) => countOf(count, unboundedSize))],
   [["reverse"], listOf(({ max }) => max)],
   [["flatten"], flatten],
   [["distinct"], distinct],

@@ -1,10 +1,10 @@
 /** Costs of the expression constructs other than calls. */
 import type { CallExpr, Expr, Macro } from "../ast.ts";
-import type { Checked } from "../checker.ts";
+import type { CheckedExpr } from "../checker.ts";
 
 export const creationCosts = { list: 10, map: 30, struct: 40 } as const;
 
-export type Loop = Exclude<Macro, "optMap" | "optFlatMap" | "bind">;
+export type LoopMacro = Exclude<Macro, "optMap" | "optFlatMap" | "bind">;
 
 /** cel-go expands a macro to a loop with an accumulator. These are the costs of the code that it adds. */
 interface LoopCost {
@@ -18,7 +18,7 @@ interface LoopCost {
 
 const appending = { condition: 0, step: 2 + creationCosts.list, result: 1, builds: "list" } as const;
 
-export const loopCosts: Readonly<Record<Loop, LoopCost>> = {
+export const loopCosts: Readonly<Record<LoopMacro, LoopCost>> = {
   all: { condition: 2, step: 1, result: 1 },
   exists: { condition: 3, step: 1, result: 1 },
   existsOne: { condition: 0, step: 2, result: 2 },
@@ -30,10 +30,10 @@ export const loopCosts: Readonly<Record<Loop, LoopCost>> = {
   transformMapEntry: { condition: 0, step: 2, result: 1, builds: "map" },
 };
 
-export const isIndex = ({ name }: CallExpr): boolean => name === "_[_]" || name === "_[?_]";
+export const isIndexCall = ({ name }: CallExpr): boolean => name === "_[_]" || name === "_[?_]";
 
 /** Returns whether `expr` is a read such as `a.b[0]`, which costs 1 in addition to its fields and indexes. */
-export function isRead(expr: Expr, { references }: Checked): boolean {
+export function isAttributeAccess(expr: Expr, { references }: CheckedExpr): boolean {
   const reference = references.get(expr);
   if (reference) return reference.kind !== "type";
   if (expr.kind === "select" && expr.mode === "test") return false;
@@ -44,7 +44,7 @@ export function isRead(expr: Expr, { references }: Checked): boolean {
 
 function containerOf(expr: Expr): Expr | undefined {
   if (expr.kind === "select") return expr.operand;
-  return expr.kind === "call" && isIndex(expr) ? expr.args[0] : undefined;
+  return expr.kind === "call" && isIndexCall(expr) ? expr.args[0] : undefined;
 }
 
 const conversions: ReadonlySet<string> = new Set(
@@ -52,7 +52,7 @@ const conversions: ReadonlySet<string> = new Set(
 );
 
 /** Returns whether `expr` is a constant. cel-go folds constants at compile time, so evaluating them is free. */
-export function isConstant(expr: Expr, checked: Checked): boolean {
+export function isConstant(expr: Expr, checked: CheckedExpr): boolean {
   const is = (part: Expr): boolean => isConstant(part, checked);
   switch (expr.kind) {
     case "literal":
@@ -69,7 +69,7 @@ export function isConstant(expr: Expr, checked: Checked): boolean {
 }
 
 /** A lookup in a constant list is also free, because cel-go converts the list to a set. */
-export function isFreeCall(expr: CallExpr, checked: Checked): boolean {
+export function isFreeCall(expr: CallExpr, checked: CheckedExpr): boolean {
   if (expr.name !== "@in") return isConstant(expr, checked);
   const container = expr.args[1]!;
   return container.kind === "list" && isConstant(container, checked);

@@ -1,8 +1,8 @@
 /** Estimates the highest cost of an expression from the sizes that its variables can have. */
 import type { CallExpr, ConditionalExpr, Expr, MacroExpr, SelectExpr } from "../ast.ts";
-import { check, type Checked, type Reference } from "../checker.ts";
-import type { Environment } from "../environment.ts";
-import { parse } from "../parser.ts";
+import { typeCheck, type CheckedExpr, type CelReference } from "../checker.ts";
+import type { CelEnvironment } from "../environment.ts";
+import { parseCel } from "../parser.ts";
 import {
   boolType,
   type CelType,
@@ -13,40 +13,40 @@ import {
   timestampType,
   uintType,
 } from "../types.ts";
-import { estimateCall, estimateSort, type Operand } from "./calls.ts";
-import { creationCosts, type Loop, loopCosts } from "./constructs.ts";
-import { Path } from "./path.ts";
-import { either, exactly, type Size, sizeOfValue, unbounded, unknownSize, upTo } from "./sizes.ts";
+import { estimateCall, estimateSort, type CallOperand } from "./calls.ts";
+import { creationCosts, type LoopMacro, loopCosts } from "./constructs.ts";
+import { VariablePath } from "./path.ts";
+import { sizeUnion, exactSize, type SizeEstimate, sizeOfValue, unboundedSize, unknownSize, sizeUpTo } from "./sizes.ts";
 
 /**
  * Returns the largest size of the value at a path, or undefined if it is not known. The parts of lists and maps are
  * called `@items`, `@indices`, `@keys` and `@values`. A path into a computed value does not begin with a variable.
  */
-export type SizeAt = (path: readonly string[]) => number | undefined;
+export type SizeEstimator = (path: readonly string[]) => number | undefined;
 
 /** The expression must compile in the environment. */
-export function estimateCost(expression: string, environment: Environment, sizeAt: SizeAt): number {
-  const tree = parse(expression);
+export function estimateCost(expression: string, environment: CelEnvironment, sizeAt: SizeEstimator): number {
+  const tree = parseCel(expression);
   const types = new Map<Expr, CelType>();
-  const checked = check(tree, environment, types);
+  const checked = typeCheck(tree, environment, types);
   return new Estimator(checked, types, sizeAt).estimate(tree).cost;
 }
 
 /** What is known about a value. */
 interface Facts {
-  readonly path?: Path | undefined;
+  readonly path?: VariablePath | undefined;
   /** If `size` is missing, it is looked up by the path when it is needed. */
-  readonly size?: Size | undefined;
+  readonly size?: SizeEstimate | undefined;
   /** Size of a macro-bound name. Used only if neither path nor type gives a size. */
-  readonly boundSize?: Size | undefined;
+  readonly boundSize?: SizeEstimate | undefined;
   readonly entries?: Entries | undefined;
 }
 
 /** The contents of a list or map that the expression builds. */
 interface Entries {
   readonly kind: "list" | "map";
-  readonly key: Size;
-  readonly value: Size;
+  readonly key: SizeEstimate;
+  readonly value: SizeEstimate;
 }
 
 interface Costed extends Facts {
@@ -58,13 +58,13 @@ interface Estimate extends Costed {
 }
 
 class Estimator {
-  readonly #checked: Checked;
+  readonly #checked: CheckedExpr;
   readonly #types: ReadonlyMap<Expr, CelType>;
-  readonly #sizeAt: SizeAt;
+  readonly #sizeAt: SizeEstimator;
   /** The names that macros bind, indexed by slot. */
   readonly #locals: Facts[] = [];
 
-  constructor(checked: Checked, types: ReadonlyMap<Expr, CelType>, sizeAt: SizeAt) {
+  constructor(checked: CheckedExpr, types: ReadonlyMap<Expr, CelType>, sizeAt: SizeEstimator) {
     this.#checked = checked;
     this.#types = types;
     this.#sizeAt = sizeAt;
@@ -72,22 +72,22 @@ class Estimator {
 
   estimate(expr: Expr): Estimate {
     const found = this.#visit(expr);
-    return { ...found, cost: Math.min(found.cost, unbounded), type: this.#types.get(expr)! };
+    return { ...found, cost: Math.min(found.cost, unboundedSize), type: this.#types.get(expr)! };
   }
 
   /** Also looks up the size immediately, before another path can overwrite part of this one. */
-  #sized(expr: Expr): Estimate & { readonly size: Size } {
+  #sized(expr: Expr): Estimate & { readonly size: SizeEstimate } {
     const estimate = this.estimate(expr);
     return { ...estimate, size: this.#sizeOf(estimate) };
   }
 
-  #sizeOf({ size, path, type, boundSize }: Facts & { readonly type: CelType }): Size {
-    return size ?? this.#sizeOn(path) ?? (hasFixedSize(type) ? exactly(1) : (boundSize ?? unknownSize));
+  #sizeOf({ size, path, type, boundSize }: Facts & { readonly type: CelType }): SizeEstimate {
+    return size ?? this.#sizeOn(path) ?? (hasFixedSize(type) ? exactSize(1) : (boundSize ?? unknownSize));
   }
 
-  #sizeOn(path: Path | undefined, ...below: string[]): Size | undefined {
+  #sizeOn(path: VariablePath | undefined, ...below: string[]): SizeEstimate | undefined {
     const max = path && this.#sizeAt([...path.names, ...below]);
-    return max === undefined ? undefined : upTo(max);
+    return max === undefined ? undefined : sizeUpTo(max);
   }
 
   #visit(expr: Expr): Costed {
@@ -95,7 +95,7 @@ class Estimator {
     if (reference) return { ...this.#named(reference), cost: 1 };
     switch (expr.kind) {
       case "literal":
-        return { cost: 0, size: exactly(sizeOfValue(expr.value)) };
+        return { cost: 0, size: exactSize(sizeOfValue(expr.value)) };
       case "identifier":
         return { cost: 1 };
       case "select":
@@ -109,13 +109,13 @@ class Estimator {
       case "list": {
         const values = expr.elements.map(({ value }) => this.#sized(value));
         const entries = listEntries(rangeOf(values));
-        return { cost: creationCosts.list + totalOf(values), size: exactly(values.length), entries };
+        return { cost: creationCosts.list + totalOf(values), size: exactSize(values.length), entries };
       }
       case "map": {
         const keys = expr.entries.map(({ key }) => this.#sized(key));
         const values = expr.entries.map(({ value }) => this.#sized(value));
         const entries = { kind: "map", key: rangeOf(keys), value: rangeOf(values) } as const;
-        return { cost: creationCosts.map + totalOf(keys) + totalOf(values), size: exactly(keys.length), entries };
+        return { cost: creationCosts.map + totalOf(keys) + totalOf(values), size: exactSize(keys.length), entries };
       }
       case "struct":
         return { cost: creationCosts.struct + totalOf(expr.fields.map(({ value }) => this.estimate(value))) };
@@ -124,13 +124,13 @@ class Estimator {
     }
   }
 
-  #named(reference: Reference): Facts {
+  #named(reference: CelReference): Facts {
     if (reference.kind === "local") return this.#locals[reference.slot]!;
-    return { path: Path.none.to(reference.kind === "type" ? reference.value.name : reference.name) };
+    return { path: VariablePath.none.to(reference.kind === "type" ? reference.value.name : reference.name) };
   }
 
   #select({ operand, field, mode }: SelectExpr): Costed {
-    const { cost, type, path = Path.none } = this.estimate(operand);
+    const { cost, type, path = VariablePath.none } = this.estimate(operand);
     if (mode === "test") return { cost };
     if (mode === "optional") return { cost: cost + 1 };
     const hasFields = type.kind === "map" || type.kind === "object";
@@ -142,7 +142,7 @@ class Estimator {
     const yes = this.#sized(expr.yes);
     const no = this.#sized(expr.no);
     const cost = condition.cost + Math.max(yes.cost, no.cost);
-    return { cost, size: either(yes.size, no.size), entries: mergeEntries(yes, no) };
+    return { cost, size: sizeUnion(yes.size, no.size), entries: mergeEntries(yes, no) };
   }
 
   #call(expr: CallExpr): Costed {
@@ -156,20 +156,20 @@ class Estimator {
     if (expr.name === "_[_]") return { cost, ...this.#element(first!) };
     const sizes = candidates.flatMap(({ size }) => size ?? []);
     const entries = expr.name === "_+_" ? mergeEntries(first!, second!) : undefined;
-    return { cost, size: sizes.length > 0 ? sizes.reduce(either) : undefined, entries };
+    return { cost, size: sizes.length > 0 ? sizes.reduce(sizeUnion) : undefined, entries };
   }
 
-  #operand(expr: Expr): Estimate & Operand {
+  #operand(expr: Expr): Estimate & CallOperand {
     const estimate = this.#sized(expr);
     return {
       ...estimate,
       ...estimate.size,
       literal: expr.kind === "literal" && typeof expr.value === "bigint" ? Number(expr.value) : undefined,
-      itemSizeMax: () => this.#sizeOn(estimate.path, "@items")?.max ?? unbounded,
+      itemSizeMax: () => this.#sizeOn(estimate.path, "@items")?.max ?? unboundedSize,
     };
   }
 
-  #element({ type, entries, path: container = Path.none }: Estimate): Facts {
+  #element({ type, entries, path: container = VariablePath.none }: Estimate): Facts {
     if (type.kind === "optional") return {};
     const path = container.to(type.kind === "list" ? "@items" : "@values");
     return { path, size: entries?.value ?? this.#sizeOn(path) };
@@ -197,7 +197,7 @@ class Estimator {
     }
   }
 
-  #loop(expr: MacroExpr, loop: Loop, slot: number): Costed {
+  #loop(expr: MacroExpr, loop: LoopMacro, slot: number): Costed {
     const { condition, step, result, builds } = loopCosts[loop];
     const range = this.estimate(expr.target);
     const names = loopNames(range, expr.names.length);
@@ -214,12 +214,12 @@ class Estimator {
     }
     const list = this.#types.get(expr)!;
     const element = loop === "filter" ? { ...names[0], type: list.kind === "list" ? list.element : dynType } : made;
-    return { cost, size, entries: listEntries(upTo(this.#sizeOf(element).max)) };
+    return { cost, size, entries: listEntries(sizeUpTo(this.#sizeOf(element).max)) };
   }
 }
 
 /** One name is the element of a list or the key of a map. Two names are index or key, and value. */
-function loopNames({ type, entries, path = Path.none }: Estimate, count: number): readonly Facts[] {
+function loopNames({ type, entries, path = VariablePath.none }: Estimate, count: number): readonly Facts[] {
   const isList = (entries ?? type).kind === "list";
   const key = (): Facts => ({ path: path.to(isList ? "@indices" : "@keys"), boundSize: entries?.key });
   const value = (): Facts => ({ path: path.to(isList ? "@items" : "@values"), boundSize: entries?.value });
@@ -229,13 +229,13 @@ function loopNames({ type, entries, path = Path.none }: Estimate, count: number)
 
 const totalOf = (parts: readonly Costed[]): number => parts.reduce((total, { cost }) => total + cost, 0);
 
-const rangeOf = (parts: readonly { readonly size: Size }[]): Size =>
-  parts.length === 0 ? exactly(0) : parts.map(({ size }) => size).reduce(either);
+const rangeOf = (parts: readonly { readonly size: SizeEstimate }[]): SizeEstimate =>
+  parts.length === 0 ? exactSize(0) : parts.map(({ size }) => size).reduce(sizeUnion);
 
-const listEntries = (value: Size): Entries => ({ kind: "list", key: exactly(1), value });
+const listEntries = (value: SizeEstimate): Entries => ({ kind: "list", key: exactSize(1), value });
 
 function mergeEntries({ entries: a }: Facts, { entries: b }: Facts): Entries | undefined {
-  return a && b && { kind: a.kind, key: either(a.key, b.key), value: either(a.value, b.value) };
+  return a && b && { kind: a.kind, key: sizeUnion(a.key, b.key), value: sizeUnion(a.value, b.value) };
 }
 
 const fixedSizeTypes: ReadonlySet<CelType> = new Set([

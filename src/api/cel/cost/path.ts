@@ -5,8 +5,8 @@
  * later one overwrites it. This makes some estimates too low, and existing CRDs may depend on that. Paths here
  * therefore alias in the same way (decision 0021).
  */
-export class Path {
-  static readonly none = new Path([], 0);
+export class VariablePath {
+  static readonly none = new VariablePath([], 0);
   readonly #shared: string[];
   readonly #length: number;
 
@@ -19,11 +19,11 @@ export class Path {
     return this.#shared.slice(0, this.#length);
   }
 
-  to(name: string): Path {
+  to(name: string): VariablePath {
     // The capacity of a slice doubles, so it is full when its length is a power of two.
     const isFull = (this.#length & (this.#length - 1)) === 0;
     const shared = isFull ? this.names : this.#shared;
     shared[this.#length] = name;
-    return new Path(shared, this.#length + 1);
+    return new VariablePath(shared, this.#length + 1);
   }
 }

@@ -1,28 +1,29 @@
 /** Value sizes for cost calculations: a string's characters, a list's elements or a map's entries. */
-import { textLength } from "../library/standard.ts";
-import { isList, MapValue, Optional, type Value } from "../values.ts";
+import { codePointCount } from "../library/standard.ts";
+import { isList, MapValue, Optional, type CelValue } from "../values.ts";
 
 /** Bounds on a value's size, as far as they are known before evaluation. */
-export interface Size {
+export interface SizeEstimate {
   readonly min: number;
   readonly max: number;
 }
 
 /** Upstream uses saturating 64-bit arithmetic. Unlike Infinity, this number gives 0 when multiplied by 0. */
-export const unbounded = 2 ** 64;
+export const unboundedSize = 2 ** 64;
 
-export const between = (min: number, max: number): Size => ({
-  min: Math.min(min, unbounded),
-  max: Math.min(max, unbounded),
+export const sizeBetween = (min: number, max: number): SizeEstimate => ({
+  min: Math.min(min, unboundedSize),
+  max: Math.min(max, unboundedSize),
 });
-export const exactly = (size: number): Size => between(size, size);
-export const upTo = (max: number): Size => between(0, max);
-export const unknownSize = upTo(unbounded);
+export const exactSize = (size: number): SizeEstimate => sizeBetween(size, size);
+export const sizeUpTo = (max: number): SizeEstimate => sizeBetween(0, max);
+export const unknownSize = sizeUpTo(unboundedSize);
 
-export const either = (a: Size, b: Size): Size => between(Math.min(a.min, b.min), Math.max(a.max, b.max));
+export const sizeUnion = (a: SizeEstimate, b: SizeEstimate): SizeEstimate =>
+  sizeBetween(Math.min(a.min, b.min), Math.max(a.max, b.max));
 
-export function sizeOfValue(value: Value): number {
-  if (typeof value === "string") return textLength(value);
+export function sizeOfValue(value: CelValue): number {
+  if (typeof value === "string") return codePointCount(value);
   if (typeof value !== "object") return 1;
   if (isList(value) || value instanceof Uint8Array) return value.length;
   if (value instanceof MapValue) return value.size;

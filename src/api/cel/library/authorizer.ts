@@ -4,8 +4,8 @@
  */
 import { checkDns1123Label, checkDns1123Subdomain } from "#api/index.ts";
 import { EvaluationError } from "../errors.ts";
-import { method, type Overload } from "../functions.ts";
-import { type Budget, Opaque } from "../values.ts";
+import { memberOverload, type Overload } from "../functions.ts";
+import { type CostBudget, OpaqueValue } from "../values.ts";
 
 export interface AuthorizationQuery {
   /** Undefined for the requesting user. */
@@ -38,8 +38,8 @@ type ResourceQuery = Exclude<AuthorizationQuery["of"], { path: string }>;
 type ServiceAccount = AuthorizationQuery["serviceAccount"];
 
 /** One step in building an authorization check. Values are compared by identity. */
-abstract class Step extends Opaque {
-  equals(other: Opaque): boolean {
+abstract class Step extends OpaqueValue {
+  equals(other: OpaqueValue): boolean {
     return other === this;
   }
 }
@@ -113,7 +113,7 @@ function serviceAccount({ authorize }: Authorizer, namespace: string, name: stri
   return new Authorizer(authorize, { namespace, name });
 }
 
-function check({ authorizer, of }: ResourceCheck | PathCheck, verb: string, budget: Budget): Decision {
+function check({ authorizer, of }: ResourceCheck | PathCheck, verb: string, budget: CostBudget): Decision {
   budget.spend(checkSteps);
   return new Decision(authorizer.authorize({ serviceAccount: authorizer.serviceAccount, verb, of }));
 }
@@ -121,30 +121,34 @@ function check({ authorizer, of }: ResourceCheck | PathCheck, verb: string, budg
 const types = "kubernetes.authorization";
 const nothingMore = { subresource: "", namespace: "", name: "", fieldSelector: "" };
 
-export const authorizers: readonly Overload[] = [
-  method(`${types}.Authorizer.path(string): ${types}.PathCheck`, (authorizer: Authorizer, path: string) => {
+export const authorizerLibrary: readonly Overload[] = [
+  memberOverload(`${types}.Authorizer.path(string): ${types}.PathCheck`, (authorizer: Authorizer, path: string) => {
     return new PathCheck(authorizer, notEmpty(path, "path"));
   }),
-  method(`${types}.Authorizer.group(string): ${types}.GroupCheck`, (authorizer: Authorizer, group: string) => {
+  memberOverload(`${types}.Authorizer.group(string): ${types}.GroupCheck`, (authorizer: Authorizer, group: string) => {
     return new GroupCheck(authorizer, group);
   }),
-  method(`${types}.Authorizer.serviceAccount(string, string): ${types}.Authorizer`, serviceAccount),
-  method(
+  memberOverload(`${types}.Authorizer.serviceAccount(string, string): ${types}.Authorizer`, serviceAccount),
+  memberOverload(
     `${types}.GroupCheck.resource(string): ${types}.ResourceCheck`,
     ({ authorizer, group }: GroupCheck, resource: string) =>
       new ResourceCheck(authorizer, { ...nothingMore, group, resource: notEmpty(resource, "resource") }),
   ),
   ...(["subresource", "namespace", "name", "fieldSelector"] as const).map((part) =>
-    method(`${types}.ResourceCheck.${part}(string): ${types}.ResourceCheck`, (resource: ResourceCheck, value: string) =>
-      resource.with({ [part]: value }),
+    memberOverload(
+      `${types}.ResourceCheck.${part}(string): ${types}.ResourceCheck`,
+      (resource: ResourceCheck, value: string) => resource.with({ [part]: value }),
     ),
   ),
   // RBAC rules do not depend on labels, so the selector does not change the result.
-  method(`${types}.ResourceCheck.labelSelector(string): ${types}.ResourceCheck`, (resource: ResourceCheck) => resource),
-  method(`${types}.ResourceCheck.check(string): ${types}.Decision`, check),
-  method(`${types}.PathCheck.check(string): ${types}.Decision`, check),
-  method(`${types}.Decision.allowed(): bool`, ({ result }: Decision) => result.allowed),
-  method(`${types}.Decision.reason(): string`, ({ result }: Decision) => result.reason),
-  method(`${types}.Decision.errored(): bool`, () => false),
-  method(`${types}.Decision.error(): string`, () => ""),
+  memberOverload(
+    `${types}.ResourceCheck.labelSelector(string): ${types}.ResourceCheck`,
+    (resource: ResourceCheck) => resource,
+  ),
+  memberOverload(`${types}.ResourceCheck.check(string): ${types}.Decision`, check),
+  memberOverload(`${types}.PathCheck.check(string): ${types}.Decision`, check),
+  memberOverload(`${types}.Decision.allowed(): bool`, ({ result }: Decision) => result.allowed),
+  memberOverload(`${types}.Decision.reason(): string`, ({ result }: Decision) => result.reason),
+  memberOverload(`${types}.Decision.errored(): bool`, () => false),
+  memberOverload(`${types}.Decision.error(): string`, () => ""),
 ];

@@ -3,7 +3,7 @@ import { lookupTable } from "#lib/base/index.ts";
 import { EvaluationError } from "../errors.ts";
 import { formatDuration, formatTimestamp } from "../time.ts";
 import {
-  type Budget,
+  type CostBudget,
   Duration,
   isList,
   MapValue,
@@ -11,7 +11,7 @@ import {
   typeName,
   TypeValue,
   Uint,
-  type Value,
+  type CelValue,
 } from "../values.ts";
 import { formatDouble } from "./numbers.ts";
 
@@ -35,7 +35,7 @@ const escapes = lookupTable<string>({
 export const quote = (text: string): string =>
   `"${text.replace(/[\x07\b\f\n\r\t\v\\"]/g, (character) => escapes[character]!).toWellFormed()}"`;
 
-export function formatText(text: string, values: readonly Value[], budget: Budget): string {
+export function formatText(text: string, values: readonly CelValue[], budget: CostBudget): string {
   let next = 0;
   const clauses = /%(?:%|(?:\.(\d*))?([^.%]?))/g;
   return text.replace(clauses, (clause: string, precision: string | undefined, verb: string) => {
@@ -52,7 +52,7 @@ export function formatText(text: string, values: readonly Value[], budget: Budge
   });
 }
 
-function formatClause(verb: string, value: Value, precision: number, budget: Budget): string {
+function formatClause(verb: string, value: CelValue, precision: number, budget: CostBudget): string {
   const type = typeName(value);
   const whole = value instanceof Uint ? value.value : value;
   switch (verb) {
@@ -84,14 +84,14 @@ function formatClause(verb: string, value: Value, precision: number, budget: Bud
   }
 }
 
-function toHex(value: Value, whole: Value): string | undefined {
+function toHex(value: CelValue, whole: CelValue): string | undefined {
   if (typeof whole === "bigint") return whole.toString(16);
   const bytes = typeof value === "string" ? toUtf8.encode(value) : value;
   return bytes instanceof Uint8Array ? bytes.toHex() : undefined;
 }
 
 /** Accepts NaN and the infinities as strings, because JSON and CEL have no literals for them. */
-function toDouble(value: Value, clause: string): number {
+function toDouble(value: CelValue, clause: string): number {
   if (typeof value === "number") return value;
   if (typeof value === "string" && /^(NaN|-?Infinity)$/.test(value)) return Number(value);
   return refuse(`${clause} clause can only be used on doubles, was given ${typeName(value)}`);
@@ -118,7 +118,7 @@ const superscripts = lookupTable<string>(
 );
 
 /** A string is printed without quotes. Values inside lists and maps are printed as CEL literals. */
-function toText(value: Value, budget: Budget): string {
+function toText(value: CelValue, budget: CostBudget): string {
   if (typeof value === "string") return value;
   if (typeof value === "number") return formatDouble(value);
   if (value instanceof Uint8Array) return utf8.decode(value);
@@ -127,7 +127,7 @@ function toText(value: Value, budget: Budget): string {
   return toLiteral(value, budget);
 }
 
-function toLiteral(value: Value, budget: Budget): string {
+function toLiteral(value: CelValue, budget: CostBudget): string {
   budget.spend(1);
   if (value === null || typeof value === "boolean" || typeof value === "bigint") return String(value);
   if (typeof value === "string") return quote(value);

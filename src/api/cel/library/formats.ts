@@ -7,14 +7,14 @@ import {
   checkQualifiedName,
   maskTrailingDash,
 } from "#api/index.ts";
-import { define, method, type Overload } from "../functions.ts";
+import { globalOverload, memberOverload, type Overload } from "../functions.ts";
 import { parseTimestamp } from "../time.ts";
-import { Opaque, Optional } from "../values.ts";
+import { OpaqueValue, Optional } from "../values.ts";
 import { urlProblem } from "./url.ts";
 
 type Check = (text: string) => readonly string[];
 
-export class Format extends Opaque {
+export class NamedFormat extends OpaqueValue {
   readonly typeName = "kubernetes.NamedFormat";
   readonly name: string;
   readonly check: Check;
@@ -23,8 +23,8 @@ export class Format extends Opaque {
     this.name = name;
     this.check = check;
   }
-  equals(other: Opaque): boolean {
-    return other instanceof Format && other.name === this.name;
+  equals(other: OpaqueValue): boolean {
+    return other instanceof NamedFormat && other.name === this.name;
   }
 }
 
@@ -61,16 +61,21 @@ const checks: Readonly<Record<string, Check>> = {
   datetime: matching((text) => parseTimestamp(text) !== undefined, "invalid datetime"),
 };
 
-const known = new Map(Object.entries(checks).map(([name, check]) => [name, new Format(name, check)]));
+const known = new Map(Object.entries(checks).map(([name, check]) => [name, new NamedFormat(name, check)]));
 
-export const formats: readonly Overload[] = [
-  ...[...known.values()].map((format) => define(`format.${format.name}(): kubernetes.NamedFormat`, () => format)),
-  define("format.named(string): optional(kubernetes.NamedFormat)", (name: string) => {
+export const formatLibrary: readonly Overload[] = [
+  ...[...known.values()].map((format) =>
+    globalOverload(`format.${format.name}(): kubernetes.NamedFormat`, () => format),
+  ),
+  globalOverload("format.named(string): optional(kubernetes.NamedFormat)", (name: string) => {
     const format = known.get(name);
     return format ? new Optional(format) : Optional.none;
   }),
-  method("kubernetes.NamedFormat.validate(string): optional(list(string))", ({ check }: Format, text: string) => {
-    const problems = check(text);
-    return problems.length === 0 ? Optional.none : new Optional(problems);
-  }),
+  memberOverload(
+    "kubernetes.NamedFormat.validate(string): optional(list(string))",
+    ({ check }: NamedFormat, text: string) => {
+      const problems = check(text);
+      return problems.length === 0 ? Optional.none : new Optional(problems);
+    },
+  ),
 ];

@@ -3,37 +3,37 @@
  * upstream allows a function in new expressions only one release after adding it. Each caller declares its variables.
  */
 import { FunctionTable } from "../functions.ts";
-import { authorizers } from "./authorizer.ts";
-import { formats } from "./formats.ts";
-import { lists } from "./lists.ts";
-import { network } from "./network.ts";
-import { operators } from "./operators.ts";
-import { optionals } from "./optionals.ts";
-import { patches } from "./patches.ts";
-import { quantities } from "./quantity.ts";
-import { regexes } from "./regex.ts";
-import { semvers } from "./semver.ts";
-import { standard } from "./standard.ts";
-import { strings } from "./strings.ts";
-import { times } from "./times.ts";
-import { urls } from "./url.ts";
+import { authorizerLibrary } from "./authorizer.ts";
+import { formatLibrary } from "./formats.ts";
+import { listLibrary } from "./lists.ts";
+import { networkLibrary } from "./network.ts";
+import { operatorOverloads } from "./operators.ts";
+import { optionalLibrary } from "./optionals.ts";
+import { jsonPatchLibrary } from "./patches.ts";
+import { quantityLibrary } from "./quantity.ts";
+import { regexLibrary } from "./regex.ts";
+import { semverLibrary } from "./semver.ts";
+import { standardLibrary } from "./standard.ts";
+import { stringLibrary } from "./strings.ts";
+import { timeLibrary } from "./times.ts";
+import { urlLibrary } from "./url.ts";
 
 const everywhere = [
-  operators,
-  standard,
-  times,
-  optionals,
-  strings,
-  lists,
-  regexes,
-  urls,
-  network,
-  quantities,
-  semvers,
-  formats,
-  authorizers,
+  operatorOverloads,
+  standardLibrary,
+  timeLibrary,
+  optionalLibrary,
+  stringLibrary,
+  listLibrary,
+  regexLibrary,
+  urlLibrary,
+  networkLibrary,
+  quantityLibrary,
+  semverLibrary,
+  formatLibrary,
+  authorizerLibrary,
 ];
 
 export const kubernetesFunctions = new FunctionTable(everywhere);
 
-export const mutationFunctions = new FunctionTable([...everywhere, patches]);
+export const mutationFunctions = new FunctionTable([...everywhere, jsonPatchLibrary]);

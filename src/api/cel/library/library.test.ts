@@ -1,9 +1,9 @@
 /** Tests each function with the examples from the Kubernetes and cel-go documentation. */
 import { describe, expect, test } from "bun:test";
-import { wrong } from "../test-examples.ts";
+import { failingExamples } from "../test-examples.ts";
 
 const example = (name: string, text: string): void =>
-  test(`evaluates the examples for ${name}`, () => expect(wrong(text)).toEqual([]));
+  test(`evaluates the examples for ${name}`, () => expect(failingExamples(text)).toEqual([]));
 
 describe("the CEL standard library", () => {
   example(

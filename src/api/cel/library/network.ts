@@ -1,29 +1,29 @@
 /** Functions for IP addresses and CIDR blocks. */
 import { type Cidr as CidrValue, cidrContains, formatIp, type IpAddress, parseCidr, parseIp } from "#lib/base/index.ts";
 import { EvaluationError } from "../errors.ts";
-import { define, method, type Overload } from "../functions.ts";
-import { Opaque } from "../values.ts";
+import { globalOverload, memberOverload, type Overload } from "../functions.ts";
+import { OpaqueValue } from "../values.ts";
 
-class Ip extends Opaque {
+class Ip extends OpaqueValue {
   readonly typeName = "net.IP";
   readonly address: IpAddress;
   constructor(address: IpAddress) {
     super();
     this.address = address;
   }
-  equals(other: Opaque): boolean {
+  equals(other: OpaqueValue): boolean {
     return other instanceof Ip && formatIp(other.address) === formatIp(this.address);
   }
 }
 
-export class Cidr extends Opaque {
+export class Cidr extends OpaqueValue {
   readonly typeName = "net.CIDR";
   readonly block: CidrValue;
   constructor(block: CidrValue) {
     super();
     this.block = block;
   }
-  equals(other: Opaque): boolean {
+  equals(other: OpaqueValue): boolean {
     return other instanceof Cidr && formatCidr(other.block) === formatCidr(this.block);
   }
 }
@@ -88,26 +88,26 @@ const notGlobal = [...unspecified, ...loopback, ...linkLocalUnicast, ...multicas
 const isIn = (blocks: readonly Cidr[]) => (ip: Ip) => blocks.some((each) => containsIp(each, ip));
 const isNotGlobal = isIn(notGlobal);
 
-export const network: readonly Overload[] = [
-  define("ip(string): net.IP", toIp),
-  define("isIP(string): bool", succeeds(toIp)),
-  define("ip.isCanonical(string): bool", (text: string) => formatIp(toIp(text).address) === text),
-  define("string(net.IP): string", ({ address }: Ip) => formatIp(address)),
-  method("net.IP.family(): int", ({ address }: Ip) => (address.family === "IPv4" ? 4n : 6n)),
-  method("net.IP.isUnspecified(): bool", isIn(unspecified)),
-  method("net.IP.isLoopback(): bool", isIn(loopback)),
-  method("net.IP.isLinkLocalMulticast(): bool", isIn(linkLocalMulticast)),
-  method("net.IP.isLinkLocalUnicast(): bool", isIn(linkLocalUnicast)),
-  method("net.IP.isGlobalUnicast(): bool", (ip: Ip) => !isNotGlobal(ip)),
+export const networkLibrary: readonly Overload[] = [
+  globalOverload("ip(string): net.IP", toIp),
+  globalOverload("isIP(string): bool", succeeds(toIp)),
+  globalOverload("ip.isCanonical(string): bool", (text: string) => formatIp(toIp(text).address) === text),
+  globalOverload("string(net.IP): string", ({ address }: Ip) => formatIp(address)),
+  memberOverload("net.IP.family(): int", ({ address }: Ip) => (address.family === "IPv4" ? 4n : 6n)),
+  memberOverload("net.IP.isUnspecified(): bool", isIn(unspecified)),
+  memberOverload("net.IP.isLoopback(): bool", isIn(loopback)),
+  memberOverload("net.IP.isLinkLocalMulticast(): bool", isIn(linkLocalMulticast)),
+  memberOverload("net.IP.isLinkLocalUnicast(): bool", isIn(linkLocalUnicast)),
+  memberOverload("net.IP.isGlobalUnicast(): bool", (ip: Ip) => !isNotGlobal(ip)),
 
-  define("cidr(string): net.CIDR", toCidr),
-  define("isCIDR(string): bool", succeeds(toCidr)),
-  define("string(net.CIDR): string", (cidr: Cidr) => formatCidr(cidr.block)),
-  method("net.CIDR.containsIP(string): bool", (cidr: Cidr, text: string) => containsIp(cidr, toIp(text))),
-  method("net.CIDR.containsIP(net.IP): bool", containsIp),
-  method("net.CIDR.containsCIDR(string): bool", (cidr: Cidr, text: string) => containsCidr(cidr, toCidr(text))),
-  method("net.CIDR.containsCIDR(net.CIDR): bool", containsCidr),
-  method("net.CIDR.ip(): net.IP", (cidr: Cidr) => new Ip(cidr.block)),
-  method("net.CIDR.masked(): net.CIDR", masked),
-  method("net.CIDR.prefixLength(): int", (cidr: Cidr) => BigInt(cidr.block.prefixLength)),
+  globalOverload("cidr(string): net.CIDR", toCidr),
+  globalOverload("isCIDR(string): bool", succeeds(toCidr)),
+  globalOverload("string(net.CIDR): string", (cidr: Cidr) => formatCidr(cidr.block)),
+  memberOverload("net.CIDR.containsIP(string): bool", (cidr: Cidr, text: string) => containsIp(cidr, toIp(text))),
+  memberOverload("net.CIDR.containsIP(net.IP): bool", containsIp),
+  memberOverload("net.CIDR.containsCIDR(string): bool", (cidr: Cidr, text: string) => containsCidr(cidr, toCidr(text))),
+  memberOverload("net.CIDR.containsCIDR(net.CIDR): bool", containsCidr),
+  memberOverload("net.CIDR.ip(): net.IP", (cidr: Cidr) => new Ip(cidr.block)),
+  memberOverload("net.CIDR.masked(): net.CIDR", masked),
+  memberOverload("net.CIDR.prefixLength(): int", (cidr: Cidr) => BigInt(cidr.block.prefixLength)),
 ];

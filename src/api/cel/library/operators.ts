@@ -1,18 +1,18 @@
 /** Arithmetic, comparison and indexing. `&&`, `||` and `?:` are in the evaluator, because they can skip operands. */
 import { EvaluationError } from "../errors.ts";
 import { areEqual } from "../equality.ts";
-import { define, type Overload } from "../functions.ts";
-import { union } from "../merging-lists.ts";
+import { globalOverload, type Overload } from "../functions.ts";
+import { mergeByListMapKeys } from "../merging-lists.ts";
 import { timestampOf } from "../time.ts";
 import {
-  type Budget,
+  type CostBudget,
   compareValues,
   Duration,
   type MapValue,
   Optional,
   Timestamp,
   Uint,
-  type Value,
+  type CelValue,
 } from "../values.ts";
 
 const int64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n };
@@ -48,9 +48,9 @@ function divisor(value: bigint, message: string): bigint {
 
 /** Defines an operator on ints, uints and doubles. */
 const arithmetic = (name: string, exact: Integers, doubles?: (a: number, b: number) => number): readonly Overload[] => [
-  define(`${name}(int, int): int`, (a: bigint, b: bigint) => toInt(exact(a, b))),
-  define(`${name}(uint, uint): uint`, (a: Uint, b: Uint) => toUint(exact(a.value, b.value))),
-  ...(doubles ? [define(`${name}(double, double): double`, doubles)] : []),
+  globalOverload(`${name}(int, int): int`, (a: bigint, b: bigint) => toInt(exact(a, b))),
+  globalOverload(`${name}(uint, uint): uint`, (a: Uint, b: Uint) => toUint(exact(a.value, b.value))),
+  ...(doubles ? [globalOverload(`${name}(double, double): double`, doubles)] : []),
 ];
 
 const numbers = ["int", "uint", "double"];
@@ -62,31 +62,42 @@ const comparable = [
 ];
 
 const comparison = (name: string, holds: (order: number) => boolean): readonly Overload[] =>
-  comparable.map((types) => define(`${name}(${types}): bool`, (a: Value, b: Value) => holds(compareValues(a, b))));
+  comparable.map((types) =>
+    globalOverload(`${name}(${types}): bool`, (a: CelValue, b: CelValue) => holds(compareValues(a, b))),
+  );
 
-export const operators: readonly Overload[] = [
+export const operatorOverloads: readonly Overload[] = [
   ...arithmetic(
     "_+_",
     (a, b) => a + b,
     (a, b) => a + b,
   ),
-  define("_+_(string, string): string", (a: string, b: string) => a + b),
-  define("_+_(bytes, bytes): bytes", (a: Uint8Array, b: Uint8Array) => new Uint8Array([...a, ...b])),
-  define("_+_(list(A), list(A)): list(A)", (a: readonly Value[], b: readonly Value[], budget: Budget) => {
-    budget.spend(a.length + b.length);
-    return union(a, b) ?? [...a, ...b];
-  }),
-  define("_+_(timestamp, duration): timestamp", (a: Timestamp, b: Duration) => toTimestamp(a.nanos + b.nanos, a)),
-  define("_+_(duration, timestamp): timestamp", (a: Duration, b: Timestamp) => toTimestamp(a.nanos + b.nanos, b)),
-  define("_+_(duration, duration): duration", (a: Duration, b: Duration) => toDuration(a.nanos + b.nanos)),
+  globalOverload("_+_(string, string): string", (a: string, b: string) => a + b),
+  globalOverload("_+_(bytes, bytes): bytes", (a: Uint8Array, b: Uint8Array) => new Uint8Array([...a, ...b])),
+  globalOverload(
+    "_+_(list(A), list(A)): list(A)",
+    (a: readonly CelValue[], b: readonly CelValue[], budget: CostBudget) => {
+      budget.spend(a.length + b.length);
+      return mergeByListMapKeys(a, b) ?? [...a, ...b];
+    },
+  ),
+  globalOverload("_+_(timestamp, duration): timestamp", (a: Timestamp, b: Duration) =>
+    toTimestamp(a.nanos + b.nanos, a),
+  ),
+  globalOverload("_+_(duration, timestamp): timestamp", (a: Duration, b: Timestamp) =>
+    toTimestamp(a.nanos + b.nanos, b),
+  ),
+  globalOverload("_+_(duration, duration): duration", (a: Duration, b: Duration) => toDuration(a.nanos + b.nanos)),
   ...arithmetic(
     "_-_",
     (a, b) => a - b,
     (a, b) => a - b,
   ),
-  define("_-_(timestamp, duration): timestamp", (a: Timestamp, b: Duration) => toTimestamp(a.nanos - b.nanos, a)),
-  define("_-_(timestamp, timestamp): duration", (a: Timestamp, b: Timestamp) => toDuration(a.nanos - b.nanos)),
-  define("_-_(duration, duration): duration", (a: Duration, b: Duration) => toDuration(a.nanos - b.nanos)),
+  globalOverload("_-_(timestamp, duration): timestamp", (a: Timestamp, b: Duration) =>
+    toTimestamp(a.nanos - b.nanos, a),
+  ),
+  globalOverload("_-_(timestamp, timestamp): duration", (a: Timestamp, b: Timestamp) => toDuration(a.nanos - b.nanos)),
+  globalOverload("_-_(duration, duration): duration", (a: Duration, b: Duration) => toDuration(a.nanos - b.nanos)),
   ...arithmetic(
     "_*_",
     (a, b) => a * b,
@@ -98,44 +109,46 @@ export const operators: readonly Overload[] = [
     (a, b) => a / b,
   ),
   ...arithmetic("_%_", (a, b) => a % divisor(b, "modulus by zero")),
-  define("-_(int): int", (a: bigint) => toInt(-a)),
-  define("-_(double): double", (a: number) => -a),
-  define("!_(bool): bool", (a: boolean) => !a),
-  define("_==_(A, A): bool", areEqual),
-  define("_!=_(A, A): bool", (a: Value, b: Value, budget: Budget) => !areEqual(a, b, budget)),
+  globalOverload("-_(int): int", (a: bigint) => toInt(-a)),
+  globalOverload("-_(double): double", (a: number) => -a),
+  globalOverload("!_(bool): bool", (a: boolean) => !a),
+  globalOverload("_==_(A, A): bool", areEqual),
+  globalOverload("_!=_(A, A): bool", (a: CelValue, b: CelValue, budget: CostBudget) => !areEqual(a, b, budget)),
   ...comparison("_<_", (order) => order < 0),
   ...comparison("_<=_", (order) => order <= 0),
   ...comparison("_>_", (order) => order > 0),
   ...comparison("_>=_", (order) => order >= 0),
-  define("@in(A, list(A)): bool", (value: Value, list: readonly Value[], budget: Budget) => {
+  globalOverload("@in(A, list(A)): bool", (value: CelValue, list: readonly CelValue[], budget: CostBudget) => {
     budget.spend(list.length / 10);
     return list.some((each) => areEqual(value, each, budget));
   }),
-  define("@in(A, map(A, B)): bool", (key: Value, map: MapValue) => map.has(key)),
-  define("_[_](list(A), int): A", (list: readonly Value[], index: bigint) => {
+  globalOverload("@in(A, map(A, B)): bool", (key: CelValue, map: MapValue) => map.has(key)),
+  globalOverload("_[_](list(A), int): A", (list: readonly CelValue[], index: bigint) => {
     const found = at(list, index);
     if (found === undefined) throw new EvaluationError(`index out of bounds: ${index}`);
     return found;
   }),
-  define("_[_](map(A, B), A): B", (map: MapValue, key: Value) => {
+  globalOverload("_[_](map(A, B), A): B", (map: MapValue, key: CelValue) => {
     const found = map.get(key);
     if (found === undefined) throw new EvaluationError(`no such key: ${String(key)}`);
     return found;
   }),
   // Indexing an optional gives an optional. It is empty if there is no such element.
   ...["_[_]", "_[?_]"].flatMap((name) => [
-    define(`${name}(optional(list(A)), int): optional(A)`, ({ value }: Optional, index: bigint) =>
-      optional(value && at(value as readonly Value[], index)),
+    globalOverload(`${name}(optional(list(A)), int): optional(A)`, ({ value }: Optional, index: bigint) =>
+      optional(value && at(value as readonly CelValue[], index)),
     ),
-    define(`${name}(optional(map(A, B)), A): optional(B)`, ({ value }: Optional, key: Value) =>
+    globalOverload(`${name}(optional(map(A, B)), A): optional(B)`, ({ value }: Optional, key: CelValue) =>
       optional(value && (value as MapValue).get(key)),
     ),
   ]),
-  define("_[?_](list(A), int): optional(A)", (list: readonly Value[], index: bigint) => optional(at(list, index))),
-  define("_[?_](map(A, B), A): optional(B)", (map: MapValue, key: Value) => optional(map.get(key))),
+  globalOverload("_[?_](list(A), int): optional(A)", (list: readonly CelValue[], index: bigint) =>
+    optional(at(list, index)),
+  ),
+  globalOverload("_[?_](map(A, B), A): optional(B)", (map: MapValue, key: CelValue) => optional(map.get(key))),
 ];
 
-const at = (list: readonly Value[], index: bigint): Value | undefined =>
+const at = (list: readonly CelValue[], index: bigint): CelValue | undefined =>
   index >= 0n && index < list.length ? list[Number(index)] : undefined;
 
-const optional = (value: Value | undefined): Optional => (value === undefined ? Optional.none : new Optional(value));
+const optional = (value: CelValue | undefined): Optional => (value === undefined ? Optional.none : new Optional(value));

@@ -1,13 +1,17 @@
 import { expect, test } from "bun:test";
-import { Budget, compile, evaluate, EvaluationError, formatType, toJson } from "../index.ts";
-import type { Value } from "../values.ts";
+import { CostBudget, compileCel, evaluateCel, EvaluationError, formatType, toJson } from "../index.ts";
+import type { CelValue } from "../values.ts";
 import { mutationFunctions } from "./index.ts";
 import { applyConfigurationType, checkStructNames, patchStruct } from "./patches.ts";
 
-function run(expression: string): { readonly type: string; readonly value: Value } {
-  const { program, text } = compile(expression, { variables: {}, functions: mutationFunctions, struct: patchStruct });
+function run(expression: string): { readonly type: string; readonly value: CelValue } {
+  const { program, text } = compileCel(expression, {
+    variables: {},
+    functions: mutationFunctions,
+    struct: patchStruct,
+  });
   if (!program) throw new Error(text.split("\n")[0]);
-  return { type: formatType(program.type), value: evaluate(program, {}, new Budget(1000)) };
+  return { type: formatType(program.type), value: evaluateCel(program, {}, new CostBudget(1000)) };
 }
 
 test("creates objects, also with escaped field names", () => {

@@ -1,21 +1,21 @@
 /** Structs for mutations: `Object{spec: Object.spec{replicas: 3}}` and `JSONPatch{op: "add", path: …}`. */
 import type { StructDeclaration } from "../environment.ts";
 import { EvaluationError } from "../errors.ts";
-import { define, type Overload } from "../functions.ts";
+import { globalOverload, type Overload } from "../functions.ts";
 import { type CelType, dynType, type ObjectType, objectType, stringType } from "../types.ts";
-import { isList, MapValue, StructValue, type Value } from "../values.ts";
+import { isList, MapValue, StructValue, type CelValue } from "../values.ts";
 
 class LiteralStruct extends StructValue {
   readonly typeName: string;
-  readonly #fields: ReadonlyMap<string, Value>;
+  readonly #fields: ReadonlyMap<string, CelValue>;
 
-  constructor(typeName: string, fields: ReadonlyMap<string, Value>) {
+  constructor(typeName: string, fields: ReadonlyMap<string, CelValue>) {
     super();
     this.typeName = typeName;
     this.#fields = fields;
   }
 
-  get(field: string): Value | undefined {
+  get(field: string): CelValue | undefined {
     return this.#fields.get(field);
   }
 
@@ -48,7 +48,7 @@ export function patchStruct(name: string): StructDeclaration | undefined {
 }
 
 /** The name of a nested struct must be its path, such as `Object.spec`. Throws EvaluationError otherwise. */
-export function checkStructNames(value: Value, path = "Object"): void {
+export function checkStructNames(value: CelValue, path = "Object"): void {
   if (value instanceof StructValue) {
     if (value.typeName !== path) {
       const names = `unexpected type name ${JSON.stringify(value.typeName)}, expected ${JSON.stringify(path)}`;
@@ -62,6 +62,8 @@ export function checkStructNames(value: Value, path = "Object"): void {
   }
 }
 
-export const patches: readonly Overload[] = [
-  define("jsonpatch.escapeKey(string): string", (key: string) => key.replaceAll("~", "~0").replaceAll("/", "~1")),
+export const jsonPatchLibrary: readonly Overload[] = [
+  globalOverload("jsonpatch.escapeKey(string): string", (key: string) =>
+    key.replaceAll("~", "~0").replaceAll("/", "~1"),
+  ),
 ];

@@ -9,22 +9,22 @@ import {
   tryParseQuantity,
 } from "#api/index.ts";
 import { EvaluationError } from "../errors.ts";
-import { define, method, type Overload } from "../functions.ts";
-import { Opaque, type Value } from "../values.ts";
+import { globalOverload, memberOverload, type Overload } from "../functions.ts";
+import { OpaqueValue, type CelValue } from "../values.ts";
 
-class Quantity extends Opaque {
+class Quantity extends OpaqueValue {
   readonly typeName = "kubernetes.Quantity";
   readonly amount: Amount;
   constructor(amount: Amount) {
     super();
     this.amount = amount;
   }
-  equals(other: Opaque): boolean {
+  equals(other: OpaqueValue): boolean {
     return other instanceof Quantity && other.amount.nanos === this.amount.nanos;
   }
 }
 
-export function toQuantity(text: string): Value {
+export function toQuantity(text: string): CelValue {
   const amount = tryParseQuantity(text);
   if (!amount) throw new EvaluationError(quantityFormatMessage);
   return new Quantity(amount);
@@ -43,36 +43,39 @@ function wholeValue({ amount: { nanos } }: Quantity): bigint | undefined {
 const compare = (a: Quantity, b: Quantity): bigint => BigInt(compareQuantities(a.amount, b.amount));
 const sign = ({ amount: { nanos } }: Quantity): bigint => (nanos > 0n ? 1n : nanos < 0n ? -1n : 0n);
 
-export const quantities: readonly Overload[] = [
-  define("quantity(string): kubernetes.Quantity", toQuantity),
-  define("isQuantity(string): bool", (text: string) => tryParseQuantity(text) !== undefined),
+export const quantityLibrary: readonly Overload[] = [
+  globalOverload("quantity(string): kubernetes.Quantity", toQuantity),
+  globalOverload("isQuantity(string): bool", (text: string) => tryParseQuantity(text) !== undefined),
   // Upstream documents the method but implements the function.
-  define("sign(kubernetes.Quantity): int", sign),
-  method("kubernetes.Quantity.sign(): int", sign),
-  method("kubernetes.Quantity.isInteger(): bool", (quantity: Quantity) => wholeValue(quantity) !== undefined),
-  method("kubernetes.Quantity.asInteger(): int", (quantity: Quantity) => {
+  globalOverload("sign(kubernetes.Quantity): int", sign),
+  memberOverload("kubernetes.Quantity.sign(): int", sign),
+  memberOverload("kubernetes.Quantity.isInteger(): bool", (quantity: Quantity) => wholeValue(quantity) !== undefined),
+  memberOverload("kubernetes.Quantity.asInteger(): int", (quantity: Quantity) => {
     const value = wholeValue(quantity);
     if (value === undefined) throw new EvaluationError("cannot convert value to integer");
     return value;
   }),
-  method("kubernetes.Quantity.asApproximateFloat(): double", ({ amount }: Quantity) => {
+  memberOverload("kubernetes.Quantity.asApproximateFloat(): double", ({ amount }: Quantity) => {
     return Number(amount.nanos) / Number(nanosPerUnit);
   }),
-  method("kubernetes.Quantity.add(kubernetes.Quantity): kubernetes.Quantity", (a: Quantity, b: Quantity) => {
+  memberOverload("kubernetes.Quantity.add(kubernetes.Quantity): kubernetes.Quantity", (a: Quantity, b: Quantity) => {
     return new Quantity(addQuantities(a.amount, b.amount));
   }),
-  method("kubernetes.Quantity.add(int): kubernetes.Quantity", (a: Quantity, b: bigint) => {
+  memberOverload("kubernetes.Quantity.add(int): kubernetes.Quantity", (a: Quantity, b: bigint) => {
     return new Quantity(addQuantities(a.amount, quantityFromValue(b)));
   }),
-  method("kubernetes.Quantity.sub(kubernetes.Quantity): kubernetes.Quantity", (a: Quantity, b: Quantity) => {
+  memberOverload("kubernetes.Quantity.sub(kubernetes.Quantity): kubernetes.Quantity", (a: Quantity, b: Quantity) => {
     return new Quantity(subtractQuantities(a.amount, b.amount));
   }),
-  method("kubernetes.Quantity.sub(int): kubernetes.Quantity", (a: Quantity, b: bigint) => {
+  memberOverload("kubernetes.Quantity.sub(int): kubernetes.Quantity", (a: Quantity, b: bigint) => {
     return new Quantity(subtractQuantities(a.amount, quantityFromValue(b)));
   }),
-  method("kubernetes.Quantity.compareTo(kubernetes.Quantity): int", compare),
-  method("kubernetes.Quantity.isLessThan(kubernetes.Quantity): bool", (a: Quantity, b: Quantity) => compare(a, b) < 0n),
-  method("kubernetes.Quantity.isGreaterThan(kubernetes.Quantity): bool", (a: Quantity, b: Quantity) => {
+  memberOverload("kubernetes.Quantity.compareTo(kubernetes.Quantity): int", compare),
+  memberOverload(
+    "kubernetes.Quantity.isLessThan(kubernetes.Quantity): bool",
+    (a: Quantity, b: Quantity) => compare(a, b) < 0n,
+  ),
+  memberOverload("kubernetes.Quantity.isGreaterThan(kubernetes.Quantity): bool", (a: Quantity, b: Quantity) => {
     return compare(a, b) > 0n;
   }),
 ];

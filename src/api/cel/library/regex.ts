@@ -1,9 +1,9 @@
 /** The functions `matches`, `find` and `findAll`. */
 import { Cache } from "#lib/cache/index.ts";
 import { EvaluationError } from "../errors.ts";
-import { define, method, type Overload } from "../functions.ts";
+import { globalOverload, memberOverload, type Overload } from "../functions.ts";
 import { PatternError, Regex } from "../regex.ts";
-import type { Budget } from "../values.ts";
+import type { CostBudget } from "../values.ts";
 
 /**
  * Most patterns are literals in policies and are reused often. An instruction takes up to 600 bytes, and a pattern's
@@ -26,10 +26,10 @@ function compile(pattern: string): Regex {
   }
 }
 
-const matches = (text: string, pattern: string, budget: Budget): boolean => regexOf(pattern).test(text, budget);
+const matches = (text: string, pattern: string, budget: CostBudget): boolean => regexOf(pattern).test(text, budget);
 
 /** Finds matches that do not overlap. Ignores an empty match directly after another match, as Go does. */
-function findAll(text: string, pattern: string, limit: bigint, budget: Budget): readonly string[] {
+function findAll(text: string, pattern: string, limit: bigint, budget: CostBudget): readonly string[] {
   const regex = regexOf(pattern);
   const found: string[] = [];
   let from = 0;
@@ -45,15 +45,15 @@ function findAll(text: string, pattern: string, limit: bigint, budget: Budget): 
   return found;
 }
 
-export const regexes: readonly Overload[] = [
-  define("matches(string, string): bool", matches),
-  method("string.matches(string): bool", matches),
-  method("string.find(string): string", (text: string, pattern: string, budget: Budget) => {
+export const regexLibrary: readonly Overload[] = [
+  globalOverload("matches(string, string): bool", matches),
+  memberOverload("string.matches(string): bool", matches),
+  memberOverload("string.find(string): string", (text: string, pattern: string, budget: CostBudget) => {
     const match = regexOf(pattern).find(text, 0, budget);
     return match ? text.slice(match.start, match.end) : "";
   }),
-  method("string.findAll(string): list(string)", (text: string, pattern: string, budget: Budget) =>
+  memberOverload("string.findAll(string): list(string)", (text: string, pattern: string, budget: CostBudget) =>
     findAll(text, pattern, -1n, budget),
   ),
-  method("string.findAll(string, int): list(string)", findAll),
+  memberOverload("string.findAll(string, int): list(string)", findAll),
 ];

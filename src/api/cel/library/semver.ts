@@ -1,9 +1,9 @@
 /** Semantic versions (semver.org, 2.0). */
 import { EvaluationError } from "../errors.ts";
-import { define, method, type Overload } from "../functions.ts";
-import { Opaque } from "../values.ts";
+import { globalOverload, memberOverload, type Overload } from "../functions.ts";
+import { OpaqueValue } from "../values.ts";
 
-class Semver extends Opaque {
+class Semver extends OpaqueValue {
   readonly typeName = "kubernetes.Semver";
   readonly numbers: readonly bigint[];
   readonly prerelease: readonly string[];
@@ -12,7 +12,7 @@ class Semver extends Opaque {
     this.numbers = numbers;
     this.prerelease = prerelease;
   }
-  equals(other: Opaque): boolean {
+  equals(other: OpaqueValue): boolean {
     return other instanceof Semver && compare(this, other) === 0n;
   }
 }
@@ -75,15 +75,23 @@ function compareIdentifiers(a: string | undefined, b: string | undefined): bigin
   return a < b ? -1n : 1n;
 }
 
-export const semvers: readonly Overload[] = [
-  define("semver(string): kubernetes.Semver", (text: string) => toSemver(text)),
-  define("semver(string, bool): kubernetes.Semver", (text: string, normalize: boolean) => toSemver(text, normalize)),
-  define("isSemver(string): bool", (text: string) => parse(text) !== undefined),
-  define("isSemver(string, bool): bool", (text: string, normalize: boolean) => parse(text, normalize) !== undefined),
-  method("kubernetes.Semver.major(): int", ({ numbers }: Semver) => numbers[0]!),
-  method("kubernetes.Semver.minor(): int", ({ numbers }: Semver) => numbers[1]!),
-  method("kubernetes.Semver.patch(): int", ({ numbers }: Semver) => numbers[2]!),
-  method("kubernetes.Semver.compareTo(kubernetes.Semver): int", compare),
-  method("kubernetes.Semver.isLessThan(kubernetes.Semver): bool", (a: Semver, b: Semver) => compare(a, b) < 0n),
-  method("kubernetes.Semver.isGreaterThan(kubernetes.Semver): bool", (a: Semver, b: Semver) => compare(a, b) > 0n),
+export const semverLibrary: readonly Overload[] = [
+  globalOverload("semver(string): kubernetes.Semver", (text: string) => toSemver(text)),
+  globalOverload("semver(string, bool): kubernetes.Semver", (text: string, normalize: boolean) =>
+    toSemver(text, normalize),
+  ),
+  globalOverload("isSemver(string): bool", (text: string) => parse(text) !== undefined),
+  globalOverload(
+    "isSemver(string, bool): bool",
+    (text: string, normalize: boolean) => parse(text, normalize) !== undefined,
+  ),
+  memberOverload("kubernetes.Semver.major(): int", ({ numbers }: Semver) => numbers[0]!),
+  memberOverload("kubernetes.Semver.minor(): int", ({ numbers }: Semver) => numbers[1]!),
+  memberOverload("kubernetes.Semver.patch(): int", ({ numbers }: Semver) => numbers[2]!),
+  memberOverload("kubernetes.Semver.compareTo(kubernetes.Semver): int", compare),
+  memberOverload("kubernetes.Semver.isLessThan(kubernetes.Semver): bool", (a: Semver, b: Semver) => compare(a, b) < 0n),
+  memberOverload(
+    "kubernetes.Semver.isGreaterThan(kubernetes.Semver): bool",
+    (a: Semver, b: Semver) => compare(a, b) > 0n,
+  ),
 ];

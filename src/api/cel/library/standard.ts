@@ -1,94 +1,102 @@
 /** The standard functions of CEL: sizes, strings and type conversions. */
 import { EvaluationError } from "../errors.ts";
-import { define, method, type Overload } from "../functions.ts";
+import { globalOverload, memberOverload, type Overload } from "../functions.ts";
 import { formatDuration, formatTimestamp, parseGoDuration, parseTimestamp, timestampOf } from "../time.ts";
-import { type Duration, type MapValue, type Timestamp, typeName, TypeValue, type Uint, type Value } from "../values.ts";
+import {
+  type Duration,
+  type MapValue,
+  type Timestamp,
+  typeName,
+  TypeValue,
+  type Uint,
+  type CelValue,
+} from "../values.ts";
 import { formatDouble } from "./numbers.ts";
 import { toInt, toUint } from "./operators.ts";
 
 const nanosPerSecond = 1_000_000_000n;
 
 /** Returns the length in code points. */
-export function textLength(text: string): number {
+export function codePointCount(text: string): number {
   let count = text.length;
   for (let at = 0; at < text.length; at++) if ((text.charCodeAt(at) & 0xfc00) === 0xdc00) count--;
   return count;
 }
 
 const sizes = {
-  string: (text: string) => BigInt(textLength(text)),
+  string: (text: string) => BigInt(codePointCount(text)),
   bytes: (bytes: Uint8Array) => BigInt(bytes.length),
-  "list(A)": (list: readonly Value[]) => BigInt(list.length),
+  "list(A)": (list: readonly CelValue[]) => BigInt(list.length),
   "map(A, B)": (map: MapValue) => BigInt(map.size),
 };
 
 const utf8 = new TextEncoder();
 const fromUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-export const standard: readonly Overload[] = [
+export const standardLibrary: readonly Overload[] = [
   ...Object.entries(sizes).flatMap(([type, size]) => [
-    define(`size(${type}): int`, size),
-    method(`${type}.size(): int`, size),
+    globalOverload(`size(${type}): int`, size),
+    memberOverload(`${type}.size(): int`, size),
   ]),
-  method("string.contains(string): bool", (text: string, part: string) => text.includes(part)),
-  method("string.startsWith(string): bool", (text: string, part: string) => text.startsWith(part)),
-  method("string.endsWith(string): bool", (text: string, part: string) => text.endsWith(part)),
+  memberOverload("string.contains(string): bool", (text: string, part: string) => text.includes(part)),
+  memberOverload("string.startsWith(string): bool", (text: string, part: string) => text.startsWith(part)),
+  memberOverload("string.endsWith(string): bool", (text: string, part: string) => text.endsWith(part)),
 
-  define("type(A): type(A)", (value: Value) => new TypeValue(typeName(value))),
-  define("dyn(A): dyn", (value: Value) => value),
+  globalOverload("type(A): type(A)", (value: CelValue) => new TypeValue(typeName(value))),
+  globalOverload("dyn(A): dyn", (value: CelValue) => value),
 
-  define("int(int): int", (value: bigint) => value),
-  define("int(uint): int", ({ value }: Uint) => toInt(value)),
-  define("int(double): int", (value: number) => toInt(wholePart(value))),
-  define("int(string): int", (text: string) => toInt(parseWhole(text, /^[+-]?\d+$/, "ParseInt"))),
-  define("int(timestamp): int", ({ nanos }: Timestamp) => (nanos - (nanos % nanosPerSecond)) / nanosPerSecond),
-  define("int(duration): int", ({ nanos }: Duration) => nanos),
+  globalOverload("int(int): int", (value: bigint) => value),
+  globalOverload("int(uint): int", ({ value }: Uint) => toInt(value)),
+  globalOverload("int(double): int", (value: number) => toInt(wholePart(value))),
+  globalOverload("int(string): int", (text: string) => toInt(parseWhole(text, /^[+-]?\d+$/, "ParseInt"))),
+  globalOverload("int(timestamp): int", ({ nanos }: Timestamp) => (nanos - (nanos % nanosPerSecond)) / nanosPerSecond),
+  globalOverload("int(duration): int", ({ nanos }: Duration) => nanos),
 
-  define("uint(uint): uint", (value: Uint) => value),
-  define("uint(int): uint", (value: bigint) => toUint(value)),
-  define("uint(double): uint", (value: number) => toUint(wholePart(value))),
-  define("uint(string): uint", (text: string) => toUint(parseWhole(text, /^\d+$/, "ParseUint"))),
+  globalOverload("uint(uint): uint", (value: Uint) => value),
+  globalOverload("uint(int): uint", (value: bigint) => toUint(value)),
+  globalOverload("uint(double): uint", (value: number) => toUint(wholePart(value))),
+  globalOverload("uint(string): uint", (text: string) => toUint(parseWhole(text, /^\d+$/, "ParseUint"))),
 
-  define("double(double): double", (value: number) => value),
-  define("double(int): double", (value: bigint) => Number(value)),
-  define("double(uint): double", ({ value }: Uint) => Number(value)),
-  define("double(string): double", parseDouble),
+  globalOverload("double(double): double", (value: number) => value),
+  globalOverload("double(int): double", (value: bigint) => Number(value)),
+  globalOverload("double(uint): double", ({ value }: Uint) => Number(value)),
+  globalOverload("double(string): double", parseDouble),
 
-  define("string(string): string", (text: string) => text),
-  define("string(bool): string", (value: boolean) => String(value)),
-  define("string(int): string", (value: bigint) => String(value)),
-  define("string(uint): string", ({ value }: Uint) => String(value)),
-  define("string(double): string", formatDouble),
-  define("string(bytes): string", (bytes: Uint8Array) => {
+  globalOverload("string(string): string", (text: string) => text),
+  globalOverload("string(bool): string", (value: boolean) => String(value)),
+  globalOverload("string(int): string", (value: bigint) => String(value)),
+  globalOverload("string(uint): string", ({ value }: Uint) => String(value)),
+  globalOverload("string(double): string", formatDouble),
+  globalOverload("string(bytes): string", (bytes: Uint8Array) => {
     try {
       return fromUtf8.decode(bytes);
     } catch {
       throw new EvaluationError("invalid UTF-8 in bytes, cannot convert to string");
     }
   }),
-  define("string(timestamp): string", formatTimestamp),
-  define("string(duration): string", formatDuration),
+  globalOverload("string(timestamp): string", formatTimestamp),
+  globalOverload("string(duration): string", formatDuration),
 
-  define("bytes(bytes): bytes", (bytes: Uint8Array) => bytes),
-  define("bytes(string): bytes", (text: string) => utf8.encode(text)),
+  globalOverload("bytes(bytes): bytes", (bytes: Uint8Array) => bytes),
+  globalOverload("bytes(string): bytes", (text: string) => utf8.encode(text)),
 
-  define("bool(bool): bool", (value: boolean) => value),
-  define("bool(string): bool", (text: string) => {
+  globalOverload("bool(bool): bool", (value: boolean) => value),
+  globalOverload("bool(string): bool", (text: string) => {
     if (["1", "t", "T", "true", "TRUE", "True"].includes(text)) return true;
     if (["0", "f", "F", "false", "FALSE", "False"].includes(text)) return false;
     throw new EvaluationError(`strconv.ParseBool: parsing ${JSON.stringify(text)}: invalid syntax`);
   }),
 
-  define("timestamp(timestamp): timestamp", (value: Timestamp) => value),
-  define("timestamp(string): timestamp", (text: string) => {
+  globalOverload("timestamp(timestamp): timestamp", (value: Timestamp) => value),
+  globalOverload("timestamp(string): timestamp", (text: string) => {
     return parseTimestamp(text) ?? refuse(`invalid timestamp ${JSON.stringify(text)}`);
   }),
-  define("timestamp(int): timestamp", (seconds: bigint) => {
+  globalOverload("timestamp(int): timestamp", (seconds: bigint) => {
     return timestampOf(seconds * nanosPerSecond) ?? refuse("timestamp overflow");
   }),
 
-  define("duration(duration): duration", (value: Duration) => value),
-  define("duration(string): duration", (text: string) => {
+  globalOverload("duration(duration): duration", (value: Duration) => value),
+  globalOverload("duration(string): duration", (text: string) => {
     return parseGoDuration(text) ?? refuse(`time: invalid duration ${JSON.stringify(text)}`);
   }),
 ];

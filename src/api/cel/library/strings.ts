@@ -1,9 +1,9 @@
 /** cel-go's extended string functions in the version that Kubernetes uses. Positions are counted in code points. */
 import { EvaluationError } from "../errors.ts";
-import { define, method, type Overload } from "../functions.ts";
-import type { Budget, Value } from "../values.ts";
+import { globalOverload, memberOverload, type Overload } from "../functions.ts";
+import type { CostBudget, CelValue } from "../values.ts";
 import { formatText, quote } from "./format-text.ts";
-import { textLength } from "./standard.ts";
+import { codePointCount } from "./standard.ts";
 
 const surrogate = /[\ud800-\udfff]/;
 /** Result characters per budget step. */
@@ -18,7 +18,7 @@ function offsetOf(text: string, position: number): number {
 }
 
 const positionOf = (text: string, offset: number): bigint =>
-  offset < 0 ? -1n : BigInt(surrogate.test(text) ? textLength(text.slice(0, offset)) : offset);
+  offset < 0 ? -1n : BigInt(surrogate.test(text) ? codePointCount(text.slice(0, offset)) : offset);
 
 function checkRange(position: bigint, max: number): number {
   if (position < 0n || position > max) throw new EvaluationError(`index out of range: ${position}`);
@@ -27,7 +27,7 @@ function checkRange(position: bigint, max: number): number {
 
 function substring(text: string, start: bigint, end: bigint): string {
   if (start > end) throw new EvaluationError(`invalid substring range. start: ${start}, end: ${end}`);
-  const length = textLength(text);
+  const length = codePointCount(text);
   const from = checkRange(start, length);
   const to = checkRange(end, length);
   return text.slice(offsetOf(text, from), offsetOf(text, to));
@@ -35,13 +35,13 @@ function substring(text: string, start: bigint, end: bigint): string {
 
 function indexOf(text: string, part: string, start: bigint): bigint {
   if (part === "") return start;
-  const from = checkRange(start, Math.max(0, textLength(text) - 1));
+  const from = checkRange(start, Math.max(0, codePointCount(text) - 1));
   return positionOf(text, text.indexOf(part, offsetOf(text, from)));
 }
 
 function lastIndexOf(text: string, part: string, start: bigint): bigint {
   if (part === "") return start;
-  const from = checkRange(start, Math.max(0, textLength(text) - 1));
+  const from = checkRange(start, Math.max(0, codePointCount(text) - 1));
   return positionOf(text, text.lastIndexOf(part, offsetOf(text, from)));
 }
 
@@ -53,7 +53,7 @@ function split(text: string, separator: string, limit: bigint): readonly string[
   return count === 0 ? [] : [...pieces.slice(0, count - 1), pieces.slice(count - 1).join(separator)];
 }
 
-function replace(text: string, part: string, by: string, limit: bigint, budget: Budget): string {
+function replace(text: string, part: string, by: string, limit: bigint, budget: CostBudget): string {
   // An empty `part` matches before the first character, between characters and after the last one.
   const pieces = part === "" ? ["", ...text, ""] : text.split(part);
   const count = limit < 0n ? pieces.length - 1 : Math.min(Number(limit), pieces.length - 1);
@@ -62,7 +62,7 @@ function replace(text: string, part: string, by: string, limit: bigint, budget: 
   return [...pieces.slice(0, count), pieces.slice(count).join(part)].join(by);
 }
 
-function join(list: readonly Value[], separator: string, budget: Budget): string {
+function join(list: readonly CelValue[], separator: string, budget: CostBudget): string {
   let length = list.length * separator.length;
   for (const each of list) {
     if (typeof each !== "string") throw new EvaluationError("no such overload");
@@ -72,32 +72,43 @@ function join(list: readonly Value[], separator: string, budget: Budget): string
   return list.join(separator);
 }
 
-export const strings: readonly Overload[] = [
-  method("string.charAt(int): string", (text: string, position: bigint) => {
-    const offset = offsetOf(text, checkRange(position, textLength(text)));
+export const stringLibrary: readonly Overload[] = [
+  memberOverload("string.charAt(int): string", (text: string, position: bigint) => {
+    const offset = offsetOf(text, checkRange(position, codePointCount(text)));
     return offset === text.length ? "" : String.fromCodePoint(text.codePointAt(offset)!);
   }),
-  method("string.indexOf(string): int", (text: string, part: string) => positionOf(text, text.indexOf(part))),
-  method("string.indexOf(string, int): int", indexOf),
-  method("string.lastIndexOf(string): int", (text: string, part: string) => positionOf(text, text.lastIndexOf(part))),
-  method("string.lastIndexOf(string, int): int", lastIndexOf),
-  method("string.lowerAscii(): string", (text: string) => text.replace(/[A-Z]+/g, (part) => part.toLowerCase())),
-  method("string.upperAscii(): string", (text: string) => text.replace(/[a-z]+/g, (part) => part.toUpperCase())),
-  method("string.replace(string, string): string", (text: string, part: string, by: string, budget: Budget) =>
-    replace(text, part, by, -1n, budget),
+  memberOverload("string.indexOf(string): int", (text: string, part: string) => positionOf(text, text.indexOf(part))),
+  memberOverload("string.indexOf(string, int): int", indexOf),
+  memberOverload("string.lastIndexOf(string): int", (text: string, part: string) =>
+    positionOf(text, text.lastIndexOf(part)),
   ),
-  method("string.replace(string, string, int): string", replace),
-  method("string.split(string): list(string)", (text: string, separator: string) => split(text, separator, -1n)),
-  method("string.split(string, int): list(string)", split),
-  method("string.substring(int): string", (text: string, start: bigint) => {
-    return text.slice(offsetOf(text, checkRange(start, textLength(text))));
+  memberOverload("string.lastIndexOf(string, int): int", lastIndexOf),
+  memberOverload("string.lowerAscii(): string", (text: string) =>
+    text.replace(/[A-Z]+/g, (part) => part.toLowerCase()),
+  ),
+  memberOverload("string.upperAscii(): string", (text: string) =>
+    text.replace(/[a-z]+/g, (part) => part.toUpperCase()),
+  ),
+  memberOverload(
+    "string.replace(string, string): string",
+    (text: string, part: string, by: string, budget: CostBudget) => replace(text, part, by, -1n, budget),
+  ),
+  memberOverload("string.replace(string, string, int): string", replace),
+  memberOverload("string.split(string): list(string)", (text: string, separator: string) =>
+    split(text, separator, -1n),
+  ),
+  memberOverload("string.split(string, int): list(string)", split),
+  memberOverload("string.substring(int): string", (text: string, start: bigint) => {
+    return text.slice(offsetOf(text, checkRange(start, codePointCount(text))));
   }),
-  method("string.substring(int, int): string", substring),
-  method("string.trim(): string", (text: string) =>
+  memberOverload("string.substring(int, int): string", substring),
+  memberOverload("string.trim(): string", (text: string) =>
     text.replace(/^[\s\x85]+/, "").replace(/(?<![\s\x85])[\s\x85]+$/, ""),
   ),
-  method("list(string).join(): string", (list: readonly Value[], budget: Budget) => join(list, "", budget)),
-  method("list(string).join(string): string", join),
-  method("string.format(list(dyn)): string", formatText),
-  define("strings.quote(string): string", quote),
+  memberOverload("list(string).join(): string", (list: readonly CelValue[], budget: CostBudget) =>
+    join(list, "", budget),
+  ),
+  memberOverload("list(string).join(string): string", join),
+  memberOverload("string.format(list(dyn)): string", formatText),
+  globalOverload("strings.quote(string): string", quote),
 ];

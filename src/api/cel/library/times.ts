@@ -1,6 +1,6 @@
 /** Methods for parts of timestamps and durations, such as `getHours`. The default time zone is UTC. */
 import { EvaluationError } from "../errors.ts";
-import { method, type Overload } from "../functions.ts";
+import { memberOverload, type Overload } from "../functions.ts";
 import type { Duration, Timestamp } from "../values.ts";
 
 const nanosPerMs = 1_000_000n;
@@ -27,16 +27,16 @@ const units: Readonly<Record<string, bigint>> = {
   getMilliseconds: 1n,
 };
 
-export const times: readonly Overload[] = [
+export const timeLibrary: readonly Overload[] = [
   ...Object.entries(parts).flatMap(([name, part]) => [
-    method(`timestamp.${name}(): int`, (time: Timestamp) => BigInt(part(new Date(toMs(time))))),
-    method(`timestamp.${name}(string): int`, (time: Timestamp, zone: string) => {
+    memberOverload(`timestamp.${name}(): int`, (time: Timestamp) => BigInt(part(new Date(toMs(time))))),
+    memberOverload(`timestamp.${name}(string): int`, (time: Timestamp, zone: string) => {
       const ms = toMs(time);
       return BigInt(part(new Date(ms + offsetMs(zone, ms))));
     }),
   ]),
   ...Object.entries(units).map(([name, unit]) =>
-    method(`duration.${name}(): int`, ({ nanos }: Duration) => nanos / (unit * nanosPerMs)),
+    memberOverload(`duration.${name}(): int`, ({ nanos }: Duration) => nanos / (unit * nanosPerMs)),
   ),
 ];
 

@@ -1,9 +1,9 @@
 /** URLs with the rules of Go's `url.ParseRequestURI`: absolute URLs and absolute paths. */
 import { EvaluationError } from "../errors.ts";
-import { define, method, type Overload } from "../functions.ts";
-import { LiteralMap, Opaque, type Value } from "../values.ts";
+import { globalOverload, memberOverload, type Overload } from "../functions.ts";
+import { LiteralMap, OpaqueValue, type CelValue } from "../values.ts";
 
-class Url extends Opaque {
+class Url extends OpaqueValue {
   readonly typeName = "kubernetes.URL";
   readonly text: string;
   readonly scheme: string;
@@ -21,7 +21,7 @@ class Url extends Opaque {
     this.query = of.query;
   }
 
-  equals(other: Opaque): boolean {
+  equals(other: OpaqueValue): boolean {
     return other instanceof Url && other.text === this.text;
   }
 }
@@ -73,7 +73,7 @@ function escapedPath({ path }: Url): string {
     .replace(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`);
 }
 
-function queryOf({ query }: Url): Value {
+function queryOf({ query }: Url): CelValue {
   const values = new Map<string, string[]>();
   for (const [name, value] of new URLSearchParams(query)) {
     const known = values.get(name);
@@ -83,17 +83,17 @@ function queryOf({ query }: Url): Value {
   return LiteralMap.of(values);
 }
 
-export const urls: readonly Overload[] = [
-  define("url(string): kubernetes.URL", (text: string) => {
+export const urlLibrary: readonly Overload[] = [
+  globalOverload("url(string): kubernetes.URL", (text: string) => {
     const url = parse(text);
     if (typeof url !== "string") return url;
     throw new EvaluationError(`URL parse error during conversion from string: parse ${JSON.stringify(text)}: ${url}`);
   }),
-  define("isURL(string): bool", (text: string) => urlProblem(text) === undefined),
-  method("kubernetes.URL.getScheme(): string", ({ scheme }: Url) => scheme),
-  method("kubernetes.URL.getHost(): string", ({ host }: Url) => host),
-  method("kubernetes.URL.getHostname(): string", hostnameOf),
-  method("kubernetes.URL.getPort(): string", portOf),
-  method("kubernetes.URL.getEscapedPath(): string", escapedPath),
-  method("kubernetes.URL.getQuery(): map(string, list(string))", queryOf),
+  globalOverload("isURL(string): bool", (text: string) => urlProblem(text) === undefined),
+  memberOverload("kubernetes.URL.getScheme(): string", ({ scheme }: Url) => scheme),
+  memberOverload("kubernetes.URL.getHost(): string", ({ host }: Url) => host),
+  memberOverload("kubernetes.URL.getHostname(): string", hostnameOf),
+  memberOverload("kubernetes.URL.getPort(): string", portOf),
+  memberOverload("kubernetes.URL.getEscapedPath(): string", escapedPath),
+  memberOverload("kubernetes.URL.getQuery(): map(string, list(string))", queryOf),
 ];

@@ -1,11 +1,17 @@
 import { describe, expect, test } from "bun:test";
-import { burstMax, EventMemory, memoryMax, refillMs, similarEventsMax } from "./event-plan.ts";
+import {
+  eventBurstMax,
+  EventCorrelator,
+  eventCacheEntriesMax,
+  eventTokenRefillMs,
+  similarEventsMax,
+} from "./event-plan.ts";
 
 const facts = (message: string, subject = "pod") => ({ subject, type: "Warning", reason: "BackOff", message });
 
-describe("EventMemory", () => {
+describe("EventCorrelator", () => {
   test("a repeated event raises the count of the first one", () => {
-    const memory = new EventMemory();
+    const memory = new EventCorrelator();
     const first = memory.decide(facts("m"), 0);
     if (first.type !== "create") throw new Error("not created");
     memory.remember(first.identity, { eventName: "e1", count: 1, firstTimestamp: "t" });
@@ -20,7 +26,7 @@ describe("EventMemory", () => {
   });
 
   test("many events that differ only in the message are combined", () => {
-    const memory = new EventMemory();
+    const memory = new EventCorrelator();
     const messages = Array.from({ length: similarEventsMax + 2 }, (_, index) => memory.decide(facts(`m${index}`), 0));
     expect(messages[similarEventsMax - 1]).toMatchObject({ type: "create", message: "m9" });
     const [a, b] = messages.slice(similarEventsMax);
@@ -29,21 +35,21 @@ describe("EventMemory", () => {
   });
 
   test("the budget of one object does not affect others, and recovers with time", () => {
-    const memory = new EventMemory();
-    const types = Array.from({ length: burstMax + 1 }, () => memory.decide(facts("m"), 0).type);
+    const memory = new EventCorrelator();
+    const types = Array.from({ length: eventBurstMax + 1 }, () => memory.decide(facts("m"), 0).type);
     expect(types.filter((each) => each === "drop").length).toBe(1);
     expect(memory.decide(facts("m", "other"), 0).type).toBe("create");
-    expect(memory.decide(facts("m"), refillMs).type).toBe("create");
+    expect(memory.decide(facts("m"), eventTokenRefillMs).type).toBe("create");
   });
 
   test("removes the least recently used entry when it is full", () => {
-    const memory = new EventMemory();
+    const memory = new EventCorrelator();
     const decide = (index: number) => memory.decide(facts("m", `pod-${index}`), 0);
-    for (let index = 0; index <= memoryMax; index++) {
+    for (let index = 0; index <= eventCacheEntriesMax; index++) {
       const decision = decide(index);
       if (decision.type === "create")
         memory.remember(decision.identity, { eventName: "e", count: 1, firstTimestamp: "t" });
     }
-    expect([decide(0).type, decide(memoryMax).type]).toEqual(["create", "count"]);
+    expect([decide(0).type, decide(eventCacheEntriesMax).type]).toEqual(["create", "count"]);
   });
 });

@@ -26,10 +26,10 @@ export type EventDecision =
   | { readonly type: "drop" };
 
 export const similarEventsMax = 10;
-export const similarWindowMs = 10 * 60_000;
-export const burstMax = 25;
-export const refillMs = 5 * 60_000;
-export const memoryMax = 4096;
+export const eventAggregationWindowMs = 10 * 60_000;
+export const eventBurstMax = 25;
+export const eventTokenRefillMs = 5 * 60_000;
+export const eventCacheEntriesMax = 4096;
 const memoryBytesMax = 4 * 1024 * 1024;
 /** By default, the API server deletes an Event this long after its last change. */
 const eventTtlMs = 60 * 60_000;
@@ -40,26 +40,26 @@ interface Written {
   readonly firstTimestamp: string;
 }
 
-export class EventMemory {
+export class EventCorrelator {
   /** Token buckets. An entry expires once it would have refilled, when it is equivalent to a new one. */
   readonly #budgets = new Cache<string, { tokens: number; atMs: number }>({
     name: "event-budgets",
     bytesMax: memoryBytesMax,
-    entriesMax: memoryMax,
-    ageMs: burstMax * refillMs,
+    entriesMax: eventCacheEntriesMax,
+    ageMs: eventBurstMax * eventTokenRefillMs,
     bytesOf: () => 50,
   });
   readonly #similar = new Cache<string, { messages: Set<string>; atMs: number }>({
     name: "similar-events",
     bytesMax: memoryBytesMax,
-    entriesMax: memoryMax,
-    ageMs: similarWindowMs,
+    entriesMax: eventCacheEntriesMax,
+    ageMs: eventAggregationWindowMs,
     bytesOf: ({ messages }) => [...messages].reduce((bytes, message) => bytes + message.length, 200),
   });
   readonly #written = new Cache<string, Written>({
     name: "written-events",
     bytesMax: memoryBytesMax,
-    entriesMax: memoryMax,
+    entriesMax: eventCacheEntriesMax,
     ageMs: eventTtlMs,
     bytesOf: () => 150,
   });
@@ -86,8 +86,8 @@ export class EventMemory {
   }
 
   #spend(subject: string, nowMs: number): boolean {
-    const budget = this.#budgets.get(subject) ?? { tokens: burstMax, atMs: nowMs };
-    const tokens = Math.min(burstMax, budget.tokens + (nowMs - budget.atMs) / refillMs);
+    const budget = this.#budgets.get(subject) ?? { tokens: eventBurstMax, atMs: nowMs };
+    const tokens = Math.min(eventBurstMax, budget.tokens + (nowMs - budget.atMs) / eventTokenRefillMs);
     const allowed = tokens >= 1;
     this.#budgets.set(subject, { tokens: allowed ? tokens - 1 : tokens, atMs: nowMs });
     return allowed;
@@ -95,7 +95,7 @@ export class EventMemory {
 
   #isTooSimilar(group: string, message: string, nowMs: number): boolean {
     const known = this.#similar.get(group);
-    const recent = known && nowMs - known.atMs <= similarWindowMs ? known.messages : new Set<string>();
+    const recent = known && nowMs - known.atMs <= eventAggregationWindowMs ? known.messages : new Set<string>();
     if (recent.size < similarEventsMax) recent.add(message);
     this.#similar.set(group, { messages: recent, atMs: nowMs });
     return recent.size >= similarEventsMax && !recent.has(message);

@@ -5,7 +5,7 @@
 import { isReason, type KubeObject } from "#api/index.ts";
 import type { Event, ObjectReference } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
-import { EventMemory, type EventDecision } from "./event-plan.ts";
+import { EventCorrelator, type EventDecision } from "./event-plan.ts";
 import { resourceReferences } from "../resources.ts";
 import type { Client } from "../types.ts";
 
@@ -43,7 +43,7 @@ const messageLengthMax = 1024;
 export function createEventRecorder(options: EventRecorderOptions): EventRecorder {
   const { client, world, component, host } = options;
   const log = world.log.with({ recorder: component });
-  const memory = new EventMemory();
+  const memory = new EventCorrelator();
   const waiting: { readonly reference: ObjectReference; readonly report: EventReport; readonly nowMs: number }[] = [];
   // Start at a random value to avoid name collisions when two recorders report on one object in the same millisecond.
   let sequence = Math.floor(options.world.random.float() * 1_000_000);
@@ -145,7 +145,7 @@ export function createEventRecorder(options: EventRecorderOptions): EventRecorde
     event(about, report) {
       if (stopped) return;
       if (waiting.length >= queueSizeMax) return countDropped();
-      waiting.push({ reference: referenceTo(about), report, nowMs: world.clock.now() });
+      waiting.push({ reference: objectReferenceTo(about), report, nowMs: world.clock.now() });
       running ??= drain();
     },
     async flush() {
@@ -159,7 +159,7 @@ export function createEventRecorder(options: EventRecorderOptions): EventRecorde
 }
 
 /** Returns the reference for `involvedObject`. */
-export function referenceTo(about: EventSubject): ObjectReference {
+export function objectReferenceTo(about: EventSubject): ObjectReference {
   if (!("metadata" in about)) return about;
   const { metadata, kind, apiVersion } = about;
   return {

@@ -1,6 +1,6 @@
 /** Stores an informer's objects by key, with indexes. Each update returns the resulting changes. */
 import { keyOf, type KubeObject } from "#api/index.ts";
-import { shared, Table } from "#lib/base/index.ts";
+import { markShared, CompactHashMap } from "#lib/base/index.ts";
 import type { InformerChange } from "../types.ts";
 
 interface Index<T> {
@@ -10,7 +10,7 @@ interface Index<T> {
 }
 
 export class InformerCache<T extends KubeObject> {
-  readonly #objects = new Table<T>(hasKey);
+  readonly #objects = new CompactHashMap<T>(hasKey);
   readonly #indexes = new Map<string, Index<T>>();
 
   get(key: string): T | undefined {
@@ -40,7 +40,7 @@ export class InformerCache<T extends KubeObject> {
 
   /** Applies an ADDED or MODIFIED event. Returns no changes if the cache has this version already. */
   put(object: T): readonly InformerChange<T>[] {
-    shared(object);
+    markShared(object);
     const key = keyOf(object);
     const old = this.#objects.set(key, object);
     if (old === undefined) {

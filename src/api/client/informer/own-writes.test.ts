@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { compareResourceVersions, createOwnWrites } from "./own-writes.ts";
+import { compareResourceVersions, createWriteTracker } from "./own-writes.ts";
 
 test("a key has caught up when the informer has reached the version of its last write", () => {
   const informer = { resourceVersion: "99" };
-  const writes = createOwnWrites(informer);
+  const writes = createWriteTracker(informer);
   expect(writes.isCaughtUp("a")).toBe(true);
   writes.wrote("a", "105");
   writes.wrote("a", "101");

@@ -6,7 +6,7 @@
  */
 import type { Informer } from "../types.ts";
 
-export interface OwnWrites {
+export interface WriteTracker {
   /** Records the resourceVersion returned by a write for `key`. Ignores undefined. */
   wrote(key: string, resourceVersion: string | undefined): void;
   /** Reports whether the informer has seen all writes for `key`. */
@@ -15,7 +15,7 @@ export interface OwnWrites {
   forget(key: string): void;
 }
 
-export function createOwnWrites(informer: Pick<Informer<never>, "resourceVersion">): OwnWrites {
+export function createWriteTracker(informer: Pick<Informer<never>, "resourceVersion">): WriteTracker {
   const newest = new Map<string, string>();
   return {
     wrote(key, resourceVersion) {

@@ -2,8 +2,8 @@
 import { type KubeObject, placeholderWarnings, type ResourceDefinition } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { isKnownFormat } from "../object/formats.ts";
-import { hasSchema } from "../schema.ts";
-import { validateDefinition, validateDefinitionStatus } from "./validate-definition.ts";
+import { someSubschema } from "../schema.ts";
+import { validateCrd, validateCrdStatus } from "./validate-definition.ts";
 
 type Rules = Pick<ResourceDefinition, "validateCreate" | "validateUpdate" | "validateStatusUpdate" | "warnings">;
 
@@ -11,10 +11,10 @@ type Rules = Pick<ResourceDefinition, "validateCreate" | "validateUpdate" | "val
 const of = (object: KubeObject): CustomResourceDefinition =>
   ({ spec: {}, ...object }) as unknown as CustomResourceDefinition;
 
-export const definitionRules: Rules = {
-  validateCreate: (object) => validateDefinition(of(object)),
-  validateUpdate: (next, old) => validateDefinition(of(next), of(old)),
-  validateStatusUpdate: (next) => validateDefinitionStatus(of(next)),
+export const crdValidationRules: Rules = {
+  validateCreate: (object) => validateCrd(of(object)),
+  validateUpdate: (next, old) => validateCrd(of(next), of(old)),
+  validateStatusUpdate: (next) => validateCrdStatus(of(next)),
   warnings(next, old) {
     const before = new Set(old ? unknownFormats(of(old)) : []);
     const added = unknownFormats(of(next)).filter((format) => !before.has(format));
@@ -28,7 +28,7 @@ export const definitionRules: Rules = {
 function unknownFormats({ spec }: CustomResourceDefinition): readonly string[] {
   const found = new Set<string>();
   for (const { schema } of spec.versions) {
-    hasSchema(schema?.openAPIV3Schema ?? {}, ({ type, format }) => {
+    someSubschema(schema?.openAPIV3Schema ?? {}, ({ type, format }) => {
       if (format && !isKnownFormat(type, format)) found.add(format);
       return false;
     });

@@ -1,9 +1,9 @@
 /**
  * The value sizes that upstream assumes for a schema. Without a limit in the schema, a value can fill a whole request.
  */
-import { isKeyword, type SizeAt, unescapeName } from "#api/cel/index.ts";
-import { fieldsOf } from "../cel-type.ts";
-import { isIntOrString, itemsOf, type Schema, valuesOf } from "../schema.ts";
+import { isKeyword, type SizeEstimator, unescapeName } from "#api/cel/index.ts";
+import { celFieldsOf } from "../cel-type.ts";
+import { isIntOrString, itemSchemaOf, type Schema, mapValueSchemaOf } from "../schema.ts";
 
 const requestBytesMax = 3 * 1024 * 1024;
 /** Quotes or brackets take two bytes. */
@@ -26,7 +26,7 @@ export class SchemaSizes {
   readonly #fields = new Map<Schema, Readonly<Record<string, Schema>>>();
 
   /** As in upstream, every path begins at `self`, whatever its first name is. */
-  below(self: Schema): SizeAt {
+  below(self: Schema): SizeEstimator {
     return (path) => {
       let schema: Schema | undefined = self;
       for (const name of path.slice(1)) schema &&= this.#part(schema, name);
@@ -40,21 +40,21 @@ export class SchemaSizes {
   }
 
   field(schema: Schema, name: string): Schema | undefined {
-    const fields = this.#fields.getOrInsertComputed(schema, () => fieldsOf(schema));
+    const fields = this.#fields.getOrInsertComputed(schema, () => celFieldsOf(schema));
     return Object.hasOwn(fields, name) ? fields[name] : undefined;
   }
 
   #part(schema: Schema, name: string): Schema | undefined {
-    if (name === "@items" || name === "@values") return itemsOf(schema) ?? valuesOf(schema);
-    if (name === "@keys") return valuesOf(schema) && keySchema;
+    if (name === "@items" || name === "@values") return itemSchemaOf(schema) ?? mapValueSchemaOf(schema);
+    if (name === "@keys") return mapValueSchemaOf(schema) && keySchema;
     // Upstream finds a size for `self.__namespace__`, but not for `self.namespace`.
     return isKeyword(name) ? undefined : this.field(schema, unescapeName(name));
   }
 
   #sizeMax(schema: Schema): number {
     if (isIntOrString(schema) || schema.type === "string") return Math.max(textSizeMax(schema), 0);
-    const items = itemsOf(schema);
-    const element = items ?? valuesOf(schema);
+    const items = itemSchemaOf(schema);
+    const element = items ?? mapValueSchemaOf(schema);
     if (element === undefined) return 0;
     // A list item needs a comma. A map value also needs a key.
     const elementBytes = (this.#smallest(element) ?? 0) + (items ? 1 : 6);
@@ -68,7 +68,7 @@ export class SchemaSizes {
       if (isIntOrString(schema) || schema.type === "integer" || schema.type === "number") return 1;
       if (schema.type === "boolean") return "true".length;
       if (schema.type === "string") return timeBytes.get(schema.format ?? "")?.min ?? '""'.length;
-      const element = itemsOf(schema) ?? valuesOf(schema);
+      const element = itemSchemaOf(schema) ?? mapValueSchemaOf(schema);
       if (element) return this.#smallest(element) && "[]".length;
       return schema.type === "object" ? this.#smallestObject(schema) : undefined;
     });

@@ -1,5 +1,5 @@
 /** Validation of `spec.conversion` in a CustomResourceDefinition. */
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import {
   checkDns1035Label,
   type FieldError,
@@ -40,7 +40,7 @@ export function validateConversion(conversion: CustomResourceConversion | undefi
 
 function validateReviewVersions(versions: readonly string[], path: string): FieldError[] {
   if (versions.length === 0) return [required(path)];
-  const isRepeated = repeatsIn(versions);
+  const isRepeated = duplicateChecker(versions);
   const errors = versions.flatMap((version, index) => {
     const field = `${path}[${index}]`;
     if (isRepeated(index)) return [invalidValue(field, version, "duplicate version")];

@@ -2,8 +2,8 @@
 import { estimateCost } from "#api/cel/index.ts";
 import { type FieldError, forbiddenField } from "#api/index.ts";
 import { celTypeOf } from "../cel-type.ts";
-import { environmentOf } from "../object/validate-rules.ts";
-import { itemsOf, type Schema, valuesOf } from "../schema.ts";
+import { ruleEnvironmentOf } from "../object/validate-rules.ts";
+import { itemSchemaOf, type Schema, mapValueSchemaOf } from "../schema.ts";
 import { SchemaSizes } from "./schema-sizes.ts";
 
 const expressionCostMax = 10_000_000;
@@ -59,12 +59,12 @@ function estimateCosts(root: Schema, rootPath: string): ExpressionCost[] {
     const { path } = position;
     const seen = position.seen ?? (schema["x-kubernetes-validations"]?.length ? schema : undefined);
     const count = countBelow(schema, position.count);
-    const values = valuesOf(schema);
+    const values = mapValueSchemaOf(schema);
     if (values) visit(values, { path: `${path}.additionalProperties`, count, seen: seen && values });
     for (const [name, property] of Object.entries(schema.properties ?? {})) {
       visit(property, { path: `${path}.properties[${name}]`, count, seen: seen && sizes.field(seen, name) });
     }
-    const items = itemsOf(schema);
+    const items = itemSchemaOf(schema);
     if (items) visit(items, { path: `${path}.items`, count, seen: seen && items });
     for (const cost of ownCosts(schema, position, sizes)) costs.push(cost);
   }
@@ -94,7 +94,7 @@ function* ownCosts(
   for (const [index, source] of rules.entries()) {
     for (const kind of ["rule", "messageExpression"] as const) {
       if (!source[kind]) continue;
-      const once = estimateCost(source[kind], environmentOf(source, type), sizes.below(seen));
+      const once = estimateCost(source[kind], ruleEnvironmentOf(source, type), sizes.below(seen));
       yield { field: `${path}.x-kubernetes-validations[${index}].${kind}`, kind, cost: once * evaluations[kind] };
     }
   }

@@ -2,13 +2,13 @@
 import { equalJson, isJsonObject } from "#lib/base/index.ts";
 import { type FieldError, invalidValue } from "#api/index.ts";
 import { validateEmbedded } from "../object/validate-embedded.ts";
-import { validateRules } from "../object/validate-rules.ts";
-import { isEmbedded, itemsOf, preservesUnknown, propertyOf, type Schema } from "../schema.ts";
+import { validateCelRules } from "../object/validate-rules.ts";
+import { isEmbeddedResource, itemSchemaOf, preservesUnknown, propertySchemaOf, type Schema } from "../schema.ts";
 import { validateValue } from "../object/validate-values.ts";
 import { ValidationBudget } from "../object/validation-budget.ts";
 
 export function validateDefaults(schema: Schema, path: string, budget = new ValidationBudget()): FieldError[] {
-  const items = itemsOf(schema);
+  const items = itemSchemaOf(schema);
   return [
     ...(schema.default === undefined ? [] : validateDefault(schema, schema.default, `${path}.default`, budget)),
     ...(items ? validateDefaults(items, `${path}.items`, budget) : []),
@@ -24,16 +24,17 @@ function validateDefault(schema: Schema, value: unknown, path: string, budget: V
   if (errors.length > 0) return errors;
   const wrong = validateValue(schema, value, undefined, { path, budget });
   if (wrong.length > 0) return wrong;
-  return validateRules(schema, value, undefined, { path, isResource: isEmbedded(schema), budget });
+  return validateCelRules(schema, value, undefined, { path, isResource: isEmbeddedResource(schema), budget });
 }
 
 /** Returns the value without the fields that the schema does not declare. */
 function pruned(value: unknown, schema: Schema | undefined): unknown {
-  if (Array.isArray(value)) return value.map((each) => pruned(each, schema && itemsOf(schema)));
+  if (Array.isArray(value)) return value.map((each) => pruned(each, schema && itemSchemaOf(schema)));
   if (!isJsonObject(value) || schema === undefined) return isJsonObject(value) ? {} : value;
   const kept = Object.entries(value).flatMap(([key, each]) => {
-    if (isEmbedded(schema) && (key === "apiVersion" || key === "kind" || key === "metadata")) return [[key, each]];
-    const own = propertyOf(schema, key);
+    if (isEmbeddedResource(schema) && (key === "apiVersion" || key === "kind" || key === "metadata"))
+      return [[key, each]];
+    const own = propertySchemaOf(schema, key);
     if (own !== undefined) return [[key, pruned(each, own)]];
     return preservesUnknown(schema) || schema.additionalProperties === true ? [[key, each]] : [];
   });

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { formatFieldError } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import type { Schema } from "../schema.ts";
-import { validateDefinition } from "./validate-definition.ts";
+import { validateCrd } from "./validate-definition.ts";
 
 function definition(patterns: readonly string[]): CustomResourceDefinition {
   const fields = patterns.map((pattern, index) => [`f${index}`, { type: "string", pattern }] as const);
@@ -25,7 +25,7 @@ function definitionOf(openAPIV3Schema: Schema): CustomResourceDefinition {
 test("limits the total size of all patterns", () => {
   const usual = Array.from({ length: 1000 }, (_, index) => `^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?${index}$`);
   const large = Array.from({ length: 1000 }, (_, index) => `(?:[a-z]{900})${index}`);
-  const errors = (patterns: readonly string[]) => validateDefinition(definition(patterns)).map(formatFieldError);
+  const errors = (patterns: readonly string[]) => validateCrd(definition(patterns)).map(formatFieldError);
   expect(errors(usual)).toEqual([]);
   expect(errors(large)).toEqual(["spec.versions: Forbidden: the patterns in the schemas are too large"]);
 });
@@ -33,8 +33,8 @@ test("limits the total size of all patterns", () => {
 describe("the estimated cost", () => {
   const root = "spec.validation.openAPIV3Schema";
   const withSpec = (spec: Schema) => definitionOf({ type: "object", properties: { spec } });
-  const errors = (...definitions: Parameters<typeof validateDefinition>) =>
-    validateDefinition(...definitions).map((error) => formatFieldError(error).replace(/ \(try .*/, ""));
+  const errors = (...definitions: Parameters<typeof validateCrd>) =>
+    validateCrd(...definitions).map((error) => formatFieldError(error).replace(/ \(try .*/, ""));
   /** Each rule costs 1,000 for an item. */
   const list = (limits: Schema, rules = 1): Schema => ({
     type: "array",

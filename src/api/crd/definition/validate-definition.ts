@@ -22,11 +22,11 @@ import type {
   CustomResourceDefinitionVersion,
 } from "#api/types/apiextensions.v1.ts";
 import { patternCost } from "#api/cel/index.ts";
-import { hasSchema } from "../schema.ts";
+import { someSubschema } from "../schema.ts";
 import { validateConversion } from "./validate-conversion.ts";
-import { validateColumns, validateSchema, validateSelectable, validateSubresources } from "./validate-version.ts";
+import { validateColumns, validateSchema, validateSelectableFields, validateSubresources } from "./validate-version.ts";
 
-export function validateDefinition(next: CustomResourceDefinition, old?: CustomResourceDefinition): FieldError[] {
+export function validateCrd(next: CustomResourceDefinition, old?: CustomResourceDefinition): FieldError[] {
   return [
     ...validateName(next),
     ...validateSpec(next, old),
@@ -38,7 +38,7 @@ export function validateDefinition(next: CustomResourceDefinition, old?: CustomR
   ];
 }
 
-export function validateDefinitionStatus({ status }: CustomResourceDefinition): FieldError[] {
+export function validateCrdStatus({ status }: CustomResourceDefinition): FieldError[] {
   return validateNames(status?.acceptedNames, "status.acceptedNames");
 }
 
@@ -135,7 +135,7 @@ function validateParts(versions: Versions, old: Versions): FieldError[] {
     ),
     ...each("subresources", "subresources", validateSubresources),
     ...each("additionalPrinterColumns", "additionalPrinterColumns", validateColumns),
-    ...each("selectableFields", "selectableFields", validateSelectable),
+    ...each("selectableFields", "selectableFields", validateSelectableFields),
   ];
 }
 
@@ -145,7 +145,7 @@ const patternCostMax = 4_000_000;
 function patternCostOf(versions: Versions): number {
   let cost = 0;
   for (const { schema } of versions) {
-    hasSchema(schema?.openAPIV3Schema ?? {}, ({ pattern }) => {
+    someSubschema(schema?.openAPIV3Schema ?? {}, ({ pattern }) => {
       if (pattern) cost += patternCost(pattern);
       return false;
     });

@@ -1,11 +1,11 @@
 /** Validation of the keywords and rules of a schema. Field paths and messages are the same as upstream's. */
-import { getKey, repeatsIn } from "#lib/base/index.ts";
+import { getKey, duplicateChecker } from "#lib/base/index.ts";
 import { type FieldError, forbiddenField, invalidValue, notSupported, required } from "#api/index.ts";
 import type { ValidationRule } from "#api/types/apiextensions.v1.ts";
 import { celTypeOf } from "../cel-type.ts";
 import { findField } from "../field-path.ts";
 import { compileRules } from "../object/validate-rules.ts";
-import { isEmbedded, itemsOf, type Schema, valuesOf } from "../schema.ts";
+import { isEmbeddedResource, itemSchemaOf, type Schema, mapValueSchemaOf } from "../schema.ts";
 
 interface Context {
   readonly isRoot: boolean;
@@ -31,13 +31,13 @@ function validate(schema: Schema, path: string, at: Context): FieldError[] {
   const aside = { ...below, name: undefined };
   const step = (part: string): string | undefined => (at.name === undefined ? undefined : `${at.name}.${part}`);
   const errors = [...validateKeywords(schema, path, at), ...validateLists(schema, path)];
-  const values = valuesOf(schema);
+  const values = mapValueSchemaOf(schema);
   if (values) {
     const noDefaults = at.isInMeta ? "inside additionalProperties applying to object metadata" : at.noDefaults;
     errors.push(...validate(values, `${path}.additionalProperties`, { ...below, noDefaults, name: step("@values") }));
   }
   for (const [name, each] of Object.entries(schema.properties ?? {})) {
-    const isMeta = (at.isRoot || isEmbedded(schema)) && metaFields.has(name);
+    const isMeta = (at.isRoot || isEmbeddedResource(schema)) && metaFields.has(name);
     const noDefaults = isMeta && at.isRoot ? `in top-level ${name}` : at.noDefaults;
     const inside = { ...below, isInMeta: at.isInMeta || isMeta, noDefaults, name: step(name) };
     errors.push(...validate(each, `${path}.properties[${name}]`, inside));
@@ -48,7 +48,7 @@ function validate(schema: Schema, path: string, at: Context): FieldError[] {
       errors.push(...validate(each, `${path}.${junctor}[${index}]`, aside));
     }
   }
-  const items = itemsOf(schema);
+  const items = itemSchemaOf(schema);
   if (items) {
     const isMap = schema["x-kubernetes-list-type"] === "map";
     const uncorrelated = at.uncorrelated ?? (isMap ? undefined : path);
@@ -82,7 +82,7 @@ function validateKeywords(schema: Schema, path: string, at: Context): FieldError
     if (schema[keyword] !== undefined) forbid(keyword, `${keyword} is not supported`);
   }
   if (Array.isArray(schema.items)) forbid("items", "items must be a schema object and not an array");
-  if (at.isInMeta && isEmbedded(schema)) {
+  if (at.isInMeta && isEmbeddedResource(schema)) {
     forbid("x-kubernetes-embedded-resource", "must not be used inside of resource meta");
   }
   if (schema.uniqueItems) {
@@ -129,7 +129,7 @@ function validateContainer(
 function validateLists(schema: Schema, path: string): FieldError[] {
   const listType = schema["x-kubernetes-list-type"];
   const keys = schema["x-kubernetes-list-map-keys"] ?? [];
-  const items = itemsOf(schema);
+  const items = itemSchemaOf(schema);
   const errors: FieldError[] = [];
   if (keys.length > 0 && listType !== "map") {
     const detail = "must be map if x-kubernetes-list-map-keys is non-empty";
@@ -165,7 +165,7 @@ function validateMapKeys(items: Schema | undefined, keys: readonly string[], pat
     const detail = "must be object if parent array's x-kubernetes-list-type is map";
     return [...errors, invalidValue(`${path}.items.type`, items.type ?? "", detail)];
   }
-  const isRepeated = repeatsIn(keys);
+  const isRepeated = duplicateChecker(keys);
   for (const [index, key] of keys.entries()) {
     const own = getKey(items.properties, key);
     const ownPath = `${path}.items.properties[${key}]`;
@@ -219,7 +219,7 @@ function validateRule(rule: ValidationRule, schema: Schema, path: string): Field
 }
 
 function compileErrors(schema: Schema, path: string, at: Context): FieldError[] {
-  const type = at.name === undefined ? undefined : celTypeOf(schema, at.name, at.isRoot || isEmbedded(schema));
+  const type = at.name === undefined ? undefined : celTypeOf(schema, at.name, at.isRoot || isEmbeddedResource(schema));
   if (type === undefined) return [];
   return compileRules(schema, type).flatMap(({ source, problem, messageProblem, usesOldSelf }, index) => {
     const field = `${path}.x-kubernetes-validations[${index}]`;

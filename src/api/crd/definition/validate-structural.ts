@@ -5,7 +5,14 @@
 import { equalJson, getKey } from "#lib/base/index.ts";
 import { type FieldError, forbiddenField, invalidValue, required } from "#api/index.ts";
 import { patternProblem } from "../object/pattern.ts";
-import { isEmbedded, isIntOrString, itemsOf, preservesUnknown, type Schema, valuesOf } from "../schema.ts";
+import {
+  isEmbeddedResource,
+  isIntOrString,
+  itemSchemaOf,
+  preservesUnknown,
+  type Schema,
+  mapValueSchemaOf,
+} from "../schema.ts";
 
 export function validateStructural(schema: Schema, path: string): FieldError[] {
   return [...validateSpine(schema, "root", path), ...validateComplete(schema, schema, path, path)];
@@ -20,8 +27,8 @@ const missingType: Readonly<Record<Level, string>> = {
 };
 
 function validateSpine(schema: Schema, level: Level, path: string): FieldError[] {
-  const items = itemsOf(schema);
-  const values = valuesOf(schema);
+  const items = itemSchemaOf(schema);
+  const values = mapValueSchemaOf(schema);
   return [
     ...(schema.type === "array" && items === undefined ? [required(`${path}.items`, "must be specified")] : []),
     ...(items ? validateSpine(items, "item", `${path}.items`) : []),
@@ -44,14 +51,14 @@ function validateExtensions(schema: Schema, path: string): FieldError[] {
   const why = "must be false if x-kubernetes-int-or-string is true";
   return [
     ...(preservesUnknown(schema) ? [invalidValue(`${path}.x-kubernetes-preserve-unknown-fields`, true, why)] : []),
-    ...(isEmbedded(schema) ? [invalidValue(`${path}.x-kubernetes-embedded-resource`, true, why)] : []),
+    ...(isEmbeddedResource(schema) ? [invalidValue(`${path}.x-kubernetes-embedded-resource`, true, why)] : []),
   ];
 }
 
 function validateSpineType(schema: Schema, level: Level, path: string): FieldError[] {
   const { type = "" } = schema;
   const errors: FieldError[] = [];
-  if (isEmbedded(schema)) {
+  if (isEmbeddedResource(schema)) {
     const why = "must be object if x-kubernetes-embedded-resource is true";
     if (type === "") errors.push(required(`${path}.type`, why));
     else if (type !== "object") errors.push(invalidValue(`${path}.type`, type, why));
@@ -81,7 +88,7 @@ const metaFields = [
 ] as const;
 
 function validateMetaFields(schema: Schema, level: Level, path: string): FieldError[] {
-  if (level !== "root" && !isEmbedded(schema)) return [];
+  if (level !== "root" && !isEmbeddedResource(schema)) return [];
   const errors = metaFields.flatMap(([name, type, detail]) => {
     const own = schema.properties?.[name];
     return own && own.type !== type ? [invalidValue(`${path}.properties[${name}].type`, own.type ?? "", detail)] : [];
@@ -151,7 +158,7 @@ const forbiddenInside: readonly (readonly [name: Keyword, detail: string])[] = [
 ];
 
 function validateNested(schema: Schema, path: string): FieldError[] {
-  const items = itemsOf(schema);
+  const items = itemSchemaOf(schema);
   return [
     ...validateJunctors(schema, path, { isSpine: false }),
     ...(items ? validateNested(items, `${path}.items`) : []),
@@ -181,10 +188,10 @@ function validateComplete(rule: Schema, schema: Schema, path: string, rulePath: 
 
 function validatePart(rule: Schema, schema: Schema | undefined, path: string, rulePath: string): FieldError[] {
   if (schema === undefined) return [required(path, `because it is defined in ${rulePath}`)];
-  const items = itemsOf(rule);
+  const items = itemSchemaOf(rule);
   return [
     ...validateComplete(rule, schema, path, rulePath),
-    ...(items ? validatePart(items, itemsOf(schema), `${path}.items`, `${rulePath}.items`) : []),
+    ...(items ? validatePart(items, itemSchemaOf(schema), `${path}.items`, `${rulePath}.items`) : []),
     ...Object.entries(rule.properties ?? {}).flatMap(([name, each]) => {
       const key = `properties[${name}]`;
       return validatePart(each, getKey(schema.properties, name), `${path}.${key}`, `${rulePath}.${key}`);

@@ -4,7 +4,7 @@ import type { CustomResourceDefinitionVersion } from "#api/types/apiextensions.v
 import { validateCosts } from "./validate-costs.ts";
 import { validateDefaults } from "./validate-defaults.ts";
 import { findField } from "../field-path.ts";
-import { hasSchema, type Schema } from "../schema.ts";
+import { someSubschema, type Schema } from "../schema.ts";
 import { validateSchemaRules } from "./validate-keywords.ts";
 import { validateStructural } from "./validate-structural.ts";
 
@@ -15,7 +15,7 @@ export function validateSchema({ schema: validation, subresources }: Version, pa
   if (schema === undefined) return [required(path, "schemas are required")];
   const errors = subresources?.status ? validateRoot(schema, path) : [];
   if (schema.nullable) errors.push(forbiddenField(`${path}.nullable`, "nullable cannot be true at the root"));
-  if (hasSchema(schema, ({ $schema }) => $schema !== undefined)) {
+  if (someSubschema(schema, ({ $schema }) => $schema !== undefined)) {
     errors.push(invalidValue(path, "", "OpenAPIV3Schema 'schema' is not supported"));
   }
   const structural = validateStructural(schema, path);
@@ -94,7 +94,7 @@ export function validateColumns({ additionalPrinterColumns = [] }: Version, path
 const selectableFieldsMax = 8;
 const selectableTypes = ["string", "boolean", "integer"];
 
-export function validateSelectable({ selectableFields = [], schema }: Version, path: string): FieldError[] {
+export function validateSelectableFields({ selectableFields = [], schema }: Version, path: string): FieldError[] {
   const root = schema?.openAPIV3Schema;
   if (root === undefined || selectableFields.length === 0) return [];
   const seen = new Set<string>();

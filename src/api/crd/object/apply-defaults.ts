@@ -1,5 +1,5 @@
 import { getKey, isJsonObject, setKey } from "#lib/base/index.ts";
-import { itemsOf, propertyOf, type Schema } from "../schema.ts";
+import { itemSchemaOf, propertySchemaOf, type Schema } from "../schema.ts";
 
 /**
  * Applies a schema's defaults to a request or stored object, in place. A null that the schema does not allow is removed
@@ -12,11 +12,11 @@ export function applyDefaults(value: unknown, schema: Schema): void {
 
 function dropNulls(value: unknown, schema: Schema | undefined): void {
   if (Array.isArray(value)) {
-    const items = schema && itemsOf(schema);
+    const items = schema && itemSchemaOf(schema);
     for (const each of value) dropNulls(each, items);
   } else if (isJsonObject(value)) {
     for (const key in value) {
-      const own = schema && propertyOf(schema, key);
+      const own = schema && propertySchemaOf(schema, key);
       if (value[key] === null && own && !own.nullable && own.default === undefined) delete value[key];
       else dropNulls(value[key], own);
     }
@@ -25,7 +25,7 @@ function dropNulls(value: unknown, schema: Schema | undefined): void {
 
 function fillIn(value: unknown, schema: Schema): void {
   if (Array.isArray(value)) {
-    const items = itemsOf(schema);
+    const items = itemSchemaOf(schema);
     if (items === undefined) return;
     for (const [index, each] of value.entries()) {
       if (each === null && wantsDefault(items)) value[index] = structuredClone(items.default);
@@ -37,7 +37,7 @@ function fillIn(value: unknown, schema: Schema): void {
         setKey(value, key, structuredClone(own.default));
     }
     for (const key in value) {
-      const own = propertyOf(schema, key);
+      const own = propertySchemaOf(schema, key);
       if (own === undefined) continue;
       if (value[key] === null && wantsDefault(own)) value[key] = structuredClone(own.default);
       fillIn(value[key], own);

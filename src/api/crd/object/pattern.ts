@@ -1,11 +1,11 @@
 /** Matches the `pattern` of a schema. */
-import { type Budget, OutOfBudgetError, PatternError, Regex } from "#api/cel/index.ts";
+import { type CostBudget, OutOfBudgetError, PatternError, Regex } from "#api/cel/index.ts";
 import type { Schema } from "../schema.ts";
 
 const compiled = new WeakMap<Schema, Regex>();
 
 /** Nothing matches once the budget is exhausted. The pattern's syntax was checked when the CRD was written. */
-export function matchesPattern(schema: Schema, text: string, budget: Budget): boolean {
+export function matchesPattern(schema: Schema, text: string, budget: CostBudget): boolean {
   if (budget.left < 0) return false;
   let regex = compiled.get(schema);
   if (regex === undefined) compiled.set(schema, (regex = new Regex(schema.pattern!)));

@@ -9,21 +9,21 @@ import {
   validateObjectMeta,
 } from "#api/index.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
-import { isEmbedded, itemsOf, type Schema, valuesOf } from "../schema.ts";
+import { isEmbeddedResource, itemSchemaOf, type Schema, mapValueSchemaOf } from "../schema.ts";
 
 export function validateEmbedded(schema: Schema, value: unknown, path = ""): FieldError[] {
   if (Array.isArray(value)) {
-    const items = itemsOf(schema);
+    const items = itemSchemaOf(schema);
     return items ? value.flatMap((each, index) => validateEmbedded(items, each, `${path}[${index}]`)) : [];
   }
   if (!isJsonObject(value)) return [];
-  const values = valuesOf(schema);
+  const values = mapValueSchemaOf(schema);
   const inside = Object.entries(value).flatMap(([key, each]) => {
     const own = getKey(schema.properties, key);
     if (own !== undefined) return validateEmbedded(own, each, path === "" ? key : `${path}.${key}`);
     return values ? validateEmbedded(values, each, `${path}[${key}]`) : [];
   });
-  return isEmbedded(schema) ? [...validateResource(value, path), ...inside] : inside;
+  return isEmbeddedResource(schema) ? [...validateResource(value, path), ...inside] : inside;
 }
 
 function validateResource(object: Readonly<Record<string, unknown>>, path: string): FieldError[] {

@@ -1,16 +1,16 @@
 import { getKey, isJsonObject } from "#lib/base/index.ts";
 import { canonicalJson, duplicate, type FieldError, invalidValue } from "#api/index.ts";
-import { itemsOf, type Schema, valuesOf } from "../schema.ts";
+import { itemSchemaOf, type Schema, mapValueSchemaOf } from "../schema.ts";
 
 /** Finds repeated elements in lists that are sets or maps (`x-kubernetes-list-type`), at any depth. */
 export function validateLists(schema: Schema, value: unknown, path = ""): FieldError[] {
   if (Array.isArray(value)) {
-    const items = itemsOf(schema);
+    const items = itemSchemaOf(schema);
     const inside = items ? value.flatMap((each, index) => validateLists(items, each, `${path}[${index}]`)) : [];
     return [...validateList(schema, value, path), ...inside];
   }
   if (!isJsonObject(value)) return [];
-  const values = valuesOf(schema);
+  const values = mapValueSchemaOf(schema);
   return Object.entries(value).flatMap(([key, each]) => {
     const own = getKey(schema.properties, key);
     if (own !== undefined) return validateLists(own, each, path === "" ? key : `${path}.${key}`);
@@ -57,7 +57,7 @@ function keyOf(schema: Schema, element: unknown): Record<string, unknown> {
 }
 
 /** Returns a function that finds the old element with the same keys. It finds nothing if the list is not a map. */
-export function oldItems(schema: Schema, old: unknown): (element: unknown) => unknown {
+export function correlateOldItems(schema: Schema, old: unknown): (element: unknown) => unknown {
   if (!Array.isArray(old) || schema["x-kubernetes-list-type"] !== "map") return () => undefined;
   const textOf = (element: unknown): string => canonicalJson(keyOf(schema, element));
   const byKey = new Map(old.map((each) => [textOf(each), each as unknown]));

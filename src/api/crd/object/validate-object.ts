@@ -12,10 +12,10 @@ import { isNumeric } from "#lib/base/index.ts";
 import type { Schema } from "../schema.ts";
 import { validateEmbedded } from "./validate-embedded.ts";
 import { validateLists } from "./validate-lists.ts";
-import { validateRules } from "./validate-rules.ts";
+import { validateCelRules } from "./validate-rules.ts";
 import { validateValue } from "./validate-values.ts";
 
-export interface ObjectRules {
+export interface CustomResourceRules {
   readonly schema: Schema;
   readonly scale: ScalePaths | undefined;
 }
@@ -24,7 +24,7 @@ interface WithStatus extends KubeObject {
   status?: unknown;
 }
 
-export function validateNew({ schema, scale }: ObjectRules, object: KubeObject): FieldError[] {
+export function validateCustomResource({ schema, scale }: CustomResourceRules, object: KubeObject): FieldError[] {
   const errors = [
     ...validateValue(schema, object),
     ...validateScale(scale, object),
@@ -34,7 +34,11 @@ export function validateNew({ schema, scale }: ObjectRules, object: KubeObject):
   return withRules(schema, errors, object, undefined);
 }
 
-export function validateUpdated({ schema, scale }: ObjectRules, next: KubeObject, old: KubeObject): FieldError[] {
+export function validateCustomResourceUpdate(
+  { schema, scale }: CustomResourceRules,
+  next: KubeObject,
+  old: KubeObject,
+): FieldError[] {
   const errors = [
     ...validateValue(schema, next, old),
     ...validateScale(scale, next),
@@ -44,7 +48,11 @@ export function validateUpdated({ schema, scale }: ObjectRules, next: KubeObject
   return withRules(schema, errors, next, old);
 }
 
-export function validateNextStatus({ schema, scale }: ObjectRules, next: WithStatus, old: WithStatus): FieldError[] {
+export function validateCustomResourceStatus(
+  { schema, scale }: CustomResourceRules,
+  next: WithStatus,
+  old: WithStatus,
+): FieldError[] {
   const own = schema.properties?.["status"];
   const wrong = own && next.status !== undefined ? validateValue(own, next.status, old.status) : [];
   const errors = [
@@ -72,7 +80,7 @@ const blocking: ReadonlySet<FieldErrorType> = new Set([
 
 function withRules(schema: Schema, errors: FieldError[], next: KubeObject, old: KubeObject | undefined): FieldError[] {
   const found = errors.some((error) => blocking.has(error.type));
-  if (!found) return [...errors, ...validateRules(schema, next, old)];
+  if (!found) return [...errors, ...validateCelRules(schema, next, old)];
   const why =
     "some validation rules were not checked because the object was invalid; correct the existing errors to complete validation";
   return [...errors, invalidValue("<nil>", "null", why)];
@@ -93,7 +101,7 @@ function validateScale(scale: ScalePaths | undefined, object: KubeObject): Field
 const standardFinalizers = ["kubernetes", "orphan", "foregroundDeletion"];
 
 /** Warnings about new finalizers. */
-export function warningsOf(next: KubeObject, old: KubeObject | undefined): string[] {
+export function finalizerWarningsOf(next: KubeObject, old: KubeObject | undefined): string[] {
   const before = new Set(old?.metadata.finalizers);
   const added = (next.metadata.finalizers ?? []).filter((name) => !before.has(name)).sort();
   return added.flatMap((name) => {

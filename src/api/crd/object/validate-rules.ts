@@ -3,31 +3,31 @@ import { equalJson, getKey, isJsonObject } from "#lib/base/index.ts";
 import {
   type SharedBudget,
   type CelType,
-  compile,
-  type Environment,
+  compileCel,
+  type CelEnvironment,
   EvaluationError,
   fromJson,
   kubernetesFunctions,
   Optional,
   OutOfBudgetError,
-  type Program,
-  type Value,
+  type CelProgram,
+  type CelValue,
 } from "#api/cel/index.ts";
 import { duplicate, type FieldError, forbiddenField, invalidValue, required } from "#api/index.ts";
 import type { ValidationRule } from "#api/types/apiextensions.v1.ts";
 import { celTypeOf } from "../cel-type.ts";
 import { findField } from "../field-path.ts";
-import { oldItems } from "./validate-lists.ts";
+import { correlateOldItems } from "./validate-lists.ts";
 import { ValidationBudget } from "./validation-budget.ts";
-import { isEmbedded, itemsOf, type Schema, valuesOf } from "../schema.ts";
+import { isEmbeddedResource, itemSchemaOf, type Schema, mapValueSchemaOf } from "../schema.ts";
 
 export interface CompiledRule {
   readonly source: ValidationRule;
-  readonly program: Program | undefined;
+  readonly program: CelProgram | undefined;
   readonly problem?: string;
   /** Whether the rule uses `oldSelf`. Such a rule is skipped if there is no old value. */
   readonly usesOldSelf: boolean;
-  readonly message?: Program | undefined;
+  readonly message?: CelProgram | undefined;
   readonly messageProblem?: string;
 }
 
@@ -35,16 +35,16 @@ export function compileRules(schema: Schema, type: CelType): readonly CompiledRu
   return (schema["x-kubernetes-validations"] ?? []).map((source) => compileRule(source, type));
 }
 
-export function environmentOf({ optionalOldSelf }: ValidationRule, self: CelType): Environment {
+export function ruleEnvironmentOf({ optionalOldSelf }: ValidationRule, self: CelType): CelEnvironment {
   const oldSelf: CelType = optionalOldSelf ? { kind: "optional", element: self } : self;
   return { variables: { self, oldSelf }, functions: kubernetesFunctions };
 }
 
 function compileRule(source: ValidationRule, self: CelType): CompiledRule {
-  const both = environmentOf(source, self);
+  const both = ruleEnvironmentOf(source, self);
   // If the rule compiles without `oldSelf`, it does not use it.
-  const alone = compile(source.rule, { ...both, variables: { self } });
-  const { program, text } = alone.program ? alone : compile(source.rule, both);
+  const alone = compileCel(source.rule, { ...both, variables: { self } });
+  const { program, text } = alone.program ? alone : compileCel(source.rule, both);
   const usesOldSelf = alone.program === undefined && program !== undefined;
   const rule = { source, usesOldSelf, ...compileMessage(source, both) };
   if (program === undefined) return { ...rule, program, problem: `compilation failed: ${text}` };
@@ -54,15 +54,15 @@ function compileRule(source: ValidationRule, self: CelType): CompiledRule {
   return { ...rule, program };
 }
 
-function compileMessage({ messageExpression }: ValidationRule, environment: Environment) {
+function compileMessage({ messageExpression }: ValidationRule, environment: CelEnvironment) {
   if (!messageExpression) return {};
-  const { program, text } = compile(messageExpression, environment);
+  const { program, text } = compileCel(messageExpression, environment);
   if (program === undefined) return { messageProblem: `messageExpression compilation failed: ${text}` };
   if (!isOf(program, "string")) return { messageProblem: "messageExpression must evaluate to a string" };
   return { message: program };
 }
 
-const isOf = ({ type }: Program, name: string): boolean =>
+const isOf = ({ type }: CelProgram, name: string): boolean =>
   type.kind === "dyn" || (type.kind === "simple" && type.name === name);
 
 /** A tree of the schema nodes that have rules. */
@@ -85,7 +85,7 @@ interface RuleOptions {
 }
 
 /** `old` is undefined for a new object. */
-export function validateRules(
+export function validateCelRules(
   schema: Schema,
   value: unknown,
   old: unknown,
@@ -99,7 +99,7 @@ export function validateRules(
   return run.errors;
 }
 
-function nodeOf(schema: Schema, name: string, isResource = isEmbedded(schema)): RuleNode | undefined {
+function nodeOf(schema: Schema, name: string, isResource = isEmbeddedResource(schema)): RuleNode | undefined {
   const type = celTypeOf(schema, name, isResource);
   if (type === undefined) return undefined;
   const rules = compileRules(schema, type);
@@ -108,8 +108,8 @@ function nodeOf(schema: Schema, name: string, isResource = isEmbedded(schema)): 
     const node = nodeOf(own, `${name}.${key}`);
     if (node) properties.set(key, node);
   }
-  const valueSchema = valuesOf(schema);
-  const itemSchema = itemsOf(schema);
+  const valueSchema = mapValueSchemaOf(schema);
+  const itemSchema = itemSchemaOf(schema);
   const values = valueSchema && nodeOf(valueSchema, `${name}.@values`);
   const items = itemSchema && nodeOf(itemSchema, `${name}.@items`);
   if (rules.length === 0 && properties.size === 0 && !values && !items) return undefined;
@@ -143,7 +143,7 @@ class RuleRun {
     const inside = (child: RuleNode, next: Omit<Position, "isUnchanged">) =>
       this.visit(child, { ...next, isUnchanged: unchanged(next, position) });
     if (Array.isArray(value) && node.items) {
-      const oldItem = oldItems(node.schema, old);
+      const oldItem = correlateOldItems(node.schema, old);
       for (const [index, each] of value.entries()) {
         inside(node.items, { value: each, old: oldItem(each), path: `${path}[${index}]` });
       }
@@ -170,7 +170,7 @@ class RuleRun {
         continue;
       }
       if (usesOldSelf && before === undefined && !source.optionalOldSelf) continue;
-      const variables: Record<string, Value> = { self };
+      const variables: Record<string, CelValue> = { self };
       if (source.optionalOldSelf) variables["oldSelf"] = new Optional(before);
       else if (before !== undefined) variables["oldSelf"] = before;
       const outcome = this.#evaluate(program, variables);
@@ -193,7 +193,7 @@ class RuleRun {
     }
   }
 
-  #evaluate(program: Program, variables: Record<string, Value>): Value | EvaluationError | OutOfBudgetError {
+  #evaluate(program: CelProgram, variables: Record<string, CelValue>): CelValue | EvaluationError | OutOfBudgetError {
     try {
       return this.#budget.evaluate(program, variables);
     } catch (error) {

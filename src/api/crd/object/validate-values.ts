@@ -16,10 +16,10 @@ import {
   tooMany,
 } from "#api/index.ts";
 import { matchesFormat } from "./formats.ts";
-import { oldItems } from "./validate-lists.ts";
+import { correlateOldItems } from "./validate-lists.ts";
 import { matchesPattern } from "./pattern.ts";
 import { ValidationBudget } from "./validation-budget.ts";
-import { isIntOrString, itemsOf, type Schema } from "../schema.ts";
+import { isIntOrString, itemSchemaOf, type Schema } from "../schema.ts";
 
 /** `old` is undefined if there is no old value. */
 export function validateValue(
@@ -196,9 +196,9 @@ function checkList(
   { old, path, budget }: Position,
   result: ValidationResult,
 ): void {
-  const items = itemsOf(schema);
+  const items = itemSchemaOf(schema);
   if (items !== undefined) {
-    const oldItem = oldItems(schema, old);
+    const oldItem = correlateOldItems(schema, old);
     for (const [index, value] of list.entries()) {
       merge(result, check(items, { value, old: oldItem(value), path: `${path}[${index}]`, budget }));
     }

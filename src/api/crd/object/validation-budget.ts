@@ -1,5 +1,5 @@
 /** Bounds the time spent validating an object, because both the CRD and the object's strings are user-controlled. */
-import { Budget, SharedBudget } from "#api/cel/index.ts";
+import { CostBudget, SharedBudget } from "#api/cel/index.ts";
 
 /** Enough steps for the largest object that fits in a request, given patterns of typical size. */
 const patternSteps = 20_000_000;
@@ -7,15 +7,15 @@ const patternSteps = 20_000_000;
 /** A unit of upstream's cost takes up to three steps when strings are compared, and usually less than one. */
 const ruleSteps = { steps: 30_000_000, stepsOfEach: 3_000_000 };
 
-/** Budgets for `briefly`, each about 20 ms of work. */
+/** Budgets for `tryWithSmallBudget`, each about 20 ms of work. */
 const briefPatternSteps = 1_000_000;
 const briefRuleSteps = 300_000;
 
-/** The budgets created during `briefly`. */
+/** The budgets created during `tryWithSmallBudget`. */
 let brief: ValidationBudget[] | undefined;
 
 export class ValidationBudget {
-  readonly patterns = new Budget(brief ? briefPatternSteps : patternSteps);
+  readonly patterns = new CostBudget(brief ? briefPatternSteps : patternSteps);
   readonly rules = new SharedBudget(brief ? { steps: briefRuleSteps } : ruleSteps);
 
   constructor() {
@@ -28,7 +28,7 @@ export class ValidationBudget {
 }
 
 /** Validates with a small budget. Returns undefined if the budget runs out, because the result would be wrong. */
-export function briefly<T>(validate: () => T): T | undefined {
+export function tryWithSmallBudget<T>(validate: () => T): T | undefined {
   const budgets: ValidationBudget[] = [];
   brief = budgets;
   try {

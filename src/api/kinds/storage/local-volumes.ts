@@ -17,7 +17,7 @@ import type {
 /** Name of the driver and provisioner for volumes on node disks. */
 export const localVolumeDriver = "local.kubun.dev";
 
-export const localAnnotations = {
+export const localVolumeAnnotations = {
   /** On a PersistentVolume: its directory name. Defaults to the volume handle. */
   folder: "local.kubun.dev/directory",
   /**
@@ -34,11 +34,11 @@ export const localAnnotations = {
 } as const;
 
 /** The first path segment of the kubelet's routes. */
-export type LocalKind = "localVolumes" | "localSnapshots";
+export type LocalStorageKind = "localVolumes" | "localSnapshots";
 
 /** The local provisioner's request to a kubelet: create a volume or snapshot as a copy of another on the same node. */
-export interface LocalCopy {
-  readonly from: { readonly kind: LocalKind; readonly handle: string };
+export interface VolumeCopyRequest {
+  readonly from: { readonly kind: LocalStorageKind; readonly handle: string };
   /** 0 for a snapshot. */
   readonly sizeBytes: number;
   /** A source that no pod has used yet may have no directory, and then counts as empty. */
@@ -46,7 +46,7 @@ export interface LocalCopy {
 }
 
 /** One copy pass in which a kubelet fetches a volume from another node. */
-export interface LocalTransfer {
+export interface VolumeTransferRequest {
   readonly from: {
     readonly nodeName: string;
     readonly address: string;
@@ -63,14 +63,14 @@ const hostnameLabel = "kubernetes.io/hostname";
 export const isLocalVolume = ({ spec }: PersistentVolume): boolean => spec?.csi?.driver === localVolumeDriver;
 
 export const localFolderOf = ({ metadata, spec }: PersistentVolume): string =>
-  metadata.annotations?.[localAnnotations.folder] ?? spec!.csi!.volumeHandle;
+  metadata.annotations?.[localVolumeAnnotations.folder] ?? spec!.csi!.volumeHandle;
 
 /** Returns an empty string for a volume that was created manually without a node. */
-export const localNodeOf = ({ spec }: PersistentVolume): string =>
+export const localVolumeNodeOf = ({ spec }: PersistentVolume): string =>
   spec?.nodeAffinity?.required?.nodeSelectorTerms[0]?.matchExpressions?.[0]?.values?.[0] ?? "";
 
 export const isLocalVolumeUsed = ({ metadata }: PersistentVolume): boolean =>
-  metadata.annotations?.[localAnnotations.used] !== undefined;
+  metadata.annotations?.[localVolumeAnnotations.used] !== undefined;
 
 export const affinityToNode = (nodeName: string): VolumeNodeAffinity => ({
   required: { nodeSelectorTerms: [{ matchExpressions: [{ key: hostnameLabel, operator: "In", values: [nodeName] }] }] },
@@ -94,7 +94,7 @@ export function locationPatchOf(
   return {
     metadata: {
       resourceVersion: metadata.resourceVersion,
-      annotations: { [localAnnotations.folder]: folder, ...annotations },
+      annotations: { [localVolumeAnnotations.folder]: folder, ...annotations },
     },
     spec: { nodeAffinity: affinityToNode(nodeName) },
   };
@@ -148,7 +148,7 @@ export function newLocalVolume(
 }
 
 /** Returns a new directory name for the volume. `unique` consists of lowercase letters and digits. */
-export const newFolderOf = ({ spec }: PersistentVolume, unique: string): string =>
+export const newVolumeDirectoryName = ({ spec }: PersistentVolume, unique: string): string =>
   `${spec!.csi!.volumeHandle}.${unique}`;
 
 /** Reports whether the pod is unfinished and uses the claim that the volume is bound to. */
@@ -170,13 +170,16 @@ export interface VolumeGroup {
  * Returns the transitive closure of a volume: its pods, their other local volumes on the same node, those volumes'
  * pods, and so on.
  */
-export function groupOf(
+export function volumeGroupOf(
   first: PersistentVolume,
   allVolumes: readonly PersistentVolume[],
   allPods: readonly Pod[],
 ): VolumeGroup {
   const neighbors = allVolumes.filter(
-    (volume) => isLocalVolume(volume) && localNodeOf(volume) === localNodeOf(first) && volume.status?.phase === "Bound",
+    (volume) =>
+      isLocalVolume(volume) &&
+      localVolumeNodeOf(volume) === localVolumeNodeOf(first) &&
+      volume.status?.phase === "Bound",
   );
   const volumes = new Map([[first.metadata.name, first]]);
   const pods = new Set<Pod>();

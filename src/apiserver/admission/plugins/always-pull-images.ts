@@ -7,20 +7,20 @@
 import { invalid, notSupported } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { AdmissionPlugin } from "../plugin.ts";
-import { bringsImages, imagesOf } from "../pod-images.ts";
+import { introducesImages, podImagesOf } from "../pod-images.ts";
 
 export const alwaysPullImages: AdmissionPlugin = {
   name: "AlwaysPullImages",
   isOptional: true,
   isReusable: true,
   operations: ["CREATE", "UPDATE"],
-  matches: bringsImages,
+  matches: introducesImages,
   admit({ object }) {
-    for (const image of imagesOf(object as Pod)) image.setPolicy("Always");
+    for (const image of podImagesOf(object as Pod)) image.setPolicy("Always");
   },
   /** Checks again, because a webhook may have changed the policy. */
   validate({ object, name }) {
-    const others = imagesOf(object as Pod).filter(({ policy }) => policy !== "Always");
+    const others = podImagesOf(object as Pod).filter(({ policy }) => policy !== "Always");
     if (others.length === 0) return;
     const errors = others.map(({ policyPath, policy }) => notSupported(policyPath, policy ?? "", ["Always"]));
     throw invalid({ group: "", kind: "Pod", name }, errors);

@@ -7,14 +7,18 @@
  */
 import { forbidden, readRequestedCertificate, semanticallyEqual } from "#api/index.ts";
 import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
-import { ownGroupPrefix } from "../../authn/token-authenticator.ts";
+import { reservedGroupPrefix } from "../../authn/token-authenticator.ts";
 import { forResource, type AdmissionPlugin, type AdmissionRequest, type PluginContext } from "../plugin.ts";
 
 const group = "certificates.k8s.io";
 const requests = { group, resource: "certificatesigningrequests" };
 
 /** The permission can be on the signer itself or on all signers in its domain. */
-export function isPermitted(context: PluginContext, request: AdmissionRequest, verb: string): Promise<boolean> {
+export function isAuthorizedForSigner(
+  context: PluginContext,
+  request: AdmissionRequest,
+  verb: string,
+): Promise<boolean> {
   const { user } = request;
   const signer = signerOf(request);
   const domain = signer.split("/", 1)[0]!;
@@ -37,7 +41,7 @@ export function certificateApproval(context: PluginContext): AdmissionPlugin {
     operations: ["UPDATE"],
     matches: forResource(requests, "approval"),
     async validate(request) {
-      if (!(await isPermitted(context, request, "approve"))) throw refusal(request, "approve");
+      if (!(await isAuthorizedForSigner(context, request, "approve"))) throw refusal(request, "approve");
     },
   };
 }
@@ -53,12 +57,12 @@ export function certificateSigning(context: PluginContext): AdmissionPlugin {
       const isSame =
         next?.certificate === before?.certificate &&
         semanticallyEqual(next?.conditions ?? [], before?.conditions ?? []);
-      if (!isSame && !(await isPermitted(context, request, "sign"))) throw refusal(request, "sign");
+      if (!isSame && !(await isAuthorizedForSigner(context, request, "sign"))) throw refusal(request, "sign");
     },
   };
 }
 
-const isReserved = (group: string): boolean => group === "system:masters" || group.startsWith(ownGroupPrefix);
+const isReserved = (group: string): boolean => group === "system:masters" || group.startsWith(reservedGroupPrefix);
 
 export const certificateSubjectRestriction: AdmissionPlugin = {
   name: "CertificateSubjectRestriction",

@@ -5,7 +5,7 @@
  */
 import { forbiddenField, invalid, semanticallyEqual, type FieldError } from "#api/index.ts";
 import type { AllocatedDeviceStatus, AllocationResult, ResourceClaim } from "#api/types/resource.v1.ts";
-import { denial, type ResourceAttributes } from "../../authz/attributes.ts";
+import { accessDeniedError, type ResourceAttributes } from "../../authz/attributes.ts";
 import type { UserInfo } from "../../types.ts";
 import { adminAccessProblem } from "./device-requests.ts";
 import { forResource, type AdmissionPlugin, type AdmissionRequest, type PluginContext } from "../plugin.ts";
@@ -13,7 +13,7 @@ import { forResource, type AdmissionPlugin, type AdmissionRequest, type PluginCo
 const group = "resource.k8s.io";
 const nodeNameKey = "authentication.kubernetes.io/node-name";
 
-export function claimStatusAuthors(context: PluginContext): AdmissionPlugin {
+export function claimStatusRestriction(context: PluginContext): AdmissionPlugin {
   return {
     name: "ClaimStatusAuthors",
     isRequired: true,
@@ -46,7 +46,9 @@ async function bindingErrors(context: PluginContext, request: AdmissionRequest):
   const attributes: ResourceAttributes = { type: "resource", verb, group, resource, namespace: "", name: "" };
   if (await context.allows(request.user, attributes)) return [];
   const needs = `changing status.allocation or status.reservedFor requires resource="${resource}", verb="${verb}"`;
-  return [forbiddenField("status.allocation", `${needs} permission: ${denial(request.user, attributes).message}`)];
+  return [
+    forbiddenField("status.allocation", `${needs} permission: ${accessDeniedError(request.user, attributes).message}`),
+  ];
 }
 
 async function driverErrors(context: PluginContext, request: AdmissionRequest): Promise<FieldError[]> {
@@ -65,7 +67,9 @@ async function driverErrors(context: PluginContext, request: AdmissionRequest): 
     });
     if (await context.allows(user, ...attributes)) continue;
     const needs = `changing status.devices requires resource="${resource}", verb="[${verbs.join(" ")}]"`;
-    errors.push(forbiddenField("status.devices", `${needs} permission: ${denial(user, attributes[0]!).message}`));
+    errors.push(
+      forbiddenField("status.devices", `${needs} permission: ${accessDeniedError(user, attributes[0]!).message}`),
+    );
   }
   return errors;
 }

@@ -5,7 +5,7 @@
  */
 import { forbidden, type KubeObject, semanticallyEqual } from "#api/index.ts";
 import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
-import { isPermitted, signerOf } from "./certificates.ts";
+import { isAuthorizedForSigner, signerOf } from "./certificates.ts";
 
 const bundles = { group: "certificates.k8s.io", resource: "clustertrustbundles" };
 
@@ -18,7 +18,7 @@ export function clusterTrustBundleAttest(context: PluginContext): AdmissionPlugi
       const { object, old, name } = request;
       const signer = signerOf(request);
       if (signer === "" || (old && semanticallyEqual(attested(object!), attested(old)))) return;
-      if (await isPermitted(context, request, "attest")) return;
+      if (await isAuthorizedForSigner(context, request, "attest")) return;
       throw forbidden(bundles, name, `user not permitted to attest for signerName ${JSON.stringify(signer)}`);
     },
   };

@@ -12,7 +12,7 @@ import {
   impliedDefaultTolerations,
   notReadyTaint,
   unreachableTaint,
-  unreplacedSeconds,
+  barePodTolerationSeconds,
 } from "#api/index.ts";
 import type { Pod, PodSpec, Toleration } from "#api/types/core.v1.ts";
 import { isNumeric } from "#lib/base/index.ts";
@@ -55,7 +55,7 @@ export function defaultTolerationSeconds(configured: DefaultTolerationSeconds): 
 
 function timeFor(pod: Pod, isNew: boolean, configured: number | undefined): Pick<Toleration, "tolerationSeconds"> {
   if (fenceAfterMs(pod) !== undefined) return { tolerationSeconds: configured ?? replacedSeconds };
-  if (controllerOf(pod) === undefined) return { tolerationSeconds: configured ?? unreplacedSeconds };
+  if (controllerOf(pod) === undefined) return { tolerationSeconds: configured ?? barePodTolerationSeconds };
   // The controller pinned this pod to its node and would pin the replacement there too, so never evict it.
   if (isNew && pod.spec?.nodeName) return {};
   return { tolerationSeconds: configured ?? replacedSeconds };

@@ -12,7 +12,7 @@ import type {
   ResourceClaimTemplate,
 } from "#api/types/resource.v1.ts";
 import {
-  compile,
+  compileCel,
   deviceEnvironment,
   deviceSizeAt,
   estimateCost,
@@ -83,7 +83,7 @@ function requestErrors({ exactly, firstAvailable = [] }: DeviceRequest, path: st
 function selectorErrors(selectors: readonly DeviceSelector[] = [], path: string): FieldError[] {
   return selectors.flatMap(({ cel }, index) => {
     const expression = cel?.expression ?? "";
-    const { program, text } = compile(expression, deviceEnvironment);
+    const { program, text } = compileCel(expression, deviceEnvironment);
     const field = `${path}[${index}].cel.expression`;
     if (!program) return [invalidValue(field, expression, `compilation failed: ${text}`)];
     const type = formatType(program.type);

@@ -10,7 +10,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginConfiguration, PluginContext } from "../plugin.ts";
-import { bringsImages, imagesOf } from "../pod-images.ts";
+import { introducesImages, podImagesOf } from "../pod-images.ts";
 import { reviewStatusOf } from "../../outbound/review-server.ts";
 
 interface ImagePolicy {
@@ -78,7 +78,7 @@ export function imagePolicyWebhook(context: PluginContext): AdmissionPlugin {
       review = await reviewer(context, imagePolicy, given);
       allowsOnFailure = imagePolicy.defaultAllow;
     },
-    matches: bringsImages,
+    matches: introducesImages,
     async validate(request) {
       const { definition, name, client } = request;
       const refuse = (why: string) => forbidden(resourceName(definition), name, why);
@@ -120,7 +120,7 @@ function specOf({ object, namespace }: AdmissionRequest): object {
   const pod = object as Pod;
   const annotations = Object.entries(pod.metadata.annotations ?? {}).filter(([key]) => key.includes(annotationPart));
   return {
-    containers: imagesOf(pod).map(({ reference }) => ({ image: reference })),
+    containers: podImagesOf(pod).map(({ reference }) => ({ image: reference })),
     ...(annotations.length > 0 ? { annotations: Object.fromEntries(annotations) } : {}),
     namespace,
   };

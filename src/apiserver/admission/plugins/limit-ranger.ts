@@ -7,7 +7,7 @@ import { forbidden, type KubeObject } from "#api/index.ts";
 import type { LimitRange, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
-import { applyLimitDefaults, claimProblems, podProblems } from "./limit-ranges.ts";
+import { applyLimitDefaults, pvcLimitViolations, podLimitViolations } from "./limit-ranges.ts";
 
 export function limitRanger(context: PluginContext): AdmissionPlugin {
   const rangesOf = ({ namespace }: AdmissionRequest) =>
@@ -41,5 +41,7 @@ function isLimited({ definition, subresource, operation, old }: AdmissionRequest
 }
 
 function problemsOf(plural: string, object: KubeObject, range: LimitRange): string[] {
-  return plural === "pods" ? podProblems(object as Pod, range) : claimProblems(object as PersistentVolumeClaim, range);
+  return plural === "pods"
+    ? podLimitViolations(object as Pod, range)
+    : pvcLimitViolations(object as PersistentVolumeClaim, range);
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { LimitRange, LimitRangeItem, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import { applyLimitDefaults, claimProblems, podProblems } from "./limit-ranges.ts";
+import { applyLimitDefaults, pvcLimitViolations, podLimitViolations } from "./limit-ranges.ts";
 
 const range = (...limits: LimitRangeItem[]): LimitRange => ({ metadata: { name: "r" }, spec: { limits } });
 const container = (name: string, requests?: object, limits?: object) => ({
@@ -73,18 +73,18 @@ describe("LimitRange violations", () => {
       ],
     ],
   ])("are reported for a pod under the limit %p", (item, subject, expected) => {
-    expect(podProblems(subject, range(item))).toEqual(expected);
+    expect(podLimitViolations(subject, range(item))).toEqual(expected);
   });
 
   test("are reported for a PVC", () => {
     const claim = (storage: string): PersistentVolumeClaim =>
       ({ metadata: { name: "v" }, spec: { resources: { requests: { storage } } } }) as PersistentVolumeClaim;
     const limits = range({ type: "PersistentVolumeClaim", min: { storage: "2Gi" }, max: { storage: "4Gi" } });
-    expect(claimProblems(claim("3Gi"), limits)).toEqual([]);
-    expect(claimProblems(claim("1Gi"), limits)).toEqual([
+    expect(pvcLimitViolations(claim("3Gi"), limits)).toEqual([]);
+    expect(pvcLimitViolations(claim("1Gi"), limits)).toEqual([
       "minimum storage usage per PersistentVolumeClaim is 2Gi, but request is 1Gi",
     ]);
-    expect(claimProblems(claim("5Gi"), limits)).toEqual([
+    expect(pvcLimitViolations(claim("5Gi"), limits)).toEqual([
       "maximum storage usage per PersistentVolumeClaim is 4Gi, but request is 5Gi",
     ]);
   });

@@ -5,7 +5,7 @@ import {
   parseAmounts,
   podAmounts,
   tryParseQuantity,
-  type Amounts,
+  type ResourceAmounts,
   type Quantity,
 } from "#api/index.ts";
 import type { Container, LimitRange, LimitRangeItem, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
@@ -52,7 +52,7 @@ function fillIn(container: Container, field: "requests" | "limits", defaults: Li
 }
 
 /** Returns one message for each rule that the pod breaks. */
-export function podProblems(pod: Pod, range: LimitRange): string[] {
+export function podLimitViolations(pod: Pod, range: LimitRange): string[] {
   return (range.spec?.limits ?? []).flatMap((item) => {
     if (item.type === "Pod") {
       // The overhead belongs to the RuntimeClass, so the pod's author cannot reduce it.
@@ -67,7 +67,7 @@ export function podProblems(pod: Pod, range: LimitRange): string[] {
 }
 
 /** A claim has requests for storage, but no limits. */
-export function claimProblems({ spec }: PersistentVolumeClaim, range: LimitRange): string[] {
+export function pvcLimitViolations({ spec }: PersistentVolumeClaim, range: LimitRange): string[] {
   const requests = parseAmounts(spec?.resources?.requests);
   return (range.spec?.limits ?? []).flatMap((item) => {
     if (item.type !== "PersistentVolumeClaim") return [];
@@ -93,7 +93,10 @@ interface Bounded {
   readonly limit: Quantity | undefined;
 }
 
-function problems(item: LimitRangeItem, of: { readonly requests: Amounts; readonly limits: Amounts }): string[] {
+function problems(
+  item: LimitRangeItem,
+  of: { readonly requests: ResourceAmounts; readonly limits: ResourceAmounts },
+): string[] {
   const each = (list: List | undefined, check: (bounded: Bounded) => string[]): string[] =>
     entries(list).flatMap(([name, bound]) => {
       return check({ name, type: item.type, bound, request: of.requests.get(name), limit: of.limits.get(name) });

@@ -23,7 +23,7 @@ import type { CertificateSigningRequest, PodCertificateRequest } from "#api/type
 import type { Node, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import type { ResourceSlice } from "#api/types/resource.v1.ts";
 import { lookupTable } from "#lib/base/index.ts";
-import { workerOf } from "../../authn/worker-group.ts";
+import { workerNameOf } from "../../authn/worker-group.ts";
 import { isServerKubelet, nodeNameOf } from "../../authz/node-authorizer.ts";
 import { podReferences } from "../../authz/pod-references.ts";
 import type { UserInfo } from "../../types.ts";
@@ -37,7 +37,7 @@ export function nodeRestriction(context: PluginContext): AdmissionPlugin {
     name: "NodeRestriction",
     operations: ["CREATE", "UPDATE", "DELETE"],
     matches: ({ user }) =>
-      nodeNameOf(user) !== undefined || isNamelessNode(user) || workerOf(user.groups) !== undefined,
+      nodeNameOf(user) !== undefined || isNamelessNode(user) || workerNameOf(user.groups) !== undefined,
     validate(request) {
       const { definition, name, user } = request;
       if (isNamelessNode(user))

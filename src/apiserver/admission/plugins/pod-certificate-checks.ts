@@ -5,9 +5,9 @@
 import { type FieldError, forbiddenField, invalid, invalidValue, parseTime, semanticallyEqual } from "#api/index.ts";
 import type { PodCertificateRequest } from "#api/types/certificates.v1.ts";
 import { isSignedByOwnKey } from "#lib/pki/index.ts";
-import { nameOf } from "../../registry/update-strategy.ts";
+import { groupKindNameOf } from "../../registry/update-strategy.ts";
 import { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginContext } from "../plugin.ts";
-import { isPermitted } from "./certificates.ts";
+import { isAuthorizedForSigner } from "./certificates.ts";
 
 const requests = { group: "certificates.k8s.io", resource: "podcertificaterequests" };
 const clockSkewMsMax = 5 * 60_000;
@@ -22,7 +22,7 @@ export function podCertificateChecks(context: PluginContext): AdmissionPlugin {
     matches: (request) => (request.operation === "CREATE" ? isRequest(request) : isAnswer(request)),
     async validate(request) {
       const error = await (request.old ? checkAnswer(request, context) : checkProof(request));
-      if (error) throw invalid(nameOf(request.definition, request.object!), [error]);
+      if (error) throw invalid(groupKindNameOf(request.definition, request.object!), [error]);
     },
   };
 }
@@ -36,7 +36,7 @@ async function checkProof({ object }: AdmissionRequest): Promise<FieldError | un
 async function checkAnswer(request: AdmissionRequest, context: PluginContext): Promise<FieldError | undefined> {
   const { spec, status = {} } = request.object as PodCertificateRequest;
   if (semanticallyEqual(status, (request.old as PodCertificateRequest).status ?? {})) return undefined;
-  if (!(await isPermitted(context, request, "sign"))) {
+  if (!(await isAuthorizedForSigner(context, request, "sign"))) {
     const [user, signer] = [request.user.username, spec.signerName].map((text) => JSON.stringify(text));
     return forbiddenField("spec.signerName", `User ${user} is not permitted to "sign" for signer ${signer}`);
   }

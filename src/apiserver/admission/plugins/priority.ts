@@ -12,13 +12,13 @@ import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin
 const classes = { group: "scheduling.k8s.io", resource: "priorityclasses" };
 const podResource = { group: "", resource: "pods" };
 /** Pods can use these classes before the PriorityClass objects exist. */
-export const systemClasses: ReadonlyMap<string, number> = new Map([
+export const systemPriorityClasses: ReadonlyMap<string, number> = new Map([
   ["system-cluster-critical", 2_000_000_000],
   ["system-node-critical", 2_000_001_000],
 ]);
 const defaultPolicy = "PreemptLowerPriority";
 
-export function priority(context: PluginContext): AdmissionPlugin {
+export function priorityAdmission(context: PluginContext): AdmissionPlugin {
   return {
     name: "Priority",
     isReusable: true,
@@ -76,7 +76,7 @@ interface PodPriority {
 function podPriority(context: PluginContext, className: string | undefined, podName: string): PodPriority {
   if (className) {
     const found = context.get(classes, { namespace: "", name: className }) as PriorityClass | undefined;
-    const value = found === undefined ? systemClasses.get(className) : (found.value ?? 0);
+    const value = found === undefined ? systemPriorityClasses.get(className) : (found.value ?? 0);
     if (value === undefined) throw forbidden(podResource, podName, `no PriorityClass with name ${className} was found`);
     return { value, preemptionPolicy: found?.preemptionPolicy };
   }

@@ -8,7 +8,7 @@
 import { forbidden, notFound, semanticallyEqual, type KubeObject } from "#api/index.ts";
 import type { ClusterRole, PolicyRule, Role, RoleBinding, RoleRef } from "#api/types/rbac.v1.ts";
 import { rbacGroup } from "../../authz/rbac-index.ts";
-import { compactRules, missingRules, quotedList, ruleText } from "../../authz/rule-cover.ts";
+import { compactRules, missingRules, quotedList, formatPolicyRule } from "../../authz/rule-cover.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 
@@ -83,7 +83,7 @@ function confirmHeld(
       "the role has too many rights to compare them with those of the user; split it, or use the verb escalate or bind";
     throw forbidden(resourceName(definition), name, why);
   }
-  const texts = [...new Set(compactRules(missing).map(ruleText))].sort();
+  const texts = [...new Set(compactRules(missing).map(formatPolicyRule))].sort();
   if (budget.steps < 0) texts.push("and more");
   const who = `user ${JSON.stringify(user.username)} (groups=${quotedList(user.groups)})`;
   const why = `${who} is attempting to grant RBAC permissions not currently held:\n${texts.join("\n")}`;

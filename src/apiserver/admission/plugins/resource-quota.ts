@@ -8,10 +8,10 @@ import {
   type CountedObject,
   forbidden,
   isInScope,
-  onlyPositive,
-  scopesOf,
+  positiveAmounts,
+  quotaScopesOf,
   subtractAmounts,
-  usageOf,
+  objectUsageOf,
 } from "#api/index.ts";
 import type { ResourceQuota, ScopedResourceSelectorRequirement } from "#api/types/core.v1.ts";
 import { configurationKind } from "#api/crd/index.ts";
@@ -49,8 +49,9 @@ export function resourceQuota(context: PluginContext): AdmissionPlugin {
         lookup: deviceLookup(context, namespace),
       };
       const nowMs = context.clock.now();
-      const usage = onlyPositive(usageOf(counted, nowMs));
-      if (old && onlyPositive(subtractAmounts(usage, usageOf({ ...counted, object: old }, nowMs))).size === 0) return;
+      const usage = positiveAmounts(objectUsageOf(counted, nowMs));
+      if (old && positiveAmounts(subtractAmounts(usage, objectUsageOf({ ...counted, object: old }, nowMs))).size === 0)
+        return;
       const quotas = context.list({ group: "", resource: "resourcequotas" }, namespace) as readonly ResourceQuota[];
       for (const limit of limitsOf(request)) {
         const why =
@@ -85,7 +86,7 @@ function uncoveredScopes(
     scopes
       .filter((scope) => isInScope({ scopeSelector: { matchExpressions: [scope] } }, counted))
       .map(({ scopeName }) => scopeName);
-  const covered = quotas.flatMap(({ spec = {} }) => matching(scopesOf(spec)));
+  const covered = quotas.flatMap(({ spec = {} }) => matching(quotaScopesOf(spec)));
   const missing = matching(matchScopes).filter((name) => !covered.includes(name));
   return missing.length === 0 ? undefined : `insufficient quota to match these scopes: ${missing.join(",")}`;
 }

@@ -12,7 +12,7 @@ import { forResource, type AdmissionPlugin, type AdmissionRequest, type PluginCo
 const podResource = { group: "", resource: "pods" };
 const overheadMismatch = "Pod's Overhead doesn't match RuntimeClass's defined Overhead";
 
-export function runtimeClass(context: PluginContext): AdmissionPlugin {
+export function runtimeClassAdmission(context: PluginContext): AdmissionPlugin {
   return {
     name: "RuntimeClass",
     isReusable: true,

@@ -7,7 +7,7 @@
 import { mirrorAnnotation, forbidden } from "#api/index.ts";
 import type { Container, Pod, PodSpec, ServiceAccount, Volume } from "#api/types/core.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
-import { automountedSeconds } from "../../authn/service-account-tokens.ts";
+import { automountedTokenSeconds } from "../../authn/service-account-tokens.ts";
 import { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginContext } from "../plugin.ts";
 import { podReferences } from "../../authz/pod-references.ts";
 
@@ -19,7 +19,7 @@ const podResource = { group: "", resource: "pods" };
 const isPod = forResource(podResource);
 const isEphemeralContainers = forResource(podResource, "ephemeralcontainers");
 
-export function serviceAccount(context: PluginContext): AdmissionPlugin {
+export function serviceAccountAdmission(context: PluginContext): AdmissionPlugin {
   return {
     name: "ServiceAccount",
     isReusable: true,
@@ -149,7 +149,7 @@ function tokenVolume(name: string): Volume {
     projected: {
       defaultMode: fileMode,
       sources: [
-        { serviceAccountToken: { expirationSeconds: automountedSeconds, path: "token" } },
+        { serviceAccountToken: { expirationSeconds: automountedTokenSeconds, path: "token" } },
         { configMap: { name: "kube-root-ca.crt", items: [{ key: "ca.crt", path: "ca.crt" }] } },
         {
           downwardAPI: {

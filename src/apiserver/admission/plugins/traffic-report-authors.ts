@@ -4,19 +4,19 @@
  */
 import { forbidden, semanticallyEqual, type ServiceTraffic, serviceTraffic } from "#api/index.ts";
 import { getKey } from "#lib/base/index.ts";
-import { workerOf } from "../../authn/worker-group.ts";
+import { workerNameOf } from "../../authn/worker-group.ts";
 import { type AdmissionPlugin, forResource } from "../plugin.ts";
 
 const resource = { group: serviceTraffic.group, resource: serviceTraffic.plural };
 const proxies = ["proxy", "ingress"];
 
-export const trafficReportAuthors: AdmissionPlugin = {
+export const trafficReportRestriction: AdmissionPlugin = {
   name: "TrafficReportAuthors",
   isRequired: true,
   operations: ["UPDATE"],
   matches: forResource(resource, "status"),
   validate({ name, object, old, user }) {
-    const node = workerOf(user.groups);
+    const node = workerNameOf(user.groups);
     if (node === undefined) return;
     const [next, before] = [object, old].map((each) => (each as ServiceTraffic).status?.reports ?? {});
     const own = proxies.map((proxy) => `${node}/${proxy}`);

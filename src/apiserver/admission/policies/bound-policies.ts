@@ -6,11 +6,11 @@ import type {
   ParamKind,
   ParamRef,
 } from "#api/types/admissionregistration.v1.ts";
-import { type MatchCriteria, configurationGroup, criteriaOf, matchExceptNamespace } from "../matching.ts";
+import { type MatchCriteria, admissionRegistrationGroup, matchCriteriaOf, matchExceptNamespace } from "../matching.ts";
 import type { AdmissionRequest, PluginContext } from "../plugin.ts";
-import { type Sources, sources } from "../static/sources.ts";
+import { type AdmissionSources, createAdmissionSources } from "../static/sources.ts";
 
-export interface Policy extends KubeObject {
+export interface AdmissionPolicy extends KubeObject {
   readonly spec?: {
     readonly failurePolicy?: string;
     readonly paramKind?: ParamKind;
@@ -18,7 +18,7 @@ export interface Policy extends KubeObject {
   };
 }
 
-export interface Binding extends KubeObject {
+export interface AdmissionPolicyBinding extends KubeObject {
   readonly spec?: {
     readonly policyName?: string;
     readonly paramRef?: ParamRef;
@@ -46,23 +46,23 @@ interface PolicyKind<P, Compiled> {
   readonly compile: (policy: P) => Compiled;
 }
 
-export function policySources<P extends Policy, B extends Binding, Compiled>(
+export function policySources<P extends AdmissionPolicy, B extends AdmissionPolicyBinding, Compiled>(
   context: PluginContext,
   of: PolicyKind<P, Compiled>,
-): Sources<BoundPolicy<P, B, Compiled>> {
-  return sources(context, {
+): AdmissionSources<BoundPolicy<P, B, Compiled>> {
+  return createAdmissionSources(context, {
     kind: `${of.policies.kind}Configuration`,
     definitions: [of.policies, of.bindings],
     compile: (source) => boundPolicies<P, B, Compiled>(source, of),
     isExempt: ({ definition: { group, plural } }) =>
-      group === configurationGroup && /polic(ies|ybindings)$/.test(plural),
+      group === admissionRegistrationGroup && /polic(ies|ybindings)$/.test(plural),
   });
 }
 
 /**
  * Returns the policies that have bindings, sorted by name. Returns the same array until a policy or binding changes.
  */
-function boundPolicies<P extends Policy, B extends Binding, Compiled>(
+function boundPolicies<P extends AdmissionPolicy, B extends AdmissionPolicyBinding, Compiled>(
   { derived }: Pick<PluginContext, "derived">,
   of: PolicyKind<P, Compiled>,
 ): () => readonly BoundPolicy<P, B, Compiled>[] {
@@ -70,7 +70,7 @@ function boundPolicies<P extends Policy, B extends Binding, Compiled>(
   // recompile only the policies with a new generation.
   let compiled = new Map<string, Compiled>();
   const policies = derived<P, readonly Omit<BoundPolicy<P, B, Compiled>, "bindings">[]>(
-    { group: configurationGroup, resource: of.policies.plural },
+    { group: admissionRegistrationGroup, resource: of.policies.plural },
     (objects) => {
       const known = compiled;
       compiled = new Map();
@@ -83,7 +83,7 @@ function boundPolicies<P extends Policy, B extends Binding, Compiled>(
     },
   );
   const bindings = derived<B, ReadonlyMap<string, BoundPolicy<P, B, Compiled>["bindings"]>>(
-    { group: configurationGroup, resource: of.bindings.plural },
+    { group: admissionRegistrationGroup, resource: of.bindings.plural },
     (objects) =>
       Map.groupBy(
         objects.map((binding) => ({ binding, criteria: criteriaFrom(binding.spec?.matchResources) })),
@@ -107,7 +107,7 @@ function boundPolicies<P extends Policy, B extends Binding, Compiled>(
 const none: readonly never[] = [];
 
 /** Returns the policies that may match the request. This is a hot path, and for nearly every request there are none. */
-export function candidatePolicies<Each extends BoundPolicy<Policy, Binding, unknown>>(
+export function candidatePolicies<Each extends BoundPolicy<AdmissionPolicy, AdmissionPolicyBinding, unknown>>(
   context: PluginContext,
   policies: readonly Each[],
   request: AdmissionRequest,
@@ -119,5 +119,5 @@ export function candidatePolicies<Each extends BoundPolicy<Policy, Binding, unkn
 /** Without rules, only the selectors decide. */
 function criteriaFrom(resources: MatchResources = {}): MatchCriteria {
   const { resourceRules = [], excludeResourceRules } = resources;
-  return criteriaOf(resources, resourceRules.length > 0 ? resourceRules : [everything], excludeResourceRules);
+  return matchCriteriaOf(resources, resourceRules.length > 0 ? resourceRules : [everything], excludeResourceRules);
 }

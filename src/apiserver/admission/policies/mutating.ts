@@ -11,10 +11,10 @@ import {
   compileMutatingPolicy,
   conditionsMatch,
   ExpressionError,
-  mutate,
+  applyMutations,
 } from "#api/policies/index.ts";
 import { resourceName } from "../../registry/keys.ts";
-import { whenDecided } from "../awaited-decisions.ts";
+import { withAuthorizerDecisions } from "../awaited-decisions.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 import { isStoredKind, typeOfObject } from "../kinds.ts";
 import { InvocationRound } from "../reinvocation.ts";
@@ -22,10 +22,10 @@ import { runYielding } from "../run-yielding.ts";
 import { requestVariables, withParam } from "../request-variables.ts";
 import { convertObject, convertRequest, replaceContent } from "../versioned-request.ts";
 import { type BoundPolicy, candidatePolicies, policySources } from "./bound-policies.ts";
-import { type Invocation, invocationsOf } from "./invocations.ts";
+import { type PolicyInvocation, policyInvocationsOf } from "./invocations.ts";
 
 type MutatingPolicy = BoundPolicy<MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, CompiledMutatingPolicy>;
-type PolicyRun = Invocation<MutatingAdmissionPolicyBinding> & { readonly type: "run" };
+type PolicyRun = PolicyInvocation<MutatingAdmissionPolicyBinding> & { readonly type: "run" };
 
 export function mutatingPolicies(context: PluginContext): AdmissionPlugin {
   const policies = policySources<MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, CompiledMutatingPolicy>(
@@ -62,7 +62,7 @@ async function applyPolicy(
   const { metadata, spec } = bound.policy;
   const name = metadata?.name ?? "";
   const problems: string[] = [];
-  for (const invocation of await invocationsOf(context, bound, request)) {
+  for (const invocation of await policyInvocationsOf(context, bound, request)) {
     const binding = invocation.binding?.metadata?.name;
     const by = binding === undefined ? `policy "${name}"` : `policy '${name}' with binding '${binding}'`;
     const fail = (message: string) => problems.push(`${by} denied request: ${message}`);
@@ -95,7 +95,7 @@ async function runPolicy(
   const variables = withParam(await requestVariables(context, request, versioned), param);
   try {
     const matching = () => conditionsMatch(compiled.conditions, variables, policy.spec?.failurePolicy);
-    if (!(await whenDecided(() => runYielding(context, matching())))) return undefined;
+    if (!(await withAuthorizerDecisions(() => runYielding(context, matching())))) return undefined;
   } catch (error) {
     if (!(error instanceof ExpressionError)) throw error;
     return { hasChanged: false, failures: [error.message] };
@@ -107,7 +107,9 @@ async function runPolicy(
   const finish = (next: KubeObject) => {
     if (isStoredKind(of)) definition.defaults?.(next);
   };
-  const mutated = await whenDecided(() => runYielding(context, mutate(compiled, object, { variables, type, finish })));
+  const mutated = await withAuthorizerDecisions(() =>
+    runYielding(context, applyMutations(compiled, object, { variables, type, finish })),
+  );
   const hasChanged = !equalJson(object, mutated.object);
   const back = { from: definition, to: request.definition, subresource };
   if (hasChanged) replaceContent(request.object!, await convertObject(context, mutated.object, back));

@@ -14,7 +14,7 @@ import type {
 } from "#api/types/admissionregistration.v1.ts";
 import type { UserInfo } from "../../types.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
-import { configurationGroup } from "../matching.ts";
+import { admissionRegistrationGroup } from "../matching.ts";
 
 /** Maps each binding resource to its policy resource. */
 const policiesOf = lookupTable<string>({
@@ -23,12 +23,14 @@ const policiesOf = lookupTable<string>({
 });
 const policyResources = new Set(Object.values(policiesOf));
 
-export function paramAccess(context: PluginContext): AdmissionPlugin {
+export function policyParamAccess(context: PluginContext): AdmissionPlugin {
   return {
     name: "AdmissionPolicyParamAccess",
     operations: ["CREATE", "UPDATE"],
     matches: ({ definition: { group, plural }, subresource }) =>
-      group === configurationGroup && subresource === "" && (plural in policiesOf || policyResources.has(plural)),
+      group === admissionRegistrationGroup &&
+      subresource === "" &&
+      (plural in policiesOf || policyResources.has(plural)),
     async validate(request) {
       if (request.user.groups.includes("system:masters")) return;
       if (policyResources.has(request.definition.plural)) await checkPolicy(context, request);
@@ -53,7 +55,7 @@ async function checkBinding(context: PluginContext, request: AdmissionRequest): 
   const before = (request.old as MutatingAdmissionPolicyBinding | undefined)?.spec;
   if (!paramRef || (equalJson(paramRef, before?.paramRef) && policyName === before?.policyName)) return;
   const { name = "", namespace = "" }: ParamRef = paramRef;
-  const policies = { group: configurationGroup, resource: policiesOf[request.definition.plural]! };
+  const policies = { group: admissionRegistrationGroup, resource: policiesOf[request.definition.plural]! };
   const policy = context.get(policies, { namespace: "", name: policyName }) as MutatingAdmissionPolicy | undefined;
   const target = { ...resourceOf(context, policy?.spec?.paramKind), namespace, name };
   const verb = name === "" ? "list" : "get";

@@ -10,11 +10,11 @@ import type { ParamKind, ParamRef } from "#api/types/admissionregistration.v1.ts
 import type { PluginContext } from "../plugin.ts";
 
 /** A policy or binding cannot be evaluated as configured. The message is returned to the client. */
-export class ConfigurationError extends Error {
-  override readonly name = "ConfigurationError";
+export class PolicyConfigurationError extends Error {
+  override readonly name = "PolicyConfigurationError";
 }
 
-/** Throws ConfigurationError when the kind is not served. */
+/** Throws PolicyConfigurationError when the kind is not served. */
 export function paramDefinition(
   { definitionOf }: PluginContext,
   { apiVersion = "", kind = "" }: ParamKind,
@@ -22,11 +22,11 @@ export function paramDefinition(
   const definition = definitionOf(apiVersion, kind);
   if (definition) return definition;
   const version = apiVersion.includes("/") ? apiVersion : `/${apiVersion}`;
-  throw new ConfigurationError(`failed to find resource referenced by paramKind: '${version}, Kind=${kind}'`);
+  throw new PolicyConfigurationError(`failed to find resource referenced by paramKind: '${version}, Kind=${kind}'`);
 }
 
 /**
- * The policy is evaluated once for each parameter object, and not at all when there is none. Throws ConfigurationError.
+ * The policy is evaluated once for each parameter object, and not at all when there is none. Throws PolicyConfigurationError.
  */
 export async function findParams(
   { objects }: PluginContext,
@@ -35,11 +35,11 @@ export async function findParams(
   requestNamespace: string,
 ): Promise<readonly KubeObject[]> {
   if (!definition.namespaced && ownNamespace !== "") {
-    throw new ConfigurationError("paramRef.namespace must not be provided for a cluster-scoped `paramKind`");
+    throw new PolicyConfigurationError("paramRef.namespace must not be provided for a cluster-scoped `paramKind`");
   }
   const namespace = definition.namespaced ? ownNamespace || requestNamespace : "";
   if (definition.namespaced && namespace === "") {
-    throw new ConfigurationError(
+    throw new PolicyConfigurationError(
       "cannot use namespaced paramRef in policy binding that matches cluster-scoped resources",
     );
   }
@@ -47,7 +47,7 @@ export async function findParams(
   const chosen = name === "" ? selectorFromLabelSelector(selector ?? {}) : [];
   const params = found.filter(({ metadata }) => selectorMatches(chosen, metadata.labels));
   if (params.length === 0 && parameterNotFoundAction === "Deny") {
-    throw new ConfigurationError("no params found for policy binding with `Deny` parameterNotFoundAction");
+    throw new PolicyConfigurationError("no params found for policy binding with `Deny` parameterNotFoundAction");
   }
   return params.map((param) => ({ ...param, apiVersion: groupVersion(definition), kind: definition.kind }));
 }

@@ -8,7 +8,7 @@ import type {
   ValidatingAdmissionPolicy,
   ValidatingAdmissionPolicyBinding,
 } from "#api/types/admissionregistration.v1.ts";
-import type { Variables } from "#api/cel/index.ts";
+import type { CelVariables } from "#api/cel/index.ts";
 import {
   type CompiledValidatingPolicy,
   compileValidatingPolicy,
@@ -16,13 +16,13 @@ import {
 } from "#api/policies/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import { resourceName } from "../../registry/keys.ts";
-import { whenDecided } from "../awaited-decisions.ts";
+import { withAuthorizerDecisions } from "../awaited-decisions.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 import { runYielding } from "../run-yielding.ts";
 import { requestVariables, withParam } from "../request-variables.ts";
 import { convertRequest } from "../versioned-request.ts";
 import { type BoundPolicy, candidatePolicies, policySources } from "./bound-policies.ts";
-import { invocationsOf } from "./invocations.ts";
+import { policyInvocationsOf } from "./invocations.ts";
 
 type ValidatingPolicy = BoundPolicy<
   ValidatingAdmissionPolicy,
@@ -61,14 +61,14 @@ export function validatingPolicies(context: PluginContext): AdmissionPlugin {
 
 interface Evaluation {
   readonly request: AdmissionRequest;
-  readonly variables: (definition: ResourceDefinition) => Promise<Variables>;
+  readonly variables: (definition: ResourceDefinition) => Promise<CelVariables>;
   readonly report: FailureReport;
 }
 
 /** Returns the CEL variables, built once per resource version that a policy matches. */
 function variablesOf(context: PluginContext, request: AdmissionRequest): Evaluation["variables"] {
-  const known = new Map<ResourceDefinition, Promise<Variables>>();
-  const make = async (definition: ResourceDefinition): Promise<Variables> =>
+  const known = new Map<ResourceDefinition, Promise<CelVariables>>();
+  const make = async (definition: ResourceDefinition): Promise<CelVariables> =>
     requestVariables(context, request, await convertRequest(context, request, definition));
   return (definition) => {
     const variables = known.get(definition) ?? make(definition);
@@ -84,14 +84,14 @@ async function evaluate(
 ): Promise<void> {
   const { policy, compiled } = bound;
   const name = policy.metadata?.name ?? "";
-  for (const invocation of await invocationsOf(context, bound, request)) {
+  for (const invocation of await policyInvocationsOf(context, bound, request)) {
     const binding = invocation.binding?.metadata?.name;
     if (invocation.type === "misconfigured") {
       if (compiled.failurePolicy !== "Ignore") report.deny({ policy: name, binding, message: invocation.message });
       continue;
     }
     const known = withParam(await variables(invocation.definition), invocation.param);
-    const result = await whenDecided(() => runYielding(context, evaluateValidatingPolicy(compiled, known)));
+    const result = await withAuthorizerDecisions(() => runYielding(context, evaluateValidatingPolicy(compiled, known)));
     const actions = invocation.binding.spec?.validationActions ?? [];
     for (const { index, message, reason } of result.denials) {
       const of = { message, policy: name, binding };

@@ -11,7 +11,7 @@ import {
 import { configurationRules, staticNameSuffix } from "#api/policies/index.ts";
 import type { ValidatingWebhookConfiguration } from "#api/types/admissionregistration.v1.ts";
 import type { ManifestFile } from "../plugin.ts";
-import type { Binding, Policy } from "../policies/bound-policies.ts";
+import type { AdmissionPolicyBinding, AdmissionPolicy } from "../policies/bound-policies.ts";
 
 /** Returns the defaulted objects, sorted by name. Throws on the first error, naming the file. */
 export function parseManifests(
@@ -31,7 +31,7 @@ export function parseManifests(
       throw new Error(`${path}: ${(error as Error).message}`, { cause: error });
     }
   }
-  for (const [key, { kind, spec }] of objects as Map<string, Binding>) {
+  for (const [key, { kind, spec }] of objects as Map<string, AdmissionPolicyBinding>) {
     const policy = `${kind!.replace(/Binding$/, "")} ${spec?.policyName}`;
     if (spec?.policyName && !objects.has(policy)) throw new Error(`the ${key} names the ${policy}, which no file has`);
   }
@@ -67,8 +67,8 @@ function decode(document: unknown, definitions: readonly ResourceDefinition[]): 
 }
 
 function referenceToApi(object: KubeObject): string | undefined {
-  if ((object as Policy).spec?.paramKind) return "spec.paramKind";
-  if ((object as Binding).spec?.paramRef) return "spec.paramRef";
+  if ((object as AdmissionPolicy).spec?.paramKind) return "spec.paramKind";
+  if ((object as AdmissionPolicyBinding).spec?.paramRef) return "spec.paramRef";
   const { webhooks = [] } = object as ValidatingWebhookConfiguration;
   return webhooks.some(({ clientConfig }) => clientConfig.service) ? "clientConfig.service" : undefined;
 }

@@ -3,7 +3,7 @@ import { configurationKind } from "#api/crd/index.ts";
 import { forbiddenField, invalidValue, type KubeObject, type ResourceDefinition } from "#api/index.ts";
 import type { AdmissionRequest, PluginConfiguration, PluginContext } from "../plugin.ts";
 
-export interface SourcesOptions<T> {
+export interface AdmissionSourcesOptions<T> {
   readonly kind: string;
   readonly definitions: readonly ResourceDefinition[];
   /** Called once per source. The returned function yields the same array until an object changes. */
@@ -15,7 +15,7 @@ export interface SourcesOptions<T> {
   readonly isExempt: (request: AdmissionRequest) => boolean;
 }
 
-export interface Sources<T> {
+export interface AdmissionSources<T> {
   configure(configuration: PluginConfiguration): Promise<void>;
   /** Returns the entries that apply to the request, static entries first. */
   of(request: AdmissionRequest): readonly T[];
@@ -23,7 +23,10 @@ export interface Sources<T> {
 
 const none: readonly never[] = [];
 
-export function sources<T>(context: PluginContext, options: SourcesOptions<T>): Sources<T> {
+export function createAdmissionSources<T>(
+  context: PluginContext,
+  options: AdmissionSourcesOptions<T>,
+): AdmissionSources<T> {
   const { kind, definitions, compile, isExempt } = options;
   const ofApi = compile(context);
   let ofDirectory: readonly T[] = none;

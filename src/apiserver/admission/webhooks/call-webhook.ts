@@ -6,12 +6,12 @@ import type { WebhookCallResult } from "../../metrics.ts";
 import { resourceName } from "../../registry/keys.ts";
 import { runYielding } from "../run-yielding.ts";
 import { matchExceptNamespace, matchRequest } from "../matching.ts";
-import { whenDecided } from "../awaited-decisions.ts";
+import { withAuthorizerDecisions } from "../awaited-decisions.ts";
 import type { AdmissionRequest, PluginContext } from "../plugin.ts";
 import { requestVariables } from "../request-variables.ts";
 import { convertRequest, type VersionedRequest } from "../versioned-request.ts";
-import type { Hook } from "./hooks.ts";
-import { denial, preferredVersion, readResponse, reviewOf } from "./review.ts";
+import type { AdmissionWebhook } from "./hooks.ts";
+import { webhookDeniedError, preferredReviewVersion, parseAdmissionResponse, admissionReviewOf } from "./review.ts";
 
 const timeoutDefaultSeconds = 10;
 
@@ -19,15 +19,18 @@ const timeoutDefaultSeconds = 10;
  * A synchronous prefilter that returns false for nearly every request. Webhooks are never called for admission
  * configuration objects, so a broken configuration can always be fixed.
  */
-export const mayMatchWebhooks = (context: PluginContext, hooks: readonly Hook[], request: AdmissionRequest): boolean =>
-  hooks.some(({ criteria }) => matchExceptNamespace(context, criteria, request) !== undefined);
+export const mayMatchWebhooks = (
+  context: PluginContext,
+  hooks: readonly AdmissionWebhook[],
+  request: AdmissionRequest,
+): boolean => hooks.some(({ criteria }) => matchExceptNamespace(context, criteria, request) !== undefined);
 
 /**
  * Returns the request in the version that the webhook has registered for, or undefined when the webhook does not match.
  */
 export async function matchWebhook(
   context: PluginContext,
-  hook: Hook,
+  hook: AdmissionWebhook,
   request: AdmissionRequest,
 ): Promise<VersionedRequest | undefined> {
   const definition = await matchRequest(context, hook.criteria, request);
@@ -39,14 +42,16 @@ export async function matchWebhook(
 /** A condition that fails to evaluate rejects the request, unless the webhook has `failurePolicy: Ignore`. */
 async function matchesConditions(
   context: PluginContext,
-  { conditions, webhook }: Hook,
+  { conditions, webhook }: AdmissionWebhook,
   request: AdmissionRequest,
   versioned: VersionedRequest,
 ): Promise<boolean> {
   if (conditions.length === 0) return true;
   try {
     const variables = await requestVariables(context, request, versioned);
-    return await whenDecided(() => runYielding(context, conditionsMatch(conditions, variables, webhook.failurePolicy)));
+    return await withAuthorizerDecisions(() =>
+      runYielding(context, conditionsMatch(conditions, variables, webhook.failurePolicy)),
+    );
   } catch (error) {
     if (!(error instanceof ExpressionError)) throw error;
     throw forbidden(resourceName(request.definition), request.name, error.message);
@@ -54,7 +59,7 @@ async function matchesConditions(
 }
 
 export interface WebhookInvocation {
-  readonly hook: Hook;
+  readonly hook: AdmissionWebhook;
   readonly request: AdmissionRequest;
   readonly versioned: VersionedRequest;
   readonly mayPatch: boolean;
@@ -94,8 +99,13 @@ async function review(
   let response: AdmissionResponse;
   try {
     const uid = context.uuid();
-    const apiVersion = preferredVersion(hook.webhook.admissionReviewVersions);
-    const answer = await send(context, hook, { ...reviewOf(uid, request, versioned), apiVersion }, client.signal);
+    const apiVersion = preferredReviewVersion(hook.webhook.admissionReviewVersions);
+    const answer = await send(
+      context,
+      hook,
+      { ...admissionReviewOf(uid, request, versioned), apiVersion },
+      client.signal,
+    );
     response = parseAnswer(answer, { uid, mayPatch, apiVersion });
   } catch (error) {
     const failure = new Error(`failed calling webhook ${JSON.stringify(name)}: ${(error as Error).message}`);
@@ -107,13 +117,13 @@ async function review(
   }
   for (const [key, value] of Object.entries(response.auditAnnotations ?? {})) client.annotate(`${name}/${key}`, value);
   for (const warning of response.warnings ?? []) request.warn(warning);
-  if (!response.allowed) throw denial(name, response.status);
+  if (!response.allowed) throw webhookDeniedError(name, response.status);
   return response;
 }
 
 async function send(
   { webhooks }: PluginContext,
-  { webhook: { clientConfig, timeoutSeconds = timeoutDefaultSeconds } }: Hook,
+  { webhook: { clientConfig, timeoutSeconds = timeoutDefaultSeconds } }: AdmissionWebhook,
   body: unknown,
   signal: AbortSignal,
 ): Promise<unknown> {
@@ -124,9 +134,9 @@ async function send(
   }
 }
 
-function parseAnswer(answer: unknown, of: Parameters<typeof readResponse>[1]): AdmissionResponse {
+function parseAnswer(answer: unknown, of: Parameters<typeof parseAdmissionResponse>[1]): AdmissionResponse {
   try {
-    return readResponse(answer, of);
+    return parseAdmissionResponse(answer, of);
   } catch (error) {
     throw new Error(`received invalid webhook response: ${(error as Error).message}`, { cause: error });
   }

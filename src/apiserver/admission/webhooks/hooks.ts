@@ -6,12 +6,12 @@ import type {
   ValidatingWebhook,
   ValidatingWebhookConfiguration,
 } from "#api/types/admissionregistration.v1.ts";
-import { compileMatchConditions, environmentOf, type MatchConditions } from "#api/policies/index.ts";
-import { type MatchCriteria, configurationGroup, criteriaOf } from "../matching.ts";
+import { compileMatchConditions, policyEnvironmentOf, type MatchConditions } from "#api/policies/index.ts";
+import { type MatchCriteria, admissionRegistrationGroup, matchCriteriaOf } from "../matching.ts";
 import type { PluginContext } from "../plugin.ts";
-import { type Sources, sources } from "../static/sources.ts";
+import { type AdmissionSources, createAdmissionSources } from "../static/sources.ts";
 
-export interface Hook {
+export interface AdmissionWebhook {
   /** Unique, unlike the webhook's name. */
   readonly id: string;
   readonly configuration: string;
@@ -20,28 +20,31 @@ export interface Hook {
   readonly conditions: MatchConditions;
 }
 
-const environment = environmentOf({});
+const environment = policyEnvironmentOf({});
 
 /** `definition` is the mutating or validating webhook configuration resource. */
-export function webhookSources(context: PluginContext, definition: ResourceDefinition): Sources<Hook> {
-  return sources(context, {
+export function webhookSources(
+  context: PluginContext,
+  definition: ResourceDefinition,
+): AdmissionSources<AdmissionWebhook> {
+  return createAdmissionSources(context, {
     kind: "WebhookAdmissionConfiguration",
     definitions: [definition],
-    compile: ({ derived }) => derived({ group: configurationGroup, resource: definition.plural }, hooksOf),
-    isExempt: (request) => request.definition.group === configurationGroup,
+    compile: ({ derived }) => derived({ group: admissionRegistrationGroup, resource: definition.plural }, hooksOf),
+    isExempt: (request) => request.definition.group === admissionRegistrationGroup,
   });
 }
 
 /** Expects `configurations` sorted by name. */
 function hooksOf(
   configurations: readonly (MutatingWebhookConfiguration | ValidatingWebhookConfiguration)[],
-): readonly Hook[] {
+): readonly AdmissionWebhook[] {
   return configurations.flatMap(({ metadata, webhooks = [] }) =>
     webhooks.map((webhook) => ({
       id: `${metadata.name}/${webhook.name}`,
       configuration: metadata.name!,
       webhook,
-      criteria: criteriaOf(webhook, webhook.rules ?? []),
+      criteria: matchCriteriaOf(webhook, webhook.rules ?? []),
       conditions: compileMatchConditions(webhook.matchConditions, environment),
     })),
   );

@@ -11,7 +11,7 @@ import { isStoredKind, typeOfObject } from "../kinds.ts";
 import { InvocationRound, type Reinvocation } from "../reinvocation.ts";
 import { convertObject, replaceContent } from "../versioned-request.ts";
 import { callWebhook, matchWebhook, mayMatchWebhooks, type WebhookInvocation } from "./call-webhook.ts";
-import { type Hook, webhookSources } from "./hooks.ts";
+import { type AdmissionWebhook, webhookSources } from "./hooks.ts";
 
 export function mutatingWebhooks(context: PluginContext): AdmissionPlugin {
   const hooks = webhookSources(context, kinds.mutatingWebhookConfigurations);
@@ -26,7 +26,7 @@ export function mutatingWebhooks(context: PluginContext): AdmissionPlugin {
 
 async function mutateAll(
   context: PluginContext,
-  hooks: readonly Hook[],
+  hooks: readonly AdmissionWebhook[],
   request: AdmissionRequest,
   reinvocation: Reinvocation,
 ): Promise<void> {

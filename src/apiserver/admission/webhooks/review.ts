@@ -4,8 +4,8 @@ import type { AdmissionResponse, AdmissionReview } from "#api/types/admission.v1
 import type { Status } from "#api/types/meta.v1.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 import type { AdmissionRequest } from "../plugin.ts";
-import { kindOf } from "../kinds.ts";
-import { givenName, namespaceOf } from "../matching.ts";
+import { requestKindOf } from "../kinds.ts";
+import { requestObjectName, requestNamespaceOf } from "../matching.ts";
 import type { VersionedRequest } from "../versioned-request.ts";
 
 const reviewVersion = "admission.k8s.io/v1";
@@ -15,10 +15,10 @@ const betaVersion = "admission.k8s.io/v1beta1";
  * Returns the apiVersion for the first supported entry of `admissionReviewVersions`. Both versions have the same
  * fields.
  */
-export const preferredVersion = (accepted: readonly string[] = []): string =>
+export const preferredReviewVersion = (accepted: readonly string[] = []): string =>
   accepted.find((each) => each === "v1" || each === "v1beta1") === "v1beta1" ? betaVersion : reviewVersion;
 
-export function reviewOf(
+export function admissionReviewOf(
   uid: string,
   request: AdmissionRequest,
   { definition, object, old }: VersionedRequest,
@@ -30,13 +30,13 @@ export function reviewOf(
     apiVersion: reviewVersion,
     request: {
       uid,
-      kind: kindOf({ definition, subresource }),
+      kind: requestKindOf({ definition, subresource }),
       resource: resourceOf(definition),
       ...of,
-      requestKind: kindOf(request),
+      requestKind: requestKindOf(request),
       requestResource: resourceOf(request.definition),
-      ...optional("name", givenName(request)),
-      ...optional("namespace", namespaceOf(request)),
+      ...optional("name", requestObjectName(request)),
+      ...optional("namespace", requestNamespaceOf(request)),
       operation,
       userInfo: { ...user, groups: [...user.groups] } as NonNullable<AdmissionReview["request"]>["userInfo"],
       object: object ?? null,
@@ -60,7 +60,7 @@ interface Expectation {
 }
 
 /** Returns the response, with a patch only if there is something to apply. Throws an Error that says what is wrong. */
-export function readResponse(answer: unknown, of: Expectation): AdmissionResponse {
+export function parseAdmissionResponse(answer: unknown, of: Expectation): AdmissionResponse {
   // v1beta1 requires neither the type, the uid nor the patchType.
   const isBeta = of.apiVersion === betaVersion;
   const { patch, ...response } = isBeta ? decodeResponse(answer) : readV1Response(answer, of);
@@ -108,7 +108,7 @@ function readV1Response(answer: unknown, of: Expectation): AdmissionResponse {
 const codeMin = 400;
 
 /** Returns the Status from the webhook, with the webhook's name in its message. */
-export function denial(webhook: string, status: Partial<Status> = {}): ApiError {
+export function webhookDeniedError(webhook: string, status: Partial<Status> = {}): ApiError {
   const { message = "", reason = "", code = 0 } = status;
   const deniedBy = `admission webhook ${JSON.stringify(webhook)} denied the request`;
   const why = message || reason;

@@ -1,5 +1,5 @@
 /** The RFC 7518 algorithms that an issuer may sign with. All are asymmetric. */
-export const allAlgorithms: readonly string[] = [
+export const supportedJwtAlgorithms: readonly string[] = [
   "RS256",
   "RS384",
   "RS512",

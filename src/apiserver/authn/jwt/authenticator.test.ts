@@ -5,7 +5,7 @@ import { unverifiedClaims } from "#lib/base/index.ts";
 import { formatCacheMetrics } from "#lib/cache/index.ts";
 import { until } from "#test/support/eventually.ts";
 import type { OutboundRequest, Transport } from "../../outbound/http-transport.ts";
-import { allAlgorithms } from "./algorithms.ts";
+import { supportedJwtAlgorithms } from "./algorithms.ts";
 import { JwtAuthenticator } from "./authenticator.ts";
 import type { JwtIssuer } from "./issuer.ts";
 import { readKeySet } from "./signature.ts";
@@ -85,7 +85,7 @@ test("a token is valid only for the API server's audiences and the configured al
 });
 
 test("the supported algorithms are asymmetric", () => {
-  expect(allAlgorithms.join(" ")).toBe("RS256 RS384 RS512 ES256 ES384 ES512 PS256 PS384 PS512");
+  expect(supportedJwtAlgorithms.join(" ")).toBe("RS256 RS384 RS512 ES256 ES384 ES512 PS256 PS384 PS512");
 });
 
 test("other issuers' tokens are left to other authenticators, and only Google may omit the scheme", async () => {

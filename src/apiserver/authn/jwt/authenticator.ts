@@ -8,8 +8,13 @@ import { unverifiedClaims, type World } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
 import type { Transport } from "../../outbound/http-transport.ts";
 import type { UserInfo } from "../../types.ts";
-import { type Authenticated, type TokenAuthenticator, TokenError, foreignGroups } from "../token-authenticator.ts";
-import { checkClaims, isGoogle, type ReadUser, userReader } from "./claims.ts";
+import {
+  type AuthenticationResult,
+  type TokenAuthenticator,
+  TokenError,
+  sanitizeExternalGroups,
+} from "../token-authenticator.ts";
+import { checkClaims, isGoogleIssuer, type ClaimMapper, createClaimMapper } from "./claims.ts";
 import type { JwtIssuer } from "./issuer.ts";
 import { IssuerKeys } from "./issuer-keys.ts";
 
@@ -26,7 +31,7 @@ export interface JwtSettings {
 interface Issuer {
   readonly of: JwtIssuer;
   readonly keys: IssuerKeys;
-  readonly readUser: ReadUser;
+  readonly readUser: ClaimMapper;
 }
 
 interface Verified {
@@ -55,14 +60,14 @@ export class JwtAuthenticator implements TokenAuthenticator {
       const connection = connectionOf(of);
       const keys = known.get(connection) ?? new IssuerKeys(world, transport, of.issuer);
       known.delete(connection);
-      return { of, keys, readUser: userReader(of) };
+      return { of, keys, readUser: createClaimMapper(of) };
     });
     for (const keys of known.values()) keys.close();
   }
 
-  async authenticate(token: string, audiences: readonly string[]): Promise<Authenticated | undefined> {
+  async authenticate(token: string, audiences: readonly string[]): Promise<AuthenticationResult | undefined> {
     const iss = unverifiedClaims(token)?.["iss"];
-    const issuer = this.#issuers.find(({ of }) => of.issuer.url === iss || isGoogle(iss, of.issuer.url));
+    const issuer = this.#issuers.find(({ of }) => of.issuer.url === iss || isGoogleIssuer(iss, of.issuer.url));
     if (issuer === undefined) return undefined;
     const accepted = audiences.filter((each) => this.#settings.audiences.includes(each));
     if (accepted.length === 0) throw new TokenError("the token is for other audiences");
@@ -91,7 +96,7 @@ export class JwtAuthenticator implements TokenAuthenticator {
     const claims = await keys.verify(token, this.#settings.algorithms);
     checkClaims(of, claims, this.#world.clock.now());
     const user = readUser(claims);
-    return { user: { ...user, groups: foreignGroups(user.groups) }, expiresMs: Number(claims["exp"]) * 1000 };
+    return { user: { ...user, groups: sanitizeExternalGroups(user.groups) }, expiresMs: Number(claims["exp"]) * 1000 };
   }
 }
 

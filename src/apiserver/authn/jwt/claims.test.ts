@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { checkClaims, type Claims, userReader } from "./claims.ts";
+import { checkClaims, type JwtClaims, createClaimMapper } from "./claims.ts";
 import type { JwtIssuer } from "./issuer.ts";
 
 type Mappings = Partial<JwtIssuer["claimMappings"]>;
@@ -7,8 +7,11 @@ const base = {
   issuer: { url: "https://id.example", audiences: ["kubun"] },
   claimMappings: { username: { claim: "sub" } },
 };
-const read = (mappings: Mappings, claims: Claims, rules: Partial<JwtIssuer> = {}) =>
-  userReader({ ...base, ...rules, claimMappings: { ...base.claimMappings, ...mappings } })({ sub: "ada", ...claims });
+const read = (mappings: Mappings, claims: JwtClaims, rules: Partial<JwtIssuer> = {}) =>
+  createClaimMapper({ ...base, ...rules, claimMappings: { ...base.claimMappings, ...mappings } })({
+    sub: "ada",
+    ...claims,
+  });
 const email = { username: { claim: "email" } };
 const fromX = { expression: "claims.x" };
 const extra = [{ key: "a.io/x", valueExpression: "claims.x" }];
@@ -20,7 +23,7 @@ test("claims of another issuer, and claims that expire now, are rejected", () =>
   expect(() => checkClaims(base, { iss: base.issuer.url, aud: "kubun", exp: 1 }, 1000)).toThrow("token is expired");
 });
 
-test.each<[Mappings, Claims, object]>([
+test.each<[Mappings, JwtClaims, object]>([
   [{}, { jti: "", email_verified: false, "": "g" }, {}],
   [{}, { jti: 1 }, {}],
   [{}, { jti: "1" }, { extra: { "authentication.kubernetes.io/credential-id": ["JTI=1"] } }],
@@ -46,7 +49,7 @@ test.each<[Mappings, Claims, object]>([
   expect(read(mappings, claims)).toEqual({ username: "ada", groups: [], ...user });
 });
 
-test.each<[Mappings, Claims, string]>([
+test.each<[Mappings, JwtClaims, string]>([
   [email, { email: "a@b", email_verified: false }, "email not verified"],
   [email, { email: "a@b", email_verified: "true" }, "email not verified"],
   [email, {}, "the claim email is not a string"],

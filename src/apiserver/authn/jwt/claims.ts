@@ -1,21 +1,21 @@
 /** Maps the claims of a JWT with a verified signature to a user. Pure. */
-import { boolType, fromJson, OutOfBudgetError, SharedBudget, toJson, type Variables } from "#api/cel/index.ts";
-import { type Expression, ExpressionError, run } from "#api/policies/index.ts";
+import { boolType, fromJson, OutOfBudgetError, SharedBudget, toJson, type CelVariables } from "#api/cel/index.ts";
+import { type CompiledExpression, ExpressionError, evaluateExpression } from "#api/policies/index.ts";
 import { getKey } from "#lib/base/index.ts";
 import type { UserInfo } from "../../types.ts";
 import { TokenError } from "../token-authenticator.ts";
-import { claimsType, compileClaims, compileUser, type JwtIssuer, userType } from "./issuer.ts";
+import { claimsType, compileClaimsExpression, compileUserExpression, type JwtIssuer, userType } from "./issuer.ts";
 
-export type Claims = Readonly<Record<string, unknown>>;
+export type JwtClaims = Readonly<Record<string, unknown>>;
 
 /** Allowed clock skew before a token counts as not yet valid, as upstream. */
 const leewaySeconds = 300;
 
 /** Throws TokenError unless the token is for this issuer and its audiences, and valid now. */
-export function checkClaims({ issuer }: JwtIssuer, claims: Claims, nowMs: number): void {
+export function checkClaims({ issuer }: JwtIssuer, claims: JwtClaims, nowMs: number): void {
   const { iss, aud, exp, nbf } = claims;
   const now = nowMs / 1000;
-  if (iss !== issuer.url && !isGoogle(iss, issuer.url)) {
+  if (iss !== issuer.url && !isGoogleIssuer(iss, issuer.url)) {
     throw new TokenError(`id token issued by a different provider, expected ${issuer.url} got ${String(iss)}`);
   }
   const audiences = Array.isArray(aud) ? aud : [aud];
@@ -29,27 +29,30 @@ export function checkClaims({ issuer }: JwtIssuer, claims: Claims, nowMs: number
 }
 
 /** Google issues tokens without the scheme in `iss`. */
-export const isGoogle = (issuer: unknown, url: string): boolean =>
+export const isGoogleIssuer = (issuer: unknown, url: string): boolean =>
   issuer === "accounts.google.com" && url === "https://accounts.google.com";
 
 /** Throws TokenError when a claim is missing or a rule fails. */
-export type ReadUser = (claims: Claims) => UserInfo;
+export type ClaimMapper = (claims: JwtClaims) => UserInfo;
 
-export function userReader(of: JwtIssuer): ReadUser {
+export function createClaimMapper(of: JwtIssuer): ClaimMapper {
   const { claimMappings, claimValidationRules = [], userValidationRules = [] } = of;
   const { username, groups, uid, extra = [] } = claimMappings;
-  const mapping = (text: string | undefined) => (text ? compileClaims(text) : undefined);
+  const mapping = (text: string | undefined) => (text ? compileClaimsExpression(text) : undefined);
   const expressions = {
     username: mapping(username.expression),
     groups: mapping(groups?.expression),
     uid: mapping(uid?.expression),
-    extra: extra.map(({ key, valueExpression }) => ({ key, value: compileClaims(valueExpression) })),
+    extra: extra.map(({ key, valueExpression }) => ({ key, value: compileClaimsExpression(valueExpression) })),
   };
   const required = claimValidationRules.filter(({ claim }) => claim);
   const claimRules = claimValidationRules.flatMap(({ expression, message }) =>
-    expression ? [{ rule: compileClaims(expression, boolType), message }] : [],
+    expression ? [{ rule: compileClaimsExpression(expression, boolType), message }] : [],
   );
-  const userRules = userValidationRules.map(({ expression, message }) => ({ rule: compileUser(expression), message }));
+  const userRules = userValidationRules.map(({ expression, message }) => ({
+    rule: compileUserExpression(expression),
+    message,
+  }));
 
   return (claims) => {
     const evaluation = new Evaluation({ claims: fromJson(claims, claimsType) });
@@ -92,16 +95,16 @@ export function userReader(of: JwtIssuer): ReadUser {
 const stepsMax = 1_000_000;
 
 class Evaluation {
-  readonly #variables: Variables;
+  readonly #variables: CelVariables;
   readonly #budget = new SharedBudget({ steps: stepsMax });
 
-  constructor(variables: Variables) {
+  constructor(variables: CelVariables) {
     this.#variables = variables;
   }
 
-  of(expression: Expression): unknown {
+  of(expression: CompiledExpression): unknown {
     try {
-      return toJson(run(expression, this.#variables, this.#budget));
+      return toJson(evaluateExpression(expression, this.#variables, this.#budget));
     } catch (error) {
       if (error instanceof OutOfBudgetError) throw new TokenError("the expressions take too long for these claims");
       if (error instanceof ExpressionError) throw new TokenError(error.message);
@@ -109,7 +112,7 @@ class Evaluation {
     }
   }
 
-  check(rules: readonly { readonly rule: Expression; readonly message: string | undefined }[]): void {
+  check(rules: readonly { readonly rule: CompiledExpression; readonly message: string | undefined }[]): void {
     for (const { rule, message = "" } of rules) {
       if (this.of(rule) !== true) throw new TokenError(`validation expression '${rule.text}' failed: ${message}`);
     }
@@ -118,7 +121,7 @@ class Evaluation {
 
 type Source = JwtIssuer["claimMappings"]["username"];
 
-function claimedName(claims: Claims, { claim = "", prefix = "" }: Source): string {
+function claimedName(claims: JwtClaims, { claim = "", prefix = "" }: Source): string {
   const name = text(getKey(claims, claim), `the claim ${claim}`);
   if (claim === "email" && Object.hasOwn(claims, "email_verified") && claims["email_verified"] !== true) {
     throw new TokenError("email not verified");
@@ -126,7 +129,7 @@ function claimedName(claims: Claims, { claim = "", prefix = "" }: Source): strin
   return prefix + notEmpty(name);
 }
 
-function claimedGroups(claims: Claims, { claim = "", prefix = "" }: Source): readonly string[] {
+function claimedGroups(claims: JwtClaims, { claim = "", prefix = "" }: Source): readonly string[] {
   if (claim === "" || !Object.hasOwn(claims, claim)) return [];
   return texts(getKey(claims, claim), `the claim ${claim}`).map((group) => prefix + group);
 }
@@ -148,5 +151,5 @@ function texts(value: unknown, what: string): readonly string[] {
   return list.filter((each) => each !== "");
 }
 
-const credentialId = ({ jti }: Claims): readonly (readonly [string, readonly string[]])[] =>
+const credentialId = ({ jti }: JwtClaims): readonly (readonly [string, readonly string[]])[] =>
   typeof jti === "string" && jti !== "" ? [["authentication.kubernetes.io/credential-id", [`JTI=${jti}`]]] : [];

@@ -7,10 +7,10 @@
 import { type Cancel, errorMessage, sleep, type World } from "#lib/base/index.ts";
 import type { Transport } from "../../outbound/http-transport.ts";
 import { sendBuffered } from "../../outbound/send-buffered.ts";
-import { atUrl } from "../../outbound/target.ts";
-import { parseAnswer } from "../../outbound/webhook-client.ts";
+import { urlRequestFields } from "../../outbound/target.ts";
+import { parseWebhookResponse } from "../../outbound/webhook-client.ts";
 import { TokenError } from "../token-authenticator.ts";
-import type { Claims } from "./claims.ts";
+import type { JwtClaims } from "./claims.ts";
 import type { JwtIssuer } from "./issuer.ts";
 import type { KeySet } from "./signature.ts";
 
@@ -44,7 +44,7 @@ export class IssuerKeys {
   }
 
   /** Rejects with TokenError. */
-  async verify(token: string, algorithms: readonly string[]): Promise<Claims> {
+  async verify(token: string, algorithms: readonly string[]): Promise<JwtClaims> {
     const known = await this.#keys?.verify(token, algorithms);
     if (known !== undefined) return known;
     await this.#waitForKeys();
@@ -108,13 +108,13 @@ export class IssuerKeys {
   async #get(url: string): Promise<unknown> {
     const { certificateAuthority } = this.#issuer;
     const answer = await sendBuffered(this.#world, this.#transport, {
-      ...atUrl(url),
+      ...urlRequestFields(url),
       method: "GET",
       headers: [["accept", "application/json"]],
       body: undefined,
       trust: certificateAuthority ? { caBundle: new TextEncoder().encode(certificateAuthority).toBase64() } : {},
       timeoutMs: answerWithinMs,
     });
-    return parseAnswer(answer);
+    return parseWebhookResponse(answer);
   }
 }

@@ -9,7 +9,7 @@ import {
 } from "#api/index.ts";
 import {
   type CelType,
-  type Environment,
+  type CelEnvironment,
   boolType,
   dynType,
   kubernetesFunctions,
@@ -19,7 +19,7 @@ import {
   stringType,
 } from "#api/cel/index.ts";
 import type { JSONSchemaProps as Schema } from "#api/types/apiextensions.v1.ts";
-import { compileExpression, type Expression } from "#api/policies/index.ts";
+import { compileExpression, type CompiledExpression } from "#api/policies/index.ts";
 
 export interface JwtIssuer {
   readonly issuer: {
@@ -87,12 +87,12 @@ export const userType = objectType("kubernetes.UserInfo", {
   extra: mapType(stringType, strings),
 });
 export const claimsType = mapType(stringType, dynType);
-const onClaims: Environment = { variables: { claims: claimsType }, functions };
-const onUser: Environment = { variables: { user: userType }, functions };
+const onClaims: CelEnvironment = { variables: { claims: claimsType }, functions };
+const onUser: CelEnvironment = { variables: { user: userType }, functions };
 
-export const compileClaims = (text: string, ...returns: readonly CelType[]): Expression =>
+export const compileClaimsExpression = (text: string, ...returns: readonly CelType[]): CompiledExpression =>
   compileExpression(text, onClaims, returns);
-export const compileUser = (text: string): Expression => compileExpression(text, onUser, [boolType]);
+export const compileUserExpression = (text: string): CompiledExpression => compileExpression(text, onUser, [boolType]);
 
 /** `foreign` lists the issuers that the file must not use, namely the ServiceAccount issuer. */
 export function issuerProblems(
@@ -139,7 +139,7 @@ function connectionProblems(
       : []),
     ...(audiences.length === 0 ? [required(`${path}.audiences`, `at least one ${path}.audiences is required`)] : []),
     ...audiences.flatMap((audience, index) => (audience === "" ? [required(`${path}.audiences[${index}]`)] : [])),
-    ...duplicates(audiences, (index) => `${path}.audiences[${index}]`),
+    ...duplicateValueErrors(audiences, (index) => `${path}.audiences[${index}]`),
     ...policyProblems(audiences.length, audienceMatchPolicy, `${path}.audienceMatchPolicy`),
   ];
 }
@@ -174,11 +174,11 @@ function ruleProblems(rules: JwtIssuer["claimValidationRules"] & object, path: s
     const why = "may not be specified when expression is set";
     return [
       ...(requiredValue ? [invalidValue(`${at}.requiredValue`, requiredValue, why)] : []),
-      ...expressionProblems(compileClaims(expression, boolType), `${at}.expression`),
+      ...expressionProblems(compileClaimsExpression(expression, boolType), `${at}.expression`),
     ];
   });
   const texts = (field: "claim" | "expression") =>
-    duplicates(
+    duplicateValueErrors(
       rules.map((rule) => rule[field] ?? ""),
       (index) => `${path}[${index}].${field}`,
     );
@@ -204,7 +204,7 @@ function mappingProblems(
     ...prefixedProblems(groups, `${path}.groups`),
     ...sourceProblems(uid, `${path}.uid`),
     ...extra.flatMap((each, index) => extraProblems(each, `${path}.extra[${index}]`)),
-    ...duplicates(
+    ...duplicateValueErrors(
       extra.map(({ key }) => key),
       (index) => `${path}.extra[${index}].key`,
     ),
@@ -228,7 +228,7 @@ function prefixedProblems(source: ClaimOrExpression, path: string): readonly Fie
 function sourceProblems({ claim, expression }: ClaimOrExpression, path: string): readonly FieldError[] {
   if (!expression) return [];
   if (claim) return [invalidValue(path, "", "claim and expression can't both be set")];
-  return expressionProblems(compileClaims(expression), `${path}.expression`);
+  return expressionProblems(compileClaimsExpression(expression), `${path}.expression`);
 }
 
 function extraProblems(
@@ -248,7 +248,7 @@ function extraProblems(
     ...(key === "" ? [required(`${path}.key`)] : problems.map((why) => invalidValue(`${path}.key`, key, why))),
     ...(valueExpression === ""
       ? [required(`${path}.valueExpression`)]
-      : expressionProblems(compileClaims(valueExpression), `${path}.valueExpression`)),
+      : expressionProblems(compileClaimsExpression(valueExpression), `${path}.valueExpression`)),
   ];
 }
 
@@ -256,14 +256,17 @@ function userRuleProblems(rules: readonly { readonly expression?: string }[], pa
   const texts = rules.map(({ expression = "" }) => expression);
   const at = (index: number) => `${path}[${index}].expression`;
   const each = texts.flatMap((text, index) =>
-    text === "" ? [required(at(index))] : expressionProblems(compileUser(text), at(index)),
+    text === "" ? [required(at(index))] : expressionProblems(compileUserExpression(text), at(index)),
   );
-  return [...each, ...duplicates(texts, at)];
+  return [...each, ...duplicateValueErrors(texts, at)];
 }
 
-const expressionProblems = ({ text, problem }: Expression, path: string): readonly FieldError[] =>
+const expressionProblems = ({ text, problem }: CompiledExpression, path: string): readonly FieldError[] =>
   problem === undefined ? [] : [invalidValue(path, text, problem)];
 
 /** Returns an error for each text that repeats an earlier one. Empty texts do not count. */
-export const duplicates = (texts: readonly string[], path: (index: number) => string): readonly FieldError[] =>
+export const duplicateValueErrors = (
+  texts: readonly string[],
+  path: (index: number) => string,
+): readonly FieldError[] =>
   texts.flatMap((text, index) => (text !== "" && texts.indexOf(text) < index ? [duplicate(path(index), text)] : []));

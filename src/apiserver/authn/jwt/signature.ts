@@ -1,14 +1,14 @@
 /** Verifies signatures of JWTs. Only this file imports jose. */
 import { compactVerify, createLocalJWKSet, errors, type JSONWebKeySet, type JWK } from "jose";
 import { TokenError } from "../token-authenticator.ts";
-import type { Claims } from "./claims.ts";
+import type { JwtClaims } from "./claims.ts";
 
 export interface KeySet {
   /**
    * Returns the claims if the signature is valid, or undefined if no known key matches, in which case the issuer may
    * have new keys. Rejects with TokenError if the token is invalid regardless of the key.
    */
-  verify(token: string, algorithms: readonly string[]): Promise<Claims | undefined>;
+  verify(token: string, algorithms: readonly string[]): Promise<JwtClaims | undefined>;
 }
 
 /** Throws if the document is not a JWK set. */
@@ -26,7 +26,7 @@ async function verify(
   keys: Parameters<typeof compactVerify>[1],
   token: string,
   algorithms: string[],
-): Promise<Claims | undefined> {
+): Promise<JwtClaims | undefined> {
   try {
     return claimsOf(await compactVerify(token, keys, { algorithms }));
   } catch (error) {
@@ -42,9 +42,9 @@ async function verify(
   }
 }
 
-function claimsOf({ payload }: { readonly payload: Uint8Array }): Claims {
+function claimsOf({ payload }: { readonly payload: Uint8Array }): JwtClaims {
   const claims: unknown = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(payload));
-  if (typeof claims === "object" && claims !== null && !Array.isArray(claims)) return claims as Claims;
+  if (typeof claims === "object" && claims !== null && !Array.isArray(claims)) return claims as JwtClaims;
   throw new TokenError("the payload is not a JSON object");
 }
 

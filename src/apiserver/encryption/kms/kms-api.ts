@@ -4,14 +4,14 @@ import { bytes, type ClientMethod, int, list, message, type MessageOf, string } 
 const service = "/v2.KeyManagementService";
 
 /** Maps are lists of entries on the wire. */
-const Annotation = message({ key: string(1), value: bytes(2) });
-export type Annotation = MessageOf<typeof Annotation>;
+const KmsAnnotation = message({ key: string(1), value: bytes(2) });
+export type KmsAnnotation = MessageOf<typeof KmsAnnotation>;
 
 const StatusRequest = message({});
 const StatusResponse = message({ version: string(1), healthz: string(2), keyId: string(3) });
 export type KmsStatus = MessageOf<typeof StatusResponse>;
 
-export const status: ClientMethod<MessageOf<typeof StatusRequest>, KmsStatus> = {
+export const kmsStatusMethod: ClientMethod<MessageOf<typeof StatusRequest>, KmsStatus> = {
   path: `${service}/Status`,
   request: StatusRequest,
   response: StatusResponse,
@@ -21,20 +21,20 @@ const DecryptRequest = message({
   ciphertext: bytes(1),
   uid: string(2),
   keyId: string(3),
-  annotations: list(4, () => Annotation),
+  annotations: list(4, () => KmsAnnotation),
 });
 const DecryptResponse = message({ plaintext: bytes(1) });
 
-export const decrypt: ClientMethod<MessageOf<typeof DecryptRequest>, MessageOf<typeof DecryptResponse>> = {
+export const kmsDecryptMethod: ClientMethod<MessageOf<typeof DecryptRequest>, MessageOf<typeof DecryptResponse>> = {
   path: `${service}/Decrypt`,
   request: DecryptRequest,
   response: DecryptResponse,
 };
 
 const EncryptRequest = message({ plaintext: bytes(1), uid: string(2) });
-const EncryptResponse = message({ ciphertext: bytes(1), keyId: string(2), annotations: list(3, () => Annotation) });
+const EncryptResponse = message({ ciphertext: bytes(1), keyId: string(2), annotations: list(3, () => KmsAnnotation) });
 
-export const encrypt: ClientMethod<MessageOf<typeof EncryptRequest>, MessageOf<typeof EncryptResponse>> = {
+export const kmsEncryptMethod: ClientMethod<MessageOf<typeof EncryptRequest>, MessageOf<typeof EncryptResponse>> = {
   path: `${service}/Encrypt`,
   request: EncryptRequest,
   response: EncryptResponse,
@@ -44,7 +44,7 @@ export const EncryptedObject = message({
   encryptedData: bytes(1),
   keyId: string(2),
   encryptedDekSource: bytes(3),
-  annotations: list(4, () => Annotation),
+  annotations: list(4, () => KmsAnnotation),
   /** See `dekSourceTypes`. */
   encryptedDekSourceType: int(5),
 });

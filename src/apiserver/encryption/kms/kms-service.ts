@@ -2,16 +2,16 @@
 import type { World } from "#lib/base/index.ts";
 import { callSocket } from "#lib/grpc/index.ts";
 import type { KmsConfiguration } from "../configuration.ts";
-import { decrypt, encrypt, status } from "./kms-api.ts";
+import { kmsDecryptMethod, kmsEncryptMethod, kmsStatusMethod } from "./kms-api.ts";
 import type { KmsService } from "./kms-transformer.ts";
 
 export function kmsService(world: World, { socket: path, timeoutMs }: KmsConfiguration): KmsService {
   const target = { path, timeoutMs };
   return {
-    status: () => callSocket(world, target, status, {}),
-    encrypt: (plaintext) => callSocket(world, target, encrypt, { plaintext, uid: world.random.uuid() }),
+    status: () => callSocket(world, target, kmsStatusMethod, {}),
+    encrypt: (plaintext) => callSocket(world, target, kmsEncryptMethod, { plaintext, uid: world.random.uuid() }),
     async decrypt(sealed) {
-      const { plaintext } = await callSocket(world, target, decrypt, { ...sealed, uid: world.random.uuid() });
+      const { plaintext } = await callSocket(world, target, kmsDecryptMethod, { ...sealed, uid: world.random.uuid() });
       return plaintext;
     },
   };

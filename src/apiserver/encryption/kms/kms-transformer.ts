@@ -12,9 +12,9 @@
 import { errorMessage, repeat, type World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { KmsConfiguration } from "../configuration.ts";
-import { aesGcm, type Cipher, newKey, seededGcm } from "../ciphers.ts";
-import { bytesOf, startsWith, type Transformer } from "../transformer.ts";
-import { type Annotation, dekSourceTypes, EncryptedObject, type KmsStatus } from "./kms-api.ts";
+import { aesGcm, type Cipher, generateEncryptionKey, seededGcm } from "../ciphers.ts";
+import { utf8BytesOf, hasBytePrefix, type Transformer } from "../transformer.ts";
+import { type KmsAnnotation, dekSourceTypes, EncryptedObject, type KmsStatus } from "./kms-api.ts";
 
 /** A client of the plugin. Calls reject on timeout. */
 export interface KmsService {
@@ -26,7 +26,7 @@ export interface KmsService {
 export interface SealedSeed {
   readonly ciphertext: Uint8Array;
   readonly keyId: string;
-  readonly annotations: readonly Annotation[];
+  readonly annotations: readonly KmsAnnotation[];
 }
 
 interface WriteSeed extends SealedSeed {
@@ -72,7 +72,7 @@ export class KmsTransformer implements Transformer {
     },
   ) {
     this.#name = name;
-    this.prefix = bytesOf(`k8s:enc:kms:v2:${name}:`);
+    this.prefix = utf8BytesOf(`k8s:enc:kms:v2:${name}:`);
     this.#world = of.world;
     this.#service = of.service;
     this.#onKeyChange = of.onKeyChange;
@@ -138,7 +138,7 @@ export class KmsTransformer implements Transformer {
 
   isStale(value: Uint8Array): boolean {
     if (this.#seed === undefined) return false;
-    if (!startsWith(value, this.prefix)) return true;
+    if (!hasBytePrefix(value, this.prefix)) return true;
     try {
       const { keyId, encryptedDekSourceType } = EncryptedObject.decode(value.subarray(this.prefix.length));
       return keyId !== this.#seed.keyId || encryptedDekSourceType !== dekSourceTypes.seed;
@@ -189,7 +189,7 @@ export class KmsTransformer implements Transformer {
   }
 
   async #newSeed(expiresMs: number): Promise<void> {
-    const source = newKey();
+    const source = generateEncryptionKey();
     const sealed = await this.#service.encrypt(source);
     const annotationBytes = sealed.annotations.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     if (sealed.ciphertext.length === 0 || sealed.ciphertext.length > sealedSeedBytesMax) {

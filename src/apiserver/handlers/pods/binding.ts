@@ -20,7 +20,7 @@ import type { DeepReadonly } from "#lib/base/index.ts";
 import { shallowCopyOf } from "../../registry/copy.ts";
 import { internalStrategy, prepareUpdate } from "../../registry/update-strategy.ts";
 import { decodeKind, isDryRun } from "../write/decode.ts";
-import { admitOwnKind, checkName, setNamespace, writeRequest, type ResourceRequest } from "../request.ts";
+import { admitUnstoredObject, checkName, setNamespace, writeRequest, type ResourceRequest } from "../request.ts";
 import { jsonResponse, successStatus } from "../response/responses.ts";
 
 const pods = { group: "", resource: "pods" };
@@ -32,11 +32,11 @@ export async function handleBinding(request: ResourceRequest): Promise<Response>
   if (info.verb !== "create") throw methodNotAllowed(pods, context.request.method.toLowerCase());
   const binding = await decodeKind<Binding>(context, "core/v1.Binding");
   checkName(binding, info.name);
-  return bind(request, binding);
+  return bindPodToNode(request, binding);
 }
 
 /** `request` names the pod or the collection of bindings. */
-export async function bind(request: ResourceRequest, binding: Binding): Promise<Response> {
+export async function bindPodToNode(request: ResourceRequest, binding: Binding): Promise<Response> {
   const { parts, context, info } = request;
   const dryRun = isDryRun(context);
   const definition = parts.versions.find({ group: "", version: "v1", resource: "pods" })!;
@@ -45,8 +45,8 @@ export async function bind(request: ResourceRequest, binding: Binding): Promise<
   const ofPod = { ...request, definition, info: { ...info, name, subresource: "binding" } };
   const creation = { operation: "CREATE", object: binding as KubeObject, dryRun } as const;
   // A request for `bindings` is admitted under both names, so that it cannot bypass a policy for either.
-  if (info.subresource === "") await admitOwnKind({ ...request, info: { ...info, name } }, creation);
-  await admitOwnKind(ofPod, creation);
+  if (info.subresource === "") await admitUnstoredObject({ ...request, info: { ...info, name } }, creation);
+  await admitUnstoredObject(ofPod, creation);
   checkTarget(binding);
   const write = {
     ...writeRequest(request, dryRun),

@@ -7,9 +7,9 @@
 import { formatTime, invalid, invalidValue, type KubeObject, methodNotAllowed, setCondition } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { DeleteOptions } from "#api/types/meta.v1.ts";
-import { decodeKind, isDryRun, unsafeOption } from "../write/decode.ts";
-import { deletionOf } from "../write/delete.ts";
-import { admitOwnKind, checkName, setNamespace, writeRequest, type ResourceRequest } from "../request.ts";
+import { decodeKind, isDryRun, unsafeDeleteOption } from "../write/decode.ts";
+import { resolveDeleteOptions } from "../write/delete.ts";
+import { admitUnstoredObject, checkName, setNamespace, writeRequest, type ResourceRequest } from "../request.ts";
 import { jsonResponse, successStatus } from "../response/responses.ts";
 
 interface Eviction extends KubeObject {
@@ -24,14 +24,14 @@ export async function handleEviction(request: ResourceRequest): Promise<Response
   const eviction = await decodeKind<Eviction>(context, "policy/v1.Eviction");
   checkName(eviction, info.name);
   setNamespace(eviction, definition, info.namespace);
-  if (eviction.deleteOptions?.[unsafeOption]) {
-    const error = invalidValue(`deleteOptions.${unsafeOption}`, true, "can not be set for pod eviction");
+  if (eviction.deleteOptions?.[unsafeDeleteOption]) {
+    const error = invalidValue(`deleteOptions.${unsafeDeleteOption}`, true, "can not be set for pod eviction");
     throw invalid({ group: "policy", kind: "Eviction", name: info.name }, [error]);
   }
   const dryRun = isDryRun(context, eviction.deleteOptions?.dryRun);
-  await admitOwnKind(request, { operation: "CREATE", object: eviction, dryRun });
+  await admitUnstoredObject(request, { operation: "CREATE", object: eviction, dryRun });
   const deletion = {
-    ...deletionOf(definition, eviction.deleteOptions ?? {}),
+    ...resolveDeleteOptions(definition, eviction.deleteOptions ?? {}),
     prepare: (pod: KubeObject) => setDisruptionTarget(pod as Pod, context.nowMs),
     reserve: (pod: KubeObject) => parts.disruptionBudgets.reserve(pod as Pod, context.nowMs),
   };

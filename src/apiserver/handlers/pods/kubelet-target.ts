@@ -1,23 +1,25 @@
 /** Resolves the address of a node's kubelet, and maps errors in reaching it. */
 import { errorMessage, joinHostPort } from "#lib/base/index.ts";
-import { ApiError, kubeletOf, kubeletPortDefault, notFound, serviceUnavailable } from "#api/index.ts";
+import { ApiError, kubeletEndpointOf, kubeletPortDefault, notFound, serviceUnavailable } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { KubeletTarget } from "../../types.ts";
 import type { ServerParts } from "../server-parts.ts";
 
-export async function kubeletOn(
+export async function kubeletTargetOf(
   parts: Pick<ServerParts, "registry" | "versions">,
   nodeName: string,
 ): Promise<KubeletTarget> {
   const definition = parts.versions.find({ group: "", version: "v1", resource: "nodes" });
   const found = definition && (await parts.registry.find(definition, { namespace: "", name: nodeName }));
   if (definition === undefined || found === undefined) throw notFound({ group: "", resource: "nodes" }, nodeName);
-  const kubelet = kubeletOf(parts.registry.decode(definition, found) as Node, { defaultPort: kubeletPortDefault });
+  const kubelet = kubeletEndpointOf(parts.registry.decode(definition, found) as Node, {
+    defaultPort: kubeletPortDefault,
+  });
   if (kubelet === undefined) throw serviceUnavailable(`node ${JSON.stringify(nodeName)} has no address yet`);
   return kubelet;
 }
 
-export async function reachKubelet<T>(target: KubeletTarget, dial: () => Promise<T>): Promise<T> {
+export async function dialKubelet<T>(target: KubeletTarget, dial: () => Promise<T>): Promise<T> {
   try {
     return await dial();
   } catch (error) {

@@ -1,6 +1,6 @@
 /** The options of `pods/log`. Pure. */
 import { badRequest, type FieldError, forbiddenField, invalid, invalidValue, parseTime } from "#api/index.ts";
-import { isTrue } from "../../request-info.ts";
+import { parseBooleanParam } from "../../request-info.ts";
 
 const numbers = [
   { name: "tailLines", min: 0, rule: "must be greater than or equal to 0" },
@@ -12,7 +12,8 @@ const numbers = [
 export function logQueryOf(parameters: URLSearchParams, podName: string): URLSearchParams {
   const query = new URLSearchParams();
   const errors: FieldError[] = [];
-  for (const name of ["follow", "previous", "timestamps"]) if (isTrue(parameters.get(name))) query.set(name, "true");
+  for (const name of ["follow", "previous", "timestamps"])
+    if (parseBooleanParam(parameters.get(name))) query.set(name, "true");
   for (const { name, min, rule } of numbers) {
     const text = parameters.get(name);
     if (!text) continue;

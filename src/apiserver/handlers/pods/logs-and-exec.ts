@@ -11,11 +11,11 @@ import {
 import type { Pod, PodExecOptions, PodPortForwardOptions } from "#api/types/core.v1.ts";
 import type { RequestContext } from "../../context.ts";
 import { readText } from "../../outbound/send-buffered.ts";
-import { isTrue } from "../../request-info.ts";
-import { kubeletOn, reachKubelet } from "./kubelet-target.ts";
+import { parseBooleanParam } from "../../request-info.ts";
+import { kubeletTargetOf, dialKubelet } from "./kubelet-target.ts";
 import { logQueryOf } from "./log-options.ts";
 import { authorizeRunAs } from "./run-as.ts";
-import { admitOwnKind, type ResourceRequest } from "../request.ts";
+import { admitUnstoredObject, type ResourceRequest } from "../request.ts";
 
 export async function handleLog(request: ResourceRequest): Promise<Response> {
   const { parts, context, info } = request;
@@ -27,9 +27,9 @@ export async function handleLog(request: ResourceRequest): Promise<Response> {
   const container = containerOf(pod, parameters.get("container") ?? "");
   // A pod without a node has no logs.
   if (!pod.spec?.nodeName) return new Response("", { headers: { "content-type": "text/plain" } });
-  const target = await kubeletOn(request.parts, pod.spec!.nodeName!);
+  const target = await kubeletTargetOf(request.parts, pod.spec!.nodeName!);
   const path = `/containerLogs/${encodeURIComponent(info.namespace)}/${encodeURIComponent(info.name)}/${encodeURIComponent(container)}`;
-  const answer = await reachKubelet(target, () =>
+  const answer = await dialKubelet(target, () =>
     parts.kubelet.request(target, withPodUid(path, query, pod), { signal: context.request.signal }),
   );
   if (!answer.ok) throw await kubeletError(answer);
@@ -40,7 +40,7 @@ export async function handleLog(request: ResourceRequest): Promise<Response> {
 export async function handleExec(request: ResourceRequest, subresource: Subresource): Promise<Response> {
   const { info } = request;
   const options = execOptions(request, subresource);
-  await admitOwnKind(request, { operation: "CONNECT", object: options as unknown as KubeObject, dryRun: false });
+  await admitUnstoredObject(request, { operation: "CONNECT", object: options as unknown as KubeObject, dryRun: false });
   const pod = await podOf(request);
   const container = containerOf(pod, options.container ?? "");
   const query = new URLSearchParams();
@@ -68,7 +68,9 @@ export async function handleExec(request: ResourceRequest, subresource: Subresou
 /** Returns the query's options as an object, which admission may mutate. */
 function execOptions({ context }: ResourceRequest, { name, kind }: Subresource): PodExecOptions {
   const parameters = context.url.searchParams;
-  const given = (["stdin", "stdout", "stderr", "tty"] as const).filter((each) => isTrue(parameters.get(each)));
+  const given = (["stdin", "stdout", "stderr", "tty"] as const).filter((each) =>
+    parseBooleanParam(parameters.get(each)),
+  );
   const container = parameters.get("container");
   return {
     kind,
@@ -83,7 +85,7 @@ export async function handlePortForward(request: ResourceRequest): Promise<Respo
   const { context, info } = request;
   const ports = context.url.searchParams.getAll("ports").flatMap((each) => each.split(",").map(Number));
   const options: PodPortForwardOptions = { kind: "PodPortForwardOptions", apiVersion: "v1", ports };
-  await admitOwnKind(request, { operation: "CONNECT", object: options as KubeObject, dryRun: false });
+  await admitUnstoredObject(request, { operation: "CONNECT", object: options as KubeObject, dryRun: false });
   const pod = await podOf(request);
   const query = new URLSearchParams();
   for (const port of options.ports ?? []) query.append("port", String(port));
@@ -104,9 +106,9 @@ async function relay(request: ResourceRequest, pod: Pod, path: string): Promise<
   const { parts, context } = request;
   if (!pod.spec?.nodeName) throw badRequest(`pod ${pod.metadata.name} does not have a host assigned`);
   if (!context.isUpgradable) throw badRequest("Upgrade request required");
-  const target = await kubeletOn(request.parts, pod.spec!.nodeName!);
+  const target = await kubeletTargetOf(request.parts, pod.spec!.nodeName!);
   const headers = handshakeHeaders(context);
-  const answer = await reachKubelet(target, () => parts.kubelet.upgrade(target, path, headers));
+  const answer = await dialKubelet(target, () => parts.kubelet.upgrade(target, path, headers));
   if (answer instanceof Response) throw await kubeletError(answer);
   context.tunnel = answer;
   return new Response(null, { status: 200 });

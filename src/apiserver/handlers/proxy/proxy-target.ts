@@ -1,8 +1,8 @@
 /** The target of a request to `…/proxy`, from its path and the objects that it names. Pure. */
-import { checkNotNodeLocal, dialedForm, joinHostPort, splitHostPort } from "#lib/base/index.ts";
+import { checkNotNodeLocal, canonicalDialAddress, joinHostPort, splitHostPort } from "#lib/base/index.ts";
 import { badRequest, findCondition, notFound, serviceUnavailable, type KubeObject } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { serviceAddresses, type Backends } from "../../outbound/target.ts";
+import { serviceAddresses, type ServiceResolver } from "../../outbound/target.ts";
 
 export interface ProxyName {
   readonly isTls: boolean;
@@ -35,14 +35,14 @@ export function podAddress(pod: Pod, { port }: ProxyName): string {
     : ports.find((each) => port === "" || each.name === port)?.containerPort;
   const address = pod.status?.podIP ?? "";
   if (address === "") throw serviceUnavailable(`pod ${JSON.stringify(pod.metadata.name)} has no address yet`);
-  if (!holdsAddress(pod)) throw serviceUnavailable(`pod ${JSON.stringify(pod.metadata.name)} is not running`);
+  if (!holdsPodIp(pod)) throw serviceUnavailable(`pod ${JSON.stringify(pod.metadata.name)} is not running`);
   if (number === undefined && port !== "")
     throw notFound({ group: "", resource: "pods" }, `${pod.metadata.name}:${port}`);
   return joinHostPort(address, number ?? 80);
 }
 
 /** A pod's address is released with its sandbox, but may stay in its status. */
-export const holdsAddress = ({ status }: Pod): boolean =>
+export const holdsPodIp = ({ status }: Pod): boolean =>
   status?.phase !== "Succeeded" &&
   status?.phase !== "Failed" &&
   findCondition(status?.conditions, "PodReadyToStartContainers")?.status !== "False";
@@ -50,7 +50,7 @@ export const holdsAddress = ({ status }: Pod): boolean =>
 export function serviceEndpoints(
   service: KubeObject,
   { name, port }: ProxyName,
-  backends: Backends,
+  backends: ServiceResolver,
 ): readonly string[] {
   const { namespace = "" } = service.metadata;
   const spec = backends.service(namespace, name)?.spec ?? {};
@@ -72,9 +72,9 @@ export function serviceEndpoints(
  * Rejects loopback and link-local addresses. Otherwise a pod with a forged status would expose the server's own ports
  * and the cloud metadata service.
  */
-export function checkReachable(address: string): void {
+export function checkProxyableAddress(address: string): void {
   const { host } = splitHostPort(address);
-  const ip = dialedForm(host);
+  const ip = canonicalDialAddress(host);
   if (ip === undefined || checkNotNodeLocal(ip) !== undefined) {
     throw badRequest(`address not allowed: ${host}`);
   }

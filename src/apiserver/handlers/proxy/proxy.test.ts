@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { rewriteLinks, proxiedLink } from "./proxy-links.ts";
-import { checkReachable, parseProxyName, podAddress, splitProxyPath } from "./proxy-target.ts";
+import { checkProxyableAddress, parseProxyName, podAddress, splitProxyPath } from "./proxy-target.ts";
 
 const own = "/api/v1/namespaces/default/services/web/proxy";
 
@@ -36,10 +36,10 @@ test("rejects the server's loopback addresses", () => {
     "[fe80::1]:80",
     "[::ffff:127.0.0.1]:80",
   ]) {
-    expect(() => checkReachable(address)).toThrow("address not allowed");
+    expect(() => checkProxyableAddress(address)).toThrow("address not allowed");
   }
-  checkReachable("10.42.0.2:80");
-  checkReachable("[fd00::2]:80");
+  checkProxyableAddress("10.42.0.2:80");
+  checkProxyableAddress("[fd00::2]:80");
 });
 
 describe("links", () => {

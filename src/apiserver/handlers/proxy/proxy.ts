@@ -5,28 +5,28 @@
 import { errorMessage, joinHostPort } from "#lib/base/index.ts";
 import { methodNotAllowed, serviceUnavailable, type KubeObject, type Subresource } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { forwardedHeaders, responseHeaders } from "../../aggregation/headers.ts";
+import { forwardedHeaders, proxyResponseHeaders } from "../../aggregation/headers.ts";
 import type { RequestContext } from "../../context.ts";
-import { sendToOne } from "../../outbound/failover.ts";
+import { sendWithFailover } from "../../outbound/failover.ts";
 import type { OutboundRequest } from "../../outbound/http-transport.ts";
-import { unavailable } from "../../outbound/unavailable.ts";
+import { unavailableResponse } from "../../outbound/unavailable.ts";
 import type { KubeletTarget } from "../../types.ts";
-import { kubeletOn, reachKubelet } from "../pods/kubelet-target.ts";
+import { kubeletTargetOf, dialKubelet } from "../pods/kubelet-target.ts";
 import { rewriteLinks } from "./proxy-links.ts";
 import {
-  checkReachable,
-  holdsAddress,
+  checkProxyableAddress,
+  holdsPodIp,
   parseProxyName,
   podAddress,
   serviceEndpoints,
   splitProxyPath,
 } from "./proxy-target.ts";
 import type { ProxyName } from "./proxy-target.ts";
-import { sandboxed } from "./sandbox.ts";
-import { admitOwnKind, type ResourceRequest } from "../request.ts";
+import { withSandboxCsp } from "./sandbox.ts";
+import { admitUnstoredObject, type ResourceRequest } from "../request.ts";
 
 export async function handleProxy(request: ResourceRequest, subresource: Subresource): Promise<Response> {
-  return sandboxed(await forward(request, subresource), request.context);
+  return withSandboxCsp(await forward(request, subresource), request.context);
 }
 
 async function forward(request: ResourceRequest, { kind }: Subresource): Promise<Response> {
@@ -40,10 +40,10 @@ async function forward(request: ResourceRequest, { kind }: Subresource): Promise
     return new Response(null, { status: 301, headers: { location: `${own}/${context.url.search}` } });
   }
   const options = { kind, apiVersion: "v1", path: passed } as unknown as KubeObject;
-  await admitOwnKind(request, { operation: "CONNECT", object: options, dryRun: false });
+  await admitUnstoredObject(request, { operation: "CONNECT", object: options, dryRun: false });
 
   const target = parseProxyName(info.name, definition.plural);
-  const kubelet = definition.plural === "nodes" ? await kubeletOn(request.parts, target.name) : undefined;
+  const kubelet = definition.plural === "nodes" ? await kubeletTargetOf(request.parts, target.name) : undefined;
   if (kubelet && ["", String(kubelet.port)].includes(target.port)) return forwardToKubelet(request, kubelet, passed);
   const { addresses, destination } = kubelet
     ? { addresses: [joinHostPort(kubelet.address, target.port)], destination: { nodeName: kubelet.nodeName } }
@@ -62,7 +62,7 @@ async function addressesOf(
   const found = parts.registry.decode(definition, await parts.registry.get(definition, { ...info, name: target.name }));
   const addresses =
     definition.plural === "pods" ? [podAddress(found as Pod, target)] : serviceEndpoints(found, target, parts.backends);
-  for (const address of addresses) checkReachable(address);
+  for (const address of addresses) checkProxyableAddress(address);
   if (definition.plural === "pods") checkSoleHolder(request, found as Pod);
   const service = { namespace: info.namespace, name: target.name };
   return {
@@ -82,7 +82,7 @@ function checkSoleHolder({ parts, definition }: ResourceRequest, { metadata, spe
     .list("")
     .filter((entry) => entry.selectable(definition).fields["status.podIP"] === status!.podIP)
     .map((entry) => parts.versions.decode(definition, entry) as Pod)
-    .some((other) => other.metadata.namespace !== metadata.namespace && holdsAddress(other));
+    .some((other) => other.metadata.namespace !== metadata.namespace && holdsPodIp(other));
   if (isShared) throw serviceUnavailable(`another pod has the address of pod ${JSON.stringify(metadata.name)}`);
 }
 
@@ -124,14 +124,14 @@ async function send(request: ResourceRequest, outbound: Outbound): Promise<Respo
   const addresses = request.context.request.body ? outbound.addresses.slice(0, 1) : outbound.addresses;
   const target = { host: "", serverName: "", path: outbound.path };
   try {
-    const answer = await sendToOne({ random: world.random, target, addresses }, (address) => {
+    const answer = await sendWithFailover({ random: world.random, target, addresses }, (address) => {
       const asked = outboundRequest(request, outbound, address);
       // Users do not share a connection, because the pod's server may disagree about where a request ends.
       return transport.send({ ...asked, headers: [...asked.headers, ["connection", "close"]] });
     });
-    return new Response(answer.body, { status: answer.status, headers: responseHeaders(answer.headers) });
+    return new Response(answer.body, { status: answer.status, headers: proxyResponseHeaders(answer.headers) });
   } catch (error) {
-    return unavailable(`error trying to reach service: ${errorMessage(error)}`);
+    return unavailableResponse(`error trying to reach service: ${errorMessage(error)}`);
   }
 }
 
@@ -145,7 +145,7 @@ async function upgrade(request: ResourceRequest, outbound: Outbound): Promise<Re
     context.tunnel = answer;
     return new Response(null, { status: 200 });
   } catch (error) {
-    return unavailable(`error trying to reach service: ${errorMessage(error)}`);
+    return unavailableResponse(`error trying to reach service: ${errorMessage(error)}`);
   }
 }
 
@@ -156,10 +156,10 @@ async function forwardToKubelet(
   path: string,
 ): Promise<Response> {
   const { method, body, signal } = context.request;
-  const answer = await reachKubelet(target, () =>
+  const answer = await dialKubelet(target, () =>
     parts.kubelet.request(target, `${path}${context.url.search}`, { method, body, signal }),
   );
-  return new Response(answer.body, { status: answer.status, headers: responseHeaders(answer.headers) });
+  return new Response(answer.body, { status: answer.status, headers: proxyResponseHeaders(answer.headers) });
 }
 
 const isUpgrade = ({ request }: RequestContext): boolean => request.headers.has("upgrade");

@@ -3,16 +3,16 @@
  * permission as reading the current object.
  */
 import { badRequest, formatMicroTime, notFound, serviceUnavailable } from "#api/index.ts";
-import type { Moment, History, PointInTime } from "#store/mvcc/index.ts";
-import { parametersOf } from "../../context.ts";
+import type { TimestampedRevision, History, PointInTime } from "#store/mvcc/index.ts";
+import { queryParametersOf } from "../../context.ts";
 import { checkReadable } from "#apiserver/encryption/index.ts";
 import { mapHistoryErrors } from "../../registry/errors.ts";
 import { objectKey, resourcePrefix, resourceName } from "../../registry/keys.ts";
-import { isTrue } from "../../request-info.ts";
-import { objectOf } from "../response/encoders.ts";
-import { list, type RangeReader } from "./list.ts";
-import { selectionOf, type ResourceRequest } from "../request.ts";
-import { jsonResponse, listResponse, objectResponse, type AnswerOptions } from "../response/responses.ts";
+import { parseBooleanParam } from "../../request-info.ts";
+import { servedObjectOf } from "../response/encoders.ts";
+import { listCacheEntries, type RangeReader } from "./list.ts";
+import { selectionPredicateOf, type ResourceRequest } from "../request.ts";
+import { jsonResponse, listResponse, objectResponse, type ObjectResponseOptions } from "../response/responses.ts";
 
 const versionsDefault = 100;
 const versionsMax = 1_000;
@@ -26,9 +26,9 @@ export function historyHandler({
   context,
   info,
 }: ResourceRequest): ((of: ResourceRequest) => Promise<Response>) | undefined {
-  const parameters = parametersOf(context);
+  const parameters = queryParametersOf(context);
   const asksAt = parameters.has("at");
-  const asksHistory = isTrue(parameters.get("history"));
+  const asksHistory = parseBooleanParam(parameters.get("history"));
   if (!asksAt && !asksHistory) return undefined;
   const isRead = subresources.has(info.subresource) && (info.verb === "get" || (info.verb === "list" && !asksHistory));
   if (!isRead || (asksAt && asksHistory)) {
@@ -66,10 +66,10 @@ async function listAt(request: ResourceRequest): Promise<Response> {
     parameters.set("resourceVersionMatch", "Exact");
   }
   const storage: RangeReader = { revision: moment.revision, range: (ask) => mapHistoryErrors(history.range(ask)) };
-  const { entries, metadata } = await list({
+  const { entries, metadata } = await listCacheEntries({
     cache: parts.cache,
     storage,
-    selection: selectionOf(request),
+    selection: selectionPredicateOf(request),
     parameters,
     pageKeys,
     eventLoop: parts.eventLoop,
@@ -92,7 +92,7 @@ async function versions(request: ResourceRequest): Promise<Response> {
   const items = found.map(({ revision, timeMs, value }) => ({
     revision: String(revision),
     time: formatMicroTime(timeMs),
-    ...(value ? { object: objectOf({ versions: parts.versions, definition }, { value, revision }) } : {}),
+    ...(value ? { object: servedObjectOf({ versions: parts.versions, definition }, { value, revision }) } : {}),
   }));
   return jsonResponse(context, { apiVersion: "kubun.dev/v1alpha1", kind: "ObjectHistory", metadata: {}, items });
 }
@@ -134,7 +134,7 @@ function historyOf({ parts: { history }, definition }: ResourceRequest): History
   return history;
 }
 
-function requestedMoment({ context }: ResourceRequest, history: History): Promise<Moment> {
+function requestedMoment({ context }: ResourceRequest, history: History): Promise<TimestampedRevision> {
   return mapHistoryErrors(history.resolve(parsePointInTime(context.url.searchParams.get("at") ?? "")));
 }
 
@@ -150,6 +150,9 @@ function parsePointInTime(text: string): PointInTime {
 }
 
 /** Makes tables show ages as of that moment. */
-function atMoment({ parts: { versions }, context, definition }: ResourceRequest, { timeMs }: Moment): AnswerOptions {
+function atMoment(
+  { parts: { versions }, context, definition }: ResourceRequest,
+  { timeMs }: TimestampedRevision,
+): ObjectResponseOptions {
   return { versions, definition, context: { ...context, nowMs: timeMs } };
 }

@@ -5,7 +5,7 @@ import type { HistoryRangeResponse, RangeRequest } from "#store/mvcc/index.ts";
 import { StorageError } from "#store/mvcc/index.ts";
 import { CacheEntry } from "../../cache/entry.ts";
 import { convertEntries } from "../../cache/custom-conversion.ts";
-import { select, type Selection } from "../../cache/selection.ts";
+import { selectEntries, type SelectionPredicate } from "../../cache/selection.ts";
 import type { WatchCache } from "../../cache/watch-cache.ts";
 import { checkReadable } from "#apiserver/encryption/index.ts";
 import type { EventLoop } from "../../event-loop.ts";
@@ -22,23 +22,23 @@ export interface RangeReader {
 export interface ListRequest {
   readonly cache: WatchCache;
   readonly storage: RangeReader;
-  readonly selection: Selection;
+  readonly selection: SelectionPredicate;
   readonly parameters: URLSearchParams;
   readonly pageKeys: number;
   readonly eventLoop: Pick<EventLoop, "pauses">;
 }
 
-export interface ListAnswer {
+export interface CacheListResult {
   readonly entries: readonly CacheEntry[];
   readonly metadata: ListMeta;
 }
 
-export async function list(request: ListRequest): Promise<ListAnswer> {
+export async function listCacheEntries(request: ListRequest): Promise<CacheListResult> {
   const { entries, metadata } = await listStored(request);
   return { entries: await convertEntries(request.selection.definition, entries), metadata };
 }
 
-async function listStored(request: ListRequest): Promise<ListAnswer> {
+async function listStored(request: ListRequest): Promise<CacheListResult> {
   const parameters = parseListParameters(request.parameters);
   const { limit, resourceVersion, match, token } = parameters;
   if (token !== "") return continueList(request, limit, token);
@@ -51,7 +51,7 @@ async function listStored(request: ListRequest): Promise<ListAnswer> {
   return listCached(request, limit);
 }
 
-async function listCached({ cache, selection, eventLoop }: ListRequest, limit: number): Promise<ListAnswer> {
+async function listCached({ cache, selection, eventLoop }: ListRequest, limit: number): Promise<CacheListResult> {
   const { revision } = cache;
   const { definition, namespace, isFiltered } = selection;
   const metadata: ListMeta = { resourceVersion: String(revision) };
@@ -63,7 +63,7 @@ async function listCached({ cache, selection, eventLoop }: ListRequest, limit: n
   }
   const all = await convertEntries(definition, cache.resource(definition).candidates(selection));
   const pause = eventLoop.pauses();
-  if (limit === 0) return { entries: await select(selection, all, pause), metadata };
+  if (limit === 0) return { entries: await selectEntries(selection, all, pause), metadata };
   const entries: CacheEntry[] = [];
   for (const [index, entry] of all.entries()) {
     const pausing = pause(entry.value.length);
@@ -79,10 +79,10 @@ async function listCached({ cache, selection, eventLoop }: ListRequest, limit: n
 }
 
 /** Selectors match converted objects. Without a selector only the returned page is converted. */
-const toSelect = ({ definition, isFiltered }: Selection, entries: readonly CacheEntry[]) =>
+const toSelect = ({ definition, isFiltered }: SelectionPredicate, entries: readonly CacheEntry[]) =>
   isFiltered ? convertEntries(definition, entries) : entries;
 
-async function continueList(request: ListRequest, limit: number, token: string): Promise<ListAnswer> {
+async function continueList(request: ListRequest, limit: number, token: string): Promise<CacheListResult> {
   const { revision, start } = decodeContinue(token);
   return listAt(request, { revision: Math.max(revision, 0), limit, from: start });
 }
@@ -95,7 +95,7 @@ interface ListAt {
   readonly from: string;
 }
 
-async function listAt(request: ListRequest, at: ListAt): Promise<ListAnswer> {
+async function listAt(request: ListRequest, at: ListAt): Promise<CacheListResult> {
   const { selection, pageKeys } = request;
   const prefix = resourcePrefix(selection.definition);
   const within = selection.key ?? namespacePrefix(prefix, selection.namespace);
@@ -145,7 +145,7 @@ async function readPage(request: ListRequest, ask: RangeRequest, isContinued: bo
 function addContinue(
   metadata: ListMeta,
   of: {
-    readonly selection: Selection;
+    readonly selection: SelectionPredicate;
     readonly last: CacheEntry;
     readonly revision: number;
     readonly remaining: number;

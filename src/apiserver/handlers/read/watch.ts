@@ -9,23 +9,23 @@ import {
   type WatchStart,
   type WatchStreamOptions,
 } from "../../cache/watch-stream.ts";
-import type { CacheEntry, CacheEvent, Encoded } from "../../cache/entry.ts";
+import type { CacheEntry, CacheEvent, EncodedWatchEvent } from "../../cache/entry.ts";
 import type { CacheWatcher } from "../../cache/watcher-index.ts";
-import type { Versions } from "../../registry/versions.ts";
-import { select, type Selection } from "../../cache/selection.ts";
+import type { ApiScheme } from "../../registry/versions.ts";
+import { selectEntries, type SelectionPredicate } from "../../cache/selection.ts";
 import type { WatchCache } from "../../cache/watch-cache.ts";
 import { convertEntries, convertEvents, ConvertingWatcher } from "../../cache/custom-conversion.ts";
-import { isTrue } from "../../request-info.ts";
+import { parseBooleanParam } from "../../request-info.ts";
 import type { EventLoop } from "../../event-loop.ts";
-import type { Limits } from "../../limits.ts";
+import type { ApiServerLimits } from "../../limits.ts";
 import { parseResourceVersion } from "./list.ts";
 
 export interface WatchRequest {
   readonly world: World;
   readonly cache: WatchCache;
-  readonly versions: Versions;
-  readonly limits: Limits;
-  readonly selection: Selection;
+  readonly versions: ApiScheme;
+  readonly limits: ApiServerLimits;
+  readonly selection: SelectionPredicate;
   readonly encoders: WatchEncoders;
   readonly parameters: URLSearchParams;
   readonly signal: AbortSignal;
@@ -39,7 +39,7 @@ export interface WatchRequest {
 }
 
 /** Returns the event stream. Its starting point is fixed when the promise resolves, and no later event is missed. */
-export async function watch(request: WatchRequest): Promise<ReadableStream<WatchChunk>> {
+export async function openWatchStream(request: WatchRequest): Promise<ReadableStream<WatchChunk>> {
   const { cache, limits, selection, encoders } = request;
   const parameters = parseWatchParameters(request.parameters);
   if (selection.requirements > requirementsMax) {
@@ -50,7 +50,7 @@ export async function watch(request: WatchRequest): Promise<ReadableStream<Watch
   // Parse the entries now, in short time slices, so that little parsing is left for the synchronous step that starts
   // the stream.
   const present = selection.isFiltered ? startOf(request, parameters) : undefined;
-  if (present !== undefined && !present.events) await select(selection, present.entries, pause);
+  if (present !== undefined && !present.events) await selectEntries(selection, present.entries, pause);
   const beginning = selection.definition.custom
     ? await beginCustom(request, parameters)
     : begin(request, parameters, cache.resource(selection.definition));
@@ -153,7 +153,7 @@ async function beginCustom(request: WatchRequest, parameters: WatchParameters): 
   return start && { start, source, revision, queue: source };
 }
 
-const selected = (selection: Selection, entries: readonly CacheEntry[]): readonly CacheEntry[] =>
+const selected = (selection: SelectionPredicate, entries: readonly CacheEntry[]): readonly CacheEntry[] =>
   selection.isFiltered ? entries.filter((each) => selection.matches(each)) : entries;
 
 /** The current objects, or the events since the resourceVersion, as stored and before the selector is applied. */
@@ -217,14 +217,14 @@ function parseWatchParameters(parameters: URLSearchParams): WatchParameters {
   return {
     resourceVersion: parseResourceVersion(text),
     isUnset: text === "",
-    wantsBookmarks: isTrue(parameters.get("allowWatchBookmarks")),
-    sendsInitialEvents: isTrue(initial),
-    declinesInitialEvents: initial !== null && !isTrue(initial),
+    wantsBookmarks: parseBooleanParam(parameters.get("allowWatchBookmarks")),
+    sendsInitialEvents: parseBooleanParam(initial),
+    declinesInitialEvents: initial !== null && !parseBooleanParam(initial),
     timeoutSeconds: Number.isFinite(timeoutSeconds) && timeoutSeconds > 0 ? timeoutSeconds : 0,
   };
 }
 
-function singleEvent(event: Encoded): ReadableStream<WatchChunk> {
+function singleEvent(event: EncodedWatchEvent): ReadableStream<WatchChunk> {
   return new ReadableStream({
     start(controller) {
       controller.enqueue(event instanceof Uint8Array ? event : [event]);

@@ -2,32 +2,32 @@
 import {
   dumpYaml,
   encodeBody,
-  encodeMessage,
+  encodeProtobufMessage,
   encodeWatchFrame,
-  enveloped,
+  wrapInEnvelope,
   groupVersion,
   type KubeObject,
-  type LocalEvent,
+  type LocalWatchEvent,
   protobufMediaType,
   type ResourceDefinition,
   type StructType,
-  typeOf,
+  resolveStructType,
   type WatchEventType,
 } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { type Clock, concatBytes, type DeepReadonly } from "#lib/base/index.ts";
 import type { EventEncoder } from "../../cache/entry.ts";
 import type { WatchEncoders } from "../../cache/watch-stream.ts";
-import { withoutOwners } from "../../registry/copy.ts";
-import { decodeWithoutOwners } from "../../registry/shortcuts/shared-objects.ts";
-import { encodeText, spliced, splicedWithoutKind, type Stored } from "../../registry/stored.ts";
-import type { Versions } from "../../registry/versions.ts";
-import type { Encoding, Negotiated } from "./negotiate.ts";
-import { formOf } from "./forms.ts";
+import { stripManagedFields } from "../../registry/copy.ts";
+import { decodeWithoutManagedFields } from "../../registry/shortcuts/shared-objects.ts";
+import { encodeText, spliceResourceVersion, spliceListItem, type StoredValue } from "../../registry/stored.ts";
+import type { ApiScheme } from "../../registry/versions.ts";
+import type { Encoding, NegotiatedFormat } from "./negotiate.ts";
+import { toResponseForm } from "./forms.ts";
 import { partialMetadata, tableOf, type IncludeObject } from "./table.ts";
 
-export interface Served {
-  readonly versions: Versions;
+export interface ServedVersion {
+  readonly versions: ApiScheme;
   readonly definition: ResourceDefinition;
 }
 
@@ -35,37 +35,44 @@ export interface Served {
  * Returns the object in the version of the definition. If that is the storage version, the JSON is the stored bytes
  * with the resourceVersion inserted.
  */
-export function objectBytes(served: Served, stored: Stored, encoding: "json" | "protobuf"): readonly Uint8Array[] {
+export function objectBytes(
+  served: ServedVersion,
+  stored: StoredValue,
+  encoding: "json" | "protobuf",
+): readonly Uint8Array[] {
   const { versions, definition } = served;
   if (encoding === "protobuf") {
-    return enveloped({ apiVersion: groupVersion(definition), kind: definition.kind }, [messageBytes(served, stored)]);
+    return wrapInEnvelope({ apiVersion: groupVersion(definition), kind: definition.kind }, [
+      protobufMessageBytes(served, stored),
+    ]);
   }
-  if (stored.revision > 0 && versions.isStorage(definition)) return spliced(stored, versions.offsetOf(definition));
-  return [encodeText(JSON.stringify(objectOf(served, stored)))];
+  if (stored.revision > 0 && versions.isStorage(definition))
+    return spliceResourceVersion(stored, versions.offsetOf(definition));
+  return [encodeText(JSON.stringify(servedObjectOf(served, stored)))];
 }
 
 /** Returns a list item. As upstream, only custom resources include apiVersion and kind in lists. */
-export function itemOf(served: Served, stored: Stored): KubeObject {
-  if (served.definition.custom) return objectOf(served, stored);
-  const { apiVersion: _version, kind: _kind, ...item } = objectOf(served, stored);
+export function listItemOf(served: ServedVersion, stored: StoredValue): KubeObject {
+  if (served.definition.custom) return servedObjectOf(served, stored);
+  const { apiVersion: _version, kind: _kind, ...item } = servedObjectOf(served, stored);
   return item;
 }
 
 /** Returns a list item as JSON. */
-export function itemBytes(served: Served, stored: Stored): readonly Uint8Array[] {
+export function listItemBytes(served: ServedVersion, stored: StoredValue): readonly Uint8Array[] {
   const { versions, definition } = served;
   if (stored.revision === 0 || !versions.isStorage(definition)) {
-    return [encodeText(JSON.stringify(itemOf(served, stored)))];
+    return [encodeText(JSON.stringify(listItemOf(served, stored)))];
   }
-  return (definition.custom ? spliced : splicedWithoutKind)(stored, versions.offsetOf(definition));
+  return (definition.custom ? spliceResourceVersion : spliceListItem)(stored, versions.offsetOf(definition));
 }
 
 /** Returns protobuf without the envelope, as in a list. */
-export function messageBytes(served: Served, stored: Stored): Uint8Array {
-  return encodeMessage(objectOf(served, stored), protobufType(served.definition)!);
+export function protobufMessageBytes(served: ServedVersion, stored: StoredValue): Uint8Array {
+  return encodeProtobufMessage(servedObjectOf(served, stored), protobufType(served.definition)!);
 }
 
-export function objectOf({ versions, definition }: Served, stored: Stored): KubeObject {
+export function servedObjectOf({ versions, definition }: ServedVersion, stored: StoredValue): KubeObject {
   const object = versions.decode(definition, stored);
   // The result of a dry run has no resourceVersion.
   if (stored.revision === 0) delete object.metadata.resourceVersion;
@@ -76,24 +83,24 @@ export function objectOf({ versions, definition }: Served, stored: Stored): Kube
  * Returns the object for in-process clients, without managedFields. If no conversion is needed, all clients share the
  * same object.
  */
-export function localObjectOf(served: Served, stored: Stored): DeepReadonly<KubeObject> {
-  if (stored.revision > 0 && served.versions.isStorage(served.definition)) return decodeWithoutOwners(stored);
-  return withoutOwners(objectOf(served, stored));
+export function localObjectOf(served: ServedVersion, stored: StoredValue): DeepReadonly<KubeObject> {
+  if (stored.revision > 0 && served.versions.isStorage(served.definition)) return decodeWithoutManagedFields(stored);
+  return stripManagedFields(servedObjectOf(served, stored));
 }
 
 /** Returns undefined for kinds that have no protobuf encoding. */
 export function protobufType(definition: ResourceDefinition): StructType | undefined {
-  return definition.custom ? undefined : typeOf(definition.type);
+  return definition.custom ? undefined : resolveStructType(definition.type);
 }
 
-interface WatchForm extends Served, Negotiated {
+interface WatchForm extends ServedVersion, NegotiatedFormat {
   readonly includeObject: IncludeObject;
   /** For the ages in tables. */
   readonly clock: Pick<Clock, "now">;
 }
 
 /** By server, resource and form. */
-const knownEncoders = new WeakMap<Versions, WeakMap<ResourceDefinition, Map<string, WatchEncoders>>>();
+const knownEncoders = new WeakMap<ApiScheme, WeakMap<ResourceDefinition, Map<string, WatchEncoders>>>();
 
 /** All watches of a resource in the same form share their encoders. */
 export function watchEncoders(options: WatchForm): WatchEncoders {
@@ -113,7 +120,7 @@ function createWatchEncoders(options: WatchForm): WatchEncoders {
     frame(type, [encodeDocument(document, streamed)]);
   const made = (key: string, make: (object: KubeObject) => object): EventEncoder => ({
     key: `${key} ${of}`,
-    encode: (type, entry) => event(type, make(objectOf(options, entry))),
+    encode: (type, entry) => event(type, make(servedObjectOf(options, entry))),
   });
   const error = (status: Status) => event("ERROR", status);
   switch (form) {
@@ -148,8 +155,8 @@ function createWatchEncoders(options: WatchForm): WatchEncoders {
 }
 
 /** Returns the encoders for in-process watchers, which share the same objects. Nothing is serialized. */
-export function localEncoders(served: Served, form: "object" | "metadata"): WatchEncoders {
-  const event = (type: WatchEventType, object: object): LocalEvent => ({ type, object: object as KubeObject });
+export function localEncoders(served: ServedVersion, form: "object" | "metadata"): WatchEncoders {
+  const event = (type: WatchEventType, object: object): LocalWatchEvent => ({ type, object: object as KubeObject });
   const inForm = (object: DeepReadonly<KubeObject>) =>
     form === "metadata" ? partialMetadata(object as KubeObject) : object;
   const plain: EventEncoder = {
@@ -165,20 +172,20 @@ export function localEncoders(served: Served, form: "object" | "metadata"): Watc
 }
 
 /** The response format that a client requested. */
-export interface ObjectFormat extends Negotiated {
+export interface ObjectFormat extends NegotiatedFormat {
   readonly includeObject: IncludeObject;
   /** Ages in tables are relative to this time. */
   readonly nowMs: number;
   readonly isIndented: boolean;
 }
 
-export function encodeObject(served: Served, stored: Stored, format: ObjectFormat): Uint8Array {
+export function encodeObject(served: ServedVersion, stored: StoredValue, format: ObjectFormat): Uint8Array {
   const { form, encoding, isIndented } = format;
   if (form === "object" && encoding === "protobuf") return concatBytes(objectBytes(served, stored, "protobuf"));
-  const object = objectOf(served, stored);
+  const object = servedObjectOf(served, stored);
   const { resourceVersion } = object.metadata;
   const { definition } = served;
-  const document = formOf([object], { resourceVersion }, { ...format, definition, isList: false });
+  const document = toResponseForm([object], { resourceVersion }, { ...format, definition, isList: false });
   const bytes = encodeDocument(document, encoding, isIndented);
   return encoding === "json" ? concatBytes([bytes, newline]) : bytes;
 }

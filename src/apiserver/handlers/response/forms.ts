@@ -13,7 +13,7 @@ export interface DocumentForm {
   readonly nowMs: number;
 }
 
-export function formOf(objects: readonly KubeObject[], metadata: ListMeta, options: DocumentForm): object {
+export function toResponseForm(objects: readonly KubeObject[], metadata: ListMeta, options: DocumentForm): object {
   const { definition, form, isList } = options;
   switch (form) {
     case "table":

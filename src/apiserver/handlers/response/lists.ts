@@ -2,7 +2,7 @@
 import {
   dumpYaml,
   encodeBody,
-  encodeList,
+  encodeProtobufList,
   groupVersion,
   type KubeObject,
   listKindOf,
@@ -10,47 +10,55 @@ import {
 } from "#api/index.ts";
 import type { ListMeta } from "#api/types/meta.v1.ts";
 import type { CacheEntry } from "../../cache/entry.ts";
-import type { Pause } from "../../event-loop.ts";
+import type { YieldIfDue } from "../../event-loop.ts";
 import { encodeText } from "../../registry/stored.ts";
-import { itemBytes, itemOf, messageBytes, newline, type ObjectFormat, objectOf, type Served } from "./encoders.ts";
-import { formOf } from "./forms.ts";
+import {
+  listItemBytes,
+  listItemOf,
+  protobufMessageBytes,
+  newline,
+  type ObjectFormat,
+  servedObjectOf,
+  type ServedVersion,
+} from "./encoders.ts";
+import { toResponseForm } from "./forms.ts";
 import type { MessageCache } from "./message-cache.ts";
 
 export interface EncodedList {
   readonly entries: readonly CacheEntry[];
   readonly metadata: ListMeta;
   readonly format: ObjectFormat;
-  readonly pause: Pause;
+  readonly pause: YieldIfDue;
   readonly messages: MessageCache | undefined;
 }
 
-export async function encodeEntries(served: Served, list: EncodedList): Promise<readonly Uint8Array[]> {
+export async function encodeEntries(served: ServedVersion, list: EncodedList): Promise<readonly Uint8Array[]> {
   const { metadata, format, messages } = list;
   const { form, encoding, isIndented } = format;
   const { definition } = served;
   const of = { kind: listKindOf(definition), apiVersion: groupVersion(definition), metadata };
   if (form === "object" && encoding === "protobuf") {
-    const encode = (entry: CacheEntry) => messageBytes(served, entry);
-    return encodeList(
+    const encode = (entry: CacheEntry) => protobufMessageBytes(served, entry);
+    return encodeProtobufList(
       of,
       await inSlices(list, (entry) => messages?.get(definition, entry, () => encode(entry)) ?? encode(entry)),
     );
   }
   if (form === "object" && encoding === "json" && !isIndented) {
-    const objects = await inSlices(list, (entry) => itemBytes(served, entry));
+    const objects = await inSlices(list, (entry) => listItemBytes(served, entry));
     const items = objects.flatMap((each, index) => (index === 0 ? each : [comma, ...each]));
     return [encodeText(`${JSON.stringify(of).slice(0, -1)},"items":[`), ...items, encodeText("]}\n")];
   }
   const documentOf = (objects: readonly KubeObject[]) =>
-    formOf(objects, metadata, { ...format, definition, isList: true }) as ListDocument;
+    toResponseForm(objects, metadata, { ...format, definition, isList: true }) as ListDocument;
   if (encoding === "protobuf") {
-    const items = await inSlices(list, (entry) => documentOf([objectOf(served, entry)]).items![0]!);
+    const items = await inSlices(list, (entry) => documentOf([servedObjectOf(served, entry)]).items![0]!);
     return [encodeBody({ ...documentOf([]), items }, protobufMediaType)];
   }
   const elementText = encoding === "yaml" ? yamlElement : isIndented ? indentedElement : JSON.stringify;
   const elements = await inSlices(list, (entry) => {
     // Table rows can contain whole objects.
-    const { items, rows } = documentOf([(form === "object" ? itemOf : objectOf)(served, entry)]);
+    const { items, rows } = documentOf([(form === "object" ? listItemOf : servedObjectOf)(served, entry)]);
     return encodeText(elementText((items ?? rows)![0]!));
   });
   return encoding === "yaml"

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { negotiate, negotiateStream, wantsIndentation } from "./negotiate.ts";
+import { negotiateMediaType, negotiateStream, wantsIndentation } from "./negotiate.ts";
 
 const outcome = (negotiated: () => { readonly encoding: string; readonly form: string }): string => {
   try {
@@ -11,14 +11,14 @@ const outcome = (negotiated: () => { readonly encoding: string; readonly form: s
 };
 
 const check = (accept: string | null, { isList = true, hasProtobuf = true } = {}): string =>
-  outcome(() => negotiate(accept, { isList, hasProtobuf }));
+  outcome(() => negotiateMediaType(accept, { isList, hasProtobuf }));
 
 const refused =
   "only the following media types are accepted: application/json, application/yaml, application/vnd.kubernetes.protobuf";
 const protobuf = "application/vnd.kubernetes.protobuf";
 const partialList = "as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
 
-describe("negotiate", () => {
+describe("negotiateMediaType", () => {
   test.each([
     [null, "json object"],
     ["", "json object"],

@@ -11,12 +11,12 @@ export interface MediaType {
 export type Encoding = "json" | "yaml" | "protobuf";
 export type ObjectForm = "object" | "table" | "metadata";
 
-export interface Negotiated {
+export interface NegotiatedFormat {
   readonly encoding: Encoding;
   readonly form: ObjectForm;
 }
 
-export interface Offer {
+export interface MediaTypeOffer {
   /** Decides between PartialObjectMetadata and PartialObjectMetadataList. */
   readonly isList: boolean;
   /** Custom resources have no protobuf encoding, but their metadata does. */
@@ -38,14 +38,14 @@ export const streamContentTypes: Readonly<Record<Encoding, string>> = {
 };
 
 /** Chooses the format for objects and lists of objects. */
-export function negotiate(header: string | null, offer: Offer): Negotiated {
+export function negotiateMediaType(header: string | null, offer: MediaTypeOffer): NegotiatedFormat {
   const found = firstAccepted(header, offer, encodings);
   if (found === undefined) throw notAcceptable(encodings.map((each) => contentTypes[each]));
   return found;
 }
 
 /** Chooses the format for watches. */
-export function negotiateStream(header: string | null, hasProtobuf: boolean): Negotiated {
+export function negotiateStream(header: string | null, hasProtobuf: boolean): NegotiatedFormat {
   const found = firstAccepted(header, { isList: false, hasProtobuf }, streamEncodings);
   if (found === undefined) throw notAcceptable(streamEncodings.map((each) => `${contentTypes[each]};stream=watch`));
   return found;
@@ -67,7 +67,11 @@ export function acceptedEncoding(header: string | null, hasProtobuf: boolean): E
   return undefined;
 }
 
-function firstAccepted(header: string | null, offer: Offer, among: readonly Encoding[]): Negotiated | undefined {
+function firstAccepted(
+  header: string | null,
+  offer: MediaTypeOffer,
+  among: readonly Encoding[],
+): NegotiatedFormat | undefined {
   for (const accepted of parseAccept(header)) {
     const encoding = encodingOf(accepted.type, among);
     const form = formOf(accepted, offer.isList);

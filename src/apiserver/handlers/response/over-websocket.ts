@@ -9,7 +9,7 @@ import type { RequestContext } from "../../context.ts";
 import type { Tunnel } from "../../types.ts";
 
 /** Returns undefined if the response should be sent as plain HTTP. */
-export async function overWebSocket(
+export async function streamOverWebSocket(
   { request, info }: RequestContext,
   response: Response,
 ): Promise<Tunnel | undefined> {

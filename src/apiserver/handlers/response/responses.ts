@@ -20,35 +20,39 @@ import {
   objectBytes,
   type ObjectFormat,
   protobufType,
-  type Served,
+  type ServedVersion,
 } from "./encoders.ts";
-import { formOf } from "./forms.ts";
+import { toResponseForm } from "./forms.ts";
 import { encodeEntries } from "./lists.ts";
 import type { MessageCache } from "./message-cache.ts";
 import {
   acceptedEncoding,
   contentTypes,
-  negotiate,
+  negotiateMediaType,
   negotiateEncoding,
   wantsIndentation,
   type Encoding,
-  type Negotiated,
+  type NegotiatedFormat,
 } from "./negotiate.ts";
 import type { IncludeObject } from "./table.ts";
 
-export interface AnswerOptions extends Served {
+export interface ObjectResponseOptions extends ServedVersion {
   readonly context: RequestContext;
 }
 
 /** Returns the encoding and form for the client. Throws NotAcceptable. */
-export function negotiateObject(context: RequestContext, definition: ResourceDefinition, isList: boolean): Negotiated {
+export function negotiateObject(
+  context: RequestContext,
+  definition: ResourceDefinition,
+  isList: boolean,
+): NegotiatedFormat {
   const hasProtobuf = protobufType(definition) !== undefined;
-  return negotiate(context.request.headers.get("accept"), { isList, hasProtobuf });
+  return negotiateMediaType(context.request.headers.get("accept"), { isList, hasProtobuf });
 }
 
 /** Returns one object in the form that the client accepts. The result is a promise if the object is large. */
 export function objectResponse(
-  options: AnswerOptions,
+  options: ObjectResponseOptions,
   stored: StoredObject,
   code: number,
 ): Response | Promise<Response> {
@@ -85,7 +89,7 @@ function formatOf({ url, request, nowMs }: RequestContext): Omit<ObjectFormat, "
 
 /** Responds with `entries` in order. Later changes of the cache do not affect the response. */
 export async function listResponse(
-  options: AnswerOptions & { readonly messages?: MessageCache },
+  options: ObjectResponseOptions & { readonly messages?: MessageCache },
   entries: readonly CacheEntry[],
   metadata: ListMeta,
 ): Promise<Response> {
@@ -110,7 +114,7 @@ const objectsPerTurn = 1_000;
  * requests.
  */
 export async function localListResponse(
-  options: AnswerOptions,
+  options: ObjectResponseOptions,
   entries: readonly CacheEntry[],
   metadata: ListMeta,
   nextTurn: () => Promise<void>,
@@ -122,7 +126,9 @@ export async function localListResponse(
     objects.push(localObjectOf(options, entry) as KubeObject);
   }
   const { definition } = options;
-  return localResponse(formOf(objects, metadata, { ...formatOf(options.context), definition, form, isList: true }));
+  return localResponse(
+    toResponseForm(objects, metadata, { ...formatOf(options.context), definition, form, isList: true }),
+  );
 }
 
 /** Returns how much of each object a table row includes besides its cells. */
@@ -150,7 +156,7 @@ function derived(
   of: { readonly definition: ResourceDefinition; readonly isList: boolean },
 ): Response {
   const { encoding, form } = negotiateObject(context, of.definition, of.isList);
-  const document = formOf(objects, metadata, { ...formatOf(context), ...of, form });
+  const document = toResponseForm(objects, metadata, { ...formatOf(context), ...of, form });
   return documentResponse(context, document, { encoding, code: 200 });
 }
 

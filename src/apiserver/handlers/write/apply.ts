@@ -4,11 +4,11 @@ import {
   conflict,
   groupVersion,
   isReason,
-  readConfiguration,
-  type Configuration,
+  parseApplyConfiguration,
+  type ParsedApplyConfiguration,
   type KubeObject,
 } from "#api/index.ts";
-import { denial, requiredAttributes } from "../../authz/attributes.ts";
+import { accessDeniedError, requiredAttributes } from "../../authz/attributes.ts";
 import { readAuditedBody } from "../../audit/bodies.ts";
 import { addWarning, type RequestContext } from "../../context.ts";
 import type { StoredObject } from "../../registry/object-store.ts";
@@ -31,13 +31,13 @@ import { isCrdRequest, replacesPlaceholder } from "../placeholders.ts";
 const triesMax = 5;
 
 interface ApplyBody {
-  readonly configuration: Configuration["object"];
+  readonly configuration: ParsedApplyConfiguration["object"];
   readonly write: ClientWriteRequest & { readonly force: boolean };
   /** Reports duplicate keys according to `fieldValidation`. Called last, because other errors take precedence. */
   readonly checkStrictly: () => void;
 }
 
-export async function readApply(request: ResourceRequest): Promise<ApplyBody> {
+export async function readApplyBody(request: ResourceRequest): Promise<ApplyBody> {
   const { context, definition } = request;
   const { offloader } = context;
   const force = checkPatchOptions(context);
@@ -45,7 +45,7 @@ export async function readApply(request: ResourceRequest): Promise<ApplyBody> {
   const bytes = await readAuditedBody(context);
   const { object, problem } = offloader.isLarge(bytes.length, definition)
     ? await offloader.run("readConfiguration", definition, { bytes })
-    : readConfiguration(bytes);
+    : parseApplyConfiguration(bytes);
   return {
     configuration: object,
     write,
@@ -61,7 +61,7 @@ export async function applyPatchTo(
 ): Promise<{ readonly stored: StoredObject; readonly isCreated: boolean }> {
   const { parts, definition, info } = request;
   const { registry } = parts;
-  const { configuration, write, checkStrictly } = await readApply(request);
+  const { configuration, write, checkStrictly } = await readApplyBody(request);
   const { offloader, size } = request.context;
   const merge = (live: DeepReadonly<KubeObject>, bytes: number): Promise<KubeObject> => {
     if (!offloader.isLarge(Math.max(bytes, size.bytes), definition)) {
@@ -115,7 +115,7 @@ function reportDuplicate(context: RequestContext, problem: string): void {
 export async function authorizeCreation({ parts, context, info }: ResourceRequest): Promise<void> {
   for (const attributes of requiredAttributes({ ...info, verb: "create" }, context.url)) {
     const { allowed, reason } = await parts.authorizer.authorize(context.user, attributes);
-    if (!allowed) throw denial(context.user, attributes, reason);
+    if (!allowed) throw accessDeniedError(context.user, attributes, reason);
   }
 }
 

@@ -13,7 +13,7 @@ import {
   acceptsLocalObjects,
 } from "#api/index.ts";
 import { concatBytes, readJson } from "#lib/base/index.ts";
-import type { TimeLimit } from "../../time-limit.ts";
+import type { RequestTimeout } from "../../time-limit.ts";
 import { type BatchItem, readBody, type RequestContext } from "../../context.ts";
 import { isLongRunning, requestInfo, type RequestInfo, type ResourceRequestInfo } from "../../request-info.ts";
 import { contentTypes } from "../response/negotiate.ts";
@@ -63,7 +63,7 @@ export function batchSize({ request }: RequestContext): number {
 const itemBytes = 1024;
 
 /** `serve` runs the part of the chain after authentication. */
-export async function handleBatch(context: RequestContext, serve: Serve, limit: TimeLimit): Promise<Response> {
+export async function handleBatch(context: RequestContext, serve: Serve, limit: RequestTimeout): Promise<Response> {
   const { request } = context;
   if (request.method !== "POST") throw methodNotAllowed(batchResource, request.method.toLowerCase());
   const requestOf = requestFactory(request);
@@ -92,7 +92,7 @@ export async function handleBatch(context: RequestContext, serve: Serve, limit: 
 function withTimeLimit(
   documents: readonly Promise<object>[],
   work: Promise<unknown>,
-  limit: TimeLimit,
+  limit: RequestTimeout,
 ): readonly Promise<object>[] {
   const answers = documents.map((document) => {
     const answer = Promise.withResolvers<object>();

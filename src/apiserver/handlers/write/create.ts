@@ -1,13 +1,13 @@
 /** POST of a new object. */
 import type { KubeObject } from "#api/index.ts";
-import type { SentObject } from "../../registry/shortcuts/template-cache.ts";
+import type { UnvalidatedObject } from "../../registry/shortcuts/template-cache.ts";
 import type { StoredObject } from "../../registry/object-store.ts";
 import { decodeObject, isDryRun } from "./decode.ts";
 import { setNamespace, writeRequest, type ClientWriteRequest, type ResourceRequest } from "../request.ts";
 import { objectResponse } from "../response/responses.ts";
 import { isCrdRequest, replacesPlaceholder } from "../placeholders.ts";
 
-export async function create(request: ResourceRequest): Promise<Response> {
+export async function handleCreate(request: ResourceRequest): Promise<Response> {
   const { parts, context, definition } = request;
   const write = writeRequest(request, isDryRun(context));
   const stored = (await createFromTemplate(request, write)) ?? (await createObject(request, write));
@@ -53,9 +53,9 @@ async function createFromTemplate(
 function sentTemplate(
   { context, definition }: ResourceRequest,
   { dryRun }: ClientWriteRequest,
-): SentObject | undefined {
+): UnvalidatedObject | undefined {
   if (definition.isSameForAllNames === undefined || dryRun) return undefined;
-  const sent = context.item?.content as SentObject | null | undefined;
+  const sent = context.item?.content as UnvalidatedObject | null | undefined;
   const metadata = sent?.metadata;
   if (!sent || typeof metadata !== "object" || metadata === null) return undefined;
   // managedFields sent by the client have their own timestamps.

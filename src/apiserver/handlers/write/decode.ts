@@ -6,20 +6,20 @@ import {
   decodeParsed,
   notSupported,
   invalid,
-  type Decoded,
+  type DecodeResult,
   type KubeObject,
   type ResourceDefinition,
   type TypeReference,
 } from "#api/index.ts";
 import type { DeleteOptions } from "#api/types/meta.v1.ts";
 import { readAuditedBody } from "../../audit/bodies.ts";
-import { addWarning, parametersOf, type RequestContext } from "../../context.ts";
-import { isTrue } from "../../request-info.ts";
+import { addWarning, queryParametersOf, type RequestContext } from "../../context.ts";
+import { parseBooleanParam } from "../../request-info.ts";
 
 export type FieldValidation = "Ignore" | "Warn" | "Strict";
 
 export function fieldValidationOf(context: RequestContext): FieldValidation {
-  const asked = parametersOf(context).get("fieldValidation") ?? "";
+  const asked = queryParametersOf(context).get("fieldValidation") ?? "";
   if (asked === "") return "Warn";
   if (asked === "Ignore" || asked === "Warn" || asked === "Strict") return asked;
   const error = notSupported("fieldValidation", asked, ["Ignore", "Strict", "Warn"]);
@@ -30,7 +30,7 @@ export const optionsKind = (context: RequestContext): string =>
   ({ POST: "CreateOptions", PUT: "UpdateOptions" })[context.request.method] ?? "PatchOptions";
 
 /** Reports unknown and duplicate fields: as an error, as warnings, or not at all. */
-export function reportProblems(context: RequestContext, problems: readonly string[]): void {
+export function reportFieldValidation(context: RequestContext, problems: readonly string[]): void {
   const validation = fieldValidationOf(context);
   if (problems.length === 0) return;
   switch (validation) {
@@ -58,7 +58,7 @@ export async function decodeKind<T extends KubeObject>(
   definition?: ResourceDefinition,
 ): Promise<T> {
   const { object, problems } = await readObject<T>(context, type, definition);
-  reportProblems(context, problems);
+  reportFieldValidation(context, problems);
   object.metadata ??= {};
   context.audit?.noteObject(object.metadata);
   return object;
@@ -68,7 +68,7 @@ async function readObject<T extends KubeObject>(
   context: RequestContext,
   type: TypeReference,
   definition: ResourceDefinition | undefined,
-): Promise<Decoded<T>> {
+): Promise<DecodeResult<T>> {
   const { eventLoop, offloader, size, item, audit } = context;
   const content = item?.content;
   if (content !== undefined) {
@@ -81,33 +81,33 @@ async function readObject<T extends KubeObject>(
   const bytes = await readAuditedBody(context);
   const body = { bytes, contentType: context.request.headers.get("content-type") };
   if (definition && offloader.isLarge(bytes.length, definition))
-    return (await offloader.run("decode", definition, body)) as Decoded<T>;
+    return (await offloader.run("decode", definition, body)) as DecodeResult<T>;
   return decodeBody<T>({ ...body, type });
 }
 
 /** See `delete-unreadable.ts`. */
-export const unsafeOption = "ignoreStoreReadErrorWithClusterBreakingPotential";
+export const unsafeDeleteOption = "ignoreStoreReadErrorWithClusterBreakingPotential";
 
 /** Reads the options from the body, falling back to the query for those that it omits. */
 export async function decodeDeleteOptions(context: RequestContext): Promise<DeleteOptions> {
   const bytes = await readAuditedBody(context);
   const contentType = context.request.headers.get("content-type");
-  const parameters = parametersOf(context);
+  const parameters = queryParametersOf(context);
   const options: DeleteOptions =
     bytes.length === 0 ? {} : decodeBody<DeleteOptions>({ bytes, contentType, type: "meta/v1.DeleteOptions" }).object;
   const grace = parameters.get("gracePeriodSeconds");
   if (options.gracePeriodSeconds === undefined && grace !== null) options.gracePeriodSeconds = Number(grace);
   options.propagationPolicy ??= parameters.get("propagationPolicy") ?? undefined;
   const orphan = parameters.get("orphanDependents");
-  if (options.orphanDependents === undefined && orphan !== null) options.orphanDependents = isTrue(orphan);
-  if (isTrue(parameters.get(unsafeOption))) options[unsafeOption] = true;
+  if (options.orphanDependents === undefined && orphan !== null) options.orphanDependents = parseBooleanParam(orphan);
+  if (parseBooleanParam(parameters.get(unsafeDeleteOption))) options[unsafeDeleteOption] = true;
   if (parameters.has("dryRun")) options.dryRun = [...(options.dryRun ?? []), ...parameters.getAll("dryRun")];
   return options;
 }
 
 /** `All` is the only valid value. */
 export function isDryRun(context: RequestContext, directives: readonly string[] = []): boolean {
-  const all = [...parametersOf(context).getAll("dryRun"), ...directives].filter((each) => each !== "");
+  const all = [...queryParametersOf(context).getAll("dryRun"), ...directives].filter((each) => each !== "");
   const wrong = all.find((each) => each !== "All");
   if (wrong !== undefined) {
     const kind = context.request.method === "DELETE" ? "DeleteOptions" : optionsKind(context);

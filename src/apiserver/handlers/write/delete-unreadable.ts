@@ -4,12 +4,12 @@
  */
 import { badRequest } from "#api/index.ts";
 import type { DeleteOptions } from "#api/types/meta.v1.ts";
-import { denial, requiredAttributes } from "../../authz/attributes.ts";
+import { accessDeniedError, requiredAttributes } from "../../authz/attributes.ts";
 import { isUnreadable } from "#apiserver/encryption/index.ts";
 import { mapStorageErrors } from "../../registry/errors.ts";
 import { objectKey, resourceName, resourcePrefix } from "../../registry/keys.ts";
 import type { ResourceRequest } from "../request.ts";
-import { unsafeOption } from "./decode.ts";
+import { unsafeDeleteOption } from "./decode.ts";
 
 /** As upstream, permission to delete is not enough. */
 const verb = "unsafe-delete-ignore-read-errors";
@@ -19,10 +19,10 @@ const others = ["gracePeriodSeconds", "preconditions", "orphanDependents", "prop
 export async function deleteUnreadable(request: ResourceRequest, options: DeleteOptions): Promise<boolean> {
   const { parts, context, definition, info } = request;
   const other = others.find((name) => options[name] !== undefined);
-  if (other !== undefined) throw badRequest(`${unsafeOption} cannot be set together with ${other}`);
+  if (other !== undefined) throw badRequest(`${unsafeDeleteOption} cannot be set together with ${other}`);
   for (const attributes of requiredAttributes({ ...info, verb }, context.url)) {
     const { allowed, reason } = await parts.authorizer.authorize(context.user, attributes);
-    if (!allowed) throw denial(context.user, attributes, reason);
+    if (!allowed) throw accessDeniedError(context.user, attributes, reason);
   }
   const key = objectKey(resourcePrefix(definition), info);
   const resource = resourceName(definition);

@@ -12,11 +12,11 @@ import {
 } from "#api/index.ts";
 import type { DeleteOptions } from "#api/types/meta.v1.ts";
 import { controllerUser } from "#api/kubun/index.ts";
-import type { Deletion } from "../../registry/object-store.ts";
-import { decodeDeleteOptions, isDryRun, unsafeOption } from "./decode.ts";
+import type { ResolvedDeleteOptions } from "../../registry/object-store.ts";
+import { decodeDeleteOptions, isDryRun, unsafeDeleteOption } from "./decode.ts";
 import { deleteUnreadable } from "./delete-unreadable.ts";
-import { list } from "../read/list.ts";
-import { selectionOf, writeRequest, type ResourceRequest } from "../request.ts";
+import { listCacheEntries } from "../read/list.ts";
+import { selectionPredicateOf, writeRequest, type ResourceRequest } from "../request.ts";
 import {
   documentResponse,
   listResponse,
@@ -29,10 +29,10 @@ export async function deleteObject(request: ResourceRequest): Promise<Response> 
   const { parts, context, definition, info } = request;
   const options = await decodeDeleteOptions(context);
   const dryRun = isDryRun(context, options.dryRun);
-  if (options[unsafeOption] && (await deleteUnreadable(request, options))) {
+  if (options[unsafeDeleteOption] && (await deleteUnreadable(request, options))) {
     return statusResponse(request, undefined);
   }
-  const deletion = deletionOf(definition, options);
+  const deletion = resolveDeleteOptions(definition, options);
   const stored = await parts.registry.delete(definition, info, deletion, writeRequest(request, dryRun, options));
   if (!stored.isRemoved || definition.returnsDeleted)
     return objectResponse({ context, versions: parts.versions, definition }, stored, 200);
@@ -56,9 +56,9 @@ export async function deleteCollection(request: ResourceRequest): Promise<Respon
   const { parts, context, definition } = request;
   const options = await decodeDeleteOptions(context);
   const dryRun = isDryRun(context, options.dryRun);
-  const deletion = deletionOf(definition, options);
-  const selection = selectionOf(request);
-  const { entries, metadata } = await list({
+  const deletion = resolveDeleteOptions(definition, options);
+  const selection = selectionPredicateOf(request);
+  const { entries, metadata } = await listCacheEntries({
     ...parts,
     selection,
     parameters: context.url.searchParams,
@@ -92,7 +92,7 @@ const isCrdCleanup = ({ definition, context }: ResourceRequest): boolean =>
   context.user.username === controllerUser("customresourcedefinition-controller").username;
 
 /** Checks the options and fills in defaults. */
-export function deletionOf(definition: ResourceDefinition, options: DeleteOptions): Deletion {
+export function resolveDeleteOptions(definition: ResourceDefinition, options: DeleteOptions): ResolvedDeleteOptions {
   const { gracePeriodSeconds, propagationPolicy, orphanDependents, preconditions } = options;
   if (gracePeriodSeconds !== undefined && !isInt64(gracePeriodSeconds))
     throw badRequest("gracePeriodSeconds must be an integer");
@@ -122,7 +122,7 @@ function propagationOf(
   definition: ResourceDefinition,
   policy: string | undefined,
   orphan: boolean | undefined,
-): Deletion["propagation"] {
+): ResolvedDeleteOptions["propagation"] {
   if (policy === "Background" || policy === "Foreground" || policy === "Orphan") return policy;
   if (policy !== undefined && policy !== "") {
     throw invalidOptions(notSupported("propagationPolicy", policy, ["Foreground", "Background", "Orphan"]));

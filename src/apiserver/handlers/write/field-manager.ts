@@ -1,7 +1,7 @@
 /** The field manager of a request, which becomes the owner of the fields that it writes. */
 import { forbiddenField, invalid, required, validateFieldManager } from "#api/index.ts";
-import { parametersOf, type RequestContext } from "../../context.ts";
-import { isTrue } from "../../request-info.ts";
+import { queryParametersOf, type RequestContext } from "../../context.ts";
+import { parseBooleanParam } from "../../request-info.ts";
 import { optionsKind } from "./decode.ts";
 import { parseMediaType } from "../response/negotiate.ts";
 
@@ -12,7 +12,7 @@ const managerBytesMax = 128;
  * `kubectl/v1.36.0 (linux/amd64) …`.
  */
 export function fieldManagerOf(context: RequestContext): string {
-  const given = parametersOf(context).get("fieldManager") ?? "";
+  const given = queryParametersOf(context).get("fieldManager") ?? "";
   if (given === "") return programOf(context.request.headers.get("user-agent") ?? "");
   const errors = validateFieldManager(given, "fieldManager");
   if (errors.length > 0) throw invalidOptions(context, errors);
@@ -39,7 +39,7 @@ export function checkPatchOptions(context: RequestContext): boolean {
   const { searchParams } = context.url;
   const force = searchParams.get("force");
   if (isApply(context)) {
-    if (searchParams.get("fieldManager")) return force !== null && isTrue(force);
+    if (searchParams.get("fieldManager")) return force !== null && parseBooleanParam(force);
     throw invalidOptions(context, [required("fieldManager", "is required for apply patch")]);
   }
   if (force === null) return false;

@@ -1,10 +1,16 @@
 /** PATCH. The body is read once and applied to the current object, and reapplied after each conflict. */
 import { cloneJson } from "#lib/base/index.ts";
-import { applyPatch, type Decoded, type KubeObject, type ResourceDefinition, type TypeReference } from "#api/index.ts";
+import {
+  applyPatch,
+  type DecodeResult,
+  type KubeObject,
+  type ResourceDefinition,
+  type TypeReference,
+} from "#api/index.ts";
 import { readAuditedBody } from "../../audit/bodies.ts";
 import type { RequestContext } from "../../context.ts";
-import { reportProblems } from "./decode.ts";
-import { withoutOwners } from "../../registry/copy.ts";
+import { reportFieldValidation } from "./decode.ts";
+import { stripManagedFields } from "../../registry/copy.ts";
 import { checkPatchOptions } from "./field-manager.ts";
 
 /** `bytes` is the size of the current object. Returns a promise if the object or the patch is large. */
@@ -63,17 +69,17 @@ export async function readPatchOf<T extends Partial<KubeObject>>(
   if (item !== undefined) audit?.noteRequest(() => item.content);
   // managedFields are large and rarely patched. A patch that does not mention them is applied without them.
   const isAboutOwners = mentionsManagedFields(patch);
-  const finish = ({ object, problems }: Decoded<T>): T => {
-    reportProblems(context, problems);
+  const finish = ({ object, problems }: DecodeResult<T>): T => {
+    reportFieldValidation(context, problems);
     return object;
   };
   return (current, bytes) => {
-    const original = isAboutOwners ? current : withoutOwners(current);
+    const original = isAboutOwners ? current : stripManagedFields(current);
     const { offloader, size } = context;
     if (definition && offloader.isLarge(Math.max(bytes, size.bytes), definition)) {
       return offloader
         .run("patch", definition, { contentType, original, patch })
-        .then((made) => finish(made as Decoded<T>));
+        .then((made) => finish(made as DecodeResult<T>));
     }
     return finish(applyPatch<T>({ contentType, original, patch, type, ...options }));
   };

@@ -7,7 +7,7 @@ import { checkName, type ResourceRequest, setNamespace, writeRequest } from "../
 import { authorizeCreation } from "./apply.ts";
 import { decodeObject, isDryRun } from "./decode.ts";
 
-export async function update(
+export async function updateResource(
   request: ResourceRequest,
   strategy: UpdateStrategy,
 ): Promise<{ readonly stored: StoredObject; readonly isCreated: boolean }> {

@@ -19,13 +19,13 @@ import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 import { KeyedLock } from "#lib/base/index.ts";
 import type { KeyValue, Storage } from "#store/mvcc/index.ts";
-import { isUnhealthyPodExempt, needsNoBudget, spend } from "./disruption-rules.ts";
+import { isUnhealthyPodExempt, canIgnorePdb, decrementDisruptionBudget } from "./disruption-rules.ts";
 import { awaitsReplacement } from "./eviction-pace.ts";
 import { mapStorageErrors } from "../errors.ts";
 import { namespacePrefix, objectKey, prefixEnd, resourcePrefix } from "../keys.ts";
 import { noReservation, type Reservation } from "./rules.ts";
 import { encodeStored } from "../stored.ts";
-import type { Versions } from "../versions.ts";
+import type { ApiScheme } from "../versions.ts";
 
 interface Stored<T> {
   readonly kv: KeyValue;
@@ -39,12 +39,12 @@ const suffixLength = 5;
 
 export class DisruptionBudgets {
   readonly #storage: Storage;
-  readonly #versions: Versions;
+  readonly #versions: ApiScheme;
   readonly #nodes: () => readonly Node[];
   /** One lock per budget or ReplicaSet, so that evictions on this server do not conflict with each other. */
   readonly #locks = new KeyedLock();
 
-  constructor(storage: Storage, versions: Versions, nodes: () => readonly Node[]) {
+  constructor(storage: Storage, versions: ApiScheme, nodes: () => readonly Node[]) {
     this.#nodes = nodes;
     this.#storage = storage;
     this.#versions = versions;
@@ -53,7 +53,7 @@ export class DisruptionBudgets {
   /** Rejects with TooManyRequests if the pod's budget allows no more disruptions. */
   async reserve(pod: Pod, nowMs: number): Promise<Reservation> {
     const definition = this.#versions.find({ group: "policy", version: "v1", resource: "poddisruptionbudgets" });
-    if (definition === undefined || needsNoBudget(pod)) return noReservation;
+    if (definition === undefined || canIgnorePdb(pod)) return noReservation;
     const prefix = namespacePrefix(resourcePrefix(definition), pod.metadata.namespace ?? "");
     const all = await this.#read<PodDisruptionBudget>(definition, { key: prefix, rangeEnd: prefixEnd(prefix) });
     const [found, another] = all.filter(({ object }) => selects(object, pod));
@@ -71,7 +71,7 @@ export class DisruptionBudgets {
       const { kv, object: budget } = current;
       const guards = [isUnchanged(kv)];
       if (isUnhealthyPodExempt(budget, pod)) return { guards, ops: [], release };
-      const spent = this.#versions.toStored(definition, spend(budget, pod, nowMs) as KubeObject);
+      const spent = this.#versions.toStored(definition, decrementDisruptionBudget(budget, pod, nowMs) as KubeObject);
       return { guards, ops: [{ type: "put", key, value: encodeStored(spent) }], release };
     } catch (error) {
       release();
@@ -107,7 +107,7 @@ export class DisruptionBudgets {
         throw tooManyRequests("Cannot evict pod before the replacement of another replica is ready.", 0);
       }
       // Another server may be evicting one of the other replicas.
-      const running = replicas.filter(({ object }) => !needsNoBudget(object)).slice(0, guardsMax);
+      const running = replicas.filter(({ object }) => !canIgnorePdb(object)).slice(0, guardsMax);
       return { guards: running.map(({ kv }) => isUnchanged(kv)), ops: [], release };
     } catch (error) {
       release();

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
-import { spend } from "./disruption-rules.ts";
+import { decrementDisruptionBudget } from "./disruption-rules.ts";
 
 test.each<[string, object]>([
   ["failed sync: no scale", { conditions: [{ type: "DisruptionAllowed", reason: "SyncFailed", message: "no scale" }] }],
@@ -10,6 +10,7 @@ test.each<[string, object]>([
   ],
 ])("a rejected eviction has the cause: %s", async (why, status) => {
   const causes = [{ reason: "DisruptionBudget", message: expect.stringContaining(why) }];
-  const evict = async () => spend({ metadata: {}, status } as PodDisruptionBudget, { metadata: {} }, 0);
+  const evict = async () =>
+    decrementDisruptionBudget({ metadata: {}, status } as PodDisruptionBudget, { metadata: {} }, 0);
   await expect(evict()).rejects.toMatchObject({ status: { details: { causes } } });
 });

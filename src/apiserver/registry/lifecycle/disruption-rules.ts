@@ -16,7 +16,7 @@ const disruptedPodsMax = 2_000;
 const retrySoonSeconds = 10;
 
 /** Budgets do not protect pods that serve no traffic. */
-export function needsNoBudget({ metadata, status }: Pod): boolean {
+export function canIgnorePdb({ metadata, status }: Pod): boolean {
   return metadata.deletionTimestamp !== undefined || ["Succeeded", "Failed", "Pending"].includes(status?.phase ?? "");
 }
 
@@ -29,7 +29,7 @@ export function isUnhealthyPodExempt({ spec, status }: PodDisruptionBudget, pod:
 }
 
 /** Returns the budget with one eviction charged. Throws TooManyRequests if none is left. */
-export function spend(budget: PodDisruptionBudget, pod: Pod, nowMs: number): PodDisruptionBudget {
+export function decrementDisruptionBudget(budget: PodDisruptionBudget, pod: Pod, nowMs: number): PodDisruptionBudget {
   const { name = "", generation = 0 } = budget.metadata;
   const { observedGeneration = 0, disruptionsAllowed = 0, disruptedPods = {}, ...status } = budget.status ?? {};
   const refuse = (message: string, retryAfterSeconds: number) =>

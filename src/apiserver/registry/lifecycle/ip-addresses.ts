@@ -5,7 +5,7 @@
 import { conflict, groupVersion, type KubeObject, kinds, formatTime } from "#api/index.ts";
 import type { IPAddress } from "#api/types/networking.v1.ts";
 import type { Service } from "#api/types/core.v1.ts";
-import { familyOf, type World } from "#lib/base/index.ts";
+import { ipFamilyOf, type World } from "#lib/base/index.ts";
 import type { CachedObjects } from "../../cache/cached-objects.ts";
 import { objectKey, resourcePrefix } from "../keys.ts";
 import { encodeStored } from "../stored.ts";
@@ -17,10 +17,11 @@ const familyLabel = "ipaddress.kubernetes.io/ip-family";
 const managedBy = "ipallocator.k8s.io";
 
 /** Key prefix of all IPAddresses, followed by the address. */
-export const addressKeys = resourcePrefix(ipAddresses);
-export const addressKey = (address: string): string => objectKey(addressKeys, { namespace: "", name: address });
+export const ipAddressKeyPrefix = resourcePrefix(ipAddresses);
+export const ipAddressKey = (address: string): string =>
+  objectKey(ipAddressKeyPrefix, { namespace: "", name: address });
 
-export function addressOf(
+export function newIpAddressObject(
   service: KubeObject,
   address: string,
   { clock, random }: Pick<World, "clock" | "random">,
@@ -33,7 +34,7 @@ export function addressOf(
       name: address,
       uid: random.uuid(),
       creationTimestamp: formatTime(clock.now()),
-      labels: { [familyLabel]: familyOf(address), [managedByLabel]: managedBy },
+      labels: { [familyLabel]: ipFamilyOf(address), [managedByLabel]: managedBy },
     },
     spec: { parentRef: { resource: "services", namespace, name } },
   };
@@ -41,7 +42,7 @@ export function addressOf(
 }
 
 /** An address that a Service uses cannot be deleted. */
-export function addressLifecycle(services: Pick<CachedObjects, "get">): LifecycleRules {
+export function ipAddressLifecycle(services: Pick<CachedObjects, "get">): LifecycleRules {
   const isUsed = (object: KubeObject): boolean => {
     const { metadata, spec } = object as IPAddress;
     const { resource, namespace = "", name = "" } = spec?.parentRef ?? {};

@@ -8,7 +8,7 @@ import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { kubeletKeysClaim } from "../keys.ts";
 import { inheritTaints } from "./retained-taints.ts";
-import type { Claims, LifecycleRules } from "./rules.ts";
+import type { AllocationChanges, LifecycleRules } from "./rules.ts";
 
 /** A kubelet that renews its certificate keeps using the previous one for a while. */
 const keysMax = 4;
@@ -33,12 +33,12 @@ async function claimKey(
   storage: Storage,
   next: CertificateSigningRequest,
   old: CertificateSigningRequest | undefined,
-): Promise<Claims> {
-  const nothing: Claims = { take: [], release: [], object: next };
+): Promise<AllocationChanges> {
+  const nothing: AllocationChanges = { take: [], release: [], object: next };
   if (!next.status?.certificate || old?.status?.certificate || !next.spec.usages?.includes("client auth"))
     return nothing;
   const requested = readRequestedCertificate(next.spec.request);
-  const node = requested?.organizations.includes("system:nodes") && nodeIn(requested.commonName);
+  const node = requested?.organizations.includes("system:nodes") && nodeNameOfUser(requested.commonName);
   if (!requested || !node) return nothing;
   const key = kubeletKeysClaim(node);
   const { kvs } = await storage.range({ key });
@@ -54,7 +54,7 @@ async function claimKey(
   return { ...nothing, take: [{ key, value, ...(kvs[0] ? { replaces: kvs[0].modRevision } : {}) }] };
 }
 
-export const nodeIn = (username: string): string | undefined => /^system:node:(.+)$/.exec(username)?.[1];
+export const nodeNameOfUser = (username: string): string | undefined => /^system:node:(.+)$/.exec(username)?.[1];
 
 const decode = (value: Uint8Array): readonly string[] =>
   JSON.parse(new TextDecoder().decode(value)) as readonly string[];

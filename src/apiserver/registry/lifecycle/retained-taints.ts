@@ -6,12 +6,12 @@ import * as v from "valibot";
 import { outOfServiceTaint } from "#api/index.ts";
 import { selfCordonedAnnotation } from "#api/kubun/index.ts";
 import type { Node, Taint } from "#api/types/core.v1.ts";
-import { opaque, tryDecodeJson } from "#lib/base/schema/index.ts";
+import { opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { retainedTaintsClaim } from "../keys.ts";
-import type { Claims } from "./rules.ts";
+import type { AllocationChanges } from "./rules.ts";
 
-const retainedSchema = v.object({ taints: v.array(opaque<Taint>()), isCordoned: v.boolean() });
+const retainedSchema = v.object({ taints: v.array(opaqueObject<Taint>()), isCordoned: v.boolean() });
 
 /** Controllers derive these taints from the state of the machine. */
 const isAutomatic = ({ key }: Taint): boolean =>
@@ -31,7 +31,7 @@ export async function retainTaints(storage: Storage, { metadata, spec }: Node): 
 }
 
 /** Adds the retained taints and cordon in the write that creates the Node, so that no pod is scheduled before. */
-export async function inheritTaints(storage: Storage, next: Node, old: Node | undefined): Promise<Claims> {
+export async function inheritTaints(storage: Storage, next: Node, old: Node | undefined): Promise<AllocationChanges> {
   const key = retainedTaintsClaim(next.metadata.name!);
   const [stored] = old === undefined ? (await storage.range({ key })).kvs : [];
   const retained = stored && tryDecodeJson(retainedSchema, stored.value);

@@ -15,7 +15,7 @@ export interface LifecycleRules {
    * claimed values filled in. Does not mutate its arguments. `attempt` increases each time a value chosen by this
    * function turns out to be taken.
    */
-  claim?(next: KubeObject, old: KubeObject | undefined, attempt: number): Promise<Claims>;
+  claim?(next: KubeObject, old: KubeObject | undefined, attempt: number): Promise<AllocationChanges>;
   /** Returns the keys of all claims of the object. They are deleted with it. */
   claimsOf?(object: KubeObject): readonly string[];
   /** Reports whether something other than metadata.finalizers blocks the removal of a deleted object. */
@@ -26,13 +26,13 @@ export interface LifecycleRules {
   onWritten?(revision: number): Promise<void>;
 }
 
-export interface Claims {
-  readonly take: readonly Claim[];
+export interface AllocationChanges {
+  readonly take: readonly AllocationClaim[];
   readonly release: readonly string[];
   readonly object: KubeObject;
 }
 
-export interface Claim {
+export interface AllocationClaim {
   readonly key: string;
   readonly value: Uint8Array;
   /** Revision of the existing value that the claim replaces. If absent, the claim must be free. */

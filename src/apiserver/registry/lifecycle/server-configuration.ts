@@ -21,14 +21,14 @@ const configurations: Readonly<Record<string, readonly string[]>> = {
 
 /** `seen` resolves when the watch cache has reached the revision. */
 export function configurationLifecycles(seen: (revision: number) => Promise<void>): readonly LifecycleRules[] {
-  const onWritten = onceSeen(seen);
+  const onWritten = waitForCacheRevision(seen);
   return Object.entries(configurations).flatMap(([group, plurals]) =>
     plurals.map((plural) => ({ group, plural, onWritten })),
   );
 }
 
 /** The object is already written, so a timeout of the watch cache must not become an error. */
-export const onceSeen =
+export const waitForCacheRevision =
   (seen: (revision: number) => Promise<void>) =>
   (revision: number): Promise<void> =>
     seen(revision).catch(() => {});

@@ -1,15 +1,15 @@
 /** Chooses a Service's IP families from its spec and the cluster's families (KEP-563). Pure. */
-import { familyOf, ipFamilies, type IpFamily } from "#lib/base/index.ts";
+import { ipFamilyOf, ipFamilies, type IpFamily } from "#lib/base/index.ts";
 import { type FieldError, invalidValue } from "#api/index.ts";
 import type { ServiceSpec } from "#api/types/core.v1.ts";
 
-export type FamilyChoice =
+export type IpFamilyChoice =
   { readonly ipFamilies: IpFamily[]; readonly ipFamilyPolicy: string } | { readonly errors: readonly FieldError[] };
 
 const policyPath = "spec.ipFamilyPolicy";
 
 /** `spec` must be valid and of a type with cluster IPs. `configured` holds the cluster's families, primary first. */
-export function chooseFamilies(spec: ServiceSpec, configured: readonly IpFamily[]): FamilyChoice {
+export function chooseIpFamilies(spec: ServiceSpec, configured: readonly IpFamily[]): IpFamilyChoice {
   // A headless Service without a selector has manually managed endpoints, which may be of any family.
   const isUnbound = spec.clusterIP === "None" && Object.keys(spec.selector ?? {}).length === 0;
   const policy = spec.ipFamilyPolicy ?? (isUnbound ? "RequireDualStack" : "SingleStack");
@@ -30,7 +30,7 @@ export function chooseFamilies(spec: ServiceSpec, configured: readonly IpFamily[
   if (policy === "RequireDualStack" && available.length < 2) {
     errors.push(invalidValue(policyPath, policy, "this cluster is not configured for dual-stack services"));
   }
-  const asked = [...named, ...addresses.slice(named.length).map(familyOf)];
+  const asked = [...named, ...addresses.slice(named.length).map(ipFamilyOf)];
   for (const [index, family] of asked.entries()) {
     if (available.includes(family)) continue;
     errors.push(

@@ -19,9 +19,9 @@ import { internalError, invalid, invalidValue, type ApiError, type FieldError, t
 import type { Service, ServicePort, ServiceSpec } from "#api/types/core.v1.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { nodePortClaim, nodePortClaims, prefixEnd } from "../keys.ts";
-import { addressKey, addressKeys, addressOf } from "./ip-addresses.ts";
-import { chooseFamilies } from "./service-families.ts";
-import type { Claim, Claims, LifecycleRules } from "./rules.ts";
+import { ipAddressKey, ipAddressKeyPrefix, newIpAddressObject } from "./ip-addresses.ts";
+import { chooseIpFamilies } from "./service-families.ts";
+import type { AllocationClaim, AllocationChanges, LifecycleRules } from "./rules.ts";
 import { encodeText } from "../stored.ts";
 
 export interface ServiceLifecycleOptions {
@@ -54,14 +54,14 @@ export function serviceLifecycle(options: ServiceLifecycleOptions): LifecycleRul
 class ServiceIpAllocation {
   readonly #options: ServiceLifecycleOptions;
   readonly #attempt: number;
-  readonly #take: Claim[] = [];
+  readonly #take: AllocationClaim[] = [];
 
   constructor(options: ServiceLifecycleOptions, attempt: number) {
     this.#options = options;
     this.#attempt = attempt;
   }
 
-  async of(next: Service, old: Service | undefined): Promise<Claims> {
+  async of(next: Service, old: Service | undefined): Promise<AllocationChanges> {
     const object = cloneJson(next);
     const held = new Set(old === undefined ? [] : claimsOf(old));
     if (object.spec !== undefined) {
@@ -77,7 +77,7 @@ class ServiceIpAllocation {
       for (const field of ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"] as const) delete spec[field];
       return;
     }
-    const choice = chooseFamilies(spec, this.#options.families);
+    const choice = chooseIpFamilies(spec, this.#options.families);
     if ("errors" in choice) throw invalidService(service, ...choice.errors);
     Object.assign(spec, choice);
     if (spec.clusterIP === "None") return;
@@ -96,12 +96,12 @@ class ServiceIpAllocation {
     const { family, requested, held } = of;
     const ranges = this.#options.clusterIps().filter((range) => range.family === family);
     const address = requested ?? (await this.#freeAddress(ranges));
-    if (held.has(addressKey(address))) return address;
+    if (held.has(ipAddressKey(address))) return address;
     const fail = (why: string) => invalidAddress(service, address, why);
     if (requested !== undefined) checkAddress(ranges, address, fail);
     this.#take.push({
-      key: addressKey(address),
-      value: addressOf(service, address, this.#options.world),
+      key: ipAddressKey(address),
+      value: newIpAddressObject(service, address, this.#options.world),
       ...(requested === undefined ? {} : { taken: () => fail("provided IP is already allocated") }),
     });
     return address;
@@ -179,7 +179,7 @@ class ServiceIpAllocation {
       const drawn = this.#drawAddress(ranges[0]!, () => true);
       if (drawn !== undefined) return drawn;
     }
-    const used = await this.#used(addressKeys);
+    const used = await this.#used(ipAddressKeyPrefix);
     for (const range of ranges) {
       const free = this.#drawAddress(range, (address) => !used.has(address));
       if (free !== undefined) return free;
@@ -258,7 +258,7 @@ function claimsOf({ spec }: Service): string[] {
   const addresses = (spec.clusterIPs ?? []).filter((address) => address !== "None" && address !== "");
   const ports = [...(spec.ports ?? []).map((port) => port.nodePort), spec.healthCheckNodePort];
   return [
-    ...addresses.map(addressKey),
+    ...addresses.map(ipAddressKey),
     ...new Set(ports.filter((port) => port !== undefined && port > 0).map((port) => nodePortClaim(port!))),
   ];
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { KubeObject } from "#api/index.ts";
-import { PartSharing } from "./part-sharing.ts";
+import { SubtreeInterner } from "./part-sharing.ts";
 
 const owned = (name: string, rest: object): KubeObject => ({
   metadata: { name, ownerReferences: [{ apiVersion: "v1", kind: "K", name: "o", uid: "u" }] },
@@ -10,7 +10,7 @@ const owned = (name: string, rest: object): KubeObject => ({
 const copy = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T;
 
 test("objects with the same owner share equal parts", () => {
-  const sharing = new PartSharing();
+  const sharing = new SubtreeInterner();
   const a = sharing.share(owned("a", { spec: { list: [{ x: 1 }, { y: 1 }], node: "n1" } }), 100) as never as {
     spec: never;
   };
@@ -25,7 +25,7 @@ test("sharing never changes an object's content", () => {
   const json = fc.dictionary(fc.constantFrom("a", "b", "constructor", "0"), fc.jsonValue({ maxDepth: 3 }));
   fc.assert(
     fc.property(fc.array(json, { minLength: 2, maxLength: 4 }), (values) => {
-      const sharing = new PartSharing();
+      const sharing = new SubtreeInterner();
       const given = values.map((spec, index) => copy(owned(`n${index}`, { spec })));
       const before = copy(given);
       expect(given.map((each) => sharing.share(each, 100))).toEqual(before);

@@ -5,7 +5,7 @@
 import type { KubeObject } from "#api/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 
-export class PartSharing {
+export class SubtreeInterner {
   /** The newest object per owner UID. Its timestamps are the most likely to match. */
   readonly #latest = new Cache<string, { readonly object: KubeObject; readonly bytes: number }>({
     name: "objects-by-owner",

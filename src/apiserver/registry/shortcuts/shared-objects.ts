@@ -3,10 +3,10 @@
  * a new object within moments, and share one decoded copy instead of each decoding it.
  */
 import type { KubeObject } from "#api/index.ts";
-import { shared, type DeepReadonly } from "#lib/base/index.ts";
+import { markShared, type DeepReadonly } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
-import { decodeStored, encodeStored, type Stored } from "../stored.ts";
-import { PartSharing } from "./part-sharing.ts";
+import { decodeStored, encodeStored, type StoredValue } from "../stored.ts";
+import { SubtreeInterner } from "./part-sharing.ts";
 
 interface Decoded {
   /** Gets its resourceVersion on the first read, because it is unknown before the write. */
@@ -22,7 +22,7 @@ const decoded = new Cache<Uint8Array, Decoded>({
   ageMs: 10_000,
   bytesOf: (_, stored) => 2 * stored.length,
 });
-const sharing = new PartSharing();
+const sharing = new SubtreeInterner();
 
 /**
  * Like `encodeStored`, but `decodeShared` will return this object for the bytes, so the caller must not mutate it
@@ -41,24 +41,24 @@ export function rememberDecoded(value: Uint8Array, object: KubeObject): void {
 }
 
 /** Like `decodeStored`, but all readers share one object. */
-export function decodeShared(stored: Stored): DeepReadonly<KubeObject> {
-  return shared(atRevision(stored, decode(stored).object));
+export function decodeShared(stored: StoredValue): DeepReadonly<KubeObject> {
+  return markShared(atRevision(stored, decode(stored).object));
 }
 
 /**
  * Decodes an object without managedFields, for in-process readers that retain objects. managedFields make up more than
  * half of most objects, and no part of kubun reads them.
  */
-export function decodeWithoutOwners(stored: Stored): DeepReadonly<KubeObject> {
+export function decodeWithoutManagedFields(stored: StoredValue): DeepReadonly<KubeObject> {
   const known = decode(stored);
   if (known.withoutOwners === undefined) {
     const { managedFields: _, ...metadata } = known.object.metadata;
     known.withoutOwners = sharing.share({ ...known.object, metadata }, stored.value.length);
   }
-  return shared(atRevision(stored, known.withoutOwners));
+  return markShared(atRevision(stored, known.withoutOwners));
 }
 
-function decode(stored: Stored): Decoded {
+function decode(stored: StoredValue): Decoded {
   const { value } = stored;
   let known = decoded.get(value);
   if (known === undefined) {
@@ -70,7 +70,7 @@ function decode(stored: Stored): Decoded {
 }
 
 /** A deletion shows the object's last state with the revision of the deletion. */
-function atRevision({ revision }: Stored, object: KubeObject): KubeObject {
+function atRevision({ revision }: StoredValue, object: KubeObject): KubeObject {
   const resourceVersion = String(revision);
   if (object.metadata.resourceVersion === resourceVersion) return object;
   return { ...object, metadata: { ...object.metadata, resourceVersion } };

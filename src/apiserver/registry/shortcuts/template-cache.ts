@@ -65,7 +65,7 @@ export interface TemplateKey {
   readonly changes: number;
 }
 
-export interface Creator {
+export interface TemplateCreator {
   readonly user: UserInfo;
   readonly manager: string;
 }
@@ -86,7 +86,7 @@ export class TemplateCache {
     this.#changes = changes;
   }
 
-  keyOf(path: string, { metadata, ...rest }: SentObject, { user, manager }: Creator): TemplateKey {
+  keyOf(path: string, { metadata, ...rest }: UnvalidatedObject, { user, manager }: TemplateCreator): TemplateKey {
     const { name: _, ...meta } = metadata ?? {};
     const text = JSON.stringify([path, user.username, user.groups, manager, meta, rest]);
     return { text, changes: this.#changes() };
@@ -110,7 +110,7 @@ export class TemplateCache {
 }
 
 /** An unvalidated object as sent by a client. */
-export interface SentObject {
+export interface UnvalidatedObject {
   readonly metadata?: SentMetadata;
 }
 

@@ -11,7 +11,13 @@ import { mountPoints } from "#lib/linux/io.ts";
 import { ConfigError } from "../config-error.ts";
 import type { NodeSettings } from "../node-config.ts";
 import { readYamlMap } from "../user-files/config-file.ts";
-import { dataPaths, installedConfig, installedUnit, standardDataDirectory, systemDataDirectory } from "./paths.ts";
+import {
+  dataPaths,
+  installedConfigPath,
+  installedUnitPath,
+  standardDataDirectory,
+  systemDataDirectory,
+} from "./paths.ts";
 
 /** Holds the path of the installed node's data directory, from its first start until it is reset. */
 const recordPath = "/etc/kubun/data-dir";
@@ -27,22 +33,22 @@ export function defaultDataDirectory(): string {
 /** Adds the service's settings file, unless `settings` select another file or another node. */
 export function withInstalledSettings(settings: NodeSettings): NodeSettings {
   const { config, dataDir = defaultDataDirectory() } = settings;
-  const applies = config === undefined && isInstalledNode(String(dataDir)) && existsSync(installedConfig);
-  return applies ? { ...settings, config: installedConfig } : settings;
+  const applies = config === undefined && isInstalledNode(String(dataDir)) && existsSync(installedConfigPath);
+  return applies ? { ...settings, config: installedConfigPath } : settings;
 }
 
 /** Returns true if systemd runs the node in `dataDirectory`. */
-export const isService = (dataDirectory: string): boolean =>
-  existsSync(installedUnit) && isInstalledNode(dataDirectory);
+export const isSystemdService = (dataDirectory: string): boolean =>
+  existsSync(installedUnitPath) && isInstalledNode(dataDirectory);
 
 /** Returns the command that starts the node in `dataDirectory`, for use in messages. */
 export function startCommandOf(dataDirectory: string): string {
-  if (isService(dataDirectory)) return "systemctl start kubun";
+  if (isSystemdService(dataDirectory)) return "systemctl start kubun";
   return dataDirectory === defaultDataDirectory() ? "agent up" : `agent up --data-dir ${dataDirectory}`;
 }
 
 /** Only root can read an installation. `agent uninstall --keep-data` removes the unit, but keeps the record. */
-const hasInstallation = (): boolean => process.getuid?.() === 0 && [installedUnit, recordPath].some(existsSync);
+const hasInstallation = (): boolean => process.getuid?.() === 0 && [installedUnitPath, recordPath].some(existsSync);
 
 const isInstalledNode = (dataDirectory: string): boolean =>
   hasInstallation() && realPathOf(resolve(dataDirectory)) === realPathOf(defaultDataDirectory());
@@ -52,7 +58,7 @@ const holdsNode = (dataDirectory: string): boolean => existsSync(dataPaths(dataD
 /** Returns undefined if the settings are missing or not valid YAML, which the service reports when it starts. */
 function configuredDirectory(): string | undefined {
   try {
-    return resolve("/", String(readYamlMap(installedConfig)["dataDir"] ?? systemDataDirectory));
+    return resolve("/", String(readYamlMap(installedConfigPath)["dataDir"] ?? systemDataDirectory));
   } catch (error) {
     if (error instanceof ConfigError) return undefined;
     throw error;
@@ -63,7 +69,7 @@ function configuredDirectory(): string | undefined {
 export function recordIfInstalled(dataDirectory: string, log: Logger): void {
   const directory = realPathOf(dataDirectory);
   try {
-    if (!isService(directory) || recordedDirectory() === directory) return;
+    if (!isSystemdService(directory) || recordedDirectory() === directory) return;
     replaceFileSync(recordPath, `${directory}\n`);
   } catch (error) {
     log.warn("failed to record the data directory; starting without its disk would create a new cluster", { error });
@@ -93,9 +99,9 @@ export function explainMissingNode(dataDirectory: string): string | undefined {
  * Throws ConfigError if a new node in `dataDirectory` would take over the ports and the pod network of the installed
  * node. Nodes in other network namespaces, such as those of `agent chaos`, do not.
  */
-export function refuseSecondNode(dataDirectory: string): void {
+export function assertNoOtherNode(dataDirectory: string): void {
   const recorded = recordedDirectory();
-  if (recorded === undefined || recorded === realPathOf(dataDirectory) || !isInNetworkOfSystemd()) return;
+  if (recorded === undefined || recorded === realPathOf(dataDirectory) || !isInSystemdNetns()) return;
   throw new ConfigError(
     `the node installed on this machine keeps its data in ${recorded}, and ${dataDirectory} would become a second ` +
       `node. Use that directory, move it as docs/guides/maintenance.md describes, or remove the installed node first ` +
@@ -103,14 +109,14 @@ export function refuseSecondNode(dataDirectory: string): void {
   );
 }
 
-export const isInNetworkOfSystemd = (): boolean =>
+export const isInSystemdNetns = (): boolean =>
   readIfAllowed("/proc/1/comm") === "systemd\n" && readlinkSync("/proc/1/ns/net") === readlinkSync("/proc/self/ns/net");
 
 /**
  * Throws ConfigError if `dataDirectory` appears to be on an unmounted disk. Starting there would create a new, empty
  * cluster in place of the existing cluster.
  */
-export async function refuseMissingDisk(dataDirectory: string): Promise<void> {
+export async function assertDataDiskMounted(dataDirectory: string): Promise<void> {
   const missingNode = explainMissingNode(dataDirectory);
   if (missingNode !== undefined) throw new ConfigError(missingNode);
   const directory = realPathOf(dataDirectory);

@@ -4,7 +4,7 @@
  */
 import type { DiskReserve } from "#lib/base/index.ts";
 import { statFileSystem } from "#lib/base/io.ts";
-import { amountOf } from "#node/kubelet/eviction/index.ts";
+import { thresholdQuantityOf } from "#node/kubelet/eviction/index.ts";
 import type { NodeConfig } from "../node-config.ts";
 import type { DataPaths } from "./paths.ts";
 
@@ -17,7 +17,10 @@ export function diskReservesOf({ kubelet }: NodeConfig, paths: DataPaths): () =>
     const { blocks, bsize, files } = statFileSystem(directory);
     const highest = (signal: string, capacity: number) => {
       const thresholds = kubelet.eviction.thresholds.filter((each) => each.signal === signal);
-      return Math.max(0, ...thresholds.map(({ value }) => amountOf(value, { capacity, available: capacity })));
+      return Math.max(
+        0,
+        ...thresholds.map(({ value }) => thresholdQuantityOf(value, { capacity, available: capacity })),
+      );
     };
     return {
       directory,

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { testFolder } from "#test/support/test-folder.ts";
-import { keyFile, readKeys } from "./key-file.ts";
+import { keyFile, readEncryptionKeyFile } from "./key-file.ts";
 
 const key = (byte: number) => new Uint8Array(32).fill(byte);
 
@@ -17,6 +17,6 @@ test("a removed key is retired once for older backups, in a file that only its o
   // The first key is imported, and retired again.
   file.write([key(1), key(2), key(3)]);
   file.write([key(3)]);
-  expect([file.read(), readKeys(retired)]).toEqual([[key(3)], [key(1), key(2)]]);
+  expect([file.read(), readEncryptionKeyFile(retired)]).toEqual([[key(3)], [key(1), key(2)]]);
   expect(statSync(retired).mode & 0o777).toBe(0o600);
 });

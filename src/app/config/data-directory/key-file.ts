@@ -12,7 +12,7 @@ const retiredKeysMax = 1_000;
 /** Keys removed from the file are appended to `retiredPath`, because backups may still need them. */
 export function keyFile(path: string, retiredPath: string): KeyFile {
   return {
-    read: () => (existsSync(path) ? readKeys(path) : []),
+    read: () => (existsSync(path) ? readEncryptionKeyFile(path) : []),
     write(keys) {
       const lines = keys.map((key) => key.toBase64());
       const leaving = linesIn(path).filter((line) => !lines.includes(line));
@@ -36,7 +36,7 @@ const readLines = (path: string): readonly string[] =>
     .filter((line) => line !== "" && !line.startsWith("#"));
 
 /** Parses a key file, or a concatenation of several. Throws ConfigError for an invalid line. */
-export function readKeys(path: string): readonly Uint8Array[] {
+export function readEncryptionKeyFile(path: string): readonly Uint8Array[] {
   return readLines(path).map((line) => {
     if (!/^[A-Za-z0-9+/]{43}=$/.test(line)) {
       throw new ConfigError(`${path} is not a key file, or is damaged; you can copy the file from another server`);

@@ -20,12 +20,12 @@ export interface KubeconfigOptions {
   /** The default namespace of all contexts. */
   readonly namespace?: string | undefined;
   /** Each gets a context named `<context>-<name>`, because kubectl does not fail over between servers. */
-  readonly others?: readonly OtherServer[];
+  readonly others?: readonly AlternateServer[];
   /** Lets kubun's commands fail over between the servers. */
   readonly extension?: ClusterExtension;
 }
 
-export interface OtherServer {
+export interface AlternateServer {
   readonly name: string;
   readonly server: string;
 }

@@ -40,7 +40,7 @@ export function readLastFailure(paths: DataPaths): LastFailure | undefined {
   }
 }
 
-export function forgetLastFailure(paths: DataPaths): void {
+export function clearLastFailure(paths: DataPaths): void {
   try {
     removeDurablySync(paths.lastFailure);
   } catch {

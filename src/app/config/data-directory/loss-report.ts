@@ -27,7 +27,7 @@ const lossSchema = v.object({
   /** The objects whose changes were lost, such as `configmaps/default/a`. Known only from the history. */
   objects: v.array(v.string()),
 });
-export type Loss = Infer<typeof lossSchema>;
+export type DataLossRecord = Infer<typeof lossSchema>;
 
 /** Maximum number of objects listed per loss. */
 export const lostObjectsMax = 1_000;
@@ -36,17 +36,17 @@ export const lossReportPath = ({ lostWrites }: DataPaths): string => join(lostWr
 const acceptedPath = ({ lostWrites }: DataPaths): string => join(lostWrites, "accepted.json");
 
 /** Returns undefined if there is no report, and an empty list for a damaged one. */
-export const readLosses = (paths: DataPaths): readonly Loss[] | undefined =>
+export const readDataLosses = (paths: DataPaths): readonly DataLossRecord[] | undefined =>
   existsSync(lossReportPath(paths))
     ? (tryDecodeJson(v.array(lossSchema), readFileSync(lossReportPath(paths))) ?? [])
     : undefined;
 
 /** Adds the loss to the report. Two records of the same loss are merged. */
-export function recordLoss(paths: DataPaths, loss: Loss): void {
-  const earlier = readLosses(paths);
+export function recordDataLoss(paths: DataPaths, loss: DataLossRecord): void {
+  const earlier = readDataLosses(paths);
   if (earlier === undefined) removeTreeDurablySync(paths.lostWrites);
   const same = earlier?.find(({ revision }) => revision === loss.revision);
-  const merged: Loss = {
+  const merged: DataLossRecord = {
     ...loss,
     acknowledgedRevision: Math.max(loss.acknowledgedRevision, same?.acknowledgedRevision ?? 0),
     objects: [...new Set([...(same?.objects ?? []), ...loss.objects])],
@@ -56,8 +56,8 @@ export function recordLoss(paths: DataPaths, loss: Loss): void {
 }
 
 /** Clears the problem, even while the agent is running. Returns the losses, or undefined if there was no report. */
-export function acceptLosses(paths: DataPaths): readonly Loss[] | undefined {
-  const losses = readLosses(paths);
+export function acceptDataLosses(paths: DataPaths): readonly DataLossRecord[] | undefined {
+  const losses = readDataLosses(paths);
   if (losses !== undefined) renameDurablySync(lossReportPath(paths), acceptedPath(paths));
   return losses;
 }

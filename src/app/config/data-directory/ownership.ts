@@ -63,12 +63,12 @@ function ownershipOf(root: string, entry: string): Ownership {
 }
 
 /** Absolute paths grouped by ownership. In `shared`, each directory comes before its parent. */
-export type Survey = Readonly<Record<Ownership, readonly string[]>>;
+export type PathsByOwnership = Readonly<Record<Ownership, readonly string[]>>;
 
 /**
  * Classifies the entries under `root` without following symlinks. A symlink in place of a shared directory is foreign.
  */
-export function surveyDataDirectory(root: string): Survey {
+export function scanDataDirectory(root: string): PathsByOwnership {
   const survey: Record<Ownership, string[]> = { state: [], data: [], shared: [], foreign: [] };
   const visit = (directory: string): void => {
     const entries = readdirSync(join(root, directory), { withFileTypes: true });
@@ -99,7 +99,7 @@ const tracesOfNode = [
 ];
 
 /** If this is false, entries that look like node state, such as `pki`, belong to someone else. */
-export const hasTracesOfNode = (root: string): boolean => tracesOfNode.some((path) => existsSync(join(root, path)));
+export const hasNodeStateFiles = (root: string): boolean => tracesOfNode.some((path) => existsSync(join(root, path)));
 
 function holdsFiles(path: string): boolean {
   const info = lstatSync(path);
@@ -107,11 +107,11 @@ function holdsFiles(path: string): boolean {
 }
 
 /** Throws ConfigError if a new node in `root` would take over files that are not kubun's. */
-export function refuseCollisions(root: string): void {
-  const collisions = hasTracesOfNode(root) ? [] : surveyDataDirectory(root).state.filter(holdsFiles);
+export function assertNoFileCollisions(root: string): void {
+  const collisions = hasNodeStateFiles(root) ? [] : scanDataDirectory(root).state.filter(holdsFiles);
   if (collisions.length === 0) return;
   throw new ConfigError(
-    `${root} contains ${nameSome(root, collisions)}, which a node would overwrite; move these files away, or give kubun ` +
+    `${root} contains ${summarizePaths(root, collisions)}, which a node would overwrite; move these files away, or give kubun ` +
       `its own directory: --data-dir ${join(root, "kubun")}`,
   );
 }
@@ -119,29 +119,33 @@ export function refuseCollisions(root: string): void {
 const namedMax = 3;
 
 /** Lists the first few `paths` for a message, relative to `root`. */
-export function nameSome(root: string, paths: readonly string[]): string {
+export function summarizePaths(root: string, paths: readonly string[]): string {
   const names = paths.slice(0, namedMax).map((path) => relative(root, path));
   return names.join(", ") + (paths.length > namedMax ? ` and ${paths.length - namedMax} more` : "");
 }
 
 /** The state of a data directory before a first start or a restore. */
-export interface Before {
-  readonly found: Survey;
+export interface PriorDirectoryState {
+  readonly found: PathsByOwnership;
   /** The topmost directory that was created for the data directory, if any. */
   readonly made: string | undefined;
 }
 
 /** Removes the node state and directories created since `before`, except for the paths in `kept`. */
-export async function removeNewState(root: string, before: Before, kept: readonly string[] = []): Promise<void> {
-  const { state, shared } = surveyDataDirectory(root);
+export async function removeNewState(
+  root: string,
+  before: PriorDirectoryState,
+  kept: readonly string[] = [],
+): Promise<void> {
+  const { state, shared } = scanDataDirectory(root);
   const old = new Set([...Object.values(before.found).flat(), ...kept]);
   for (const path of state.filter((each) => !old.has(each))) await removeTreeExceptMounts(path);
   for (const path of shared.filter((each) => !old.has(each))) removeIfEmpty(path);
-  removeMadeDirectories(root, before.made);
+  removeCreatedDirectories(root, before.made);
 }
 
 /** Removes `root` and its parents up to `made`, if they are empty. */
-export function removeMadeDirectories(root: string, made: string | undefined): void {
+export function removeCreatedDirectories(root: string, made: string | undefined): void {
   if (made === undefined) return;
   for (let path = root; isWithin(path, made); path = dirname(path)) removeIfEmpty(path);
 }

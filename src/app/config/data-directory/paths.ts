@@ -4,7 +4,7 @@
  */
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
-import { usualDriverDirectory, usualPodLogs } from "#node/kubelet/layout/index.ts";
+import { standardKubeletDirectory, standardPodLogDirectory } from "#node/kubelet/layout/index.ts";
 
 export interface DataPaths {
   readonly root: string;
@@ -73,8 +73,8 @@ export interface DataPaths {
 }
 
 export const systemDataDirectory = "/var/lib/kubun";
-export const installedUnit = "/etc/systemd/system/kubun.service";
-export const installedConfig = "/etc/kubun/config.yaml";
+export const installedUnitPath = "/etc/systemd/system/kubun.service";
+export const installedConfigPath = "/etc/kubun/config.yaml";
 export const containerdSocket = "/run/containerd/containerd.sock";
 
 export function dataPaths(root: string): DataPaths {
@@ -122,12 +122,12 @@ export function dataPaths(root: string): DataPaths {
 /**
  * With the default data directory, logs go where log collectors expect them. Otherwise they stay in the data directory.
  */
-export const podLogsOf = (dataDirectory: string, runtime: string): string =>
-  isUsualNode(dataDirectory, runtime) ? usualPodLogs : join(resolve(dataDirectory), "kubelet", "logs");
+export const podLogDirectoryOf = (dataDirectory: string, runtime: string): string =>
+  isUsualNode(dataDirectory, runtime) ? standardPodLogDirectory : join(resolve(dataDirectory), "kubelet", "logs");
 
 /** With the default data directory, device and volume drivers find the kubelet where their manifests expect it. */
 export const driverDirectoryOf = (dataDirectory: string, runtime: string): string =>
-  isUsualNode(dataDirectory, runtime) ? usualDriverDirectory : join(resolve(dataDirectory), "kubelet");
+  isUsualNode(dataDirectory, runtime) ? standardKubeletDirectory : join(resolve(dataDirectory), "kubelet");
 
 /** A simulated node writes nothing outside of its data directory. */
 const isUsualNode = (dataDirectory: string, runtime: string): boolean =>

@@ -6,11 +6,11 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import * as v from "valibot";
 import { decodeJson, dictionary, type Infer } from "#lib/base/schema/index.ts";
-import { isAlive, type ProcessIdentity } from "#lib/linux/io.ts";
+import { isProcessAlive, type ProcessIdentity } from "#lib/linux/io.ts";
 import type { DataPaths } from "./paths.ts";
 
 export const detachedSubprocesses = ["services", "ingress"] as const;
-export type DetachedName = (typeof detachedSubprocesses)[number];
+export type DetachedSubprocessName = (typeof detachedSubprocesses)[number];
 
 const socketsFileSchema = v.object({
   /** Oldest first. All but the last are draining their requests. */
@@ -20,7 +20,8 @@ const socketsFileSchema = v.object({
 });
 export type SocketsFile = Infer<typeof socketsFileSchema>;
 
-export const socketsFileOf = ({ sockets }: DataPaths, name: DetachedName): string => join(sockets, `${name}.json`);
+export const socketsFileOf = ({ sockets }: DataPaths, name: DetachedSubprocessName): string =>
+  join(sockets, `${name}.json`);
 
 /**
  * Returns an empty record if the file is missing or truncated. It is never synced, because its processes do not survive
@@ -43,4 +44,4 @@ export function writeSocketsFile(path: string, file: SocketsFile): void {
 
 /** Returns this data directory's live port-serving subprocesses, including those whose agent has exited. */
 export const findDetachedProcesses = (paths: DataPaths): readonly ProcessIdentity[] =>
-  detachedSubprocesses.flatMap((name) => readSocketsFile(socketsFileOf(paths, name)).processes.filter(isAlive));
+  detachedSubprocesses.flatMap((name) => readSocketsFile(socketsFileOf(paths, name)).processes.filter(isProcessAlive));

@@ -44,7 +44,7 @@ export const recoveryAdvice = ({ root }: Pick<DataPaths, "root">): string =>
   '"agent member remove NODE" on one of them, then "agent join SERVER --token-file FILE" here';
 
 /** Throws ConfigError if this member's Raft log is missing and cannot be refilled from other servers. */
-export function refuseMissingLog(paths: DataPaths, cluster: NodeFileCluster, nodeName: string): void {
+export function assertRaftLogExists(paths: DataPaths, cluster: NodeFileCluster, nodeName: string): void {
   const wouldRefill = !cluster.isFounder && cluster.servers.some(({ name }) => name !== nodeName);
   if (wouldRefill || hasLog(paths) || readStoreRecord(paths, cluster) === undefined) return;
   throw new ConfigError(
@@ -54,7 +54,7 @@ export function refuseMissingLog(paths: DataPaths, cluster: NodeFileCluster, nod
 }
 
 /** Throws ConfigError if a directory without `node.json` holds the remains of a server. */
-export function refuseMissingNodeFile(paths: DataPaths): void {
+export function assertNodeFileNotLost(paths: DataPaths): void {
   const record = readStoreRecord(paths);
   // With an external etcd, the cluster's data is safe without this file.
   if (!hasLog(paths) && (record === undefined || record.node.datastore !== undefined)) return;

@@ -4,8 +4,8 @@
  */
 import { hostname } from "node:os";
 import { resolve } from "node:path";
-import { addressAt, cidrsOf, familyOf, isLoopbackIp } from "#lib/base/index.ts";
-import { dataPaths, driverDirectoryOf, podLogsOf, standardDataDirectory } from "../data-directory/paths.ts";
+import { addressAt, cidrsOf, ipFamilyOf, isLoopbackIp } from "#lib/base/index.ts";
+import { dataPaths, driverDirectoryOf, podLogDirectoryOf, standardDataDirectory } from "../data-directory/paths.ts";
 import { accessFlags } from "./access-flags.ts";
 import { auditFlags } from "./audit-flags.ts";
 import type { NodeFlag } from "./node-flag.ts";
@@ -13,7 +13,7 @@ import { podFlags } from "./pod-flags.ts";
 import { resourceFlags } from "./resource-flags.ts";
 import * as read from "./read-flag.ts";
 
-export const features = [
+export const optionalFeatures = [
   "kubelet",
   "proxy",
   "dns",
@@ -50,7 +50,7 @@ const node = {
     isCommon: true,
     description:
       "comma-separated features to disable: kubelet, proxy, dns, scheduler, controllers, load-balancer, ingress, volume-snapshots, etcd, upgrade, web (dashboard and documentation)",
-    readList: (texts, flag) => new Set(texts.map((text) => read.choice(...features).read(text, flag))),
+    readList: (texts, flag) => new Set(texts.map((text) => read.choice(...optionalFeatures).read(text, flag))),
   },
   isApiOnly: {
     flag: "--api-only",
@@ -141,7 +141,7 @@ const node = {
   podLogsDir: {
     flag: "--pod-logs-dir <dir>",
     description: "directory for container logs (default: /var/log/pods, unless --data-dir is set)",
-    default: (textOf) => podLogsOf(textOf("--data-dir"), textOf("--runtime")),
+    default: (textOf) => podLogDirectoryOf(textOf("--data-dir"), textOf("--runtime")),
     read: (text) => resolve(text),
   },
   driverDir: {
@@ -280,7 +280,7 @@ const cluster = {
     default: (textOf) =>
       textOf("--pod-cidr")
         .split(",")
-        .map((range) => serviceCidrs[familyOf(range)])
+        .map((range) => serviceCidrs[ipFamilyOf(range)])
         .join(),
     read: read.cidrOfEachFamily([64, 124]),
   },

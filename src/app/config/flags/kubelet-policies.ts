@@ -3,12 +3,12 @@ import { parseQuantity, quantityValue, tryParseQuantity } from "#api/index.ts";
 import {
   defaultHardThresholds,
   type EvictionPolicy,
-  type ImagePolicy,
+  type ImageGcPolicy,
   parseGracePeriods,
   parseMinimumReclaims,
-  parseReserved,
+  parseReservedResources,
   parseThresholds,
-  type Reserved,
+  type ReservedResources,
   ThresholdError,
   thresholdsOf,
 } from "#node/kubelet/eviction/index.ts";
@@ -18,10 +18,10 @@ import type { FlagValues } from "./flags.ts";
 import { shutdownPeriods } from "./pod-flags.ts";
 
 export interface KubeletPolicies {
-  readonly systemReserved: Reserved;
-  readonly kubeReserved: Reserved;
+  readonly systemReserved: ReservedResources;
+  readonly kubeReserved: ReservedResources;
   readonly eviction: EvictionPolicy;
-  readonly imageGarbageCollection: ImagePolicy;
+  readonly imageGarbageCollection: ImageGcPolicy;
   /** Undefined selects the kubelet's default. */
   readonly podPidsLimit: number | undefined;
   readonly restartDelayMsMax: number;
@@ -43,8 +43,8 @@ export function kubeletPolicies(values: FlagValues): KubeletPolicies {
     throw new ConfigError("--image-maximum-gc-age must be above --minimum-image-ttl-duration");
   }
   return {
-    systemReserved: named("--system-reserved", () => parseReserved(values.systemReserved)),
-    kubeReserved: named("--kube-reserved", () => parseReserved(values.kubeReserved)),
+    systemReserved: named("--system-reserved", () => parseReservedResources(values.systemReserved)),
+    kubeReserved: named("--kube-reserved", () => parseReservedResources(values.kubeReserved)),
     eviction: {
       thresholds: evictionThresholds(values),
       transitionPeriodMs: values.pressureTransitionPeriodMs,

@@ -6,7 +6,7 @@ import {
   anyAddress,
   canonicalIp,
   type Cidr,
-  familyOf,
+  ipFamilyOf,
   isIp,
   isLoopbackIp,
   parseCidr,
@@ -70,7 +70,7 @@ export const ipOfEachFamily: ReadList<readonly string[]> = (texts, flag) =>
 
 export const externalIps: ReadList<readonly string[]> = (texts, flag) => {
   const addresses = ipOfEachFamily(texts, flag);
-  const unfit = addresses.find((address) => isLoopbackIp(address) || address === anyAddress[familyOf(address)]);
+  const unfit = addresses.find((address) => isLoopbackIp(address) || address === anyAddress[ipFamilyOf(address)]);
   if (unfit === undefined) return addresses;
   throw new ConfigError(`${flag} ${unfit}: other machines cannot reach this one at that address`);
 };
@@ -83,7 +83,7 @@ export const certificateNames: ReadList<readonly string[]> = (texts, flag) =>
   });
 
 function oneOfEachFamily(texts: readonly string[], flag: string): readonly string[] {
-  if (new Set(texts.map(familyOf)).size === texts.length) return texts;
+  if (new Set(texts.map(ipFamilyOf)).size === texts.length) return texts;
   throw new ConfigError(`${flag} ${texts.join()}: specify at most one IPv4 and one IPv6 value`);
 }
 
@@ -118,7 +118,7 @@ export function cidrOfEachFamily(ipv6Prefixes: readonly [number, number]): Read<
         throw new ConfigError(`${flag} ${JSON.stringify(text)} is not a range such as 10.42.0.0/16 or fd00:42::/56`);
       }
       const address = ip(base, flag);
-      const [min, max] = prefixes[familyOf(address)];
+      const [min, max] = prefixes[ipFamilyOf(address)];
       return `${address}/${integer(min, max)(bits, `${flag} ${base}/`)}`;
     });
     return oneOfEachFamily(ranges, flag).join();

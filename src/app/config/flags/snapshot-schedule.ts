@@ -1,5 +1,5 @@
 /** Parses `--snapshot-schedule`, which uses CronJob schedule syntax in UTC. */
-import { nextTime, parseSchedule } from "#api/index.ts";
+import { nextScheduleTimeMs, parseSchedule } from "#api/index.ts";
 import { ConfigError } from "../config-error.ts";
 
 export const noSchedule = "off";
@@ -9,7 +9,7 @@ export const noSchedule = "off";
  * not load.
  */
 export function checkSnapshotSchedule(expression: string): void {
-  if (expression === noSchedule || nextTimeOrNone(expression, Date.now()) !== undefined) return;
+  if (expression === noSchedule || tryNextScheduledMs(expression, Date.now()) !== undefined) return;
   throw new ConfigError(
     `--snapshot-schedule ${JSON.stringify(expression)} is not a schedule such as "0 */6 * * *", or "off"`,
   );
@@ -17,12 +17,12 @@ export function checkSnapshotSchedule(expression: string): void {
 
 /** Returns the next scheduled time, or `Number.MAX_SAFE_INTEGER` if there is none. */
 export const nextScheduledMs = (expression: string, afterMs: number): number =>
-  nextTimeOrNone(expression, afterMs) ?? Number.MAX_SAFE_INTEGER;
+  tryNextScheduledMs(expression, afterMs) ?? Number.MAX_SAFE_INTEGER;
 
 /** Returns undefined if the expression is invalid or never fires again. */
-export function nextTimeOrNone(expression: string, afterMs: number): number | undefined {
+export function tryNextScheduledMs(expression: string, afterMs: number): number | undefined {
   const schedule = parseSchedule(withoutCrontabSpellings(expression));
-  return typeof schedule === "string" ? undefined : nextTime(schedule, undefined, afterMs);
+  return typeof schedule === "string" ? undefined : nextScheduleTimeMs(schedule, undefined, afterMs);
 }
 
 /** Normalizes spellings that crontab accepts but CronJobs do not: 7 for Sunday, and full day and month names. */

@@ -5,7 +5,7 @@ import { nodePrefixLength } from "#api/index.ts";
 import {
   anyAddress,
   cidrsOf,
-  familyOf,
+  ipFamilyOf,
   formatCidr,
   formatIpBytes,
   type IpFamily,
@@ -15,7 +15,7 @@ import {
 import { ConfigError } from "../config-error.ts";
 import type { NodeConfig } from "../node-config.ts";
 
-export interface Addresses {
+export interface NodeAddressPlan {
   /** API server URL for clients on this machine. */
   readonly server: string;
   /** The address for pods, in the primary IP family. It is a loopback address only if there is no other. */
@@ -31,15 +31,15 @@ export const clusterFamilies = ({ podCidr }: Pick<NodeConfig, "podCidr">): reado
   cidrsOf(podCidr).map(({ family }) => family);
 
 /** @param gateways the node's addresses in its pod network, if already known */
-export function chooseAddresses(config: NodeConfig, gateways: readonly string[] = []): Addresses {
+export function chooseAddresses(config: NodeConfig, gateways: readonly string[] = []): NodeAddressPlan {
   const families = clusterFamilies(config);
   // Inside a pod, loopback is the pod itself, so fall back to this node's pod network address.
   const [first, second] = families.map(
-    (family) => machineAddress(config, family) ?? gateways.find((gateway) => familyOf(gateway) === family),
+    (family) => machineAddress(config, family) ?? gateways.find((gateway) => ipFamilyOf(gateway) === family),
   );
   const advertise = first ?? localAddress(config);
   const internal = second === undefined ? [advertise] : [advertise, second];
-  return { server: localServer(config), advertise, internal, node: nodeAddress(config, families) };
+  return { server: localApiServerUrl(config), advertise, internal, node: nodeAddress(config, families) };
 }
 
 /**
@@ -48,16 +48,16 @@ export function chooseAddresses(config: NodeConfig, gateways: readonly string[] 
  */
 export function nodeAddress(config: NodeConfig, families: readonly IpFamily[]): string {
   const given = givenAddresses(config);
-  const foreign = given.find((address) => !families.includes(familyOf(address)));
+  const foreign = given.find((address) => !families.includes(ipFamilyOf(address)));
   if (foreign !== undefined) {
     throw new ConfigError(
-      `${foreign} is an ${familyOf(foreign)} address, but the cluster has only ${families[0]}; ` +
+      `${foreign} is an ${ipFamilyOf(foreign)} address, but the cluster has only ${families[0]}; ` +
         `fix --bind or --advertise, or create a cluster whose --pod-cidr has both families`,
     );
   }
   const found = families.flatMap((family) => machineAddress(config, family) ?? []);
   const isListening = (address: string): boolean =>
-    config.bind === undefined || config.bind === anyAddress.IPv6 || familyOf(address) === familyOf(config.bind);
+    config.bind === undefined || config.bind === anyAddress.IPv6 || ipFamilyOf(address) === ipFamilyOf(config.bind);
   return found.find(isListening) ?? localAddress(config);
 }
 
@@ -78,7 +78,7 @@ export function proxyBindAddress(config: NodeConfig, port: number): string {
 }
 
 /** Returns the API server URL for clients on this machine. */
-export function localServer(config: NodeConfig): string {
+export function localApiServerUrl(config: NodeConfig): string {
   return `https://${joinHostPort(localAddress(config), config.apiPort)}`;
 }
 
@@ -95,15 +95,15 @@ export function localAddress(config: NodeConfig): string {
   return singleBind(config) ?? "127.0.0.1";
 }
 
-export function listenAddresses(config: NodeConfig, { advertise }: Addresses): readonly string[] {
+export function listenAddresses(config: NodeConfig, { advertise }: NodeAddressPlan): readonly string[] {
   const bind = bindAddress(config);
-  const isIncluded = bind === anyAddress.IPv6 || bind === anyAddress[familyOf(advertise)];
+  const isIncluded = bind === anyAddress.IPv6 || bind === anyAddress[ipFamilyOf(advertise)];
   return isIncluded ? [bind] : [...new Set([bind, advertise])];
 }
 
 /** Returns undefined when the node listens on all addresses. */
 const singleBind = ({ bind }: NodeConfig): string | undefined =>
-  bind === undefined || bind === anyAddress[familyOf(bind)] ? undefined : bind;
+  bind === undefined || bind === anyAddress[ipFamilyOf(bind)] ? undefined : bind;
 
 function givenAddresses(config: NodeConfig): readonly string[] {
   const bind = singleBind(config);
@@ -116,7 +116,7 @@ function givenAddresses(config: NodeConfig): readonly string[] {
  */
 function machineAddress(config: NodeConfig, family: IpFamily): string | undefined {
   const given = givenAddresses(config);
-  const named = given.find((address) => familyOf(address) === family);
+  const named = given.find((address) => ipFamilyOf(address) === family);
   if (named !== undefined || isLoopbackIp(config.bind ?? "")) return named;
   const devices = Object.entries(networkInterfaces())
     .filter(([name]) => !/^(kb|kub|docker|veth|br-)/.test(name))
@@ -127,7 +127,7 @@ function machineAddress(config: NodeConfig, family: IpFamily): string | undefine
     devices.filter((addresses) => addresses.some((address) => known.includes(address))).flat();
   const unfit = family === "IPv6" ? unfitIpv6Addresses() : [];
   return [...besideOf(given), ...preferred, ...besideOf(preferred), ...all].find(
-    (address) => familyOf(address) === family && !unfit.includes(address),
+    (address) => ipFamilyOf(address) === family && !unfit.includes(address),
   );
 }
 

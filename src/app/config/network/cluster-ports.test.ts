@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { NodeConfig } from "../node-config.ts";
-import { portUser } from "./cluster-ports.ts";
+import { reservedPortPurpose } from "./cluster-ports.ts";
 
 test("Gateways share the HTTP and HTTPS ports with Ingresses, and cannot use ports that nodes need", () => {
   const config = {
@@ -13,7 +13,7 @@ test("Gateways share the HTTP and HTTPS ports with Ingresses, and cannot use por
     nodePorts: { first: 30_000, last: 32_767 },
   } as NodeConfig;
   const ports = [80, 443, 22, 6443, 10250, 30_000, 32_767, 8080, 32_768];
-  expect(ports.map((port) => portUser(config, port))).toEqual([
+  expect(ports.map((port) => reservedPortPurpose(config, port))).toEqual([
     "HTTP",
     "HTTPS",
     "SSH",

@@ -24,7 +24,7 @@ const sshPort = 22;
  * Returns what a port is reserved for, or undefined if it is free. Gateways may share `HTTP` and `HTTPS` with
  * Ingresses, but no other reserved port.
  */
-export function portUser(config: NodeConfig, port: number): string | undefined {
+export function reservedPortPurpose(config: NodeConfig, port: number): string | undefined {
   const { httpPort, httpsPort, nodePorts } = config;
   if (port === httpPort) return "HTTP";
   if (port === httpsPort) return "HTTPS";

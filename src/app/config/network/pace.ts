@@ -2,10 +2,10 @@
  * How often a node checks its connections to the servers. A node started with `--remote` checks less often, because its
  * link may be metered.
  */
-import type { TunnelPace } from "#cluster/reverse-tunnel/index.ts";
+import type { TunnelTimings } from "#cluster/reverse-tunnel/index.ts";
 import type { NodeConfig } from "../node-config.ts";
 
-export interface Pace extends TunnelPace {
+export interface ConnectionTimings extends TunnelTimings {
   /** How often a worker checks that its server is ready. */
   readonly checkMs: number;
   /** How often a worker fetches the server list, which also announces upgrades. */
@@ -18,7 +18,7 @@ export interface Pace extends TunnelPace {
   readonly keepAliveMs: number;
 }
 
-const usual: Pace = {
+const usual: ConnectionTimings = {
   pingMs: 1_000,
   measureMsMax: 30_000,
   retryMsMax: 2_000,
@@ -29,7 +29,7 @@ const usual: Pace = {
   keepAliveMs: 10_000,
 };
 
-const sparing: Pace = {
+const sparing: ConnectionTimings = {
   pingMs: 10_000,
   measureMsMax: 300_000,
   retryMsMax: 30_000,
@@ -40,4 +40,5 @@ const sparing: Pace = {
   keepAliveMs: 25_000,
 };
 
-export const paceOf = ({ isRemote }: Pick<NodeConfig, "isRemote">): Pace => (isRemote ? sparing : usual);
+export const connectionTimingsOf = ({ isRemote }: Pick<NodeConfig, "isRemote">): ConnectionTimings =>
+  isRemote ? sparing : usual;

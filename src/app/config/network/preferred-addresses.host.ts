@@ -1,6 +1,6 @@
 /** Uses the routing table to find which of the machine's addresses other nodes can reach. */
 import { ipFamilies, isLoopbackIp } from "#lib/base/index.ts";
-import { kernelHas, RouteSocket } from "#lib/netlink/index.ts";
+import { kernelSupportsFamily, RouteSocket } from "#lib/netlink/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import type { NodeConfig } from "../node-config.ts";
 import { clusterFamilies, nodeAddress } from "./addresses.ts";
@@ -28,7 +28,7 @@ function sourcesTowards(others: readonly string[]): readonly string[] {
   if (process.platform !== "linux") return [];
   using route = new RouteSocket();
   const gateways = ipFamilies
-    .filter(kernelHas)
+    .filter(kernelSupportsFamily)
     .flatMap((family) => route.routes(family).find(({ destination }) => destination.endsWith("/0"))?.gateway ?? []);
   return [...others, ...gateways].flatMap((address) => route.sourceTowards(address) ?? []);
 }
@@ -37,6 +37,6 @@ function sourcesTowards(others: readonly string[]): readonly string[] {
 export function addressesOfMachine(): readonly string[] {
   if (process.platform !== "linux") return [];
   using route = new RouteSocket();
-  const all = ipFamilies.filter(kernelHas).flatMap((family) => route.addresses(family));
+  const all = ipFamilies.filter(kernelSupportsFamily).flatMap((family) => route.addresses(family));
   return all.map(({ address }) => address.split("/")[0]!);
 }

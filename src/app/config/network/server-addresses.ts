@@ -1,10 +1,10 @@
 /** Computes a node's server list after `agent member update`. */
-import { anyAddress, canonicalIp, familyOf, isLoopbackIp } from "#lib/base/index.ts";
+import { anyAddress, canonicalIp, ipFamilyOf, isLoopbackIp } from "#lib/base/index.ts";
 import { reachableAddress, type ServerAddress } from "#store/cluster/index.ts";
 import { ConfigError } from "../config-error.ts";
 
 /** IP addresses by server name. */
-export type NewAddresses = Readonly<Record<string, string>>;
+export type ServerAddressUpdates = Readonly<Record<string, string>>;
 
 /**
  * Returns the list with the new addresses. The node's own name is accepted and ignored, so the same command works on
@@ -12,7 +12,7 @@ export type NewAddresses = Readonly<Record<string, string>>;
  */
 export function withNewAddresses(
   servers: readonly ServerAddress[],
-  { ownName, addresses }: { readonly ownName: string; readonly addresses: NewAddresses },
+  { ownName, addresses }: { readonly ownName: string; readonly addresses: ServerAddressUpdates },
 ): readonly ServerAddress[] {
   const names = servers.map(({ name }) => name);
   const given = new Map(Object.entries(addresses));
@@ -22,7 +22,7 @@ export function withNewAddresses(
       throw new ConfigError(`this node knows no server called ${name}; ${known}`);
     }
     if (canonicalIp(address) === undefined) throw new ConfigError(`${name}=${address} is not an IP address`);
-    if (canonicalIp(address) === anyAddress[familyOf(address)])
+    if (canonicalIp(address) === anyAddress[ipFamilyOf(address)])
       throw new ConfigError(`${name}=${address} is a wildcard address`);
     const before = servers.find((each) => each.name === name)?.address;
     if (before !== undefined && isLoopbackIp(address) && !isLoopbackIp(before))

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { testFolder } from "#test/support/test-folder.ts";
 import { parseReference } from "#node/runtime/images/reference.ts";
-import { endpointsOf } from "#node/runtime/images/registries.ts";
+import { registryEndpointsOf } from "#node/runtime/images/registries.ts";
 import { readRegistries } from "./registries-file.ts";
 
 const registriesFile = join(testFolder(), "registries.yaml");
@@ -33,12 +33,12 @@ const secret = { username: "pod", password: "secret" };
 
 test("mirrors come first, and only the registry itself gets the pull secret of a pod", () => {
   const mirror = { repository: "hub/busybox", mirrorOf: "docker.io" };
-  expect(endpointsOf(parseReference("busybox"), read(example), secret)).toEqual([
+  expect(registryEndpointsOf(parseReference("busybox"), read(example), secret)).toEqual([
     { ...mirror, url: "https://mirror.example.com:5000/v2", credentials: { username: "mirror", password: "a:b" } },
     { ...mirror, url: "http://10.0.0.5/proxy/v2", credentials: undefined },
     { url: "https://registry-1.docker.io/v2", repository: "library/busybox", credentials: secret },
   ]);
-  const own = endpointsOf(parseReference("busybox"), read(example), undefined).at(-1);
+  const own = registryEndpointsOf(parseReference("busybox"), read(example), undefined).at(-1);
   expect(own?.credentials).toEqual({ identityToken: "refresh" });
 });
 
@@ -49,7 +49,7 @@ test.each([
   ["quay.io/a", true, ["https://quay.io/v2"]],
   ["127.0.0.1:5000/a", false, ["https://all.example.com/v2", "http://127.0.0.1:5000/v2"]],
 ])("endpoints of %s, with only mirrors: %p", (image, usesOnlyMirrors, urls) => {
-  const endpoints = endpointsOf(parseReference(image), read(example, usesOnlyMirrors), undefined);
+  const endpoints = registryEndpointsOf(parseReference(image), read(example, usesOnlyMirrors), undefined);
   expect(endpoints.map(({ url }) => url)).toEqual(urls);
 });
 

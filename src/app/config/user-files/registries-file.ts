@@ -5,7 +5,7 @@ import { createSecureContext } from "node:tls";
 import { configurationKind, ConfigurationFileError } from "#api/crd/index.ts";
 import { mapValues } from "#lib/base/index.ts";
 import {
-  type Credentials,
+  type RegistryCredentials,
   type HostTls,
   type Mirror,
   parseEndpoint,
@@ -99,7 +99,7 @@ function mirrorOf({ endpoint, rewrite }: MirrorEntry, place: string): Mirror {
   return { endpoints, rewrites };
 }
 
-function credentialsOf({ username, password, auth, identity_token }: AuthEntry, place: string): Credentials {
+function credentialsOf({ username, password, auth, identity_token }: AuthEntry, place: string): RegistryCredentials {
   if (username && password !== undefined) return { username, password };
   if (identity_token) return { identityToken: identity_token };
   const [, name, secret] = /^([^:]+):(.*)$/s.exec(Buffer.from(auth ?? "", "base64").toString()) ?? [];

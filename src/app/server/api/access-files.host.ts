@@ -1,6 +1,6 @@
 /** Keeps the API server's access settings current. */
-import { defineHostComponent, started } from "../../components/component.ts";
-import { accessSettings, followAccess } from "./access.host.ts";
+import { defineHostComponent, startedComponent } from "../../components/component.ts";
+import { accessSettings, watchAccessConfig } from "./access.host.ts";
 import { apiServer } from "./api-server.ts";
 
 /** Reloads the authentication and authorization files when they change. */
@@ -9,8 +9,8 @@ export const accessFiles = defineHostComponent({
   runsIn: "agent",
   needs: { apiServer, settings: accessSettings },
   start({ world, config, apiServer, settings }) {
-    const follower = followAccess(config, world, { apiServer, settings });
-    return started(() => [...follower.problems(), ...apiServer.accessProblems()], follower.stop);
+    const follower = watchAccessConfig(config, world, { apiServer, settings });
+    return startedComponent(() => [...follower.problems(), ...apiServer.accessProblems()], follower.stop);
   },
   health: (problems) => problems(),
 });

@@ -1,9 +1,9 @@
 /** Loads a server's authentication and authorization settings at startup, and reloads them when their files change. */
 import { loadKubeconfig } from "#api/client/io.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
-import type { AccessSettings, ApiServer } from "#apiserver/index.ts";
+import type { AuthSettings, ApiServer } from "#apiserver/index.ts";
 import { type Cancel, parseDuration, repeat, type World } from "#lib/base/index.ts";
-import { defineHostComponent, started } from "../../components/component.ts";
+import { defineHostComponent, startedComponent } from "../../components/component.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { readAccessConfig } from "../../config/user-files/access-config.ts";
@@ -11,11 +11,11 @@ import { readAccessConfig } from "../../config/user-files/access-config.ts";
 export const accessSettings = defineHostComponent({
   name: "access-control",
   runsIn: "agent",
-  start: async ({ config }) => started(await loadAccess(config)),
+  start: async ({ config }) => startedComponent(await loadAccessSettings(config)),
 });
 
 /** Rejects with `ConfigError`. */
-export async function loadAccess(config: NodeConfig): Promise<AccessSettings> {
+export async function loadAccessSettings(config: NodeConfig): Promise<AuthSettings> {
   const { authentication, algorithms, authorization } = readAccessConfig(config);
   const { tokenWebhookConfigFile: webhook, tokenWebhookVersion: version, tokenWebhookCacheMs: cacheMs } = config;
   return {
@@ -23,14 +23,14 @@ export async function loadAccess(config: NodeConfig): Promise<AccessSettings> {
       anonymous: authentication.anonymous ?? { enabled: true },
       bootstrapTokens: config.bootstrapTokenAuth === "true",
       jwt: { issuers: authentication.jwt ?? [], algorithms },
-      ...(webhook ? { webhook: { server: await reviewServer(webhook), version, cacheMs } } : {}),
+      ...(webhook ? { webhook: { server: await loadAuthWebhookConfig(webhook), version, cacheMs } } : {}),
     },
     authorization: await Promise.all(authorization.authorizers.map(modeOf)),
   };
 }
 
 type Authorizer = ReturnType<typeof readAccessConfig>["authorization"]["authorizers"][number];
-type Mode = AccessSettings["authorization"][number];
+type Mode = AuthSettings["authorization"][number];
 
 async function modeOf({ type, name, webhook }: Authorizer): Promise<Mode> {
   if (webhook === undefined) return { type: type as "Node" | "RBAC" };
@@ -39,7 +39,7 @@ async function modeOf({ type, name, webhook }: Authorizer): Promise<Mode> {
     type: "Webhook",
     webhook: {
       name,
-      server: await reviewServer(webhook.connectionInfo.kubeConfigFile ?? ""),
+      server: await loadAuthWebhookConfig(webhook.connectionInfo.kubeConfigFile ?? ""),
       timeoutMs: ms(webhook.timeout),
       authorizedMs: webhook.cacheAuthorizedRequests ? ms(webhook.authorizedTTL) : 0,
       unauthorizedMs: webhook.cacheUnauthorizedRequests ? ms(webhook.unauthorizedTTL) : 0,
@@ -50,10 +50,10 @@ async function modeOf({ type, name, webhook }: Authorizer): Promise<Mode> {
   };
 }
 
-type ReviewServer = NonNullable<AccessSettings["authentication"]["webhook"]>["server"];
+type ReviewServer = NonNullable<AuthSettings["authentication"]["webhook"]>["server"];
 
 /** Reads a webhook's URL and credentials from its kubeconfig. */
-export async function reviewServer(path: string): Promise<ReviewServer> {
+export async function loadAuthWebhookConfig(path: string): Promise<ReviewServer> {
   const { connection, credentials } = await loadKubeconfig(path).catch((error: unknown) => {
     throw new ConfigError(`webhook kubeconfig ${path}: ${(error as Error).message}`, { cause: error });
   });
@@ -76,10 +76,10 @@ export async function reviewServer(path: string): Promise<ReviewServer> {
 const periodMs = 10_000;
 
 /** Polls the files and applies changes. If a file is invalid, the server keeps its previous settings. */
-export function followAccess(
+export function watchAccessConfig(
   config: NodeConfig,
   { log, clock }: Pick<World, "clock" | "log">,
-  of: { readonly apiServer: Pick<ApiServer, "configureAccess">; readonly settings: AccessSettings },
+  of: { readonly apiServer: Pick<ApiServer, "configureAccess">; readonly settings: AuthSettings },
 ): { readonly stop: Cancel; readonly problems: () => readonly ComponentProblem[] } {
   const { authenticationConfigFile, authorizationConfigFile, oidcCaFile } = config;
   const { tokenWebhookConfigFile, accessWebhookConfigFile } = config;
@@ -90,7 +90,7 @@ export function followAccess(
   let lastProblem: string | undefined;
   const stop = repeat(clock, periodMs, async () => {
     try {
-      const settings = await loadAccess(config);
+      const settings = await loadAccessSettings(config);
       const text = JSON.stringify(settings);
       lastProblem = undefined;
       if (text === known) return;

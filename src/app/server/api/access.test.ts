@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { AccessSettings } from "#apiserver/index.ts";
+import type { AuthSettings } from "#apiserver/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 import { resolveConfig } from "../../config/config.ts";
-import { followAccess, loadAccess } from "./access.host.ts";
+import { watchAccessConfig, loadAccessSettings } from "./access.host.ts";
 
 const header = "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\n";
 
@@ -15,10 +15,10 @@ test("a changed file is reloaded while the server runs, and an invalid one is ig
   write("anonymous: { enabled: true }");
   const config = resolveConfig({ authenticationConfig: path });
   const world = createFakeWorld();
-  const applied: AccessSettings[] = [];
-  const settings = await loadAccess(config);
-  const configureAccess = (next: AccessSettings) => void applied.push(next);
-  const { stop, problems } = followAccess(config, world, { apiServer: { configureAccess }, settings });
+  const applied: AuthSettings[] = [];
+  const settings = await loadAccessSettings(config);
+  const configureAccess = (next: AuthSettings) => void applied.push(next);
+  const { stop, problems } = watchAccessConfig(config, world, { apiServer: { configureAccess }, settings });
   await world.advance(60_000);
   expect(applied).toEqual([]);
 
@@ -54,7 +54,7 @@ clusters: [{ name: hook, cluster: { server: "${server}", certificate-authority: 
 users: [{ name: me, user: { token: secret } }]`;
   writeFileSync(path, cluster("https://127.0.0.1:8443/review"));
   const flags = { authenticationTokenWebhookConfigFile: path, authorizationWebhookConfigFile: path };
-  const { authentication, authorization } = await loadAccess(resolveConfig(flags));
+  const { authentication, authorization } = await loadAccessSettings(resolveConfig(flags));
   const server = {
     url: "https://127.0.0.1:8443/review",
     trust: { caBundle: btoa("CA") },
@@ -64,5 +64,5 @@ users: [{ name: me, user: { token: secret } }]`;
   expect(authentication.webhook).toEqual({ server, version: "v1", cacheMs: 120_000 });
   expect(authorization.at(-1)).toMatchObject({ type: "Webhook", webhook: { server, authorizedMs: 300_000 } });
   writeFileSync(path, cluster("http://127.0.0.1:8443/review"));
-  await expect(loadAccess(resolveConfig(flags))).rejects.toThrow("must be a URL with https://");
+  await expect(loadAccessSettings(resolveConfig(flags))).rejects.toThrow("must be a URL with https://");
 });

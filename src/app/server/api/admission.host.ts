@@ -2,13 +2,13 @@
 import { readdir, readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { readAdmissionConfig } from "../../config/user-files/admission-config.ts";
-import { reviewServer } from "./access.host.ts";
+import { loadAuthWebhookConfig } from "./access.host.ts";
 
-export function readConfigurations(file: string) {
+export function readAdmissionPluginConfigs(file: string) {
   const configurations = [...readAdmissionConfig(file)].map(([name, document]) => {
     return [
       name,
-      { document, reviewServer: (path: string) => reviewServer(resolve(dirname(file), path)), readManifests },
+      { document, reviewServer: (path: string) => loadAuthWebhookConfig(resolve(dirname(file), path)), readManifests },
     ] as const;
   });
   return new Map(configurations);

@@ -1,9 +1,9 @@
 /** Applies `--api-address`, and takes part in holding the cluster's floating API address (decision 0200). */
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { type Cancel, equalJson, errorMessage, joinHostPort, within } from "#lib/base/index.ts";
+import { type Cancel, equalJson, errorMessage, joinHostPort, raceTimeout } from "#lib/base/index.ts";
 import { apiAddressKey, ApiAddressLease } from "#store/cluster/index.ts";
 import { nodeIdentity, podNetwork } from "../../common/node.ts";
-import { defineHostComponent, started } from "../../components/component.ts";
+import { defineHostComponent, startedComponent } from "../../components/component.ts";
 import { store } from "../store/store.ts";
 import { apiListeners } from "./api-listeners.host.ts";
 
@@ -27,7 +27,7 @@ export const apiAddress = defineHostComponent({
     await lease.refresh(true);
     const configured = lease.configure({ node: config.nodeName, value: config.apiAddress, port: config.apiPort });
     const result = configured.then(() => undefined, errorMessage);
-    const failure = await within(world.clock, configureMs, { result, late: "the store did not respond" });
+    const failure = await raceTimeout(world.clock, configureMs, { result, late: "the store did not respond" });
     if (failure !== undefined) retry();
 
     const { endpoint } = lease;
@@ -48,7 +48,7 @@ export const apiAddress = defineHostComponent({
     if (endpoint) print("API address", `https://${joinHostPort(endpoint.address, endpoint.port)}`);
 
     const mismatch = mismatchOf(config.apiAddress, endpoint?.address ?? "none", failure);
-    return started(() => [floating?.problem, mismatch].filter((each) => each !== undefined), stack.move());
+    return startedComponent(() => [floating?.problem, mismatch].filter((each) => each !== undefined), stack.move());
   },
   health: (problems) => problems(),
 });

@@ -1,7 +1,7 @@
 /** A server's API listeners (port 6443 by default). */
 import { listen, type Listener } from "#apiserver/index.ts";
 import { podNetwork } from "../../common/node.ts";
-import { defineHostComponent, type Health, started } from "../../components/component.ts";
+import { defineHostComponent, type ComponentHealthResult, startedComponent } from "../../components/component.ts";
 import { listenAddresses } from "../../config/network/addresses.ts";
 import { certificates } from "../certificates/certificates.host.ts";
 import { apiServerTls } from "../certificates/tls-options.ts";
@@ -31,9 +31,9 @@ export const apiListeners = defineHostComponent({
       stack.defer(certificates.follow(["apiServer", "ca"], () => listener.reload(apiServerTls(pki))));
     }
     print("API server", addresses.server);
-    return started(listeners, stack.move());
+    return startedComponent(listeners, stack.move());
   },
-  health(listeners): Health {
+  health(listeners): ComponentHealthResult {
     const full = listeners.map((each) => each.connectionUsage()).find(({ count, max }) => count >= max * fullShare);
     if (full === undefined) return undefined;
     const cause = full.isLimitedByFiles ? "; the agent's open file limit allows no more" : "";

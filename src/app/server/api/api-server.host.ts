@@ -1,16 +1,16 @@
 /** The API server's access to the host. */
 import { existsSync, readFileSync } from "node:fs";
 import { type ApiServer, type ApiServerOptions, createKubeletConnector, createWorkerThread } from "#apiserver/index.ts";
-import { createClusterApi, isAccepted } from "#cluster/api/index.ts";
+import { createClusterApi, isNodeCertificateAccepted } from "#cluster/api/index.ts";
 import { readCertificateList } from "#cluster/certificates/index.ts";
 import { BinaryStore } from "#cluster/upgrade/io.ts";
 import { splitHostPort } from "#lib/base/index.ts";
 import { join } from "node:path";
-import { builtPath } from "#lib/base/io.ts";
+import { embeddedAssetPath } from "#lib/base/io.ts";
 import { openWebAssets, type ServeWebAssets } from "#lib/web-assets/io.ts";
 import { tryConnect } from "../../checks/try-connect.ts";
-import type { Environment, ValuesOf } from "../../components/component.ts";
-import { onHost } from "../../components/on-host.ts";
+import type { ComponentEnvironment, DependencyValues } from "../../components/component.ts";
+import { defineHostFunction } from "../../components/on-host.ts";
 import { apiEndpointsOf } from "../../config/data-directory/kubeconfig.ts";
 import { readNodeFile } from "../../config/data-directory/node-file.ts";
 import { serviceAccountIssuer } from "../../config/user-files/access-config.ts";
@@ -19,7 +19,7 @@ import { frontProxyTls, kubeletClientTls, serviceAccountKeys } from "../certific
 import { nodeMetrics } from "../metrics/metrics.host.ts";
 import { scheduleMetrics } from "../snapshots/snapshot-schedule.ts";
 import { storeBytesMax } from "../store/store.ts";
-import { administrator, nodeState } from "./identities.ts";
+import { systemAdminUser, fetchNodeReadiness } from "./identities.ts";
 import { localClient } from "./local-client.host.ts";
 import { apiServerNeeds } from "./api-server-needs.ts";
 
@@ -29,8 +29,8 @@ type HostOptions = Partial<ApiServerOptions> & Pick<ApiServerOptions, "serviceAc
  * Returns the options that involve keys, files, threads or connections. `server` may be called only after the server
  * exists.
  */
-export const apiServerHostOptions = onHost(
-  (context: Environment & ValuesOf<typeof apiServerNeeds>, server: () => ApiServer): HostOptions => {
+export const apiServerHostOptions = defineHostFunction(
+  (context: ComponentEnvironment & DependencyValues<typeof apiServerNeeds>, server: () => ApiServer): HostOptions => {
     const { world, config, paths, identity, runner, certificates, store, snapshots, encryption, nodes } = context;
     const { pki } = certificates;
     const { storage, member } = store;
@@ -46,7 +46,7 @@ export const apiServerHostOptions = onHost(
           storage,
           member,
           pki,
-          client: localClient(api, { user: administrator, userAgent: "agent" }),
+          client: localClient(api, { user: systemAdminUser, userAgent: "agent" }),
           clusterId: identity.cluster.clusterId,
           settings: identity.cluster.settings,
           version: kubernetesVersion,
@@ -57,7 +57,7 @@ export const apiServerHostOptions = onHost(
           readEndpoints: () => apiEndpointsOf(readNodeFile(paths.node)!),
           answersAt,
           findLeaveBlockers: context.extensions.findLeaveBlockers,
-          nodeState: (name) => nodeState(api, name),
+          nodeState: (name) => fetchNodeReadiness(api, name),
           readEncryptionKeys: () => readFileSync(paths.encryptionKeys, "utf8"),
           readSnapshotSchedule: () => snapshots.status(),
           binaries: config.disabled.has("upgrade") ? undefined : binaries,
@@ -69,7 +69,7 @@ export const apiServerHostOptions = onHost(
       version: versionInfo,
       kubelet: createKubeletConnector(kubeletClientTls(pki)),
       dialer: nodes.dialer,
-      isAccepted: (user) => isAccepted(storage, user),
+      isAccepted: (user) => isNodeCertificateAccepted(storage, user),
       userCertificates: context.users,
       frontProxy: frontProxyTls(certificates),
       workerThread: createWorkerThread({ fieldTracking: "all" }),
@@ -77,7 +77,7 @@ export const apiServerHostOptions = onHost(
         const { nodes } = await readCertificateList(storage, { nowMs: world.clock.now(), serializable: true });
         const own = await nodeMetrics(store, context.loopLag.histogram(), runner.restarts, nodes);
         const schedule = scheduleMetrics(await snapshots.status());
-        const client = localClient(server(), { user: administrator, userAgent: "agent" });
+        const client = localClient(server(), { user: systemAdminUser, userAgent: "agent" });
         const listed = await Promise.all([context.componentMetrics.format(), context.extensions.formatMetrics(client)]);
         return own + encryption.metrics() + schedule + listed.flat().join("");
       },
@@ -92,7 +92,7 @@ async function answersAt(address: string): Promise<boolean> {
 
 /** Opens the web assets that scripts/web-assets.ts has built. */
 function builtWebAssets(): ReadonlyMap<string, ServeWebAssets> {
-  const folder = builtPath("sites");
+  const folder = embeddedAssetPath("sites");
   const list = join(folder, "names.json");
   if (!existsSync(list)) return new Map([["ui", explainMissingBuild]]);
   const names = JSON.parse(readFileSync(list, "utf8")) as readonly string[];

@@ -5,7 +5,7 @@ import { type ApiServer, createApiServer } from "#apiserver/index.ts";
 import { leaderKeyName } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { nodeClient } from "../../common/node.ts";
-import { defineComponent, started, type Started } from "../../components/component.ts";
+import { defineComponent, startedComponent, type StartedComponent } from "../../components/component.ts";
 import { isDnsSubjectToPolicies } from "../../config/features.ts";
 import { admissionSettings } from "./admission.ts";
 import { nodeUser } from "./identities.ts";
@@ -23,7 +23,7 @@ export const apiServer = defineComponent({
   name: "api-server",
   runsIn: "agent",
   needs: { ...apiServerNeeds, apiServerHostOptions, localClient },
-  async start(context): Promise<Started<LocalApiServer>> {
+  async start(context): Promise<StartedComponent<LocalApiServer>> {
     const { world, config, addresses, store, history, encryption, audit, access } = context;
     const { additions, controllers } = context.composition;
     const server: ApiServer = await createApiServer({
@@ -59,7 +59,7 @@ export const apiServer = defineComponent({
     stack.defer(() => server.close());
     await server.ready;
     const clientFor = (caller: LocalCaller) => context.localClient(server, caller);
-    return started(Object.assign(server, { clientFor }), stack.move());
+    return startedComponent(Object.assign(server, { clientFor }), stack.move());
   },
   health: (server) => server.storeProblem(),
 });
@@ -70,7 +70,7 @@ export const clientOfServer = defineComponent({
   needs: { apiServer },
   provides: nodeClient,
   start: ({ config, apiServer }) =>
-    started(apiServer.clientFor({ user: nodeUser(config.nodeName), userAgent: "kubelet" })),
+    startedComponent(apiServer.clientFor({ user: nodeUser(config.nodeName), userAgent: "kubelet" })),
 });
 
 /** Scheduler and controller manager health for the ComponentStatus API. Both run on the leader. */

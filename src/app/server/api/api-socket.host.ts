@@ -3,7 +3,7 @@ import { chmodSync, rmSync } from "node:fs";
 import type { ApiServer, UserInfo } from "#apiserver/index.ts";
 import type { LiveCertificates } from "#cluster/certificates/index.ts";
 import { nodeAccess, type NodeAccess } from "../../common/node.ts";
-import { defineHostComponent, type Started, started } from "../../components/component.ts";
+import { defineHostComponent, type StartedComponent, startedComponent } from "../../components/component.ts";
 import type { ApiAccess } from "../../subprocesses/api-access.host.ts";
 import { certificates } from "../certificates/certificates.host.ts";
 import { kubeletTls } from "../certificates/tls-options.ts";
@@ -16,7 +16,7 @@ export const apiSocket = defineHostComponent({
   needs: { apiServer, certificates },
   provides: nodeAccess,
   onError: "log",
-  start({ config, paths, apiServer, certificates }): Started<NodeAccess> {
+  start({ config, paths, apiServer, certificates }): StartedComponent<NodeAccess> {
     const socket = new ApiSocket(paths.apiSocket, apiServer);
     const proxyUser = systemUser("system:kube-proxy");
     const access: NodeAccess = {
@@ -29,7 +29,7 @@ export const apiSocket = defineHostComponent({
       proxyTransport: async () => (request) => apiServer.handle(request, proxyUser),
       ...certificatesOfNode(certificates),
     };
-    return started(access, () => socket.close());
+    return startedComponent(access, () => socket.close());
   },
 });
 

@@ -3,7 +3,7 @@ import { loadKubeconfig } from "#api/client/io.ts";
 import { type AuditSettings, openAuditLog } from "#apiserver/index.ts";
 import type { ControllerSet } from "#control/controllers/index.ts";
 import type { World } from "#lib/base/index.ts";
-import { defineHostComponent, started } from "../../components/component.ts";
+import { defineHostComponent, startedComponent } from "../../components/component.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { controllerUser } from "./identities.ts";
@@ -15,13 +15,13 @@ export const auditLog = defineHostComponent({
   runsIn: "agent",
   needs: { composition: serverComposition },
   async start({ world, config, composition }) {
-    const opened = await openAudit(world, config, composition.controllers);
-    return started(opened?.log, () => opened?.close());
+    const opened = await openNodeAuditLog(world, config, composition.controllers);
+    return startedComponent(opened?.log, () => opened?.close());
   },
 });
 
 /** Returns undefined if auditing is off. Rejects with `ConfigError`. */
-export async function openAudit(
+export async function openNodeAuditLog(
   world: World,
   config: NodeConfig,
   controllers: ControllerSet,

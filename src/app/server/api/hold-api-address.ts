@@ -6,27 +6,27 @@ import {
   cidrOf,
   cidrSize,
   cidrsOf,
-  familyOf,
+  ipFamilyOf,
   isLoopbackIp,
   type Logger,
-  networkOf,
+  maskedCidr,
   type World,
 } from "#lib/base/index.ts";
 import { ensurePortRedirect, removePortRedirect } from "#lib/netlink/index.ts";
 import { FloatingAddress } from "#node/announcer/index.ts";
 import { neighborDeviceFor, openNeighborDevice } from "#node/announcer/io.ts";
 import type { ApiAddressLease } from "#store/cluster/index.ts";
-import { askReadyz } from "../../checks/ask-readyz.ts";
+import { probeReadyz } from "../../checks/ask-readyz.ts";
 import { tryConnect } from "../../checks/try-connect.ts";
 import type { NodeIdentity } from "../../config/data-directory/node-identity.ts";
-import type { Addresses } from "../../config/network/addresses.ts";
+import type { NodeAddressPlan } from "../../config/network/addresses.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 
 interface Host {
   readonly world: World;
   readonly config: NodeConfig;
   readonly identity: NodeIdentity;
-  readonly addresses: Addresses;
+  readonly addresses: NodeAddressPlan;
 }
 
 const table = "kubun-api";
@@ -41,10 +41,10 @@ export function holdApiAddress(
   { world, config, identity, addresses }: Host,
 ): FloatingAddress {
   const { address } = from;
-  const family = familyOf(address);
+  const family = ipFamilyOf(address);
   const setAccepting = (isAccepting: boolean): void => {
     if (!isAccepting) return removeApiRedirect(address, world.log);
-    const own = addresses.internal.find((each) => familyOf(each) === family);
+    const own = addresses.internal.find((each) => ipFamilyOf(each) === family);
     if (own === undefined || isLoopbackIp(addresses.node)) {
       throw new Error(`this server does not listen on an ${family} address of the network; see --bind`);
     }
@@ -69,7 +69,7 @@ export function holdApiAddress(
     async isServing(name) {
       const server = identity.cluster.servers.find((each) => each.name === name);
       if (server === undefined || (await tryConnect(server, connectMsMax)) !== "accepted") return false;
-      return (await askReadyz(server)) === 200;
+      return (await probeReadyz(server)) === 200;
     },
   });
 }
@@ -91,7 +91,7 @@ function interfaceFor(address: string, { podCidr, serviceCidr }: NodeConfig): st
   const own = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
   if (own.some((each) => each.address === address)) throw new Error("it is an address of this machine");
   const subnet = own
-    .flatMap(({ cidr }) => (cidr ? networkOf(cidrOf(cidr)) : []))
+    .flatMap(({ cidr }) => (cidr ? maskedCidr(cidrOf(cidr)) : []))
     .find((each) => cidrHas(each, address));
   if (subnet === undefined) return undefined;
   const reserved = subnet.family === "IPv4" ? [0, Number(cidrSize(subnet)) - 1] : [0];

@@ -3,7 +3,7 @@ import type { Client, RequestMetrics } from "#api/client/index.ts";
 import { createLocalClient } from "#api/client/io.ts";
 import type { ApiServer, UserInfo } from "#apiserver/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
-import { onHost } from "../../components/on-host.ts";
+import { defineHostFunction } from "../../components/on-host.ts";
 import { userAgentOf } from "../../config/version.ts";
 
 export interface LocalCaller {
@@ -14,7 +14,7 @@ export interface LocalCaller {
 }
 
 /** Returns an in-process API client. Components call it through `apiServer.clientFor`. */
-export const localClient = onHost((apiServer: Pick<ApiServer, "handle">, as: LocalCaller): Client =>
+export const localClient = defineHostFunction((apiServer: Pick<ApiServer, "handle">, as: LocalCaller): Client =>
   createLocalClient({
     transport: (request) => apiServer.handle(request, as.user, as.leaderKey),
     userAgent: userAgentOf(as.userAgent),

@@ -1,6 +1,6 @@
 /** Measures the lag of the agent's event loop. */
 import { LoopLag } from "#lib/metrics/index.ts";
-import { defineHostComponent, started } from "../../components/component.ts";
+import { defineHostComponent, startedComponent } from "../../components/component.ts";
 
 export const loopLag = defineHostComponent({
   name: "event-loop-lag",
@@ -8,6 +8,6 @@ export const loopLag = defineHostComponent({
   start({ world }) {
     const lag = new LoopLag(world.clock);
     lag.start();
-    return started(lag, () => lag.stop());
+    return startedComponent(lag, () => lag.stop());
   },
 });

@@ -1,6 +1,6 @@
 /** Keeps the certificates of a running server valid. */
 import { nodeIdentity, podNetwork } from "../../common/node.ts";
-import { defineHostComponent, started } from "../../components/component.ts";
+import { defineHostComponent, startedComponent } from "../../components/component.ts";
 import { store } from "../store/store.ts";
 import { certificates, renewingServer } from "./certificates.host.ts";
 
@@ -11,6 +11,6 @@ export const certificateRenewal = defineHostComponent({
   needs: { identity: nodeIdentity, certificates, store, network: podNetwork },
   start({ world, config, identity, certificates, store, network }) {
     const { addresses } = network;
-    return started(renewingServer(store.storage, certificates, { world, config, identity, addresses }));
+    return startedComponent(renewingServer(store.storage, certificates, { world, config, identity, addresses }));
   },
 });

@@ -6,10 +6,15 @@ import type { NodeRecord } from "#store/cluster/index.ts";
 import { peerCertificate } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { nodeIdentity } from "../../common/node.ts";
-import { defineHostComponent, started } from "../../components/component.ts";
+import { defineHostComponent, startedComponent } from "../../components/component.ts";
 import type { NodeIdentity } from "../../config/data-directory/node-identity.ts";
 import { dataPaths } from "../../config/data-directory/paths.ts";
-import { type Addresses, chooseAddresses, clusterFamilies, localAddress } from "../../config/network/addresses.ts";
+import {
+  type NodeAddressPlan,
+  chooseAddresses,
+  clusterFamilies,
+  localAddress,
+} from "../../config/network/addresses.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { earlyPodNetwork } from "../membership/pod-network.ts";
 
@@ -19,7 +24,7 @@ export const certificates = defineHostComponent({
   needs: { identity: nodeIdentity },
   async start({ world, config, identity }) {
     const pki = await loadPki({ world, config, identity, addresses: chooseAddresses(config) }, []);
-    return started(new LiveCertificates(pki));
+    return startedComponent(new LiveCertificates(pki));
   },
 });
 
@@ -38,7 +43,7 @@ export const firstAddresses = defineHostComponent({
       certificates.replace(await loadPki({ world, config, identity, addresses }, []));
     print("node", `${config.nodeName} at ${addresses.internal.join(" and ")}`);
     print("data", paths.root);
-    return started(addresses);
+    return startedComponent(addresses);
   },
 });
 
@@ -47,7 +52,7 @@ interface CertificateSubject {
   readonly world: World;
   readonly config: NodeConfig;
   readonly identity: NodeIdentity;
-  readonly addresses: Addresses;
+  readonly addresses: NodeAddressPlan;
 }
 
 export function renewingServer(storage: Storage, live: LiveCertificates, subject: CertificateSubject): RenewingServer {

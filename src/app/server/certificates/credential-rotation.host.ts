@@ -1,11 +1,11 @@
 /** Runs this server's part of `agent rotate-credentials`. See src/cluster/credential-rotation. */
-import { LastingFailure } from "#api/problems/index.ts";
-import { followAsServer, readReplacementKeys } from "#cluster/credential-rotation/index.ts";
+import { FailureTracker } from "#api/problems/index.ts";
+import { rotateServerCredentials, readReplacementKeys } from "#cluster/credential-rotation/index.ts";
 import { type Cancel, repeat } from "#lib/base/index.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
 import { createKubeletRenewal } from "../../common/kubelet.host.ts";
 import { subprocesses } from "../../common/subprocesses.host.ts";
-import { defineHostComponent, started } from "../../components/component.ts";
+import { defineHostComponent, startedComponent } from "../../components/component.ts";
 import { apiServer } from "../api/api-server.ts";
 import { store } from "../store/store.ts";
 
@@ -28,13 +28,13 @@ export const credentialRotation = defineHostComponent({
       kubelet: createKubeletRenewal(config, subprocesses),
       tokenUsers: () => quarantine.tokenUsers(),
     };
-    const failure = new LastingFailure(clock, "follow the credential rotation");
+    const failure = new FailureTracker(clock, "follow the credential rotation");
     let isRequested = false;
     let stopPolling: Cancel | undefined;
     const poll = async (): Promise<void> => {
       isRequested = false;
       try {
-        if ((await failure.track(followAsServer(server))) === "busy" || isRequested) return;
+        if ((await failure.track(rotateServerCredentials(server))) === "busy" || isRequested) return;
         stopPolling?.();
         stopPolling = undefined;
       } catch (error) {
@@ -47,7 +47,7 @@ export const credentialRotation = defineHostComponent({
       stopPolling ??= repeat(clock, periodMs, poll);
     };
     await refresh();
-    return started({ refresh, failure }, () => stopPolling?.());
+    return startedComponent({ refresh, failure }, () => stopPolling?.());
   },
   health: ({ failure }) => failure.problem,
 });

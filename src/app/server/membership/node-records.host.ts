@@ -3,10 +3,10 @@ import { type LiveCertificates, renewCertificates } from "#cluster/certificates/
 import { NodeRecordWatcher } from "#cluster/membership/index.ts";
 import { followClockSteps, repeat } from "#lib/base/index.ts";
 import { publicKeyOf } from "#lib/pki/index.ts";
-import { keepReachedAddresses, serverAddresses } from "#store/cluster/index.ts";
+import { mergeServerAddresses, serverAddresses } from "#store/cluster/index.ts";
 import { nodeIdentity, podNetwork } from "../../common/node.ts";
-import { defineHostComponent, started } from "../../components/component.ts";
-import { onHost } from "../../components/on-host.ts";
+import { defineHostComponent, startedComponent } from "../../components/component.ts";
+import { defineHostFunction } from "../../components/on-host.ts";
 import {
   clusterExtensionOf,
   formatKubeconfig,
@@ -57,7 +57,7 @@ export const nodeRecords = defineHostComponent({
         await rotation.refresh();
         await renewCertificates(renewal, nodes);
         const listed = serverAddresses(nodes, undefined).filter(({ name }) => name !== config.nodeName);
-        const servers = keepReachedAddresses({ known: identity.cluster.servers, listed });
+        const servers = mergeServerAddresses({ known: identity.cluster.servers, listed });
         identity.changeCluster({ servers });
         await store.useServers(servers);
         writeAdminKubeconfig();
@@ -70,8 +70,10 @@ export const nodeRecords = defineHostComponent({
     stack.defer(identity.followServers(() => records.refresh()));
     stack.defer(repeat(world.clock, renewalPeriodMs, () => records.refresh()));
     stack.defer(followClockSteps(world.clock, () => records.refresh()));
-    return started(records, stack);
+    return startedComponent(records, stack);
   },
 });
 
-export const publicNodeKey = onHost(({ pki }: LiveCertificates): string | undefined => publicKeyOf(pki.nodeKey));
+export const publicNodeKey = defineHostFunction(({ pki }: LiveCertificates): string | undefined =>
+  publicKeyOf(pki.nodeKey),
+);

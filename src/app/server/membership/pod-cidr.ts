@@ -4,7 +4,7 @@ import { nodeClient, nodeIdentity, podNetwork } from "../../common/node.ts";
 import { preparePodNetwork } from "../../common/pod-network.host.ts";
 import { findPodCidr } from "../../common/pod-cidr.ts";
 import { subprocesses } from "../../common/subprocesses.host.ts";
-import { defineComponent, type Environment, started } from "../../components/component.ts";
+import { defineComponent, type ComponentEnvironment, startedComponent } from "../../components/component.ts";
 import { hasRealPods } from "../../config/features.ts";
 import { apiServer, type LocalApiServer } from "../api/api-server.ts";
 import { controllerUser } from "../api/identities.ts";
@@ -31,12 +31,12 @@ export const serverPodNetwork = defineComponent({
     { world, config, early, identity, subprocesses, client, store, apiServer, composition, preparePodNetwork },
     lifecycle,
   ) {
-    if (early !== undefined) return started(early);
+    if (early !== undefined) return startedComponent(early);
     await using _allocator = hasRealPods(config)
       ? allocateWhileLeading({ world, config, store, apiServer, composition })
       : undefined;
     const podCidr = await findPodCidr({ world, config, client }, lifecycle);
-    return started(await preparePodNetwork(podCidr, { config, identity, subprocesses }));
+    return startedComponent(await preparePodNetwork(podCidr, { config, identity, subprocesses }));
   },
 });
 
@@ -67,7 +67,7 @@ function allocateWhileLeading({ world, config, store, apiServer, composition }: 
   };
 }
 
-interface AllocatorOptions extends Pick<Environment, "world" | "config"> {
+interface AllocatorOptions extends Pick<ComponentEnvironment, "world" | "config"> {
   readonly composition: ServerComposition;
   readonly store: NodeStore;
   readonly apiServer: LocalApiServer;

@@ -2,7 +2,12 @@
 import { nodeIdentity, type PodNetwork } from "../../common/node.ts";
 import { preparePodNetwork } from "../../common/pod-network.host.ts";
 import { subprocesses } from "../../common/subprocesses.host.ts";
-import { defineComponent, finished, type Started, started } from "../../components/component.ts";
+import {
+  defineComponent,
+  completedOneShot,
+  type StartedComponent,
+  startedComponent,
+} from "../../components/component.ts";
 import type { NodeFileCluster } from "../../config/data-directory/node-file.ts";
 import { firstNodeCidr } from "../../config/network/addresses.ts";
 
@@ -14,10 +19,15 @@ export const earlyPodNetwork = defineComponent({
   name: "early-pod-network",
   runsIn: "agent",
   needs: { identity: nodeIdentity, subprocesses, preparePodNetwork },
-  async start({ config, identity, subprocesses, preparePodNetwork }): Promise<Started<PodNetwork | undefined>> {
+  async start({
+    config,
+    identity,
+    subprocesses,
+    preparePodNetwork,
+  }): Promise<StartedComponent<PodNetwork | undefined>> {
     const podCidr = identity.podCidr ?? (isFirstNode(identity.cluster) ? firstNodeCidr(config.podCidr) : undefined);
-    if (podCidr === undefined) return finished;
-    return started(await preparePodNetwork(podCidr, { config, identity, subprocesses }));
+    if (podCidr === undefined) return completedOneShot;
+    return startedComponent(await preparePodNetwork(podCidr, { config, identity, subprocesses }));
   },
 });
 

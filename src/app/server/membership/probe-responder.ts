@@ -1,7 +1,7 @@
 /** Responds when the leader asks whether this server can reach an unresponsive node. */
 import { ProbeResponder } from "#store/cluster/index.ts";
 import { nodeConnections } from "../../common/node-connections.host.ts";
-import { defineComponent, stoppedBy } from "../../components/component.ts";
+import { defineComponent, startedWithCleanup } from "../../components/component.ts";
 import { store } from "../store/store.ts";
 
 export const probeResponder = defineComponent({
@@ -11,6 +11,6 @@ export const probeResponder = defineComponent({
   start({ world, config, store: { storage }, nodes }) {
     const responder = new ProbeResponder({ world, storage, name: config.nodeName, connect: nodes.probe });
     responder.start();
-    return stoppedBy(() => responder.stop());
+    return startedWithCleanup(() => responder.stop());
   },
 });

@@ -2,7 +2,7 @@
 import { isLoopbackIp, joinHostPort } from "#lib/base/index.ts";
 import { registerServer } from "#store/cluster/index.ts";
 import { nodeIdentity, podNetwork } from "../../common/node.ts";
-import { defineComponent, finished } from "../../components/component.ts";
+import { defineComponent, completedOneShot } from "../../components/component.ts";
 import { servesEtcd } from "../../preflight/preflight.ts";
 import { apiListeners } from "../api/api-listeners.host.ts";
 import { certificates } from "../certificates/certificates.host.ts";
@@ -32,6 +32,6 @@ export const registration = defineComponent({
       isEligible: true,
       nodeKey: publicNodeKey(certificates),
     });
-    return finished;
+    return completedOneShot;
   },
 });

@@ -1,7 +1,7 @@
 /** Starts the upgrade agent when this server's replica shows an upgrade in progress. */
 import { watchUpgrade } from "#cluster/upgrade/index.ts";
 import { upgradeAgent } from "../../common/upgrade-agent.host.ts";
-import { defineComponent, stoppedBy, whileRunning } from "../../components/component.ts";
+import { defineComponent, startedWithCleanup, whileRunning } from "../../components/component.ts";
 import { store } from "../store/store.ts";
 
 export const upgradeWatch = defineComponent({
@@ -10,5 +10,5 @@ export const upgradeWatch = defineComponent({
   isEnabled: ({ disabled }) => !disabled.has("upgrade"),
   needs: { store, upgrades: whileRunning(upgradeAgent) },
   start: ({ world, store, upgrades }) =>
-    stoppedBy(watchUpgrade(world, store.storage, () => upgrades.current()?.start())),
+    startedWithCleanup(watchUpgrade(world, store.storage, () => upgrades.current()?.start())),
 });

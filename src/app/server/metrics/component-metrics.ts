@@ -2,7 +2,7 @@
 import { QueueMetrics, RequestMetrics } from "#api/client/index.ts";
 import { SchedulerMetrics } from "#control/scheduler/index.ts";
 import { subprocesses } from "../../common/subprocesses.host.ts";
-import { defineComponent, started } from "../../components/component.ts";
+import { defineComponent, startedComponent } from "../../components/component.ts";
 import { processMetrics } from "../../subprocesses/process-metrics.host.ts";
 import { store } from "../store/store.ts";
 import { storeMetrics } from "./metrics.host.ts";
@@ -22,6 +22,6 @@ export const componentMetrics = defineComponent({
       .set("etcd", async () => (await ofStore()) + processMetrics());
     /** Also served by the API server, so that they can be scraped without extra ports. */
     const format = async () => ofControllers() + scheduler.attempts.format() + (await ofStore());
-    return started({ controllers, scheduler, format });
+    return startedComponent({ controllers, scheduler, format });
   },
 });

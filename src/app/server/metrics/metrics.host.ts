@@ -1,5 +1,5 @@
 /** Store, event loop and process metrics, which are appended to the API server's. */
-import { earliestEnd } from "#cluster/certificates/index.ts";
+import { earliestNotAfterMs } from "#cluster/certificates/index.ts";
 import { formatLabels, type HistogramData, Registry } from "#lib/metrics/index.ts";
 import type { NodeCertificates } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
@@ -58,7 +58,7 @@ function collectCertificates(registry: Registry, nodes: readonly NodeCertificate
   const failures = registry.gauge("kubun_certificate_renewal_failed", "1 if the node cannot renew its certificates");
   for (const { node, certificates, problem } of nodes) {
     const labels = formatLabels({ node });
-    ends.set(earliestEnd(certificates) / 1000, labels);
+    ends.set(earliestNotAfterMs(certificates) / 1000, labels);
     failures.set(Number(problem !== undefined), labels);
   }
 }

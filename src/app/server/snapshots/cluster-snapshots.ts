@@ -7,9 +7,9 @@ import type { World } from "#lib/base/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import {
   type SnapshotLocation,
-  freeSnapshotName,
+  unusedSnapshotName,
   isS3,
-  openLocation,
+  openSnapshotLocation,
   planClusterSnapshot,
   writeFileDurably,
 } from "#store/cluster-snapshot/index.ts";
@@ -34,7 +34,7 @@ export class ClusterSnapshots {
 
   constructor(options: ClusterSnapshotsOptions) {
     this.#options = options;
-    this.target = openLocation(options.config.snapshotLocation ?? options.paths.backups, options.config.s3);
+    this.target = openSnapshotLocation(options.config.snapshotLocation ?? options.paths.backups, options.config.s3);
   }
 
   /** Writes a snapshot to a local file, and returns once it is synced. */
@@ -52,7 +52,7 @@ export class ClusterSnapshots {
       },
     });
     const isTaken = (name: string) => existsSync(join(paths.backups, name));
-    const to = path ?? join(paths.backups, freeSnapshotName(Date.parse(time), isTaken));
+    const to = path ?? join(paths.backups, unusedSnapshotName(Date.parse(time), isTaken));
     const sizeBytes = await writeFileDurably(to, withHash(file.chunks()), { mayReplace });
     return { path: to, sizeBytes, info };
   }

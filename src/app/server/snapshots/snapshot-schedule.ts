@@ -2,7 +2,7 @@
 import { errorMessage, repeat } from "#lib/base/index.ts";
 import { Registry } from "#lib/metrics/index.ts";
 import { putServerSchedule, type ScheduleStatus } from "#store/cluster-snapshot/index.ts";
-import { defineComponent, type Health, started } from "../../components/component.ts";
+import { defineComponent, type ComponentHealthResult, startedComponent } from "../../components/component.ts";
 import { noSchedule } from "../../config/flags/snapshot-schedule.ts";
 import { store } from "../store/store.ts";
 
@@ -16,7 +16,7 @@ export const snapshotSchedule = defineComponent({
   start({ world, config, paths, store }) {
     const { nodeName: node, snapshotSchedule: schedule, snapshotLocation: target = paths.backups } = config;
     const own = schedule === noSchedule ? undefined : { node, schedule, target, sinceMs: world.clock.now() };
-    const last: { problem: Health } = { problem: undefined };
+    const last: { problem: ComponentHealthResult } = { problem: undefined };
     const record = async (): Promise<void> => {
       try {
         await putServerSchedule(store.storage, node, own);
@@ -29,7 +29,7 @@ export const snapshotSchedule = defineComponent({
     };
     const cancel = repeat(world.clock, retryMs, record);
     void record();
-    return started(last, cancel);
+    return startedComponent(last, cancel);
   },
   health: ({ problem }) => problem,
 });

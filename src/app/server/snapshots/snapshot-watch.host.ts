@@ -1,18 +1,18 @@
 /** Checks that scheduled snapshots are being taken, and that this server's latest one still exists. */
-import { errorMessage, repeat, within, type World } from "#lib/base/index.ts";
+import { errorMessage, repeat, raceTimeout, type World } from "#lib/base/index.ts";
 import {
   hasSnapshotOrLater,
   isS3,
-  judgeSchedule,
+  evaluateSnapshotSchedule,
   type MissingSnapshot,
-  openLocation,
-  putMissing,
+  openSnapshotLocation,
+  putMissingSnapshot,
   readScheduleRecords,
   type ScheduleOutcome,
   type ScheduleStatus,
 } from "#store/cluster-snapshot/index.ts";
-import { readNodes } from "#store/cluster/index.ts";
-import { defineHostComponent, started } from "../../components/component.ts";
+import { readNodeRecords } from "#store/cluster/index.ts";
+import { defineHostComponent, startedComponent } from "../../components/component.ts";
 import { nextScheduledMs } from "../../config/flags/snapshot-schedule.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { store } from "../store/store.ts";
@@ -37,7 +37,7 @@ export const snapshotWatch = defineHostComponent({
     const cancel = repeat(world.clock, periodMs, async () => {
       await watch.status().catch((error: unknown) => world.log.debug("failed to verify the last snapshot", { error }));
     });
-    return started(watch, cancel);
+    return startedComponent(watch, cancel);
   },
 });
 
@@ -69,13 +69,13 @@ class SnapshotWatch {
     const { clock } = this.#world;
     const { storage } = this.#store;
     const records = await readScheduleRecords(storage, { serializable: true });
-    const nodes = records.schedules.length === 0 ? [] : await readNodes(storage, true);
+    const nodes = records.schedules.length === 0 ? [] : await readNodeRecords(storage, true);
     const servers = nodes.filter(({ role }) => role === "server").map(({ name }) => name);
     const { success } = records.outcome;
     let { missing } = records;
     if (success?.node === this.#config.nodeName && servers.length > 0) {
       this.#verifying ??= this.#verify(success, missing).finally(() => (this.#verifying = undefined));
-      await within(clock, listMsMax, { result: this.#verifying, late: undefined });
+      await raceTimeout(clock, listMsMax, { result: this.#verifying, late: undefined });
       if (this.#verified?.name === success.name) ({ missing } = this.#verified);
     } else if (success && !servers.includes(success.node) && !isS3(success.target)) {
       const message = `${success.name} is on ${success.node}, which is no longer a server`;
@@ -83,7 +83,7 @@ class SnapshotWatch {
     }
     this.#lostName = missing?.name;
     const facts = { nowMs: clock.now(), steadyMs: this.#steadyMs(), servers, nextAfter: nextScheduledMs };
-    return judgeSchedule({ ...records, missing }, facts);
+    return evaluateSnapshotSchedule({ ...records, missing }, facts);
   }
 
   /**
@@ -95,7 +95,7 @@ class SnapshotWatch {
     const { name, target } = success;
     const isRecent = this.#verified?.name === name && clock.monotonicMs() - this.#verified.atMs < bucketPeriodMs;
     if (isS3(target) && isRecent) return;
-    const message = await openLocation(target, this.#config.s3)
+    const message = await openSnapshotLocation(target, this.#config.s3)
       .list()
       .then(
         (files) =>
@@ -107,7 +107,7 @@ class SnapshotWatch {
     const missing = message === undefined ? undefined : (before ?? { name, sinceMs: clock.now(), message });
     this.#verified = { name, atMs: clock.monotonicMs(), missing };
     if (missing === before) return;
-    await putMissing(this.#store.storage, missing).catch((error: unknown) => {
+    await putMissingSnapshot(this.#store.storage, missing).catch((error: unknown) => {
       log.warn("failed to record whether the last snapshot exists", { error });
     });
   }

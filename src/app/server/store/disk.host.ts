@@ -2,7 +2,7 @@
  * Reports a slow store disk. A slow disk makes nodes flap and writes time out, and nothing else would point to the
  * cause.
  */
-import { defineHostComponent, type Health, started } from "../../components/component.ts";
+import { defineHostComponent, type ComponentHealthResult, startedComponent } from "../../components/component.ts";
 import { store } from "./store.ts";
 
 export const disk = defineHostComponent({
@@ -11,7 +11,7 @@ export const disk = defineHostComponent({
   isEnabled: ({ datastore }) => datastore === undefined,
   needs: { store },
   start: ({ world, paths, store }) =>
-    started((): Health => {
+    startedComponent((): ComponentHealthResult => {
       const slowness = store.syncTimes!.slowness(world.clock.now());
       return slowness === undefined ? undefined : { code: "DiskSlow", detail: `the disk of ${paths.root} ${slowness}` };
     }),

@@ -1,8 +1,8 @@
 /** Encryption at rest, with the keys on this server's disk. See src/apiserver/encryption. */
 import { resources } from "#api/index.ts";
 import { Encryption, EncryptionConfigurationError } from "#apiserver/encryption/index.ts";
-import { readNodes } from "#store/cluster/index.ts";
-import { defineHostComponent, started } from "../../components/component.ts";
+import { readNodeRecords } from "#store/cluster/index.ts";
+import { defineHostComponent, startedComponent } from "../../components/component.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import { keyFile } from "../../config/data-directory/key-file.ts";
 import { file } from "../../config/flags/read-flag.ts";
@@ -26,7 +26,7 @@ export const encryption = defineHostComponent({
       file: keyFile(paths.encryptionKeys, paths.retiredEncryptionKeys),
       name: config.nodeName,
       async servers() {
-        const nodes = await readNodes(storage, true);
+        const nodes = await readNodeRecords(storage, true);
         return nodes.filter(({ role }) => role === "server").map(({ name }) => name);
       },
       // Every server has the CA key, but it is never written to the store or an external etcd.
@@ -39,7 +39,7 @@ export const encryption = defineHostComponent({
       throw new ConfigError(`${path}: ${error.message.replaceAll("\n", `\n${path}: `)}`, { cause: error });
     });
     certificates.follow(["ca"], () => running.share(pki.ca.key));
-    return started(running, () => running.close());
+    return startedComponent(running, () => running.close());
   },
 });
 

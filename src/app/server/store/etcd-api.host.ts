@@ -4,7 +4,7 @@ import type { ClusterPki } from "#lib/pki/index.ts";
 import type { NodeRecord } from "#store/cluster/index.ts";
 import { type EtcdMember, type EtcdStatus, serveEtcd } from "#store/etcd/index.ts";
 import type { Member } from "#store/member/index.ts";
-import { defineHostComponent, stoppedBy } from "../../components/component.ts";
+import { defineHostComponent, startedWithCleanup } from "../../components/component.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { servesEtcd } from "../../preflight/preflight.ts";
 import { certificates } from "../certificates/certificates.host.ts";
@@ -33,7 +33,7 @@ export const etcdApi = defineHostComponent({
     });
     certificates.follow(["etcdServer", "etcdCa"], () => server.reload(etcdTls(pki)));
     print("etcd API", `https://${joinHostPort(listen.address, listen.port)}`);
-    return stoppedBy(() => server.close());
+    return startedWithCleanup(() => server.close());
   },
 });
 

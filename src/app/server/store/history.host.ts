@@ -5,8 +5,13 @@ import { makeDirectorySync, renameDurablySync } from "#lib/base/io.ts";
 import { HistoryRecorder, openArchive } from "#store/history/index.ts";
 import type { History } from "#store/mvcc/index.ts";
 import { nodeIdentity } from "../../common/node.ts";
-import { defineHostComponent, finished, type Started, started } from "../../components/component.ts";
-import { freeName } from "../../config/data-directory/free-name.ts";
+import {
+  defineHostComponent,
+  completedOneShot,
+  type StartedComponent,
+  startedComponent,
+} from "../../components/component.ts";
+import { firstUnusedPath } from "../../config/data-directory/free-name.ts";
 import { lostObjectsMax } from "../../config/data-directory/loss-report.ts";
 import { lostWrites } from "./lost-writes.host.ts";
 import { store } from "./store.ts";
@@ -16,9 +21,9 @@ export const history = defineHostComponent({
   name: "history",
   runsIn: "agent",
   needs: { identity: nodeIdentity, store, lostWrites },
-  start({ world, config, paths, identity, store, lostWrites }): Started<History | undefined> {
+  start({ world, config, paths, identity, store, lostWrites }): StartedComponent<History | undefined> {
     const { historyAgeMs: ageMsMax, historyMebibytes } = config;
-    if (ageMsMax === 0) return finished;
+    if (ageMsMax === 0) return completedOneShot;
     const limits = { ageMsMax, bytesMax: historyMebibytes * 1024 * 1024 };
     const path = join(paths.history, "history.db");
     const recorder = new HistoryRecorder({
@@ -29,7 +34,7 @@ export const history = defineHostComponent({
         const objects = await archive.changedAfter({ revision: lostWrites.revisionAtStart, limit: lostObjectsMax });
         lostWrites.record({ acknowledgedRevision, objects });
         await archive.close();
-        const kept = freeName(join(paths.lostWrites, "history"), ".db");
+        const kept = firstUnusedPath(join(paths.lostWrites, "history"), ".db");
         for (const suffix of ["-wal", ""])
           if (existsSync(path + suffix)) renameDurablySync(path + suffix, kept + suffix);
       },
@@ -40,6 +45,6 @@ export const history = defineHostComponent({
       },
     });
     void recorder.start();
-    return started(recorder, () => recorder.close());
+    return startedComponent(recorder, () => recorder.close());
   },
 });

@@ -1,6 +1,6 @@
 /** Keeps the encryption keys on disk. */
 import { errorMessage, repeat } from "#lib/base/index.ts";
-import { defineComponent, type Health, started } from "../../components/component.ts";
+import { defineComponent, type ComponentHealthResult, startedComponent } from "../../components/component.ts";
 import { encryption } from "./encryption.host.ts";
 
 const keyFileCheckMs = 30_000;
@@ -12,7 +12,7 @@ export const keyFileRepair = defineComponent({
   needs: { encryption },
   onError: "restart",
   start({ world, paths, encryption }) {
-    const last: { problem: Health } = { problem: undefined };
+    const last: { problem: ComponentHealthResult } = { problem: undefined };
     const cancel = repeat(world.clock, keyFileCheckMs, () => {
       try {
         if (encryption.repairKeyFile()) world.log.warn("restored the key file", { path: paths.encryptionKeys });
@@ -24,7 +24,7 @@ export const keyFileRepair = defineComponent({
         };
       }
     });
-    return started(last, cancel);
+    return startedComponent(last, cancel);
   },
   health: ({ problem }) => problem,
 });

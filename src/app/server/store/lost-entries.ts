@@ -1,7 +1,7 @@
 /** Records an Event when this server's disk has lost Raft log entries. */
 import { reportLostEntries } from "#cluster/membership/index.ts";
 import { nodeClient } from "../../common/node.ts";
-import { defineComponent, stoppedBy } from "../../components/component.ts";
+import { defineComponent, startedWithCleanup } from "../../components/component.ts";
 import { store } from "./store.ts";
 
 export const lostEntries = defineComponent({
@@ -10,5 +10,5 @@ export const lostEntries = defineComponent({
   isEnabled: ({ datastore }) => datastore === undefined,
   needs: { store, client: nodeClient },
   start: ({ world, config, store, client }) =>
-    stoppedBy(reportLostEntries({ world, client, nodeName: config.nodeName, member: store.member! })),
+    startedWithCleanup(reportLostEntries({ world, client, nodeName: config.nodeName, member: store.member! })),
 });

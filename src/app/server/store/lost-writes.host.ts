@@ -5,8 +5,13 @@
  */
 import { formatTime } from "#api/index.ts";
 import { nodeIdentity } from "../../common/node.ts";
-import { defineHostComponent, type Health, started } from "../../components/component.ts";
-import { type Loss, lossReportPath, readLosses, recordLoss } from "../../config/data-directory/loss-report.ts";
+import { defineHostComponent, type ComponentHealthResult, startedComponent } from "../../components/component.ts";
+import {
+  type DataLossRecord,
+  lossReportPath,
+  readDataLosses,
+  recordDataLoss,
+} from "../../config/data-directory/loss-report.ts";
 import { readNodeFile } from "../../config/data-directory/node-file.ts";
 import { readStoreRecord, writeStoreRecord } from "../../config/data-directory/store-record.ts";
 import { store } from "./store.ts";
@@ -15,8 +20,8 @@ export interface LostWrites {
   /** The store's revision before this run wrote anything. */
   readonly revisionAtStart: number;
   /** Throws if the report cannot be written. The loss is then still reported until the agent stops. */
-  record(loss: Pick<Loss, "acknowledgedRevision" | "objects">): void;
-  health(): Health;
+  record(loss: Pick<DataLossRecord, "acknowledgedRevision" | "objects">): void;
+  health(): ComponentHealthResult;
 }
 
 /** Must start after `quorum`, when the replica has caught up, and before any component that writes. */
@@ -26,7 +31,7 @@ export const lostWrites = defineHostComponent({
   needs: { identity: nodeIdentity, store },
   start({ world, paths, identity, store: { storage } }) {
     const { revision } = storage;
-    let unsaved: Loss | undefined;
+    let unsaved: DataLossRecord | undefined;
     const value: LostWrites = {
       revisionAtStart: revision,
       record(found) {
@@ -35,11 +40,11 @@ export const lostWrites = defineHostComponent({
           acknowledged: found.acknowledgedRevision,
         });
         unsaved = { time: formatTime(world.clock.now()), revision, ...found };
-        recordLoss(paths, unsaved);
+        recordDataLoss(paths, unsaved);
         unsaved = undefined;
       },
       health() {
-        const losses = unsaved ? [unsaved] : readLosses(paths);
+        const losses = unsaved ? [unsaved] : readDataLosses(paths);
         const report = unsaved
           ? "The report cannot be written; free space and restart the agent"
           : `See ${lossReportPath(paths)}`;
@@ -62,10 +67,10 @@ export const lostWrites = defineHostComponent({
     const hasLost = acknowledgedRevision !== undefined && acknowledgedRevision > revision;
     if (hasLost) tryTo(() => value.record({ acknowledgedRevision, objects: [] }));
     if (hasLost || acknowledgedRevision === undefined) tryTo(saveRevision);
-    return started(value, () => tryTo(saveRevision));
+    return startedComponent(value, () => tryTo(saveRevision));
   },
   health: (value) => value.health(),
 });
 
-const describe = ({ time, revision, acknowledgedRevision }: Loss): string =>
+const describe = ({ time, revision, acknowledgedRevision }: DataLossRecord): string =>
   `At ${time} the store started at revision ${revision}, but it had reached ${acknowledgedRevision}`;

@@ -1,10 +1,10 @@
 /** Removes leftover Service rules that keep a starting server from reaching its peers. */
 import { cidrsOf, type Logger } from "#lib/base/index.ts";
-import { onHost } from "../../components/on-host.ts";
+import { defineHostFunction } from "../../components/on-host.ts";
 import { clusterPorts } from "../../config/network/cluster-ports.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 
-export const releaseClusterPorts = onHost(async (config: NodeConfig, log: Logger): Promise<void> => {
+export const releaseClusterPorts = defineHostFunction(async (config: NodeConfig, log: Logger): Promise<void> => {
   if (config.disabled.has("proxy")) return;
   // Imported lazily, because this process has no other use for the Service proxy's code.
   const { releasePorts } = await import("#node/proxy/io.ts");

@@ -6,7 +6,7 @@ import { type Storage, StorageError } from "#store/mvcc/index.ts";
 import { startingNode } from "../../admin-socket/methods.ts";
 import { adminSocketServer, endNode, nodeIdentity } from "../../common/node.ts";
 import { subprocesses } from "../../common/subprocesses.host.ts";
-import { defineComponent, finished } from "../../components/component.ts";
+import { defineComponent, completedOneShot } from "../../components/component.ts";
 import { ownRunner } from "../../components/runner.ts";
 import { withPreferredAddresses } from "../../config/network/preferred-addresses.host.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
@@ -86,7 +86,7 @@ export const quorum = defineComponent({
       context.endNode("readdressed");
       await untilAborted(new Promise(() => undefined), signal);
     }
-    return finished;
+    return completedOneShot;
   },
 });
 

@@ -11,11 +11,11 @@ import {
   SyncTimes,
 } from "#store/member/index.ts";
 import { exitCodes } from "../../components/exit-codes.ts";
-import { onHost } from "../../components/on-host.ts";
+import { defineHostFunction } from "../../components/on-host.ts";
 import { recordLastFailure } from "../../config/data-directory/last-failure.ts";
 import type { NodeFileCluster } from "../../config/data-directory/node-file.ts";
 import type { DataPaths } from "../../config/data-directory/paths.ts";
-import { refuseMissingLog } from "../../config/data-directory/store-record.ts";
+import { assertRaftLogExists } from "../../config/data-directory/store-record.ts";
 import { bindAddress } from "../../config/network/addresses.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 
@@ -42,10 +42,10 @@ export interface ReplicaOptions {
 /** This space is enough to remove thousands of pods while the disk is full. */
 const diskReserveBytes = 8 * 1024 * 1024;
 
-export const openReplicaIo = onHost(async (options: ReplicaOptions): Promise<ReplicaIo> => {
+export const openReplicaIo = defineHostFunction(async (options: ReplicaOptions): Promise<ReplicaIo> => {
   const { world, config, paths, cluster, pki } = options;
   const { clusterId, memberId, isFounder } = cluster;
-  refuseMissingLog(paths, cluster, config.nodeName);
+  assertRaftLogExists(paths, cluster, config.nodeName);
   const syncTimes = new SyncTimes();
   const consensus = await startConsensusThread({
     syncTimes: syncTimes.buffer,

@@ -1,10 +1,10 @@
 /** A server's store: its own Raft member, or an external etcd cluster. Both provide leader election. */
 import { totalmem } from "node:os";
 import { joinHostPort, splitHostPort } from "#lib/base/index.ts";
-import { readNodes, TermElection } from "#store/cluster/index.ts";
+import { readNodeRecords, TermElection } from "#store/cluster/index.ts";
 import { openMember } from "#store/member/index.ts";
 import { nodeIdentity } from "../../common/node.ts";
-import { defineComponent, started } from "../../components/component.ts";
+import { defineComponent, startedComponent } from "../../components/component.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { certificates } from "../certificates/certificates.host.ts";
@@ -26,7 +26,7 @@ export const store = defineComponent({
       : await openEmbedded(replica, await openReplicaIo(replica));
     if (config.datastore) print("store", describeEtcd(config.datastore));
     certificates.follow(["peer", "peerCa"], () => opened.reload(pki));
-    return started(opened, () => opened.close());
+    return startedComponent(opened, () => opened.close());
   },
   health: ({ member }) => (member?.status().isOutOfSpace ? { code: "StoreDiskFull" } : undefined),
 });
@@ -65,7 +65,7 @@ async function openEmbedded({ world, config, paths, cluster }: ReplicaOptions, i
     syncTimes: io.syncTimes,
     peerTraffic: io.peerTraffic,
     async useServers(servers) {
-      const moved = (await readNodes(member.storage, true)).flatMap(({ name, memberId: id, peerAddress }) => {
+      const moved = (await readNodeRecords(member.storage, true)).flatMap(({ name, memberId: id, peerAddress }) => {
         const server = servers.find((each) => each.name === name);
         // A server that is waiting for a quorum serves no API, so its reachable address cannot be probed.
         const address = server?.advertised ? server.address : (server?.externalAddresses?.[0] ?? server?.address);

@@ -1,6 +1,6 @@
 import { CredentialRegistry } from "#cluster/users/index.ts";
 import { RevocationList } from "#lib/pki/io.ts";
-import { defineHostComponent, type Health, started } from "../../components/component.ts";
+import { defineHostComponent, type ComponentHealthResult, startedComponent } from "../../components/component.ts";
 import { certificates } from "../certificates/certificates.host.ts";
 import { store } from "../store/store.ts";
 
@@ -19,8 +19,8 @@ export const credentialRegistry = defineHostComponent({
     await using stack = new AsyncDisposableStack();
     stack.defer(() => registry.stop());
     await registry.start();
-    return started(registry, stack.move());
+    return startedComponent(registry, stack.move());
   },
-  health: ({ failure }): Health =>
+  health: ({ failure }): ComponentHealthResult =>
     failure === undefined ? undefined : { code: "UserCredentialsOutdated", detail: failure },
 });

@@ -3,13 +3,13 @@ import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { kubeletKeysClaim } from "#apiserver/index.ts";
 import type { RenewingServer } from "#cluster/certificates/index.ts";
-import { type CredentialRegistry, followPrefix, removeRevokedGrants } from "#cluster/users/index.ts";
+import { type CredentialRegistry, listAndWatchPrefix, removeRevokedGrants } from "#cluster/users/index.ts";
 import { removeDurablySync } from "#lib/base/io.ts";
 import { identifyCertificate } from "#lib/pki/index.ts";
-import { nodePrefix, readNodes } from "#store/cluster/index.ts";
-import { defineHostComponent, stoppedBy } from "../../components/component.ts";
+import { nodePrefix, readNodeRecords } from "#store/cluster/index.ts";
+import { defineHostComponent, startedWithCleanup } from "../../components/component.ts";
 import { apiServer } from "../api/api-server.ts";
-import { administrator } from "../api/identities.ts";
+import { systemAdminUser } from "../api/identities.ts";
 import { certificateRenewal } from "../certificates/certificate-renewal.host.ts";
 import { credentialRegistry } from "./credential-registry.host.ts";
 
@@ -21,15 +21,17 @@ export const revocations = defineHostComponent({
     const { storage, certificates } = renewal;
     await using stack = new AsyncDisposableStack();
     for (const prefix of [nodePrefix, kubeletKeysClaim("")]) {
-      stack.defer(await followPrefix({ world, storage }, prefix, () => apiServer.reviewStreams()));
+      stack.defer(await listAndWatchPrefix({ world, storage }, prefix, () => apiServer.reviewStreams()));
     }
     stack.defer(registry.onReconcile(() => apiServer.reviewStreams()));
     stack.defer(registry.onReconcile(() => keepAdminCertificate(registry, renewal, world.clock.now())));
     stack.defer(registry.onReconcile(() => recordPending(registry, paths.pendingCredentials, nodeName)));
-    stack.defer(removeRevokedGrants(world, apiServer.clientFor({ user: administrator, userAgent: "agent" }), registry));
+    stack.defer(
+      removeRevokedGrants(world, apiServer.clientFor({ user: systemAdminUser, userAgent: "agent" }), registry),
+    );
     stack.defer(certificates.follow(["admin"], () => registry.reconcileSoon()));
     registry.reconcileSoon();
-    return stoppedBy(stack.move());
+    return startedWithCleanup(stack.move());
   },
 });
 
@@ -44,7 +46,7 @@ async function keepAdminCertificate(
   if (registry.isRevoked(identifyCertificate(pki.admin.certificate).digest)) {
     await certificates.exclusively(async () => {
       folder.remove("admin.crt");
-      certificates.replace(await server.load(await readNodes(storage, true)));
+      certificates.replace(await server.load(await readNodeRecords(storage, true)));
     });
   }
   await registry.record(pki.admin.certificate, { source: "server", issuedBy: nodeName, createdMs: nowMs });

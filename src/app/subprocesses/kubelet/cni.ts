@@ -2,7 +2,7 @@
 import { resourceReferences } from "#api/client/index.ts";
 import { cniPluginsAnnotation } from "#api/kubun/index.ts";
 import { repeat } from "#lib/base/index.ts";
-import { defineComponent, started } from "../../components/component.ts";
+import { defineComponent, startedComponent } from "../../components/component.ts";
 import { hasRealPods } from "../../config/features.ts";
 import { connectToApi } from "../api-access.host.ts";
 import { allNodes } from "./network.ts";
@@ -33,7 +33,7 @@ export const cniConfiguration = defineComponent({
     const stack = new DisposableStack();
     stack.defer(repeat(world.clock, refreshMs, () => cni.monitor.refresh()));
     stack.defer(repeat(world.clock, refreshMs, publish));
-    return started(cni, () => stack.dispose());
+    return startedComponent(cni, () => stack.dispose());
   },
   health: ({ monitor: { failure, ignored }, podProblems }) => [
     ...(failure ? [failure] : []),

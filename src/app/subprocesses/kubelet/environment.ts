@@ -1,17 +1,17 @@
 import type { Node } from "#api/types/core.v1.ts";
 import type { KubeletExtension } from "#node/kubelet/index.ts";
-import { type ComponentList, defineSlot, type Environment } from "../../components/component.ts";
+import { type ComponentList, defineSlot, type ComponentEnvironment } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
-import type { kubeletReacher } from "./reach-kubelet.ts";
+import type { kubeletAddressResolver } from "./reach-kubelet.ts";
 
 /** What a feature needs to create its `KubeletExtension`. */
-export interface KubeletEnvironment extends Pick<Environment, "config" | "paths"> {
+export interface KubeletEnvironment extends Pick<ComponentEnvironment, "config" | "paths"> {
   /** The kubelet process's runner, which also runs the features' components. */
   readonly runner: ComponentRunner;
   readonly nodes: () => Iterable<Node>;
   /** Returns the current CAs of the other nodes' kubelets, in PEM. */
   readonly nodeAuthorities: () => string;
-  readonly reachNode: ReturnType<typeof kubeletReacher>;
+  readonly reachNode: ReturnType<typeof kubeletAddressResolver>;
 }
 
 /** What features add to the kubelet subprocess. */

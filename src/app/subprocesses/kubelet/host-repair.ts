@@ -2,7 +2,7 @@
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { repeat } from "#lib/base/index.ts";
 import { findFirewallCommand } from "../../checks/firewall.ts";
-import { defineComponent, started } from "../../components/component.ts";
+import { defineComponent, startedComponent } from "../../components/component.ts";
 import { hasBuiltInNetwork } from "../../config/features.ts";
 import { containerRuntime } from "./runtime.ts";
 
@@ -21,7 +21,7 @@ export const hostRepair = defineComponent({
     const repair = async () => {
       state.problems = await runtime.network!.repairHost();
     };
-    return started(state, repeat(world.clock, hostRepairMs, repair));
+    return startedComponent(state, repeat(world.clock, hostRepairMs, repair));
   },
   health: ({ problems }) => problems,
 });

@@ -2,13 +2,18 @@
 import { ClusterImages, type ImageCommands, imageCommands } from "#node/images/index.ts";
 import { connectToPeer, sendToSocket } from "#node/images/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
-import { defineComponent, finished, type Started, started } from "../../components/component.ts";
+import {
+  defineComponent,
+  completedOneShot,
+  type StartedComponent,
+  startedComponent,
+} from "../../components/component.ts";
 import { agentLink } from "../agent-link.ts";
 import { connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import type { NodeTls } from "../protocol.ts";
 import { allNodes } from "./network.ts";
-import { kubeletReacher } from "./reach-kubelet.ts";
+import { kubeletAddressResolver } from "./reach-kubelet.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";
 
@@ -24,8 +29,8 @@ export const sharedImages = defineComponent({
   name: "images",
   runsIn: "kubelet",
   needs: { cache: offlineCache, setup: kubeletSetup, agent: agentLink, runtime: containerRuntime, nodes: allNodes },
-  start({ world, config, cache, setup, agent, runtime: { images }, nodes }): Started<NodeImages | undefined> {
-    if (images === undefined || nodes === undefined) return finished;
+  start({ world, config, cache, setup, agent, runtime: { images }, nodes }): StartedComponent<NodeImages | undefined> {
+    if (images === undefined || nodes === undefined) return completedOneShot;
     let { tls } = setup;
     const shared = new ClusterImages({
       world,
@@ -37,7 +42,7 @@ export const sharedImages = defineComponent({
       connect: (peer) =>
         connectToPeer(peer, {
           clock: world.clock,
-          reach: kubeletReacher(agent, nodes),
+          reach: kubeletAddressResolver(agent, nodes),
           tls: { ca: tls.apiServerCa, cert: tls.client.certificate, key: tls.client.key },
         }),
     });
@@ -45,7 +50,9 @@ export const sharedImages = defineComponent({
       tls = next;
     };
     const commands = imageCommands(images, shared, sendToSocket);
-    return started({ shared, commands, damaged: () => images.damaged(), useCertificates }, () => shared.stop());
+    return startedComponent({ shared, commands, damaged: () => images.damaged(), useCertificates }, () =>
+      shared.stop(),
+    );
   },
   health(images) {
     const names = images?.damaged() ?? [];

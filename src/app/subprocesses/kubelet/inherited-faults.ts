@@ -5,7 +5,7 @@ import { irreversibleRestrictions } from "#lib/linux/io.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 
 /** Only the embedded runtime passes on process restrictions. Other runtimes start pods from their own daemon. */
-export function inheritedFaults({ runtime }: NodeConfig): readonly ComponentProblem[] {
+export function inheritedLimitProblems({ runtime }: NodeConfig): readonly ComponentProblem[] {
   const faults: ComponentProblem[] = [];
   const restrictions = runtime === "embedded" ? irreversibleRestrictions() : [];
   if (restrictions.length > 0) {

@@ -15,7 +15,7 @@ import {
 } from "#node/kubelet/index.ts";
 import { createLinuxHost, MetricsPorts, serveKubelet, serveSockets } from "#node/kubelet/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
-import { defineComponent, started, whileRunning } from "../../components/component.ts";
+import { defineComponent, startedComponent, whileRunning } from "../../components/component.ts";
 import { hasVirtualIps } from "../../config/features.ts";
 import { ownRunner } from "../../components/runner.ts";
 import { agentCommand } from "../../config/agent-command.ts";
@@ -29,9 +29,9 @@ import { formatMemoryMetrics } from "../memory-metrics.ts";
 import { offlineCache } from "../offline-cache.ts";
 import type { NodeTls } from "../protocol.ts";
 import { sharedImages } from "./images.ts";
-import { measuredComponentsOf, readCertificateMetrics, readFromAgent } from "./metrics.ts";
+import { measuredComponentsOf, readCertificateMetrics, fetchAgentMetrics } from "./metrics.ts";
 import { allNodes, networkPolicies } from "./network.ts";
-import { kubeletReacher } from "./reach-kubelet.ts";
+import { kubeletAddressResolver } from "./reach-kubelet.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";
 import { kubeletComposition } from "./environment.ts";
@@ -68,7 +68,7 @@ export const kubelet = defineComponent({
     const host = createLinuxHost({ directory: paths.kubelet, agentCommand: agentCommand(), diskReserves });
     const requests = new RequestMetrics(world.clock);
     const client = withCache(connectToApi(api.kubelet, "kubelet", requests), cache);
-    const reachNode = kubeletReacher(agent, nodes);
+    const reachNode = kubeletAddressResolver(agent, nodes);
     const egress = new EgressGuard({
       ...egressFactsOf(config),
       clock: world.clock,
@@ -126,7 +126,7 @@ export const kubelet = defineComponent({
       offerServers:
         role === "worker"
           ? async (servers) =>
-              (await import("../../admin-socket/client.ts")).askAgent(config, "offerServers", { servers })
+              (await import("../../admin-socket/client.ts")).callAdminSocket(config, "offerServers", { servers })
           : undefined,
       admitToNetwork: runtime.network && admitToNetwork,
       cni: runtime.cni?.monitor,
@@ -153,7 +153,7 @@ export const kubelet = defineComponent({
         services: instance.services,
         nodes,
         components: measuredComponentsOf(config, role),
-        read: (component) => readFromAgent(world.clock, agent, component),
+        read: (component) => fetchAgentMetrics(world.clock, agent, component),
         address: network.gateways[0]!,
         tls,
         network,
@@ -184,7 +184,7 @@ export const kubelet = defineComponent({
     };
     const { localPods, refreshTokens } = instance;
     const { closeQuarantinedStreams } = instance.api;
-    return started(
+    return startedComponent(
       { useCertificates, stopPods, problems, localPods, refreshTokens, closeQuarantinedStreams },
       stack.move(),
     );
@@ -199,6 +199,6 @@ export const nodeAgents = defineComponent({
   name: "node-agents",
   runsIn: "kubelet",
   needs: { kubelet },
-  start: (needs) => started(needs.kubelet),
+  start: (needs) => startedComponent(needs.kubelet),
   health: ({ problems }) => problems(),
 });

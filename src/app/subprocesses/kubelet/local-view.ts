@@ -1,10 +1,10 @@
 /** In offline mode, reports to the agent the state of the local pods and which other nodes are reachable. */
-import { kubeletOf } from "#api/index.ts";
+import { kubeletEndpointOf } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { type Cancel, type Clock, equalJson, repeat } from "#lib/base/index.ts";
 import type { LocalPod, LocalView } from "#node/offline-mode/index.ts";
 import { tryConnect } from "../../checks/try-connect.ts";
-import { defineComponent, stoppedBy } from "../../components/component.ts";
+import { defineComponent, startedWithCleanup } from "../../components/component.ts";
 import { agentLink } from "../agent-link.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { kubelet } from "./kubelet.ts";
@@ -34,7 +34,7 @@ export const localView = defineComponent({
       cancel?.();
       cancel = undefined;
     });
-    return stoppedBy(() => {
+    return startedWithCleanup(() => {
       unsubscribe();
       cancel?.();
     });
@@ -50,7 +50,7 @@ interface Sources {
 function keepReporting(clock: Clock, { pods, others, report }: Sources): Cancel {
   const reachable = new Set<string>();
   const probe = async (node: Node): Promise<void> => {
-    const kubelet = kubeletOf(node);
+    const kubelet = kubeletEndpointOf(node);
     const answer = kubelet ? await tryConnect(kubelet) : "none";
     // A refused connection does not count, because a router without an uplink may send the reset.
     if (answer === "accepted") reachable.add(node.metadata.name!);

@@ -3,7 +3,7 @@ import { isConditionTrue, nodeAddressOf, serverLabel } from "#api/index.ts";
 import { isRemote, podNetworkAnnotation, serverPathsOf } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { type Cidr, cidrHas, cidrOf, formatCidr, ipFamilies, isLoopbackIp } from "#lib/base/index.ts";
-import { isPrivateIp, type Member, parseRecord } from "#node/network/index.ts";
+import { isPrivateIp, type MeshMember, parseNetworkRecord } from "#node/network/index.ts";
 
 /** Limited because other nodes send probes to these addresses. */
 const publicAddressesMax = 3;
@@ -14,7 +14,7 @@ const serversMax = 16;
  * or pod CIDR yet. Two kinds of address are ignored. A loopback address means that the node is on this machine. A pod
  * network address is only a fallback, which a machine reports if it has no real address of that family.
  */
-export function memberOf(node: Node, clusterCidrs: readonly Cidr[]): Member | undefined {
+export function meshMemberOf(node: Node, clusterCidrs: readonly Cidr[]): MeshMember | undefined {
   const { metadata, spec, status } = node;
   const isOfMachine = (address: string) =>
     !isLoopbackIp(address) && !clusterCidrs.some((range) => cidrHas(range, address));
@@ -47,7 +47,7 @@ export function memberOf(node: Node, clusterCidrs: readonly Cidr[]): Member | un
     publicAddresses: [...new Set([...addressesOf("ExternalIP"), ...translated])].slice(0, publicAddressesMax),
     serverAddresses: Object.fromEntries(paths.map(({ server, address }) => [server, address])),
     sites: [...sites, ...(isServer ? [`${name} ${untranslated}`] : [])].sort(),
-    record: text === undefined ? undefined : parseRecord(text),
+    record: text === undefined ? undefined : parseNetworkRecord(text),
   };
 }
 
@@ -55,7 +55,7 @@ export function memberOf(node: Node, clusterCidrs: readonly Cidr[]): Member | un
  * Returns the pod CIDRs of a server whose only addresses are in its pod network. Only the nodes of its local pools can
  * reach it.
  */
-export function rangesOfHostIn(node: Node): readonly string[] {
+export function hostPodCidrsOf(node: Node): readonly string[] {
   if (node.metadata.labels?.[serverLabel] === undefined) return [];
   const ranges = node.spec?.podCIDRs ?? [];
   const addresses = ipFamilies.flatMap((family) => nodeAddressOf(node, "InternalIP", family) ?? []);

@@ -2,8 +2,8 @@
  * The kubelet process serves the metrics of all the node's components. It fetches other processes' metrics through the
  * agent.
  */
-import type { MeasuredComponent } from "#api/kubun/index.ts";
-import { type Clock, within, type World } from "#lib/base/index.ts";
+import type { MetricsComponent } from "#api/kubun/index.ts";
+import { type Clock, raceTimeout, type World } from "#lib/base/index.ts";
 import { hasDns } from "../../config/features.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import type { AgentLink } from "../agent-link.ts";
@@ -15,28 +15,31 @@ import type { KubeletSetup, MetricsSource } from "../protocol.ts";
  */
 const answerMsMax = (source: MetricsSource): number => (source === "certificates" ? 1_000 : 9_000);
 
-export function measuredComponentsOf(config: NodeConfig, role: KubeletSetup["role"]): readonly MeasuredComponent[] {
+export function measuredComponentsOf(config: NodeConfig, role: KubeletSetup["role"]): readonly MetricsComponent[] {
   const isServer = role === "server";
-  const runs: Readonly<Record<MeasuredComponent, boolean>> = {
+  const runs: Readonly<Record<MetricsComponent, boolean>> = {
     "kube-scheduler": isServer && !config.disabled.has("scheduler"),
     "kube-controller-manager": isServer && !config.disabled.has("controllers"),
     etcd: isServer && config.datastore === undefined,
     "kube-proxy": !config.disabled.has("proxy"),
     "kube-dns": hasDns(config),
   };
-  return (Object.keys(runs) as MeasuredComponent[]).filter((component) => runs[component]);
+  return (Object.keys(runs) as MetricsComponent[]).filter((component) => runs[component]);
 }
 
 /** Rejects if the component is not running or does not respond in time. */
-export async function readFromAgent(clock: Clock, agent: AgentLink, source: MetricsSource): Promise<string> {
-  const text = await within(clock, answerMsMax(source), { result: agent.call("readMetrics", source), late: undefined });
+export async function fetchAgentMetrics(clock: Clock, agent: AgentLink, source: MetricsSource): Promise<string> {
+  const text = await raceTimeout(clock, answerMsMax(source), {
+    result: agent.call("readMetrics", source),
+    late: undefined,
+  });
   if (text === undefined) throw new Error(`timed out reading the metrics of ${source}`);
   return text;
 }
 
 /** Returns an empty string on failure, so that the kubelet's own metrics do not depend on the agent. */
 export const readCertificateMetrics = ({ clock, log }: World, agent: AgentLink): Promise<string> =>
-  readFromAgent(clock, agent, "certificates").catch((error: unknown) => {
+  fetchAgentMetrics(clock, agent, "certificates").catch((error: unknown) => {
     log.warn("failed to read certificate metrics", { error });
     return "";
   });

@@ -6,7 +6,12 @@ import { Mesh } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
 import { NetworkPolicies } from "#node/policy/index.ts";
 import { NftPolicyTable } from "#node/policy/io.ts";
-import { defineComponent, finished, type Started, started } from "../../components/component.ts";
+import {
+  defineComponent,
+  completedOneShot,
+  type StartedComponent,
+  startedComponent,
+} from "../../components/component.ts";
 import { hasBuiltInNetwork } from "../../config/features.ts";
 import { clusterFamilies } from "../../config/network/addresses.ts";
 import { connectToApi } from "../api-access.host.ts";
@@ -20,13 +25,13 @@ export const allNodes = defineComponent({
   name: "node-informer",
   runsIn: "kubelet",
   needs: { cache: offlineCache, setup: kubeletSetup },
-  start({ world, config, cache, setup }): Started<Informer<Node> | undefined> {
-    if (config.runtime === "simulated") return finished;
+  start({ world, config, cache, setup }): StartedComponent<Informer<Node> | undefined> {
+    if (config.runtime === "simulated") return completedOneShot;
     const informers = createInformerSet({
       client: withCache(connectToApi(setup.api.proxy, "kube-proxy"), cache),
       world,
     });
-    return started(informers.informer(resourceReferences.nodes), () => informers.stop());
+    return startedComponent(informers.informer(resourceReferences.nodes), () => informers.stop());
   },
 });
 
@@ -58,7 +63,7 @@ export const peerRoutes = defineComponent({
       isOffline: () => cache.isOffline,
       removeRoutes: () => network.setPeers([]),
     });
-    return started(routes, () => routes.stop());
+    return startedComponent(routes, () => routes.stop());
   },
   health: (routes) => routes.problems,
 });
@@ -78,7 +83,7 @@ export const networkPolicies = defineComponent({
     const tables = clusterFamilies(config).map((family) => new NftPolicyTable({ family, dnsAddress }));
     const policies = new NetworkPolicies({ world, client, nodeName, nodes: nodes!, tables, events });
     policies.start();
-    return started(policies, () => {
+    return startedComponent(policies, () => {
       policies.stop();
       events.stop();
     });

@@ -1,20 +1,20 @@
 /** User-facing reports about the paths to other nodes: a summary, and a cause and remedy for each broken path. */
 import type { PodPath } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { familyOf } from "#lib/base/index.ts";
-import { type Member, overlayPort, shareSegment, shareSite } from "#node/network/index.ts";
-import { type AppliedPath, findOpening } from "#node/network/io.ts";
+import { ipFamilyOf } from "#lib/base/index.ts";
+import { type MeshMember, overlayPort, inSameSegment, inSameSite } from "#node/network/index.ts";
+import { type AppliedPath, findBlockingFirewalls } from "#node/network/io.ts";
 
 /** The summary has only the first few names and no counts, so that it rarely changes when a node joins. */
 const namesMax = 3;
 const entriesMax = 8;
 const problemsMax = 3;
 
-export function summarisePaths(self: Member, paths: readonly AppliedPath[]): readonly PodPath[] {
+export function summarizePeerPaths(self: MeshMember, paths: readonly AppliedPath[]): readonly PodPath[] {
   const kindOf = ({ peer, relay, hops, routes }: AppliedPath) => {
     const ends = relay ? [self, relay, peer] : [self, peer];
     const unencrypted = hops.some(
-      ({ encapsulation }, index) => encapsulation === "vxlan" && !shareSegment(ends[index]!, ends[index + 1]!),
+      ({ encapsulation }, index) => encapsulation === "vxlan" && !inSameSegment(ends[index]!, ends[index + 1]!),
     );
     return { encapsulation: hops[0].encapsulation, relay: relay?.name, mtu: routes[0]?.mtu, unencrypted };
   };
@@ -27,19 +27,22 @@ export function summarisePaths(self: Member, paths: readonly AppliedPath[]): rea
     .slice(0, entriesMax);
 }
 
-export const isClosed = ({ hops: [{ encapsulation, state }] }: AppliedPath): boolean =>
+export const isPeerPathBlocked = ({ hops: [{ encapsulation, state }] }: AppliedPath): boolean =>
   encapsulation === "blocked" || state === "lost";
 
 /** Skips peers that are down, which are reported separately. */
-export function explainClosedPaths(self: Member, paths: readonly AppliedPath[]): Promise<readonly ComponentProblem[]> {
-  const closed = paths.filter((path) => isClosed(path) && path.peer.isReady);
+export function explainBlockedPaths(
+  self: MeshMember,
+  paths: readonly AppliedPath[],
+): Promise<readonly ComponentProblem[]> {
+  const closed = paths.filter((path) => isPeerPathBlocked(path) && path.peer.isReady);
   // Report paths to servers first. Servers relay traffic between workers, so a path between two workers may be broken
   // only because the path to a server is.
   const first = closed.sort((a, b) => Number(b.peer.isServer) - Number(a.peer.isServer)).slice(0, problemsMax);
   return Promise.all(first.map((path) => explainClosedPath(self, path)));
 }
 
-async function explainClosedPath(self: Member, { peer, hops }: AppliedPath): Promise<ComponentProblem> {
+async function explainClosedPath(self: MeshMember, { peer, hops }: AppliedPath): Promise<ComponentProblem> {
   const fault = `Pods on this node cannot reach pods on node ${peer.name}`;
   if (hops[0].encapsulation === "blocked") {
     const { name, record } = self.record?.wireguard ? peer : self;
@@ -52,13 +55,13 @@ async function explainClosedPath(self: Member, { peer, hops }: AppliedPath): Pro
   const ports = [{ protocol: "udp", number: overlayPort }] as const;
   const address = peer.addresses[0]!;
   // A worker behind NAT initiates every flow, and its firewall lets the replies in.
-  const onlyCalls = !self.isServer && self.publicAddresses.length > 0 && !shareSite(self, peer);
+  const onlyCalls = !self.isServer && self.publicAddresses.length > 0 && !inSameSite(self, peer);
   const opening =
     !onlyCalls &&
-    (await findOpening({
-      family: familyOf(address),
+    (await findBlockingFirewalls({
+      family: ipFamilyOf(address),
       ports,
-      ...(shareSite(self, peer) && { from: address }),
+      ...(inSameSite(self, peer) && { from: address }),
     }));
   return {
     code: "PodNetworkBroken",

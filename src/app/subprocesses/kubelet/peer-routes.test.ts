@@ -3,9 +3,9 @@ import { podNetworkAnnotation, serverPathsAnnotation } from "#api/kubun/index.ts
 import type { Node } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { cidrsOf } from "#lib/base/index.ts";
-import { type Member, shareSite } from "#node/network/index.ts";
+import { type MeshMember, inSameSite } from "#node/network/index.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
-import { memberOf } from "./members.ts";
+import { meshMemberOf } from "./members.ts";
 import { PeerRoutes } from "./peer-routes.ts";
 
 const clusterCidrs = cidrsOf("10.42.0.0/16");
@@ -32,28 +32,28 @@ test("a node needs a pod CIDR, and an address that is neither loopback nor in th
     node("d", "x"),
     { ...node("e", "10.0.0.5"), spec: {} },
   ];
-  expect(nodes.flatMap((each) => memberOf(each, clusterCidrs)?.name ?? [])).toEqual(["a"]);
+  expect(nodes.flatMap((each) => meshMemberOf(each, clusterCidrs)?.name ?? [])).toEqual(["a"]);
 });
 
 test("a peer's network record is read from a Node annotation", () => {
   const annotations = { [podNetworkAnnotation]: JSON.stringify(record) };
-  expect(memberOf(node("a", "10.0.0.1", annotations), clusterCidrs)!.record).toEqual(record);
-  expect(memberOf(node("a", "10.0.0.1"), clusterCidrs)!.record).toBeUndefined();
+  expect(meshMemberOf(node("a", "10.0.0.1", annotations), clusterCidrs)!.record).toEqual(record);
+  expect(meshMemberOf(node("a", "10.0.0.1"), clusterCidrs)!.record).toBeUndefined();
 });
 
 test("nodes are at the same site if a server sees them at the same address", () => {
   const [home, ...others] = ["192.0.2.1", "192.0.2.1", "192.0.2.2", "10.0.0.1"].map((observedAddress) => {
     const paths = JSON.stringify([{ server: "s", address: "192.0.2.9", port: 6443, observedAddress }]);
-    return memberOf(node("a", "10.0.0.1", { [serverPathsAnnotation]: paths }), clusterCidrs)!;
+    return meshMemberOf(node("a", "10.0.0.1", { [serverPathsAnnotation]: paths }), clusterCidrs)!;
   });
-  expect(others.map((other) => shareSite(home!, other))).toEqual([true, false, false]);
+  expect(others.map((other) => inSameSite(home!, other))).toEqual([true, false, false]);
 });
 
 test("routes are applied on change and periodically, even while the API rejects writes", async () => {
   const world = createFakeWorld();
   const nodes = new MemoryInformer<Node>().put(node("own", "10.0.0.1"));
   const calls: string[] = [];
-  const apply = async (members: readonly Member[]) => void calls.push(members.map(({ name }) => name).join());
+  const apply = async (members: readonly MeshMember[]) => void calls.push(members.map(({ name }) => name).join());
   const routes = new PeerRoutes({
     world,
     client: { patch: () => new Promise(() => undefined) },

@@ -3,7 +3,7 @@
  * Node.
  */
 import { type Client, type Informer, resourceReferences } from "#api/client/index.ts";
-import { segmentsAnnotation, segmentsMax } from "#api/index.ts";
+import { segmentsAnnotation, networkSegmentsMax } from "#api/index.ts";
 import { podNetworkAnnotation, podPathsAnnotation } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
@@ -15,13 +15,13 @@ import {
   errorMessageWithCauses,
   repeat,
   untilAborted,
-  within,
+  raceTimeout,
   type World,
 } from "#lib/base/index.ts";
-import { byName, localPorts, type Member, overlayPort, routeProbePort } from "#node/network/index.ts";
+import { byName, localPorts, type MeshMember, overlayPort, routeProbePort } from "#node/network/index.ts";
 import type { AppliedPath, Mesh } from "#node/network/io.ts";
-import { memberOf, rangesOfHostIn } from "./members.ts";
-import { explainClosedPaths, summarisePaths } from "./path-reports.ts";
+import { meshMemberOf, hostPodCidrsOf } from "./members.ts";
+import { explainBlockedPaths, summarizePeerPaths } from "./path-reports.ts";
 
 type OwnMesh = Pick<Mesh, keyof Mesh>;
 
@@ -50,7 +50,7 @@ const writeMsMax = 15_000;
 
 export class PeerRoutes {
   readonly #options: PeerRoutesOptions;
-  readonly #members = new WeakMap<Node, Member | undefined>();
+  readonly #members = new WeakMap<Node, MeshMember | undefined>();
   readonly #applying: ApplyLoop;
   readonly #publishing: ApplyLoop;
   readonly #cancels: readonly Cancel[];
@@ -98,7 +98,7 @@ export class PeerRoutes {
     return [...problems, ...this.#closedPaths];
   }
 
-  get self(): Member | undefined {
+  get self(): MeshMember | undefined {
     const node = this.#options.nodes.get(this.#options.nodeName);
     return node && this.#memberOf(node);
   }
@@ -133,7 +133,7 @@ export class PeerRoutes {
     if (isOnlyNode && this.#mesh === undefined && !this.self?.record) return removeRoutes();
     const mesh = (this.#mesh ??= createMesh(() => this.#applying.request()));
     try {
-      await mesh.apply(members, all.flatMap(rangesOfHostIn));
+      await mesh.apply(members, all.flatMap(hostPodCidrsOf));
       this.#failure = undefined;
     } catch (error) {
       // Do not rethrow: the loop would back off, and one node with a bad address would delay updates for all others.
@@ -142,20 +142,20 @@ export class PeerRoutes {
       this.#failure = errorMessageWithCauses(error);
     }
     this.#annotate(podNetworkAnnotation, JSON.stringify(mesh.record()));
-    this.#annotate(segmentsAnnotation, mesh.segments().slice(0, segmentsMax).join());
+    this.#annotate(segmentsAnnotation, mesh.segments().slice(0, networkSegmentsMax).join());
     await this.#report([...mesh.paths.values()]);
   }
 
   async #report(paths: readonly AppliedPath[]): Promise<void> {
     const { self } = this;
     if (self === undefined) return;
-    const text = JSON.stringify(summarisePaths(self, paths));
+    const text = JSON.stringify(summarizePeerPaths(self, paths));
     if (text !== this.#summary?.text) {
       this.#summary?.cancel();
       const cancel = this.#options.world.clock.after(summaryDelayMs, () => this.#annotate(podPathsAnnotation, text));
       this.#summary = { text, cancel };
     }
-    this.#closedPaths = await explainClosedPaths(self, paths);
+    this.#closedPaths = await explainBlockedPaths(self, paths);
   }
 
   #annotate(name: string, text: string): void {
@@ -174,15 +174,18 @@ export class PeerRoutes {
     const written = client.patch(resourceReferences.nodes, { name }, patch, { type: "merge" });
     const { signal } = this.#stopping;
     try {
-      const answer = await within(world.clock, writeMsMax, { result: untilAborted(written, signal), late: undefined });
+      const answer = await raceTimeout(world.clock, writeMsMax, {
+        result: untilAborted(written, signal),
+        late: undefined,
+      });
       if (answer === undefined) throw new Error("the API server did not respond");
     } catch (error) {
       if (!signal.aborted) throw error;
     }
   }
 
-  #memberOf(node: Node): Member | undefined {
-    if (!this.#members.has(node)) this.#members.set(node, memberOf(node, this.#options.clusterCidrs));
+  #memberOf(node: Node): MeshMember | undefined {
+    if (!this.#members.has(node)) this.#members.set(node, meshMemberOf(node, this.#options.clusterCidrs));
     return this.#members.get(node);
   }
 }

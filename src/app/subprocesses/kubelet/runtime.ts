@@ -4,14 +4,14 @@ import { pinOwner } from "#lib/base/io.ts";
 import { CniNetwork, ConfigurationMonitor, createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { EmbeddedImages } from "#node/runtime/io.ts";
-import { defineComponent, started } from "../../components/component.ts";
+import { defineComponent, startedComponent } from "../../components/component.ts";
 import { agentCommand } from "../../config/agent-command.ts";
 import { diskReservesOf } from "../../config/data-directory/disk-reserves.ts";
 import { containerdSocket, type DataPaths } from "../../config/data-directory/paths.ts";
 import { readSocketsFile, socketsFileOf } from "../../config/data-directory/sockets-file.ts";
 import { clusterPorts, portsForPods } from "../../config/network/cluster-ports.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
-import { inheritedFaults } from "./inherited-faults.ts";
+import { inheritedLimitProblems } from "./inherited-faults.ts";
 import { ownPodCidr } from "./setup.ts";
 
 export interface NodeRuntime {
@@ -40,7 +40,9 @@ export const containerRuntime = defineComponent({
     const created = await createNodeRuntime({ world, config, paths, podCidr });
     if (config.runtime !== "simulated") for (const directory of [paths.runtime, paths.network]) pinOwner(directory);
     await created.cni?.monitor.refresh({ asksPlugins: false });
-    return started({ ...created, findFaults: () => inheritedFaults(config) }, () => created.runtime.close());
+    return startedComponent({ ...created, findFaults: () => inheritedLimitProblems(config) }, () =>
+      created.runtime.close(),
+    );
   },
   health: ({ findFaults }) => findFaults(),
 });
@@ -48,8 +50,8 @@ export const containerRuntime = defineComponent({
 async function createNodeRuntime(options: NodeRuntimeOptions): Promise<NodeRuntime> {
   const { world, config, paths } = options;
   if (config.runtime === "simulated") {
-    const { createSimulatedRuntime, standInScripts } = await import("#node/runtime/index.ts");
-    return { runtime: createSimulatedRuntime({ world, ...standInScripts }) };
+    const { createSimulatedRuntime, stubScripts } = await import("#node/runtime/index.ts");
+    return { runtime: createSimulatedRuntime({ world, ...stubScripts }) };
   }
   const network = config.podNetwork === "cni" ? undefined : createNetwork(options);
   const common = { world, directory: paths.runtime };

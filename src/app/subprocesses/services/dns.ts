@@ -5,7 +5,7 @@ import { dnsConfigs } from "#api/index.ts";
 import { createDns } from "#node/dns/index.ts";
 import { readDnsNamespace } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
-import { defineComponent, defineSlot, started } from "../../components/component.ts";
+import { defineComponent, defineSlot, startedComponent } from "../../components/component.ts";
 import { hasDns, hasVirtualIps } from "../../config/features.ts";
 import { agentLink } from "../agent-link.ts";
 import { type ApiAccess, connectToApi } from "../api-access.host.ts";
@@ -48,7 +48,7 @@ export const clusterDns = defineComponent({
     });
     await dns.start();
     print("dns", `${address} for ${domain}`);
-    return started(dns, stack.move());
+    return startedComponent(dns, stack.move());
   },
   health: (dns) => dns.problems(),
 });

@@ -6,11 +6,11 @@ import { type Cidr, cidrsOf, parseCidr } from "#lib/base/index.ts";
 import { Pinger } from "#lib/linux/io.ts";
 import { OutlierDetector } from "#node/network/index.ts";
 import { DestinationLog } from "#node/network/io.ts";
-import type { Environment } from "../../components/component.ts";
+import type { ComponentEnvironment } from "../../components/component.ts";
 
 /** Calls `onChange` with the names of the nodes whose pods this node cannot reach. */
 export function startOutlierDetector(
-  { world, config }: Pick<Environment, "world" | "config">,
+  { world, config }: Pick<ComponentEnvironment, "world" | "config">,
   nodes: Informer<Node>,
   onChange: (names: ReadonlySet<string>) => void,
 ): Pick<OutlierDetector, "problems"> & Disposable {

@@ -4,8 +4,8 @@
  */
 import { joinHostPort, repeat } from "#lib/base/index.ts";
 import { serveStatus } from "#lib/http/io.ts";
-import { respondWithStatus, TakenPorts } from "#node/proxy/index.ts";
-import { defineComponent, started, whileRunning } from "../../components/component.ts";
+import { respondWithStatus, PortConflicts } from "#node/proxy/index.ts";
+import { defineComponent, startedComponent, whileRunning } from "../../components/component.ts";
 import { serviceProxy, sharedNodes } from "./proxy.ts";
 
 const retryMs = 10_000;
@@ -25,7 +25,7 @@ export const proxyStatus = defineComponent({
         node: nodes.get(config.nodeName),
       });
     const stack = new AsyncDisposableStack();
-    const taken = new TakenPorts(world.log, "correct --proxy-health-address");
+    const taken = new PortConflicts(world.log, "correct --proxy-health-address");
     for (const at of [
       { hostname: config.proxyHealthAddress!, port: 10256 },
       { hostname: "127.0.0.1", port: 10249 },
@@ -38,7 +38,7 @@ export const proxyStatus = defineComponent({
       await taken.attempt(port, { port, open });
     }
     stack.defer(repeat(world.clock, retryMs, () => taken.tryAgain()));
-    return started(taken, stack);
+    return startedComponent(taken, stack);
   },
   health: ({ problems }) => problems,
 });

@@ -9,8 +9,8 @@ import { listenersOf } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
 import { ConnectionMeter, createProxy, type ProxyOptions, TrafficReporter } from "#node/proxy/index.ts";
 import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
-import { defineComponent, defineSlot, started } from "../../components/component.ts";
-import { hasBuiltInNetwork, lacksProxy } from "../../config/features.ts";
+import { defineComponent, defineSlot, startedComponent } from "../../components/component.ts";
+import { hasBuiltInNetwork, usesExternalServiceProxy } from "../../config/features.ts";
 import { clusterPorts } from "../../config/network/cluster-ports.ts";
 import { agentLink } from "../agent-link.ts";
 import { type ApiAccess, connectToApi } from "../api-access.host.ts";
@@ -29,7 +29,7 @@ export const sharedNodes = defineComponent({
   needs: { cache: offlineCache, api: proxyAccess },
   start({ world, cache, api }) {
     const informers = createInformerSet({ client: withCache(connectToApi(api, "kube-proxy"), cache), world });
-    return started(informers.informer(resourceReferences.nodes), () => informers.stop());
+    return startedComponent(informers.informer(resourceReferences.nodes), () => informers.stop());
   },
 });
 
@@ -107,7 +107,7 @@ export const serviceProxy = defineComponent({
     stack.defer(() => announcer.stop());
     print("services", mode);
     const formatMetrics = () => proxy.metrics.format() + requests.format();
-    return started({ proxy, outliers, announcer, mode, formatMetrics }, stack.move());
+    return startedComponent({ proxy, outliers, announcer, mode, formatMetrics }, stack.move());
   },
   health: ({ proxy, outliers, announcer }) => [...proxy.problems, ...(outliers?.problems ?? []), ...announcer.problems],
 });
@@ -116,7 +116,7 @@ export const serviceProxy = defineComponent({
 export const loneAnnouncer = defineComponent({
   name: "announcer",
   runsIn: "services",
-  isEnabled: lacksProxy,
+  isEnabled: usesExternalServiceProxy,
   needs: { cache: offlineCache, api: proxyAccess, nodes: sharedNodes },
   onError: "restart",
   start({ world, config: { nodeName }, cache, api, nodes }) {
@@ -124,7 +124,7 @@ export const loneAnnouncer = defineComponent({
     const informers = createInformerSet({ client, world });
     const services = informers.informer(resourceReferences.services);
     const announcer = startAnnouncer({ world, services, nodes, client, nodeName, ...neighborDevices });
-    return started(announcer, () => {
+    return startedComponent(announcer, () => {
       announcer.stop();
       informers.stop();
     });

@@ -10,7 +10,7 @@ import type { KubeObject } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import { readManifests } from "../../arguments/manifests.ts";
-import { applyOne, type ApplySettings, lastApplied } from "../../changes/apply-object.ts";
+import { applyManifestObject, type ApplySettings, lastAppliedAnnotationKey } from "../../changes/apply-object.ts";
 import { openSession } from "../../connection/session.ts";
 import { describeError, UsageError } from "../../errors.ts";
 import { formatObject } from "../../output/format.ts";
@@ -60,7 +60,7 @@ async function writeVersions(io: Io, folder: string, options: Options): Promise<
   for (const side of ["LIVE", "MERGED"]) mkdirSync(join(folder, side));
   for (const manifest of manifests) {
     const resource = catalogue.forKind(manifest.apiVersion ?? "", manifest.kind ?? "");
-    const { object: merged } = await applyOne(session, resource, manifest, { ...options, dryRun: "server" });
+    const { object: merged } = await applyManifestObject(session, resource, manifest, { ...options, dryRun: "server" });
     const { name = "", namespace } = merged.metadata;
     const live = await ifFound(session.client.get(resource, { name, namespace }));
     const file = [resource.group, resource.version, resource.kind, namespace, name].filter(Boolean).join(".");
@@ -75,7 +75,7 @@ async function writeVersions(io: Io, folder: string, options: Options): Promise<
  * Strips the last-applied annotation, and masks Secret values so that they show only whether they differ from `other`.
  */
 function comparable(object: KubeObject, other: KubeObject | undefined, side: "before" | "after"): KubeObject {
-  const { annotations: { [lastApplied]: _, ...annotations } = {}, ...rest } = object.metadata;
+  const { annotations: { [lastAppliedAnnotationKey]: _, ...annotations } = {}, ...rest } = object.metadata;
   const metadata = Object.keys(annotations).length > 0 ? { annotations, ...rest } : rest;
   const { data } = object as Secret;
   if (object.kind !== "Secret" || data === undefined) return { ...object, metadata };

@@ -2,22 +2,27 @@
 import { ifFound, resourceReferences } from "#api/client/index.ts";
 import { isNodeReady, isReason, keyOf, parseTime, volumeMoves } from "#api/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
-import { canReceiveVolumes, findMovableVolumes, startMove, volumeLabel } from "#cluster/membership/index.ts";
+import {
+  canReceiveVolumes,
+  findMovableVolumes,
+  startVolumeMove,
+  volumeDisplayName,
+} from "#cluster/membership/index.ts";
 import { sleep } from "#lib/base/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
 import { parseWholeNumber } from "../../arguments/whole-number.ts";
 import { type DrainPermissions, type DrainPlan, planDrain } from "../../changes/drain-plan.ts";
-import { followMoves } from "../../changes/follow-moves.ts";
-import { findPins } from "../../changes/pins.ts";
+import { waitForVolumeMoves } from "../../changes/follow-moves.ts";
+import { findNodePinnedPods } from "../../changes/pins.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { dryRunNote } from "../../output/format.ts";
-import { asTyped, oneLine } from "../../output/text.ts";
+import { formatUserCommand, oneLine } from "../../output/text.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
 import { changeFlags } from "./flags.ts";
-import { nodesOf, setUnschedulable } from "./unschedulable.ts";
+import { resolveTargetNodes, setUnschedulable } from "./unschedulable.ts";
 
 const syntax = defineCommand(
   "drain [node...]",
@@ -54,7 +59,7 @@ async function drain(io: Io, words: readonly string[], options: Options): Promis
   const isAwaited = ({ metadata }: Pod) =>
     io.clock.now() - (parseTime(metadata.deletionTimestamp) ?? Infinity) < skipMs;
   const session = await openSession(io, options);
-  const nodes = await nodesOf(io, session, words, options);
+  const nodes = await resolveTargetNodes(io, session, words, options);
   const names = nodes.map(({ name }) => name.name);
   const plan = async (node: string) => {
     const selection = { fieldSelector: `spec.nodeName=${node}`, labelSelector };
@@ -81,7 +86,7 @@ async function drain(io: Io, words: readonly string[], options: Options): Promis
     if (dryRun === "none") await evictAll(io, { node, pods: evicted, listPods, evict, endMs, verb });
     io.out(`node/${node} drained${dryRunNote(dryRun)}\n`);
     if (io.interactive && dryRun === "none")
-      io.error(`To schedule pods on it again: ${asTyped(`agent uncordon ${node}`)}\n`);
+      io.error(`To schedule pods on it again: ${formatUserCommand(`agent uncordon ${node}`)}\n`);
   }
 }
 
@@ -97,7 +102,7 @@ async function planNodeDrain(
 ): Promise<DrainPlan> {
   const hasClaims = pods.some(({ spec }) => spec?.volumes?.some(({ persistentVolumeClaim }) => persistentVolumeClaim));
   const volumes = hasClaims && !permissions.keepVolumes ? await findMovableVolumes(client, node) : [];
-  const pins = await findPins(client, pods);
+  const pins = await findNodePinnedPods(client, pods);
   const nodes = volumes.length + pins.size > 0 ? (await client.list(resourceReferences.nodes)).items : [];
   const isOwn = ({ metadata }: Node) => metadata.name === node;
   const isTarget = (each: Node) => !drained.includes(each.metadata.name!) && canReceiveVolumes(each);
@@ -119,15 +124,15 @@ interface Moves {
 
 /** Each move evicts its own pods. The remaining pods keep running if a move fails. */
 async function moveVolumes(io: Io, { client }: Session, { node, volumes, endMs, force }: Moves): Promise<void> {
-  const claims = new Map(volumes.map((volume) => [volume.metadata.name!, volumeLabel(volume)]));
-  for (const volumeName of claims.keys()) await startMove(client, { volumeName, sourceNodeName: node, force });
+  const claims = new Map(volumes.map((volume) => [volume.metadata.name!, volumeDisplayName(volume)]));
+  for (const volumeName of claims.keys()) await startVolumeMove(client, { volumeName, sourceNodeName: node, force });
   const readMoves = async () => {
     if (performance.now() < endMs) return (await client.list(volumeMoves, {})).items;
     throw new UsageError(
       `drain did not complete within --timeout; ${node} stays cordoned, and its volumes are still moving`,
     );
   };
-  if (await followMoves(io, [...claims.keys()], readMoves, { labelOf: (name) => claims.get(name)! })) return;
+  if (await waitForVolumeMoves(io, [...claims.keys()], readMoves, { labelOf: (name) => claims.get(name)! })) return;
   throw new UsageError(
     `unable to drain node "${node}"; it stays cordoned. --keep-volumes evicts the pods without their volumes`,
   );

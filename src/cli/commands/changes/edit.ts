@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isReason, keyOf, type KubeObject, twoWayMerge, typeOfKind } from "#api/index.ts";
 import { parseManifest } from "../../arguments/manifests.ts";
-import { type ChosenObject, shortName } from "../../arguments/targets.ts";
+import { type SelectedObject, singularObjectName } from "../../arguments/targets.ts";
 import { objectsToChange, readObject } from "../../changes/change-objects.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { describeError, UsageError } from "../../errors.ts";
@@ -37,7 +37,7 @@ async function edit(io: Io, words: readonly string[], options: Options): Promise
 }
 
 /** Reopens the editor for as long as the object is invalid and the user keeps changing it. */
-async function editOne(io: Io, session: Session, chosen: ChosenObject, options: Options): Promise<void> {
+async function editOne(io: Io, session: Session, chosen: SelectedObject, options: Options): Promise<void> {
   const { output = "yaml" } = options;
   const shown = formatObject(await readObject(session, chosen, options.subresource), output);
   // The directory is private to this user, because the object may be a Secret.
@@ -62,7 +62,7 @@ async function editOne(io: Io, session: Session, chosen: ChosenObject, options: 
     text = edited;
     try {
       const isChanged = text.trim() !== "" && (await save(session, chosen, { before: shown, after: text }, options));
-      if (isChanged) io.out(`${shortName(chosen)} edited\n`);
+      if (isChanged) io.out(`${singularObjectName(chosen)} edited\n`);
       else io.error("Edit cancelled, no changes made.\n");
       return rmSync(folder, { recursive: true });
     } catch (error) {
@@ -75,7 +75,7 @@ async function editOne(io: Io, session: Session, chosen: ChosenObject, options: 
 /** Returns false if only the formatting changed. */
 async function save(
   { client }: Session,
-  { resource, name }: ChosenObject,
+  { resource, name }: SelectedObject,
   texts: { readonly before: string; readonly after: string },
   { subresource, fieldManager = "kubectl-edit" }: Options,
 ): Promise<boolean> {

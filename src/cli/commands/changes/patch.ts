@@ -1,7 +1,7 @@
 /** `agent patch`: updates individual fields of objects. */
 import { type KubeObject, parseYamlDocuments } from "#api/index.ts";
 import { equalJson, errorMessage } from "#lib/base/index.ts";
-import { type Change, changeObjects, objectsToChange } from "../../changes/change-objects.ts";
+import { type ObjectPatchPlan, changeObjects, objectsToChange } from "../../changes/change-objects.ts";
 import { openSession } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
@@ -28,7 +28,7 @@ async function patchObjects(io: Io, words: readonly string[], options: Options):
   const patch = await readPatch(io, options);
   const session = await openSession(io, options);
   const objects = await objectsToChange(io, session, words, options);
-  const decide = (object: KubeObject): Change => ({
+  const decide = (object: KubeObject): ObjectPatchPlan => ({
     patch,
     type: options.type ?? "strategic",
     outcome: (result) => (equalJson(result, object) ? "patched (no change)" : "patched"),

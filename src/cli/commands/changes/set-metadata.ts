@@ -2,7 +2,7 @@
 import type { KubeObject } from "#api/index.ts";
 import { getKey } from "#lib/base/index.ts";
 import { changeObjects, objectsToChange, readObject } from "../../changes/change-objects.ts";
-import { changeMetadata, type MetadataField, parsePairs } from "../../changes/metadata.ts";
+import { changeMetadata, type MetadataField, parseMetadataUpdates } from "../../changes/metadata.ts";
 import { openSession } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { oneLine } from "../../output/text.ts";
@@ -29,7 +29,7 @@ type MetadataOptions = OptionsOf<
 
 export async function setMetadata(io: Io, field: MetadataField, words: readonly string[], options: MetadataOptions) {
   const command = field === "labels" ? "label" : "annotate";
-  const { targets, pairs } = parsePairs(words);
+  const { targets, pairs } = parseMetadataUpdates(words);
   if (options.list && pairs.size > 0) throw new UsageError("--list does not change anything; omit KEY=VALUE");
   if (!options.list && pairs.size === 0)
     throw new UsageError(`specify a change, as in: agent ${command} pod web-1 tier=front`);

@@ -1,7 +1,12 @@
 /** Marks nodes as unschedulable, and as schedulable again. */
 import type { Node } from "#api/types/core.v1.ts";
-import type { ChosenObject } from "../../arguments/targets.ts";
-import { type Change, changeObjects, type ChangeOptions, objectsToChange } from "../../changes/change-objects.ts";
+import type { SelectedObject } from "../../arguments/targets.ts";
+import {
+  type ObjectPatchPlan,
+  changeObjects,
+  type ChangeOptions,
+  objectsToChange,
+} from "../../changes/change-objects.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -9,10 +14,10 @@ import type { Io } from "../../terminal/io.ts";
 /** Cordons the named or selected nodes, or uncordons them if `wanted` is false. */
 export async function cordon(io: Io, words: readonly string[], options: ChangeOptions, wanted: boolean): Promise<void> {
   const session = await openSession(io, options);
-  await setUnschedulable(io, session, await nodesOf(io, session, words, options), options, wanted);
+  await setUnschedulable(io, session, await resolveTargetNodes(io, session, words, options), options, wanted);
 }
 
-export async function nodesOf(io: Io, session: Session, words: readonly string[], options: ChangeOptions) {
+export async function resolveTargetNodes(io: Io, session: Session, words: readonly string[], options: ChangeOptions) {
   if (words.length === 0 && !options.selector) throw new UsageError("specify a node, or select several with -l");
   const names = words.map((word) => word.replace(/^(no|nodes?)\//, ""));
   return objectsToChange(io, session, ["nodes", ...names], options);
@@ -21,12 +26,12 @@ export async function nodesOf(io: Io, session: Session, words: readonly string[]
 export function setUnschedulable(
   io: Io,
   session: Session,
-  objects: readonly ChosenObject[],
+  objects: readonly SelectedObject[],
   options: ChangeOptions,
   wanted: boolean,
 ) {
   const outcome = wanted ? "cordoned" : "uncordoned";
-  const decide = ({ spec }: Node): Change =>
+  const decide = ({ spec }: Node): ObjectPatchPlan =>
     (spec?.unschedulable ?? false) === wanted
       ? { outcome: `already ${outcome}` }
       : { patch: { spec: { unschedulable: wanted || null } }, outcome };

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import type { NodeChoice } from "#app/index.ts";
+import type { MissingNodePolicy } from "#app/index.ts";
 import type { Io } from "../../terminal/io.ts";
-import { askAboutNodes } from "./other-nodes.ts";
+import { promptForMissingNodes } from "./other-nodes.ts";
 
-test.each<[string[], NodeChoice | undefined]>([
+test.each<[string[], MissingNodePolicy | undefined]>([
   [["none"], { missingNodes: "keep" }],
   [[" all "], { missingNodes: "remove" }],
   [["m2, m4", "m2, m3"], { exclude: ["m2", "m3"] }],
@@ -11,5 +11,5 @@ test.each<[string[], NodeChoice | undefined]>([
 ])("the answers %p about missing nodes mean %j", async (answers, choice) => {
   const io = { error() {}, ask: async () => answers.shift()! } as Partial<Io> as Io;
   const nodes = ["m2", "m3"].map((name) => ({ name, role: "worker", isExcluded: false }) as const);
-  expect(await askAboutNodes(io, nodes)).toEqual(choice);
+  expect(await promptForMissingNodes(io, nodes)).toEqual(choice);
 });

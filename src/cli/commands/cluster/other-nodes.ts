@@ -1,11 +1,11 @@
 /** Prompts and messages about the old cluster's other nodes, for `agent snapshot restore` and `agent recover`. */
-import type { NodeChoice, OtherNode } from "#app/index.ts";
+import type { MissingNodePolicy, FormerNode } from "#app/index.ts";
 import { formatTable } from "../../output/table.ts";
 import { defineFlags } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 
-/** Flags that answer the `askAboutNodes` prompt in advance. */
-export const nodeChoiceFlags = defineFlags()
+/** Flags that answer the `promptForMissingNodes` prompt in advance. */
+export const missingNodeFlags = defineFlags()
   .choice(
     "--missing-nodes <what>",
     "keep: wait for the other nodes; remove: lock out all of them and replace their pods",
@@ -14,7 +14,10 @@ export const nodeChoiceFlags = defineFlags()
   .repeatable("--exclude <node>", "lock out this node and replace its pods, and wait for the others; repeatable");
 
 /** Asks which nodes will not return. On an empty answer, prints that nothing was changed and returns undefined. */
-export async function askAboutNodes(io: Io, nodes: readonly OtherNode[]): Promise<NodeChoice | undefined> {
+export async function promptForMissingNodes(
+  io: Io,
+  nodes: readonly FormerNode[],
+): Promise<MissingNodePolicy | undefined> {
   io.error(
     `${formatNodes(nodes)}\nThe cluster can wait for these nodes, or lock out some and replace their pods. No volume is deleted.\n`,
   );
@@ -32,13 +35,13 @@ export async function askAboutNodes(io: Io, nodes: readonly OtherNode[]): Promis
   }
 }
 
-const fates: Readonly<Record<OtherNode["role"], string>> = {
+const fates: Readonly<Record<FormerNode["role"], string>> = {
   worker: "reconnects automatically",
   server: "was a server, and must join again",
   other: "was not a member; must join again, unless it is a non-kubun kubelet",
 };
 
-export function formatNodes(nodes: readonly OtherNode[]): string {
+export function formatNodes(nodes: readonly FormerNode[]): string {
   const rows = nodes.map(({ name, role, isExcluded }) => [
     name,
     isExcluded ? "is locked out; its Node and pods are deleted at the first start" : fates[role],
@@ -47,7 +50,7 @@ export function formatNodes(nodes: readonly OtherNode[]): string {
 }
 
 /** Returns the node table followed by next steps for the user, or an empty string if there are no nodes. */
-export function describeNodes(nodes: readonly OtherNode[]): string {
+export function describeNodes(nodes: readonly FormerNode[]): string {
   if (nodes.length === 0) return "";
   const awaited = nodes.filter(({ isExcluded }) => !isExcluded);
   const notes = [

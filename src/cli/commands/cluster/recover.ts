@@ -3,8 +3,8 @@ import { resolve } from "node:path";
 import {
   acceptLostWrites,
   defaultDataDirectory,
-  type NodeChoice,
-  type OtherNodes,
+  type MissingNodePolicy,
+  type FormerNodesPlan,
   recoverNode,
   startCommandOf,
 } from "#app/index.ts";
@@ -16,7 +16,7 @@ import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
 import { restoredAccessWarning } from "./exposure-warnings.ts";
-import { askAboutNodes, describeNodes, formatNodes, nodeChoiceFlags } from "./other-nodes.ts";
+import { promptForMissingNodes, describeNodes, formatNodes, missingNodeFlags } from "./other-nodes.ts";
 
 const syntax = defineCommand(
   "recover",
@@ -26,7 +26,7 @@ const syntax = defineCommand(
     "workers reconnect automatically.",
 )
   .option("--data-dir <dir>", "data directory of the server")
-  .with(nodeChoiceFlags)
+  .with(missingNodeFlags)
   .option("--accept-loss", "only clear the StoreLostWrites problem; you do not need to stop the agent")
   .option("-y, --yes", "do not ask for confirmation")
   .outputs("table", "json", "yaml")
@@ -124,7 +124,7 @@ async function acceptLoss(io: Io, { dataDir, output }: Options): Promise<number>
 }
 
 /** Returns the user's additional choices, or undefined if the user declined. */
-async function confirm(io: Io, { nodes, isDecided }: OtherNodes): Promise<NodeChoice | undefined> {
+async function confirm(io: Io, { nodes, isDecided }: FormerNodesPlan): Promise<MissingNodePolicy | undefined> {
   const asks = io.canAsk && !isDecided;
   if (!asks && nodes.length > 0) io.error(formatNodes(nodes));
   if (!io.canAsk) {
@@ -133,6 +133,6 @@ async function confirm(io: Io, { nodes, isDecided }: OtherNodes): Promise<NodeCh
     );
     return undefined;
   }
-  const choice = asks ? await askAboutNodes(io, nodes) : {};
+  const choice = asks ? await promptForMissingNodes(io, nodes) : {};
   return choice && (await isConfirmed(io, "Create a new cluster from this server?")) ? choice : undefined;
 }

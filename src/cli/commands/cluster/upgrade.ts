@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Client } from "#api/client/index.ts";
-import { architecture, release as ownRelease } from "#app/index.ts";
+import { architecture, releaseMetadata as ownRelease } from "#app/index.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
-import { isUnderWay, type Upgrade } from "#cluster/upgrade/index.ts";
-import { examineProgram, pieceBytes, readPiece } from "#cluster/upgrade/io.ts";
+import { isUpgradeInProgress, type Upgrade } from "#cluster/upgrade/index.ts";
+import { inspectBinary, binaryChunkBytes, readBinaryChunk } from "#cluster/upgrade/io.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
 import { type LocalBinary, readRelease } from "../../arguments/release.ts";
@@ -104,7 +104,7 @@ async function start({ io, client, options }: Command, release: string, status: 
       readRelease(release, { ...trust, architectures, folder, signal: io.signal, onProgress: update }),
     );
     const binaries = local.map((binary) => ({ ...binary, path: undefined }));
-    const running = isUnderWay(status.upgrade) && !options.dryRun ? status.upgrade : undefined;
+    const running = isUpgradeInProgress(status.upgrade) && !options.dryRun ? status.upgrade : undefined;
     if (running && binaries.every((own) => running.binaries.some((each) => each.sha256 === own.sha256))) {
       io.out(`${running.user} started the upgrade to this release at ${running.started}.\n`);
       return "started";
@@ -139,7 +139,7 @@ async function start({ io, client, options }: Command, release: string, status: 
 async function describeBinary(binary: LocalBinary): Promise<string> {
   const file = `${binary.architecture}, ${Math.round(binary.sizeBytes / 1e6)} MB, SHA-256 ${binary.sha256}`;
   if (binary.architecture !== architecture) return `New binary: ${file}`;
-  const version = await examineProgram(binary.path).catch((error: unknown) => {
+  const version = await inspectBinary(binary.path).catch((error: unknown) => {
     // The temporary directory may be mounted noexec.
     if (((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === "EACCES") return undefined;
     throw error;
@@ -153,12 +153,12 @@ async function upload(client: Client, { path, sha256, sizeBytes }: LocalBinary, 
     const response = await client.raw(`${upgradePath}/binaries/${sha256}?offset=${offset}&size=${sizeBytes}`, {
       method: "PUT",
       headers: { "Content-Type": "application/octet-stream" },
-      body: await readPiece(path, offset),
+      body: await readBinaryChunk(path, offset),
     });
     const { receivedBytes } = (await response.json()) as { readonly receivedBytes: number };
     // The server may report a different offset than expected. That is normal once, because the first response may
     // reflect an earlier, partial upload.
-    if (receivedBytes !== Math.min(offset + pieceBytes, sizeBytes) && ++jumps > 5) {
+    if (receivedBytes !== Math.min(offset + binaryChunkBytes, sizeBytes) && ++jumps > 5) {
       throw new UsageError("the upload is being spread over different servers; choose one server with --context");
     }
     offset = receivedBytes;
@@ -180,7 +180,7 @@ async function follow(io: Io, client: Client, { out, update }: Progress): Promis
     try {
       const status = await readStatus(client);
       const present = status.upgrade!;
-      if (!isUnderWay(status.upgrade)) return present;
+      if (!isUpgradeInProgress(status.upgrade)) return present;
       answeredAt = performance.now();
       const side = present.phase === "rollingBack" ? "old" : "new";
       const done = status.nodes.filter(({ report }) => report?.runningBinary === side && !report.onProbation).length;

@@ -1,8 +1,8 @@
-import { podOf } from "../../arguments/pod-target.ts";
+import { resolveTargetPod } from "../../arguments/pod-target.ts";
 import { openSession } from "../../connection/session.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
-import { type AttachOptions, attachTo } from "./container-streams.ts";
+import { type AttachOptions, attachToPodContainer } from "./container-streams.ts";
 
 const syntax = defineCommand("attach <pod>", "attach to a running container")
   .option("-c, --container <name>", "container (default: the first)")
@@ -18,5 +18,5 @@ export const attachCommand = syntax.runs(attach);
 
 async function attach(io: Io, target: string, options: Options): Promise<number> {
   const session = await openSession(io, options);
-  return attachTo(io, session, await podOf(io, session, target), options);
+  return attachToPodContainer(io, session, await resolveTargetPod(io, session, target), options);
 }

@@ -14,8 +14,8 @@ export interface AttachOptions {
 }
 
 /** Whether the container has standard input and a TTY was fixed when it started; attaching cannot change that. */
-export function attachTo(io: Io, session: Session, pod: Pod, options: AttachOptions): Promise<number> {
-  checkPhase(pod, "attach");
+export function attachToPodContainer(io: Io, session: Session, pod: Pod, options: AttachOptions): Promise<number> {
+  assertPodNotCompleted(pod, "attach");
   const container = chooseContainer(io, pod, options.container);
   const started = containersOf(pod).find(({ name }) => name === container)!;
   if (options.tty && !started.tty) io.error(`Unable to use a TTY - container ${container} did not allocate one\n`);
@@ -38,7 +38,7 @@ export function usesTerminal(io: Io, { stdin, tty }: AttachOptions): boolean {
   return stdin === true && io.enterRawMode !== undefined;
 }
 
-export function checkPhase(pod: Pod, verb: string): void {
+export function assertPodNotCompleted(pod: Pod, verb: string): void {
   const phase = pod.status?.phase;
   if (phase === "Succeeded" || phase === "Failed") {
     throw new UsageError(

@@ -1,5 +1,5 @@
 /** `agent cp`: copies files to and from a container. */
-import { chooseContainer, podOf } from "../../arguments/pod-target.ts";
+import { chooseContainer, resolveTargetPod } from "../../arguments/pod-target.ts";
 import { openSession } from "../../connection/session.ts";
 import { copyFiles } from "../../copy/copy-files.ts";
 import { UsageError } from "../../errors.ts";
@@ -29,7 +29,7 @@ async function copy(io: Io, source: string, destination: string, options: Option
     throw new UsageError("specify one local path and one path in a pod: agent cp web-1:/etc/hosts hosts");
   }
   const session = await openSession(io, { ...options, namespace: remote.namespace ?? options.namespace });
-  const pod = await podOf(io, session, remote.pod);
+  const pod = await resolveTargetPod(io, session, remote.pod);
   const container = chooseContainer(io, pod, options.container);
   await copyFiles(io, session, {
     pod,

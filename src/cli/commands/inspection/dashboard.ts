@@ -6,7 +6,7 @@ import { ApiError } from "#api/index.ts";
 import type { SelfSubjectReview } from "#api/types/authentication.v1.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { type LocalServer, startLocalServer } from "../../dashboard/local-server.ts";
-import { codeLifeMs } from "../../dashboard/sign-ins.ts";
+import { signInCodeTtlMs } from "../../dashboard/sign-ins.ts";
 import { UsageError } from "../../errors.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -40,7 +40,7 @@ async function dashboard(io: Io, options: Options): Promise<void> {
   const link = () => server.newLink(namespace);
 
   io.out(`The dashboard of ${session.server}, as ${user}:\n\n  ${link()}\n\n`);
-  io.out(`The link signs in one browser within ${codeLifeMs / 60_000} minutes.\n`);
+  io.out(`The link signs in one browser within ${signInCodeTtlMs / 60_000} minutes.\n`);
   const isOpened = options.open !== false && openBrowser(() => server.newOwnLink(namespace));
   if (!isOpened) io.out(`If the browser is on another machine, run this there first:\n\n  ${tunnel(server.port)}\n\n`);
   io.out(`${io.canAsk ? "Enter prints a new link. " : ""}Ctrl-C signs all browsers out.\n`);

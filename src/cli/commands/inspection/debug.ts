@@ -1,14 +1,14 @@
 /** `agent debug`: starts a debugging container in a running pod, in a copy of a pod, or on a node. */
 import { resourceReferences } from "#api/client/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { containersOf, podOf } from "../../arguments/pod-target.ts";
-import { copyOfPod, debugContainer, type DebugFlags, podOnNode } from "../../changes/debug-pods.ts";
+import { containersOf, resolveTargetPod } from "../../arguments/pod-target.ts";
+import { debugCopyOfPod, debugContainer, type DebugFlags, nodeDebugPod } from "../../changes/debug-pods.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
-import { asTyped } from "../../output/text.ts";
+import { formatUserCommand } from "../../output/text.ts";
 import { type CommandDefinition, defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
-import { type FindStartFailure, joinNewContainer } from "./new-container.ts";
+import { type FindStartFailure, attachToNewContainer } from "./new-container.ts";
 
 const syntax = defineCommand(
   "debug <pod> [command...]",
@@ -79,15 +79,17 @@ async function debug(
   const node = /^(?:no|nodes?)\/(.+)$/.exec(target)?.[1];
   const { pod, container } =
     node === undefined
-      ? await startInPod(io, session, await podOf(io, session, target), command, options)
+      ? await startInPod(io, session, await resolveTargetPod(io, session, target), command, options)
       : await startOnNode(io, session, node, command, options);
   const { name = "" } = pod.metadata;
   if (node !== undefined || copyTo !== undefined) {
     if (io.interactive)
-      io.error(`The pod is kept until you run: ${asTyped(`agent delete pod ${name} -n ${session.namespace}`)}\n`);
+      io.error(
+        `The pod is kept until you run: ${formatUserCommand(`agent delete pod ${name} -n ${session.namespace}`)}\n`,
+      );
   }
   if (container === undefined || !(options.attach ?? options.stdin)) return 0;
-  return joinNewContainer(io, session, { pod, container }, options, findStartFailure);
+  return attachToNewContainer(io, session, { pod, container }, options, findStartFailure);
 }
 
 const suffix = () => crypto.randomUUID().slice(0, 5);
@@ -105,7 +107,7 @@ async function startInPod(
   if (container !== options.container && !options.quiet) io.error(`Defaulting debug container name to ${container}.\n`);
   const added = container === undefined ? undefined : debugContainer(container, command, options);
   if (copyTo !== undefined)
-    return { pod: await client.create(pods, copyOfPod(pod, copyTo, added, options)), container };
+    return { pod: await client.create(pods, debugCopyOfPod(pod, copyTo, added, options)), container };
   if (containersOf(pod).some((each) => each.name === container)) {
     throw new UsageError(`pod ${name} has a container ${container} already; use "agent attach" to connect to it`);
   }
@@ -129,6 +131,6 @@ async function startOnNode(
     namespace: session.namespace,
   };
   if (!options.quiet) io.out(`Creating debugging pod ${metadata.name} with container ${container} on node ${node}.\n`);
-  const pod = podOnNode(node, metadata, debugContainer(container, command, options), options);
+  const pod = nodeDebugPod(node, metadata, debugContainer(container, command, options), options);
   return { pod: await session.client.create(pods, pod), container };
 }

@@ -2,7 +2,7 @@
 import { resourceReferences } from "#api/client/index.ts";
 import { formatHumanDuration } from "#api/index.ts";
 import type { Event } from "#api/types/core.v1.ts";
-import { parseTargets } from "../../arguments/targets.ts";
+import { parseResourceTargets } from "../../arguments/targets.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { eventTimeMs } from "../../describe/events.ts";
 import { UsageError } from "../../errors.ts";
@@ -58,7 +58,7 @@ async function events(io: Io, options: Options): Promise<void> {
 }
 
 async function selectorFor(session: Session, word: string): Promise<string> {
-  const [target, ...more] = await parseTargets(session, [word]);
+  const [target, ...more] = await parseResourceTargets(session, [word]);
   if (!target?.name || more.length > 0) throw new UsageError(`--for takes one object such as pod/web-1, not ${word}`);
   return `involvedObject.kind=${target.resource.kind},involvedObject.name=${target.name}`;
 }

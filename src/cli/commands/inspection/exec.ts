@@ -1,10 +1,10 @@
-import { chooseContainer, podOf } from "../../arguments/pod-target.ts";
+import { chooseContainer, resolveTargetPod } from "../../arguments/pod-target.ts";
 import { podStreamPath, runRemoteCommand } from "../../connection/remote-command.ts";
 import { openSession } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
-import { checkPhase, usesTerminal } from "./container-streams.ts";
+import { assertPodNotCompleted, usesTerminal } from "./container-streams.ts";
 
 const syntax = defineCommand(
   "exec <pod> [command...]",
@@ -31,8 +31,8 @@ export const execCommand = syntax.runs(exec);
 async function exec(io: Io, target: string, command: readonly string[], options: Options): Promise<number> {
   if (command.length === 0) throw new UsageError("specify a command: agent exec POD -- COMMAND [ARGUMENT...]");
   const session = await openSession(io, options);
-  const pod = await podOf(io, session, target);
-  checkPhase(pod, "exec into");
+  const pod = await resolveTargetPod(io, session, target);
+  assertPodNotCompleted(pod, "exec into");
   const container = chooseContainer(io, pod, options.container);
   const stdin = options.stdin === true;
   const tty = usesTerminal(io, options);

@@ -1,11 +1,11 @@
 /** `agent logs`: logs of one or several containers. */
 import type { Pod } from "#api/types/core.v1.ts";
 import { parseDuration } from "../../arguments/duration.ts";
-import { chooseContainer, containersOf, podOf, podsBy } from "../../arguments/pod-target.ts";
+import { chooseContainer, containersOf, resolveTargetPod, listPodsBySelector } from "../../arguments/pod-target.ts";
 import { parseWholeNumber } from "../../arguments/whole-number.ts";
 import { readLog } from "../../connection/read-log.ts";
 import { openSession, type Session } from "../../connection/session.ts";
-import { throwCollected, UsageError } from "../../errors.ts";
+import { throwIfAnyErrors, UsageError } from "../../errors.ts";
 import { LinePrefixer } from "../../output/lines.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -25,7 +25,7 @@ const syntax = defineCommand("logs [pod] [container]", "print the logs of contai
 
 type Options = OptionsOf<typeof syntax>;
 
-export const logsCommand = syntax.runs(logs);
+export const logsCommand = syntax.runs(printPodLogs);
 
 /** Maximum number of containers, each of which needs its own connection. */
 const streamsMax = 50;
@@ -39,7 +39,7 @@ interface LogSource {
 
 type LogQueryOptions = Pick<Options, "follow" | "previous" | "timestamps" | "tail" | "since">;
 
-export async function logs(
+export async function printPodLogs(
   io: Io,
   target: string | undefined,
   container: string | undefined,
@@ -50,7 +50,9 @@ export async function logs(
   const query = logQueryOf(options);
   const session = await openSession(io, options);
   const asked = options.container ?? container;
-  const pods = options.selector ? await podsBy(session, options.selector) : [await podOf(io, session, target)];
+  const pods = options.selector
+    ? await listPodsBySelector(session, options.selector)
+    : [await resolveTargetPod(io, session, target)];
   if (pods.length === 0) {
     io.error(`No resources found in ${session.namespace} namespace.\n`);
     return;
@@ -65,7 +67,7 @@ export async function logs(
   }
   if (options.selector && options.tail === undefined) query.set("tailLines", selectorTailLines);
   const streams = sources.map((source) => () => stream(io, session, source, query, options.prefix === true));
-  throwCollected(options.follow ? await allAtOnce(streams) : await oneByOne(streams));
+  throwIfAnyErrors(options.follow ? await allAtOnce(streams) : await oneByOne(streams));
 }
 
 /** Returns the parameters of `pods/log`. */

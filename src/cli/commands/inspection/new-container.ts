@@ -1,14 +1,14 @@
 /** Waits for a container that `agent run` or `agent debug` created, and connects the terminal to it. */
 import { resourceReferences } from "#api/client/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { follow } from "../../connection/follow.ts";
+import { watchObjectState } from "../../connection/follow.ts";
 import type { ConnectionOptions, Session } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { oneLine } from "../../output/text.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
-import { type AttachOptions, attachTo } from "./container-streams.ts";
-import { logs } from "./logs.ts";
+import { type AttachOptions, attachToPodContainer } from "./container-streams.ts";
+import { printPodLogs } from "./logs.ts";
 
 /** Returns why one of the pod's containers cannot start, or undefined if waiting may help. */
 export type FindStartFailure = (pod: Pod) => Promise<string | undefined>;
@@ -19,7 +19,7 @@ interface NewContainer {
 }
 
 /** Returns the container's exit code. Rejects if the container cannot start. */
-export async function joinNewContainer(
+export async function attachToNewContainer(
   io: Io,
   session: Session,
   target: NewContainer,
@@ -32,9 +32,10 @@ export async function joinNewContainer(
   const started = await withProgress(io, `starting ${container}`, () =>
     awaitState(({ isRunning, exitCode }) => isRunning || exitCode !== undefined),
   );
-  if (started.isRunning && options.stdin) return attachTo(io, session, started.pod, { ...options, container });
+  if (started.isRunning && options.stdin)
+    return attachToPodContainer(io, session, started.pod, { ...options, container });
   // Use the log, which also includes earlier output. It ends when the container exits.
-  await logs(io, target.pod.metadata.name, undefined, { ...options, container, follow: true });
+  await printPodLogs(io, target.pod.metadata.name, undefined, { ...options, container, follow: true });
   return started.exitCode ?? (await awaitState(({ exitCode }) => exitCode !== undefined)).exitCode!;
 }
 
@@ -53,7 +54,7 @@ async function awaitContainer(
   isReached: (state: State) => boolean,
 ): Promise<State> {
   const podName = { name: metadata.name!, namespace: metadata.namespace };
-  for await (const pod of follow(session, resourceReferences.pods, podName, io.signal)) {
+  for await (const pod of watchObjectState(session, resourceReferences.pods, podName, io.signal)) {
     if (pod === undefined) break;
     const { containerStatuses = [], ephemeralContainerStatuses = [], phase, message } = pod.status ?? {};
     const status = [...containerStatuses, ...ephemeralContainerStatuses].find(({ name }) => name === container);

@@ -2,7 +2,7 @@
  * `agent plan -f` shows where the scheduler would place a manifest's pods, and which pods it would preempt. `agent plan
  * pod/x` explains, node by node, whether the pod fits. Neither changes anything.
  */
-import { ifAbsent, resourceReferences } from "#api/client/index.ts";
+import { ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import { type KubeObject, type Selector, selectorFromLabelSelector } from "#api/index.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim, Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
@@ -12,11 +12,11 @@ import {
   planPods,
   type PodExplanation,
   takeSnapshot,
-  withStorage,
+  withPlannedStorage,
 } from "#control/scheduler/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { readManifests } from "../../arguments/manifests.ts";
-import { parseTargets } from "../../arguments/targets.ts";
+import { parseResourceTargets } from "../../arguments/targets.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { formatData, isDataFormat } from "../../output/format.ts";
@@ -66,7 +66,7 @@ async function plan(io: Io, word: string | undefined, options: Options, planScal
 }
 
 async function planOne(io: Io, session: Session, word: string, options: Options): Promise<void> {
-  const [target, ...more] = await parseTargets(session, [word]);
+  const [target, ...more] = await parseResourceTargets(session, [word]);
   if (!target?.name || more.length > 0 || target.resource.plural !== "pods") {
     throw new UsageError(`plan takes one pod such as pod/web-1, not ${word}`);
   }
@@ -87,7 +87,7 @@ interface PlannedOutcome extends PlannedPod {
 
 async function planManifests(session: Session, objects: readonly KubeObject[]): Promise<readonly PlannedOutcome[]> {
   const { client } = session;
-  const snapshot = withStorage(await snapshotOf(session), {
+  const snapshot = withPlannedStorage(await snapshotOf(session), {
     claims: await plannedClaims(session, objects),
     volumes: objects.filter((each) => each.kind === "PersistentVolume") as readonly PersistentVolume[],
   });
@@ -133,7 +133,10 @@ async function plannedClaims(
   const made = claims.map(async (claim) => {
     const draft = { ...claim, metadata: { ...claim.metadata, namespace: claim.metadata.namespace ?? namespace } };
     // An existing claim is already in the snapshot.
-    return (await ifAbsent(client.create(resourceReferences.persistentVolumeClaims, draft, { dryRun: true }))) ?? [];
+    return (
+      (await ignoreAlreadyExists(client.create(resourceReferences.persistentVolumeClaims, draft, { dryRun: true }))) ??
+      []
+    );
   });
   return (await Promise.all(made)).flat();
 }

@@ -8,7 +8,7 @@ import { resourceReferences } from "#api/client/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import { errorMessage, joinHostPort } from "#lib/base/index.ts";
 import { SpdyConnection } from "#lib/spdy/index.ts";
-import { podOf } from "../../arguments/pod-target.ts";
+import { resolveTargetPod } from "../../arguments/pod-target.ts";
 import { parseWholeNumber } from "../../arguments/whole-number.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { describeError, UsageError } from "../../errors.ts";
@@ -65,7 +65,7 @@ async function portForward(io: Io, word: string, specs: readonly string[], optio
 }
 
 async function findTarget(io: Io, session: Session, word: string): Promise<Target> {
-  const pod = await podOf(io, session, word);
+  const pod = await resolveTargetPod(io, session, word);
   if (pod.status?.phase !== "Running") {
     throw new UsageError(`unable to forward port because pod is not running. Current status=${pod.status?.phase}`);
   }

@@ -1,7 +1,7 @@
 /** `agent install`: installs a node as a systemd service. */
 import {
   dataPaths,
-  loadInstall,
+  loadInstallModule,
   type NodeComposition,
   type NodeConfig,
   type NodeSettings,
@@ -12,7 +12,7 @@ import { nodeFlags, nodeSettingsOf } from "../../program/node-flags.ts";
 import { type CommandDefinition, defineCommand } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
-import { readToken } from "./join-token.ts";
+import { readJoinToken } from "./join-token.ts";
 
 const syntax = defineCommand(
   "install",
@@ -57,8 +57,8 @@ export async function installNode(
   composition: NodeComposition,
   { settings, peer, binDirectory, isMachineFit }: InstallRequest,
 ): Promise<number> {
-  const token = readToken(await resolveConfig(settings));
-  const installer = await loadInstall();
+  const token = readJoinToken(await resolveConfig(settings));
+  const installer = await loadInstallModule();
   const installation = await installer.planInstallation({ settings, peer, token, binDirectory, warn: io.error });
   const { config, program, joining } = installation;
   await composition.checkConfig(config);

@@ -4,7 +4,7 @@ import { hideArgument } from "#lib/linux/io.ts";
 import { UsageError } from "../../errors.ts";
 
 /** Returns the join token from `--token`, `--token-file` or `$KUBUN_TOKEN`, in this order. */
-export function readToken({ token, tokenFile }: NodeConfig): string | undefined {
+export function readJoinToken({ token, tokenFile }: NodeConfig): string | undefined {
   if (token !== undefined) {
     // Hide the token from the process list. Other users could see it there until this point, so `--token-file` is
     // safer.

@@ -4,7 +4,7 @@ import { UsageError } from "../../errors.ts";
 import { nodeFlags, nodeSettingsOf } from "../../program/node-flags.ts";
 import { type CommandDefinition, defineCommand } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
-import { readToken } from "./join-token.ts";
+import { readJoinToken } from "./join-token.ts";
 import { up } from "./up.ts";
 
 const syntax = defineCommand(
@@ -37,7 +37,7 @@ async function join(
   const isTokenGone =
     hasNode && config.token === undefined && (config.tokenFile ?? "-") !== "-" && !existsSync(config.tokenFile!);
   if (hasNode && peer === undefined) return up(io, composition, settings);
-  const token = isTokenGone ? undefined : readToken(config);
+  const token = isTokenGone ? undefined : readJoinToken(config);
   if (hasNode) return up(io, composition, token ? { ...settings, token } : settings, peer);
   if (peer === undefined)
     throw new UsageError("specify any node of the cluster: agent join 10.0.0.5 --token-file token");

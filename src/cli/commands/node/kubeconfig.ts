@@ -1,4 +1,4 @@
-import { askAgent, issueKubeconfig } from "#app/index.ts";
+import { callAdminSocket, issueKubeconfig } from "#app/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { findDataDirectory } from "../../connection/local-node.ts";
 import { UsageError } from "../../errors.ts";
@@ -37,7 +37,7 @@ async function kubeconfig(io: Io, options: Options): Promise<void> {
   const dataDirectory = findDataDirectory(options);
   const groups = user === undefined ? [adminGroup] : group;
   io.out(await issueKubeconfig({ dataDirectory, user: user ?? adminUser, groups, server }));
-  await askAgent({ dataDirectory, signal: AbortSignal.timeout(recordMs) }, "recordCredentials").catch(
+  await callAdminSocket({ dataDirectory, signal: AbortSignal.timeout(recordMs) }, "recordCredentials").catch(
     (error: unknown) =>
       io.error(
         `Warning: "agent user" cannot list or revoke this kubeconfig until this server has recorded it: ${errorMessage(error)}\n`,

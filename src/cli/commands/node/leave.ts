@@ -1,11 +1,11 @@
 /** `agent leave`: moves everything off this machine's node, removes the node from its cluster, and stops it. */
 import { resolve } from "node:path";
 import {
-  askAgent,
+  callAdminSocket,
   dataPaths,
   defaultDataDirectory,
-  loadRemoval,
-  loadStop,
+  loadRemovalModule,
+  loadStopModule,
   type NodeComposition,
   readNodeFile,
   resetNode,
@@ -13,7 +13,7 @@ import {
 import type { LeaveBlocker, LeavePlan } from "#cluster/membership/index.ts";
 import { errorMessage, sleep } from "#lib/base/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
-import { followMoves } from "../../changes/follow-moves.ts";
+import { waitForVolumeMoves } from "../../changes/follow-moves.ts";
 import { UsageError } from "../../errors.ts";
 import { oneLine } from "../../output/text.ts";
 import { type CommandDefinition, dataDirFlag, defineCommand, type OptionsOf } from "../../program/syntax.ts";
@@ -21,7 +21,7 @@ import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
 import { keysOnDiskWarning } from "../cluster/exposure-warnings.ts";
-import { announceDeletion, reportKeptData, reportLeftPaths } from "./user-data.ts";
+import { announceDeletion, reportKeptData, reportPreservedPaths } from "./user-data.ts";
 
 const syntax = defineCommand(
   "leave",
@@ -60,12 +60,12 @@ async function leave(io: Io, { cleanup }: NodeComposition, options: Options): Pr
   const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
   const timeoutMs = parseDuration(options.timeout ?? "5m");
   const leaving = { ...options, dataDirectory, timeoutMs, movesVolumes: !keepVolumes && !deleteVolumes };
-  const { isRemoved, recordRemoval } = await loadRemoval();
+  const { isNodeRemoved, recordRemoval } = await loadRemovalModule();
   // A removed node's requests fail, whether an earlier run removed it or the last response of this run was lost.
   const unlessRemoved = (state: string) => async (error: unknown) => {
     // After Ctrl-C, no error is printed.
     if (io.signal.aborted) io.error(`${state}\n`);
-    else if (!(error instanceof UsageError) && (await isRemoved(dataDirectory))) return undefined;
+    else if (!(error instanceof UsageError) && (await isNodeRemoved(dataDirectory))) return undefined;
     throw new UsageError(`${errorMessage(error)}\n${state}`);
   };
 
@@ -84,18 +84,18 @@ async function leave(io: Io, { cleanup }: NodeComposition, options: Options): Pr
     );
     // From here on, Ctrl-C does not stop the agent from leaving, so the command waits for the result.
     await withProgress(io, "removing the node", () =>
-      askAgent({ dataDirectory }, "leave", { willWipe: deleteVolumes === true }),
+      callAdminSocket({ dataDirectory }, "leave", { willWipe: deleteVolumes === true }),
     ).catch(unlessRemoved('The node is drained, but its removal is not confirmed. Run "agent leave" again.'));
   }
   // The pods of DaemonSets are still running.
-  const { stopNode } = await loadStop();
+  const { stopNode } = await loadStopModule();
   await withProgress(io, "stopping the node", ({ update }) => stopNode(dataDirectory, update));
   recordRemoval(dataDirectory);
   io.out("The node has left its cluster.\n");
 
   if (deleteVolumes) {
     const reset = () => resetNode({ dataDirectory, keepData: false, deleteVolumes, cleanup });
-    reportLeftPaths(io, (await withProgress(io, "deleting its volumes", reset)).left);
+    reportPreservedPaths(io, (await withProgress(io, "deleting its volumes", reset)).left);
   } else {
     await reportKeptData(io, dataDirectory);
     if (readNodeFile(dataPaths(dataDirectory).node)?.cluster.role === "server") io.error(keysOnDiskWarning);
@@ -111,7 +111,7 @@ function checkPreconditions(io: Io, leaving: Leaving): Promise<LeavePlan> {
   const endMs = io.clock.monotonicMs() + timeoutMs;
   return withProgress(io, "checking the cluster", async ({ update }) => {
     for (; ; await sleep(io.clock, pollMs)) {
-      const plan = await askAgent({ dataDirectory, signal: io.signal }, "planLeave");
+      const plan = await callAdminSocket({ dataDirectory, signal: io.signal }, "planLeave");
       if (movesVolumes && plan.volumes.length > 0 && !plan.canMoveVolumes) {
         throw new UsageError(
           `no other node is ready and schedulable, so these volumes cannot move: ${plan.volumes.join(", ")}. ` +
@@ -165,13 +165,18 @@ async function vacate(io: Io, leaving: Leaving): Promise<void> {
 }
 
 async function moveVolumes(io: Io, { dataDirectory, timeoutMs }: Leaving): Promise<void> {
-  const names = (await askAgent({ dataDirectory, signal: io.signal }, "startVolumeMoves")).map(
+  const names = (await callAdminSocket({ dataDirectory, signal: io.signal }, "startVolumeMoves")).map(
     ({ metadata }) => metadata.name!,
   );
   if (
-    await followMoves(io, names, () => askAgent({ dataDirectory, signal: io.signal }, "readVolumeMoves"), {
-      blockedMsMax: timeoutMs,
-    })
+    await waitForVolumeMoves(
+      io,
+      names,
+      () => callAdminSocket({ dataDirectory, signal: io.signal }, "readVolumeMoves"),
+      {
+        blockedMsMax: timeoutMs,
+      },
+    )
   )
     return;
   throw new UsageError("some volumes did not move; fix the cause, or pass --keep-volumes to leave without them");
@@ -181,7 +186,7 @@ function evictPods(io: Io, { dataDirectory, timeoutMs }: Leaving): Promise<void>
   const endMs = io.clock.monotonicMs() + timeoutMs;
   return withProgress(io, "evicting its pods", async ({ update }) => {
     for (; ; await sleep(io.clock, pollMs)) {
-      const pods = await askAgent({ dataDirectory, signal: io.signal }, "evictPods");
+      const pods = await callAdminSocket({ dataDirectory, signal: io.signal }, "evictPods");
       if (pods.length === 0) return;
       update(`evicting ${pods[0]}${pods.length > 1 ? ` and ${pods.length - 1} more` : ""}`);
       if (io.clock.monotonicMs() < endMs) continue;

@@ -7,7 +7,7 @@ import { type CommandDefinition, dataDirFlag, defineCommand, type OptionsOf } fr
 import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
-import { announceDeletion, reportKeptData, reportLeftPaths } from "./user-data.ts";
+import { announceDeletion, reportKeptData, reportPreservedPaths } from "./user-data.ts";
 
 const syntax = defineCommand(
   "reset",
@@ -58,7 +58,7 @@ async function reset(io: Io, { cleanup }: NodeComposition, options: Options): Pr
   else
     io.out(`${dataDirectory} ${existsSync(dataDirectory) ? "holds no node" : "does not exist"}: nothing to remove\n`);
   if (!keepData) await reportKeptData(io, dataDirectory);
-  reportLeftPaths(io, left);
+  reportPreservedPaths(io, left);
   return 0;
 }
 

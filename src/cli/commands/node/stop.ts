@@ -1,4 +1,4 @@
-import { loadStop, startCommandOf } from "#app/index.ts";
+import { loadStopModule, startCommandOf } from "#app/index.ts";
 import { findDataDirectory } from "../../connection/local-node.ts";
 import { dataDirFlag, defineCommand } from "../../program/syntax.ts";
 import { withProgress } from "../../terminal/progress.ts";
@@ -14,7 +14,7 @@ export const stopCommand = defineCommand(
   .examples("sudo agent stop")
   .needsLinux()
   .runs(async (io, options) => {
-    const { stopNode } = await loadStop();
+    const { stopNode } = await loadStopModule();
     const dataDirectory = findDataDirectory(options);
     const nodeName = await withProgress(io, "stopping", ({ update }) => stopNode(dataDirectory, update));
     io.out(`Node ${nodeName} and its pods have stopped. To start it again, run "${startCommandOf(dataDirectory)}".\n`);

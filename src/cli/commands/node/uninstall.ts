@@ -1,10 +1,10 @@
-import { loadUninstall, type NodeComposition } from "#app/index.ts";
+import { loadUninstallModule, type NodeComposition } from "#app/index.ts";
 import { UsageError } from "../../errors.ts";
 import { type CommandDefinition, defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
 import { isRemovalConfirmed } from "./reset.ts";
-import { reportKeptData, reportLeftPaths } from "./user-data.ts";
+import { reportKeptData, reportPreservedPaths } from "./user-data.ts";
 
 const syntax = defineCommand(
   "uninstall",
@@ -26,8 +26,8 @@ export const uninstallCommand = (composition: NodeComposition): CommandDefinitio
 
 async function uninstall(io: Io, { cleanup }: NodeComposition, options: Options): Promise<number> {
   const { keepData = false, deleteVolumes = false, force } = options;
-  const installer = await loadUninstall();
-  const installed = await installer.findInstalled();
+  const installer = await loadUninstallModule();
+  const installed = await installer.findInstalledNode();
   const { program, dataDirectory, membership } = installed;
   if (membership && !force) {
     throw new UsageError(
@@ -49,7 +49,7 @@ async function uninstall(io: Io, { cleanup }: NodeComposition, options: Options)
   else if (hadNode) io.out("The node's state was removed too.\n");
   else io.out(`${dataDirectory} held no node. If its disk is not mounted, the state of the node is still there.\n`);
   if (!keepData) await reportKeptData(io, dataDirectory, 'To delete one of them, pass its path to "rm -r".');
-  reportLeftPaths(io, left);
+  reportPreservedPaths(io, left);
   if (membership)
     io.out(`If the cluster still exists, run this on one of its servers: agent member remove ${membership.nodeName}\n`);
   return 0;

@@ -3,21 +3,21 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import {
   agentCommand,
-  askAgent,
-  countFailure,
+  callAdminSocket,
+  nextFailureCount,
   dataPaths,
   defaultDataDirectory,
-  type EndReason,
+  type NodeStopReason,
   exitCodes,
   isOnProbation,
   kubernetesVersion,
   kubunVersion,
-  loadProbation,
+  loadProbationModule,
   type NodeComposition,
   type NodeConfig,
   NodeLeftError,
   type NodeSettings,
-  provenExitCode,
+  probationPassedExitCode,
   recordLastFailure,
   rejoinIfNeeded,
   resolveConfig,
@@ -28,7 +28,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import { createSystemWorld, runProgram, systemRandom } from "#lib/base/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
 import { notifyService, processControl, resetProcess } from "#lib/linux/io.ts";
-import { asTyped } from "../../output/text.ts";
+import { formatUserCommand } from "../../output/text.ts";
 import { nodeFlags, nodeSettingsOf } from "../../program/node-flags.ts";
 import { describeError } from "../../errors.ts";
 import { type CommandDefinition, defineCommand } from "../../program/syntax.ts";
@@ -70,7 +70,7 @@ export async function up(io: Io, composition: NodeComposition, settings: NodeSet
     }
     // Do not record the failure if another agent is running on this data directory. This second agent was rejected, and
     // that says nothing about the running agent's health.
-    const status = askAgent({ dataDirectory, signal: AbortSignal.timeout(1_000) }, "status");
+    const status = callAdminSocket({ dataDirectory, signal: AbortSignal.timeout(1_000) }, "status");
     await status.catch(() => recordLastFailure(dataPaths(dataDirectory), error));
     throw error;
   }
@@ -92,11 +92,11 @@ async function keepRunning(
     const startedAt = performance.now();
     const why = await run(io, composition, config, stopped);
     if (why === "stopped" || why === "left") return 0;
-    if (why === "proven") return provenExitCode;
+    if (why === "proven") return probationPassedExitCode;
     if (why === "rejected" || (why === "failed" && isOnProbation)) return 1;
     if (why === "probation" && (await tryOtherProgram(config, stopped)) === "stopped") return 0;
     if (why === "failed") {
-      failures = countFailure(failures, performance.now() - startedAt);
+      failures = nextFailureCount(failures, performance.now() - startedAt);
       await Promise.race([Bun.sleep(restartDelayMs(failures, systemRandom)), stopped]);
     }
   }
@@ -107,7 +107,7 @@ async function keepRunning(
  * process execs it and keeps its PID, so systemd and shells notice nothing.
  */
 async function tryOtherProgram(config: NodeConfig, stopped: Promise<string>): Promise<"rejected" | "stopped"> {
-  const { runProbation, withoutToken } = await loadProbation();
+  const { runProbation, withoutToken } = await loadProbationModule();
   const words = withoutToken(process.argv.slice(2));
   const world = createSystemWorld({ level: config.logLevel });
   const outcome = await runProbation({ world, folder: dataPaths(config.dataDirectory).upgrade, words, stopped });
@@ -115,7 +115,7 @@ async function tryOtherProgram(config: NodeConfig, stopped: Promise<string>): Pr
   return process.execve!(outcome.binaryPath, [process.argv0, ...words], process.env);
 }
 
-const endMessages: Readonly<Record<EndReason, string>> = {
+const endMessages: Readonly<Record<NodeStopReason, string>> = {
   left: "this node has left the cluster; stopping",
   promoted: "the cluster has too few servers: promoting this node; pods keep running",
   failed: "unexpected error: restarting the node; pods keep running",
@@ -134,7 +134,7 @@ async function run(
   composition: NodeComposition,
   config: NodeConfig,
   stopped: Promise<string>,
-): Promise<EndReason | "stopped"> {
+): Promise<NodeStopReason | "stopped"> {
   const startedAt = performance.now();
   // Printed with the first line, so that a failed start prints only its error.
   let head = `kubun ${kubunVersion} (Kubernetes ${kubernetesVersion.split("+")[0]})\n`;
@@ -196,7 +196,7 @@ function next(role: "server" | "worker", { dataDirectory, kubeconfigPath, isApiO
   if (role === "worker") return `  agent status --data-dir ${dataDirectory}\n`;
   const kubectl = `  export KUBECONFIG=${kubeconfigPath}\n  kubectl get ${isApiOnly ? "namespaces" : "nodes"}\n`;
   if (isApiOnly) return kubectl;
-  return `${kubectl}\nTo run an image of your own, in another terminal:\n\n  ${asTyped("docker save IMAGE | agent image load -")}\n`;
+  return `${kubectl}\nTo run an image of your own, in another terminal:\n\n  ${formatUserCommand("docker save IMAGE | agent image load -")}\n`;
 }
 
 /** Resolves on the first signal. A second signal exits immediately. */

@@ -1,5 +1,5 @@
 /** Lists a node's volumes and backups, for the commands that remove the node. */
-import { type LeftPath, loadUserData, type UserData } from "#app/index.ts";
+import { type PreservedPath, loadUserDataModule, type UserData } from "#app/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import { formatTable } from "../../output/table.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -7,9 +7,9 @@ import { withProgress } from "../../terminal/progress.ts";
 
 /** Returns a table of the user data in a data directory, or an empty string if there is none. */
 async function describeUserData(io: Io, dataDirectory: string): Promise<string> {
-  const { findUserData, sizeOf } = await loadUserData();
+  const { findUserData, userDataSizeBytes } = await loadUserDataModule();
   const rowOf = async (data: UserData) => {
-    const bytes = await sizeOf(data);
+    const bytes = await userDataSizeBytes(data);
     return [data.type, data.claim ?? "-", bytes === undefined ? "?" : formatBytes(bytes), data.path];
   };
   const rows = await withProgress(io, "measuring volumes and backups", async () => {
@@ -40,13 +40,13 @@ export async function reportKeptData(
   );
 }
 
-const reasons: Readonly<Record<LeftPath["type"], string>> = {
+const reasons: Readonly<Record<PreservedPath["type"], string>> = {
   foreign: "not created by kubun",
   mount: "a mounted file system",
   "link target": "the target of a symbolic link",
 };
 
-export function reportLeftPaths(io: Io, left: readonly LeftPath[]): void {
+export function reportPreservedPaths(io: Io, left: readonly PreservedPath[]): void {
   if (left.length === 0) return;
   const rows = left.map(({ type, path }) => [path, reasons[type]]);
   io.out(`These were left untouched:\n\n${formatTable(["PATH", "REASON"], rows, { indent: "  " })}\n`);

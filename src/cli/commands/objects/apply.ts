@@ -5,14 +5,14 @@
 import type { DiscoveredResource } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import { readManifests } from "../../arguments/manifests.ts";
-import { applyOne, type ApplySettings } from "../../changes/apply-object.ts";
-import { follow, limit } from "../../connection/follow.ts";
+import { applyManifestObject, type ApplySettings } from "../../changes/apply-object.ts";
+import { watchObjectState, withOptionalTimeout } from "../../connection/follow.ts";
 import { openSession, type Session } from "../../connection/session.ts";
-import { throwCollected, UsageError } from "../../errors.ts";
-import { dryRunNote, formatList, formatObject, isDataFormat, nameOf } from "../../output/format.ts";
+import { throwIfAnyErrors, UsageError } from "../../errors.ts";
+import { dryRunNote, formatList, formatObject, isDataFormat, kindAndNameOf } from "../../output/format.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
-import { type Goal, isReached } from "./wait.ts";
+import { type WaitForCondition, isWaitConditionMet } from "./wait.ts";
 
 const syntax = defineCommand("apply", "create or update objects from files")
   .repeatable("-f, --filename <file>", "file, directory, URL, or - for standard input; repeatable")
@@ -44,10 +44,10 @@ async function apply(io: Io, options: Options): Promise<void> {
   for (const manifest of manifests) {
     try {
       const resource = await kinds.resourceOf(manifest);
-      const { object, outcome } = await applyOne(session, resource, manifest, options);
+      const { object, outcome } = await applyManifestObject(session, resource, manifest, options);
       if (resource.plural === definitions) kinds.isDefined(resource, object.metadata.name ?? "");
       results.push({ ...object, apiVersion: manifest.apiVersion ?? "", kind: manifest.kind ?? "" });
-      const name = nameOf({ ...manifest, metadata: object.metadata });
+      const name = kindAndNameOf({ ...manifest, metadata: object.metadata });
       if (options.output === "name") io.out(`${name}\n`);
       else if (!isDataFormat(options.output)) io.out(`${name} ${outcome}${dryRunNote(options.dryRun)}\n`);
     } catch (error) {
@@ -58,7 +58,7 @@ async function apply(io: Io, options: Options): Promise<void> {
     const [only, ...more] = results;
     io.out(only && more.length === 0 ? formatObject(only, options.output) : formatList(results, options.output));
   }
-  throwCollected(errors);
+  throwIfAnyErrors(errors);
 }
 
 /** Maps kinds to resources, including kinds whose CRD is in the same set of files. */
@@ -79,10 +79,10 @@ class Kinds {
   async resourceOf({ apiVersion = "", kind = "" }: KubeObject): Promise<DiscoveredResource> {
     const known = await this.#session.catalogue();
     if (this.#defined.length === 0 || known.hasKind(apiVersion, kind)) return known.forKind(apiVersion, kind);
-    const signal = limit(this.#io.signal, servedWithinMs);
+    const signal = withOptionalTimeout(this.#io.signal, servedWithinMs);
     for (const { resource, name } of this.#defined.splice(0)) {
-      for await (const definition of follow(this.#session, resource, { name }, signal)) {
-        if (!definition || isReached(established, definition)) break;
+      for await (const definition of watchObjectState(this.#session, resource, { name }, signal)) {
+        if (!definition || isWaitConditionMet(established, definition)) break;
       }
     }
     this.#session.forgetCatalogue();
@@ -90,4 +90,4 @@ class Kinds {
   }
 }
 
-const established: Goal = { type: "condition", condition: "Established", value: "True" };
+const established: WaitForCondition = { type: "condition", condition: "Established", value: "True" };

@@ -2,12 +2,12 @@
 import { isReason } from "#api/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
 import { readManifests } from "../../arguments/manifests.ts";
-import { chooseObjects, type ChosenObject, displayName, shortName } from "../../arguments/targets.ts";
+import { selectObjects, type SelectedObject, pluralObjectName, singularObjectName } from "../../arguments/targets.ts";
 import { parseWholeNumber } from "../../arguments/whole-number.ts";
 import { singularName } from "../../connection/discovery.ts";
-import { follow, limit } from "../../connection/follow.ts";
+import { watchObjectState, withOptionalTimeout } from "../../connection/follow.ts";
 import { openSession, type Session } from "../../connection/session.ts";
-import { throwCollected, TimeoutError, UsageError } from "../../errors.ts";
+import { throwIfAnyErrors, TimeoutError, UsageError } from "../../errors.ts";
 import { dryRunNote } from "../../output/format.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -42,7 +42,7 @@ export const deleteCommand = syntax.runs(deleteObjects);
 
 const propagation = { background: "Background", foreground: "Foreground", orphan: "Orphan" } as const;
 
-interface DeletedObject extends ChosenObject {
+interface DeletedObject extends SelectedObject {
   /** Distinguishes the object from a replacement with the same name. */
   readonly uid: string;
 }
@@ -66,7 +66,7 @@ async function deleteObjects(io: Io, words: readonly string[], options: Options)
   for (const object of chosen) {
     try {
       const uid = await deleteOne(session, object, options, graceSeconds);
-      io.out(options.output === "name" ? `${shortName(object)}\n` : outcomeLine(object, options));
+      io.out(options.output === "name" ? `${singularObjectName(object)}\n` : outcomeLine(object, options));
       if (uid !== undefined) waiting.push({ ...object, uid });
     } catch (error) {
       const ignored = (options.ignoreNotFound || options.all) && isReason(error, "NotFound");
@@ -74,11 +74,11 @@ async function deleteObjects(io: Io, words: readonly string[], options: Options)
     }
   }
   if (options.wait !== false && (options.dryRun ?? "none") === "none") {
-    const signal = limit(io.signal, timeoutMs > 0 ? timeoutMs : undefined);
+    const signal = withOptionalTimeout(io.signal, timeoutMs > 0 ? timeoutMs : undefined);
     const results = await waitUntilGone(io, session, waiting, signal);
     errors.push(...results.flatMap((result) => (result.status === "rejected" ? [result.reason as unknown] : [])));
   }
-  throwCollected(errors);
+  throwIfAnyErrors(errors);
 }
 
 async function choose(
@@ -86,9 +86,9 @@ async function choose(
   session: Session,
   words: readonly string[],
   options: Options,
-): Promise<readonly ChosenObject[]> {
+): Promise<readonly SelectedObject[]> {
   if (options.filename.length === 0) {
-    const chosen = await chooseObjects(session, words, options);
+    const chosen = await selectObjects(session, words, options);
     return chosen.filter(({ resource }) => resource.verbs.includes("delete"));
   }
   if (words.length > 0) throw new UsageError("specify objects by name, or files with -f; do not use both");
@@ -104,7 +104,7 @@ async function choose(
 /** Returns the UID of the deleted object, or undefined for a client-side dry run. */
 async function deleteOne(
   session: Session,
-  { resource, name }: ChosenObject,
+  { resource, name }: SelectedObject,
   options: Options,
   graceSeconds: number | undefined,
 ): Promise<string | undefined> {
@@ -120,7 +120,7 @@ async function deleteOne(
   return answer.metadata?.uid ?? answer.details?.uid ?? "";
 }
 
-function outcomeLine({ resource, name }: ChosenObject, options: Options): string {
+function outcomeLine({ resource, name }: SelectedObject, options: Options): string {
   const verb = options.force ? "force deleted" : "deleted";
   const where = name.namespace ? ` from ${name.namespace} namespace` : "";
   return `${singularName(resource)} ${JSON.stringify(name.name)} ${verb}${where}${dryRunNote(options.dryRun)}\n`;
@@ -146,10 +146,10 @@ async function waitUntilGone(
 }
 
 async function goneOf(session: Session, each: DeletedObject, signal: AbortSignal): Promise<void> {
-  for await (const object of follow(session, each.resource, each.name, signal)) {
+  for await (const object of watchObjectState(session, each.resource, each.name, signal)) {
     if (!object || (each.uid !== "" && object.metadata.uid !== each.uid)) return;
   }
-  throw new TimeoutError(displayName(each));
+  throw new TimeoutError(pluralObjectName(each));
 }
 
 function graceOf(options: Options): number | undefined {

@@ -3,11 +3,11 @@ import { resourceReferences } from "#api/client/index.ts";
 import { formatLabelSelector, isReason, type KubeObject } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Event } from "#api/types/core.v1.ts";
-import { fetchObjects, parseTargets } from "../../arguments/targets.ts";
+import { fetchObjects, parseResourceTargets } from "../../arguments/targets.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { describeObject } from "../../describe/describe.ts";
-import type { Related } from "../../describe/describer.ts";
-import { throwCollected } from "../../errors.ts";
+import type { RelatedObjects } from "../../describe/describer.ts";
+import { throwIfAnyErrors } from "../../errors.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 
@@ -25,7 +25,7 @@ async function describe(io: Io, words: readonly string[], options: Options): Pro
   const session = await openSession(io, options);
   const errors: unknown[] = [];
   let printed = 0;
-  for (const target of await parseTargets(session, words)) {
+  for (const target of await parseResourceTargets(session, words)) {
     try {
       for (const object of await fetchObjects(session, target, options)) {
         const [events, related] = await Promise.all([eventsOf(session, object), relatedTo(session, object)]);
@@ -36,7 +36,7 @@ async function describe(io: Io, words: readonly string[], options: Options): Pro
       errors.push(error);
     }
   }
-  throwCollected(errors);
+  throwIfAnyErrors(errors);
   if (printed === 0) {
     io.error(
       options.allNamespaces ? "No resources found\n" : `No resources found in ${session.namespace} namespace.\n`,
@@ -60,7 +60,7 @@ async function eventsOf(session: Session, object: KubeObject): Promise<readonly 
   return list.items;
 }
 
-async function relatedTo(session: Session, object: KubeObject): Promise<Related> {
+async function relatedTo(session: Session, object: KubeObject): Promise<RelatedObjects> {
   const { client } = session;
   const { name = "", namespace = "" } = object.metadata;
   switch (object.kind) {

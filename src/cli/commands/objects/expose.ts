@@ -3,14 +3,14 @@ import type { KubeObject } from "#api/index.ts";
 import type { Pod, Service, ServicePort } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import { parseLabels } from "../../arguments/lists.ts";
-import { chooseObjects } from "../../arguments/targets.ts";
+import { selectObjects } from "../../arguments/targets.ts";
 import { parsePort } from "../../arguments/whole-number.ts";
 import { readObject } from "../../changes/change-objects.ts";
 import { createFlags, createObject } from "../../changes/create-object.ts";
 import { podSpecOf } from "../../changes/pod-template.ts";
 import { openSession } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
-import { nameOf } from "../../output/format.ts";
+import { kindAndNameOf } from "../../output/format.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 
@@ -33,7 +33,7 @@ export const exposeCommand = syntax.runs(expose);
 
 async function expose(io: Io, words: readonly string[], options: Options): Promise<void> {
   const session = await openSession(io, options);
-  for (const chosen of await chooseObjects(session, words, {})) {
+  for (const chosen of await selectObjects(session, words, {})) {
     const object = serviceFor(await readObject(session, chosen), options);
     await createObject(io, options, { object, command: "expose", outcome: "exposed", session });
   }
@@ -45,7 +45,7 @@ function serviceFor(source: KubeObject, options: Options): Service {
   const labels = options.labels === undefined ? source.metadata.labels : parseLabels("--labels", options.labels);
   const ports = portsOf(source, options);
   if (ports.length === 0 && clusterIP !== "None")
-    throw new UsageError(`${nameOf(source)} declares no ports; specify one with --port`);
+    throw new UsageError(`${kindAndNameOf(source)} declares no ports; specify one with --port`);
   return {
     apiVersion: "v1",
     kind: "Service",
@@ -63,7 +63,9 @@ function selectorOf(source: KubeObject): Readonly<Record<string, string>> {
   else if (!(selector as LabelSelector | undefined)?.matchExpressions?.length)
     labels = (selector as LabelSelector | undefined)?.matchLabels;
   if (labels !== undefined && Object.keys(labels).length > 0) return labels as Record<string, string>;
-  throw new UsageError(`${nameOf(source)} has no labels that a Service can select; specify them with --selector`);
+  throw new UsageError(
+    `${kindAndNameOf(source)} has no labels that a Service can select; specify them with --selector`,
+  );
 }
 
 function portsOf(source: KubeObject, { port, targetPort, protocol }: Options): ServicePort[] {

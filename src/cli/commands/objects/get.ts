@@ -4,11 +4,18 @@ import { formatAge, isReason, type JsonPath, keyOf, type KubeObject } from "#api
 import type { Table, TableRow } from "#api/types/meta.v1.ts";
 import { readJson } from "#lib/base/index.ts";
 import { compareFields, parseFieldPath } from "../../arguments/field-path.ts";
-import { fetchObjects, parseTargets, type Target, targetPath } from "../../arguments/targets.ts";
+import { fetchObjects, parseResourceTargets, type ResourceTarget, targetApiPath } from "../../arguments/targets.ts";
 import { singularName } from "../../connection/discovery.ts";
 import { openSession, type Session } from "../../connection/session.ts";
-import { throwCollected, UsageError } from "../../errors.ts";
-import { formatList, formatObject, isDataFormat, listOf, nameOf, type OutputFormat } from "../../output/format.ts";
+import { throwIfAnyErrors, UsageError } from "../../errors.ts";
+import {
+  formatList,
+  formatObject,
+  isDataFormat,
+  toKubeList,
+  kindAndNameOf,
+  type OutputFormat,
+} from "../../output/format.ts";
 import { parseGoTemplate } from "../../output/go-template.ts";
 import { parseJsonPathTemplate } from "../../output/json-path-template.ts";
 import { TablePrinter } from "../../output/table.ts";
@@ -62,7 +69,7 @@ async function get(io: Io, words: readonly string[], options: Options): Promise<
   const session = await openSession(io, options);
   if (options.raw !== undefined) return printRaw(io, session, options.raw);
   const sortBy = options.sortBy === undefined ? undefined : parseFieldPath(options.sortBy);
-  const targets = await parseTargets(session, words);
+  const targets = await parseResourceTargets(session, words);
   if (options.watch || options.watchOnly) {
     const [target, ...others] = targets;
     if (options.at !== undefined) throw new UsageError("use --watch without --at: earlier versions do not change");
@@ -85,7 +92,7 @@ type SortedOptions = Omit<Options, "sortBy"> & { readonly sortBy: JsonPath | und
 async function printObjects(
   io: Io,
   session: Session,
-  targets: readonly Target[],
+  targets: readonly ResourceTarget[],
   options: SortedOptions,
 ): Promise<void> {
   const template = templateOf(options);
@@ -93,11 +100,11 @@ async function printObjects(
   const objects = sorted(found.flat(), options.sortBy, (object) => object);
   const [only] = objects;
   const isSingle = targets.length === 1 && targets[0]?.name !== undefined;
-  if (template) io.out(isSingle ? objects.map(template).join("") : template(listOf(objects)));
-  else if (!isDataFormat(options.output)) io.out(objects.map((object) => `${nameOf(object)}\n`).join(""));
+  if (template) io.out(isSingle ? objects.map(template).join("") : template(toKubeList(objects)));
+  else if (!isDataFormat(options.output)) io.out(objects.map((object) => `${kindAndNameOf(object)}\n`).join(""));
   else if (isSingle) io.out(only ? formatObject(only, options.output, options) : "");
   else io.out(formatList(objects, options.output, options));
-  throwCollected(errors);
+  throwIfAnyErrors(errors);
 }
 
 /** Compiles the template for `-o jsonpath` or `-o go-template`. Returns undefined for other formats. */
@@ -112,7 +119,7 @@ function templateOf({ output = "table", template }: Pick<Options, "output" | "te
 async function printTables(
   io: Io,
   session: Session,
-  targets: readonly Target[],
+  targets: readonly ResourceTarget[],
   options: SortedOptions,
 ): Promise<void> {
   const { found, errors } = await settle(targets, options, async (target) => ({
@@ -131,7 +138,7 @@ async function printTables(
     io.out(columns.format(sorted(rows, options.sortBy, (row) => row.object)));
     printed += 1;
   }
-  throwCollected(errors);
+  throwIfAnyErrors(errors);
   if (printed > 0 || options.ignoreNotFound) return;
   const inNamespace = targets.some((target) => target.resource.namespaced) && !options.allNamespaces;
   io.error(inNamespace ? `No resources found in ${session.namespace} namespace.\n` : "No resources found\n");
@@ -139,9 +146,9 @@ async function printTables(
 
 /** Returns the results in order, and all errors. One missing object does not hide the others. */
 async function settle<T>(
-  targets: readonly Target[],
+  targets: readonly ResourceTarget[],
   options: Pick<Options, "ignoreNotFound">,
-  fetchOne: (target: Target) => Promise<T>,
+  fetchOne: (target: ResourceTarget) => Promise<T>,
 ): Promise<{ readonly found: readonly T[]; readonly errors: readonly unknown[] }> {
   const results = await Promise.allSettled(targets.map(fetchOne));
   const found = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
@@ -156,8 +163,8 @@ function sorted<T>(items: readonly T[], path: JsonPath | undefined, objectOf: (i
 
 const tableMediaType = "application/json;as=Table;g=meta.k8s.io;v=v1,application/json";
 
-async function fetchTable(session: Session, target: Target, options: SortedOptions): Promise<Table> {
-  const path = targetPath(session, target, options, options.sortBy ? { includeObject: "Object" } : {});
+async function fetchTable(session: Session, target: ResourceTarget, options: SortedOptions): Promise<Table> {
+  const path = targetApiPath(session, target, options, options.sortBy ? { includeObject: "Object" } : {});
   const response = await session.client.raw(path, { headers: { Accept: tableMediaType } });
   return (await readJson(response)) as Table;
 }
@@ -219,7 +226,7 @@ function formatLabels(labels: Readonly<Record<string, string>> | undefined): str
 }
 
 /** Prints the current objects and then every change, until Ctrl-C. */
-async function watchTarget(io: Io, session: Session, target: Target, options: Options): Promise<void> {
+async function watchTarget(io: Io, session: Session, target: ResourceTarget, options: Options): Promise<void> {
   const { name, resource } = target;
   if (name !== undefined) await fetchObjects(session, target, {}); // throws NotFound if the object does not exist
   const { output = "table" } = options;
@@ -233,7 +240,7 @@ async function watchTarget(io: Io, session: Session, target: Target, options: Op
 const frameMs = 250;
 
 /** Keeps a table up to date on a terminal, with one row per object and ages that keep ticking. */
-async function watchLive(io: Io, session: Session, target: Target, options: Options): Promise<void> {
+async function watchLive(io: Io, session: Session, target: ResourceTarget, options: Options): Promise<void> {
   const sortBy = options.sortBy === undefined ? undefined : parseFieldPath(options.sortBy);
   const table = await fetchTable(session, target, { ...options, sortBy });
   const objectOf = (row: TableRow) => row.object as unknown as KubeObject;
@@ -272,7 +279,7 @@ async function watchLive(io: Io, session: Session, target: Target, options: Opti
 }
 
 /** Prints a row for each change. */
-async function watchTable(io: Io, session: Session, target: Target, options: Options): Promise<void> {
+async function watchTable(io: Io, session: Session, target: ResourceTarget, options: Options): Promise<void> {
   const table = await fetchTable(session, target, { ...options, sortBy: undefined });
   const columns = new Columns(table, target.resource, options);
   if (!options.watchOnly && table.rows.length > 0) io.out(columns.format(table.rows, "ADDED"));
@@ -281,11 +288,11 @@ async function watchTable(io: Io, session: Session, target: Target, options: Opt
 }
 
 /** Yields the changes after `table`. When the server closes a watch, it resumes from the last resource version. */
-async function* changedRows(io: Io, session: Session, target: Target, table: Table, options: Options) {
+async function* changedRows(io: Io, session: Session, target: ResourceTarget, table: Table, options: Options) {
   const parameters = { watch: "true", allowWatchBookmarks: "true", ...(options.sortBy && { includeObject: "Object" }) };
   let resourceVersion = table.metadata.resourceVersion ?? "";
   while (!io.signal.aborted) {
-    const path = targetPath(session, target, options, { ...parameters, resourceVersion });
+    const path = targetApiPath(session, target, options, { ...parameters, resourceVersion });
     const response = await session.client.raw(path, { headers: { Accept: tableMediaType } });
     const decoder = createWatchDecoder();
     for await (const chunk of response.body ?? []) {
@@ -313,7 +320,7 @@ async function watchObjects(io: Io, session: Session, resource: DiscoveredResour
   const template = templateOf(options);
   const print = (object: KubeObject) => {
     if (isDataFormat(options.output)) io.out(formatDocument(object, options.output, options));
-    else io.out(template ? template(object) : `${nameOf(object)}\n`);
+    else io.out(template ? template(object) : `${kindAndNameOf(object)}\n`);
   };
   const list = await session.client.list(resource, selection);
   if (!options.watchOnly) list.items.forEach(print);

@@ -1,14 +1,14 @@
 /** `agent run`: creates a single pod, and optionally attaches to it. */
 import { ifFound, resourceReferences } from "#api/client/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
-import { parseLabels, parsePair } from "../../arguments/lists.ts";
+import { parseLabels, parseKeyValueFlag } from "../../arguments/lists.ts";
 import { parsePort } from "../../arguments/whole-number.ts";
 import { createFlags, createObject } from "../../changes/create-object.ts";
 import { openSession } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { type CommandDefinition, defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
-import { type FindStartFailure, joinNewContainer } from "../inspection/new-container.ts";
+import { type FindStartFailure, attachToNewContainer } from "../inspection/new-container.ts";
 
 const syntax = defineCommand("run <name> [arguments...]", "run an image in a single pod")
   .usage("NAME --image IMAGE [flags] [-- ARGUMENT...]")
@@ -47,7 +47,7 @@ async function run(io: Io, object: Pod, options: Options, findStartFailure?: Fin
   const pod = await createObject({ ...io, out: () => undefined }, options, { object, command: "run", session });
   const { name = "", namespace } = pod.metadata;
   try {
-    return await joinNewContainer(io, session, { pod, container: name }, options, findStartFailure);
+    return await attachToNewContainer(io, session, { pod, container: name }, options, findStartFailure);
   } finally {
     if (options.rm) {
       // Ctrl-C has aborted the first session's requests.
@@ -63,7 +63,7 @@ const cleanupMs = 10_000;
 function podOf(name: string, words: readonly string[], options: Options): Pod {
   const { image, imagePullPolicy, port, stdin, tty, restart: restartPolicy = "Always" } = options;
   if (image === undefined) throw new UsageError(`specify an image: agent run ${name} --image nginx`);
-  const env = options.env.map((text) => parsePair("--env", text)).map(([key, value]) => ({ name: key, value }));
+  const env = options.env.map((text) => parseKeyValueFlag("--env", text)).map(([key, value]) => ({ name: key, value }));
   const container: Container = {
     name,
     image,

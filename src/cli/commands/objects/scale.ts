@@ -1,9 +1,9 @@
 import { isReason } from "#api/index.ts";
-import { chooseObjects, shortName } from "../../arguments/targets.ts";
+import { selectObjects, singularObjectName } from "../../arguments/targets.ts";
 import { parseWholeNumber } from "../../arguments/whole-number.ts";
 import { resourceName } from "../../connection/discovery.ts";
 import { openSession } from "../../connection/session.ts";
-import { throwCollected, UsageError } from "../../errors.ts";
+import { throwIfAnyErrors, UsageError } from "../../errors.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 
@@ -25,24 +25,26 @@ async function scale(io: Io, words: readonly string[], options: Options): Promis
   const expected = options.currentReplicas && parseWholeNumber("--current-replicas", options.currentReplicas);
   const session = await openSession(io, options);
   const errors: unknown[] = [];
-  for (const object of await chooseObjects(session, words, options)) {
+  for (const object of await selectObjects(session, words, options)) {
     const { resource, name } = object;
     try {
       if (expected !== undefined) {
         const { spec } = (await session.client.get(resource, name)) as { spec?: { replicas?: number } };
         const found = spec?.replicas ?? 1;
         if (found !== expected) {
-          throw new UsageError(`${shortName(object)} has ${found} replicas, not ${expected} as in --current-replicas`);
+          throw new UsageError(
+            `${singularObjectName(object)} has ${found} replicas, not ${expected} as in --current-replicas`,
+          );
         }
       }
       const patch = { spec: { replicas } };
       await session.client.patch(resource, name, patch, { type: "merge", subresource: "scale" });
-      io.out(`${shortName(object)} scaled\n`);
+      io.out(`${singularObjectName(object)} scaled\n`);
     } catch (error) {
       // The error details include a name if the object is missing, but not if the subresource is missing.
       const noScale = isReason(error, "NotFound") && error.status.details?.name === undefined;
       errors.push(noScale ? new UsageError(`${resourceName(resource)} have no replicas; specify a workload`) : error);
     }
   }
-  throwCollected(errors);
+  throwIfAnyErrors(errors);
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { isReached, parseGoal } from "./wait.ts";
+import { isWaitConditionMet, parseWaitCondition } from "./wait.ts";
 
 describe("--for conditions", () => {
   const ready = (status: string, more: object = {}) =>
@@ -29,7 +29,9 @@ describe("--for conditions", () => {
     ["jsonpath=.status.phase=Running", ready("True"), true],
   ];
   for (const [text, object, reached] of cases) {
-    test(`${text} evaluates to ${reached}`, () => expect(isReached(parseGoal(text), object as never)).toBe(reached));
+    test(`${text} evaluates to ${reached}`, () =>
+      expect(isWaitConditionMet(parseWaitCondition(text), object as never)).toBe(reached));
   }
-  test("anything else is rejected", () => expect(() => parseGoal("luck")).toThrow("--for takes condition=NAME"));
+  test("anything else is rejected", () =>
+    expect(() => parseWaitCondition("luck")).toThrow("--for takes condition=NAME"));
 });

@@ -1,11 +1,11 @@
 /** `agent wait`: waits until a condition holds, a field has a value, or an object exists or is gone. */
 import { isReason, type JsonPath, type KubeObject } from "#api/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
-import { parseFieldPath, textOf } from "../../arguments/field-path.ts";
-import { chooseObjects, type ChosenObject, displayName, shortName } from "../../arguments/targets.ts";
-import { follow, limit } from "../../connection/follow.ts";
+import { parseFieldPath, stringifyFieldValue } from "../../arguments/field-path.ts";
+import { selectObjects, type SelectedObject, pluralObjectName, singularObjectName } from "../../arguments/targets.ts";
+import { watchObjectState, withOptionalTimeout } from "../../connection/follow.ts";
 import { openSession, type Session } from "../../connection/session.ts";
-import { throwCollected, TimeoutError, UsageError } from "../../errors.ts";
+import { throwIfAnyErrors, TimeoutError, UsageError } from "../../errors.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
@@ -28,7 +28,7 @@ type Options = OptionsOf<typeof syntax, "selector" | "fieldSelector" | "all" | "
 
 export const waitCommand = syntax.runs(wait);
 
-export type Goal =
+export type WaitForCondition =
   | { readonly type: "create" }
   | { readonly type: "delete" }
   | { readonly type: "condition"; readonly condition: string; readonly value: string }
@@ -44,23 +44,23 @@ async function wait(io: Io, words: readonly string[], options: Options): Promise
       "add what to wait for: --for=condition=Ready, --for=delete or --for=jsonpath={.status.phase}=Running",
     );
   }
-  const goal = parseGoal(options.for);
+  const goal = parseWaitCondition(options.for);
   const timeoutMs = parseDuration(options.timeout ?? defaultTimeout);
   const session = await openSession(io, options);
-  const objects = await chooseObjects(session, words, options);
+  const objects = await selectObjects(session, words, options);
   if (objects.length === 0) {
     if (goal.type === "delete") return;
     throw new UsageError("no matching resources found; check the namespace and the selector");
   }
-  const signal = limit(io.signal, timeoutMs < 0 ? weekMs : timeoutMs);
+  const signal = withOptionalTimeout(io.signal, timeoutMs < 0 ? weekMs : timeoutMs);
   const results = await withProgress(io, `waiting for ${options.for}`, ({ out }) =>
     Promise.allSettled(objects.map((object) => waitFor(out, session, object, goal, signal))),
   );
-  throwCollected(results.flatMap((result) => (result.status === "rejected" ? [result.reason as unknown] : [])));
+  throwIfAnyErrors(results.flatMap((result) => (result.status === "rejected" ? [result.reason as unknown] : [])));
 }
 
 /** Parses `condition=Ready`, `condition=Ready=false`, `delete`, `create` or `jsonpath={.status.phase}=Running`. */
-export function parseGoal(text: string): Goal {
+export function parseWaitCondition(text: string): WaitForCondition {
   const lower = text.toLowerCase();
   if (lower === "delete" || lower === "create") return { type: lower };
   const [, kind = "", rest = ""] = /^(condition|jsonpath)=(.+)$/s.exec(text) ?? [];
@@ -84,7 +84,7 @@ export function parseGoal(text: string): Goal {
 
 const unquote = (text: string): string => text.replace(/^(['"])(.*)\1$/s, "$2");
 
-export function isReached(goal: Goal, object: KubeObject | undefined): boolean {
+export function isWaitConditionMet(goal: WaitForCondition, object: KubeObject | undefined): boolean {
   if (goal.type === "delete") return object === undefined;
   if (object === undefined) return false;
   switch (goal.type) {
@@ -95,7 +95,9 @@ export function isReached(goal: Goal, object: KubeObject | undefined): boolean {
     case "field": {
       const [found, ...others] = goal.path(object);
       if (others.length > 0) throw new UsageError("the JSONPath expression matches more than one value");
-      return found !== undefined && (goal.value === undefined || textOf(found).trim() === goal.value.trim());
+      return (
+        found !== undefined && (goal.value === undefined || stringifyFieldValue(found).trim() === goal.value.trim())
+      );
     }
   }
 }
@@ -121,25 +123,29 @@ function hasCondition(object: KubeObject, type: string, value: string): boolean 
 async function waitFor(
   out: Io["out"],
   session: Session,
-  object: ChosenObject,
-  goal: Goal,
+  object: SelectedObject,
+  goal: WaitForCondition,
   signal: AbortSignal,
 ): Promise<void> {
   const { resource, name } = object;
   const uid = await uidOf(session, object, goal);
-  for await (const state of follow(session, resource, name, signal)) {
+  for await (const state of watchObjectState(session, resource, name, signal)) {
     const replaced = goal.type === "delete" && state !== undefined && state.metadata.uid !== uid;
-    if (isReached(goal, replaced ? undefined : state)) {
-      out(`${shortName(object)} condition met\n`);
+    if (isWaitConditionMet(goal, replaced ? undefined : state)) {
+      out(`${singularObjectName(object)} condition met\n`);
       return;
     }
-    if (state === undefined && goal.type !== "create") throw new UsageError(`${displayName(object)} was deleted`);
+    if (state === undefined && goal.type !== "create") throw new UsageError(`${pluralObjectName(object)} was deleted`);
   }
-  throw new TimeoutError(displayName(object));
+  throw new TimeoutError(pluralObjectName(object));
 }
 
 /** Throws NotFound if the object does not exist, unless the goal allows it. */
-async function uidOf(session: Session, { resource, name }: ChosenObject, goal: Goal): Promise<string | undefined> {
+async function uidOf(
+  session: Session,
+  { resource, name }: SelectedObject,
+  goal: WaitForCondition,
+): Promise<string | undefined> {
   if (goal.type === "create") return undefined;
   try {
     return (await session.client.get(resource, name)).metadata.uid;

@@ -1,5 +1,5 @@
 import { architecture, gitCommit, kubernetesVersion, kubunVersion } from "#app/index.ts";
-import { formats } from "#lib/base/index.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 
@@ -16,7 +16,7 @@ async function printVersion(io: Io, options: Options): Promise<void> {
   const data = { kubun: kubunVersion, kubernetes: kubernetesVersion, commit: gitCommit, bun: Bun.version };
   if (options.output !== undefined) {
     const { formatData } = await import("../../output/format.ts");
-    io.out(formatData({ ...data, architecture, formats }, options.output));
+    io.out(formatData({ ...data, architecture, formats: formatVersions }, options.output));
     return;
   }
   const lines = Object.entries(data).map(([key, value]) => `${`${key}:`.padEnd(12)} ${value}\n`);

@@ -12,8 +12,8 @@ import {
   bootstrapTokenSelector,
   detachedSignature,
   discoveryKubeconfig,
-  expiryOf,
-  serverOf,
+  tokenExpiryMs,
+  discoveryServerUrl,
   signaturePrefix,
   signingToken,
 } from "./plan.ts";
@@ -32,7 +32,7 @@ export const tokenCleaner: ControllerDescriptor = {
       watches: [watch(secrets, (secret) => [keyOf(secret)])],
       async reconcile(key) {
         const secret = secrets.get(key);
-        const expiryMs = secret && expiryOf(secret);
+        const expiryMs = secret && tokenExpiryMs(secret);
         if (secret === undefined || expiryMs === undefined) return undefined;
         const leftMs = expiryMs - world.clock.now();
         if (leftMs > 0) return { requeueAfterMs: leftMs };
@@ -60,7 +60,7 @@ export const bootstrapSigner: ControllerDescriptor = {
     const always = () => [name];
 
     async function dataFor(present: ConfigMap | undefined): Promise<Record<string, string> | undefined> {
-      const server = serverOf(present?.data?.["kubeconfig"], slices.get("default/kubernetes"));
+      const server = discoveryServerUrl(present?.data?.["kubeconfig"], slices.get("default/kubernetes"));
       if (server === undefined) return undefined;
       const kubeconfig = discoveryKubeconfig(server, options.rootCa);
       const tokens = [...secrets.list()].flatMap((secret) => signingToken(secret, world.clock.now()) ?? []);

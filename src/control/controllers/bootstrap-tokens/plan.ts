@@ -13,7 +13,7 @@ export const bootstrapTokenSelector = "metadata.namespace=kube-system,type=boots
  * Returns the expiry in Unix milliseconds, or undefined if the token never expires. As upstream, an unparsable expiry
  * counts as expired.
  */
-export function expiryOf(secret: Secret): number | undefined {
+export function tokenExpiryMs(secret: Secret): number | undefined {
   const text = fieldOf(secret, "expiration");
   return text === "" ? undefined : (parseTime(text) ?? 0);
 }
@@ -36,7 +36,7 @@ export function signingToken(secret: Secret, nowMs: number): SigningToken | unde
   const id = fieldOf(secret, "token-id");
   const text = fieldOf(secret, "token-secret");
   const isValid =
-    secret.metadata.name === `bootstrap-token-${id}` && text !== "" && (expiryOf(secret) ?? Infinity) > nowMs;
+    secret.metadata.name === `bootstrap-token-${id}` && text !== "" && (tokenExpiryMs(secret) ?? Infinity) > nowMs;
   return isValid && fieldOf(secret, "usage-bootstrap-signing") === "true" ? { id, secret: text } : undefined;
 }
 
@@ -44,7 +44,10 @@ export function signingToken(secret: Secret, nowMs: number): SigningToken | unde
  * Returns the server URL from the existing kubeconfig, falling back to an API server endpoint. Returns undefined if
  * there is neither a kubeconfig URL nor an endpoint.
  */
-export function serverOf(present: string | undefined, endpoints: EndpointSlice | undefined): string | undefined {
+export function discoveryServerUrl(
+  present: string | undefined,
+  endpoints: EndpointSlice | undefined,
+): string | undefined {
   const known = present === undefined ? undefined : addressIn(present);
   if (known) return known;
   const [address] = (endpoints?.endpoints ?? []).flatMap(({ addresses }) => addresses).sort();

@@ -4,7 +4,7 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/certificates
  */
-import { readRequestedCertificate, requestPem } from "#api/index.ts";
+import { readRequestedCertificate, csrPemOf } from "#api/index.ts";
 import type { SubjectAccessReview } from "#api/types/authorization.v1.ts";
 import type { CertificateSigningRequest, CertificateSigningRequestCondition } from "#api/types/certificates.v1.ts";
 import { resourceReferences, type Client } from "#api/client/index.ts";
@@ -16,21 +16,21 @@ import {
   type CertificateSigner,
   type PolicyRule,
 } from "../controller.ts";
-import { deleteObject, unlessChanged } from "../shared/writes.ts";
+import { deleteObject, ignoreConflictOrNotFound } from "../shared/writes.ts";
 import {
   awaitsSignature,
   clientApprovals,
-  expiryMs,
+  csrExpiryMs,
   hasCondition,
-  isForUser,
+  isUserCsr,
   kubeletClientSigner,
   kubeletServingSigner,
-  mayServe,
+  isValidServingCsr,
   nodeOfRequest,
-  ownSigners,
+  builtInSigners,
   recheckAfterMs,
   signingProblem,
-  takeoverProblem,
+  manualApprovalReason,
   validSecondsOf,
 } from "./plan.ts";
 
@@ -52,7 +52,7 @@ const permissions: readonly PolicyRule[] = [
     verbs: ["approve"],
     resourceNames: [kubeletClientSigner, kubeletServingSigner],
   },
-  { apiGroups: [group], resources: ["signers"], verbs: ["sign"], resourceNames: ownSigners },
+  { apiGroups: [group], resources: ["signers"], verbs: ["sign"], resourceNames: builtInSigners },
   { apiGroups: ["authorization.k8s.io"], resources: ["subjectaccessreviews"], verbs: ["create"] },
   eventPermission,
 ];
@@ -72,12 +72,12 @@ export const certificateApprover = defineController({
       for (const { subresource, message } of clientApprovals(request, requested)) {
         if (!(await mayCreate(client, request, subresource))) continue;
         const known = new Set([nodeOfRequest(requested)].filter((name) => nodes.get(name) !== undefined));
-        const problem = takeoverProblem(request, requested, { nodes: known, requests: requests.list() });
+        const problem = manualApprovalReason(request, requested, { nodes: known, requests: requests.list() });
         if (problem === undefined) return message;
         const next = "to replace the existing node, delete the Node or run kubectl certificate approve";
         recorder.event(request, { type: "Warning", reason: "NotApproved", message: `${problem}; ${next}` });
       }
-      const serves = mayServe(request, requested, nodes.list());
+      const serves = isValidServingCsr(request, requested, nodes.list());
       return serves ? "Auto approving kubelet serving certificate for the addresses of its Node." : undefined;
     }
 
@@ -155,7 +155,7 @@ export const certificateSigner = defineController({
         await write(client, withCondition(request, failure), "status");
         return;
       }
-      if (isForUser(request)) {
+      if (isUserCsr(request)) {
         await signer.record?.(signed.certificate, { requester: request.spec.username ?? "", nowMs: world.clock.now() });
       }
       const certificate = new TextEncoder().encode(signed.certificate).toBase64();
@@ -176,7 +176,7 @@ async function sign(
   try {
     const { signerName, usages = [] } = request.spec;
     const options = { signerName, subject: requested, usages, nowMs, validSeconds: validSecondsOf(request) };
-    return { certificate: await signer.sign(requestPem(request.spec.request) ?? "", options) };
+    return { certificate: await signer.sign(csrPemOf(request.spec.request) ?? "", options) };
   } catch (error) {
     return { problem: errorMessage(error) };
   }
@@ -190,7 +190,7 @@ export const certificateCleaner = defineController({
   permissions: [],
   setUp: ({ client, world }) => ({
     async reconcile(request) {
-      const waitMs = expiryMs(request) - world.clock.now();
+      const waitMs = csrExpiryMs(request) - world.clock.now();
       if (waitMs > 0) return { requeueAfterMs: waitMs };
       await deleteObject(client, resource, request);
       return undefined;
@@ -206,4 +206,4 @@ function withCondition(
 }
 
 const write = (client: Client, request: CertificateSigningRequest, subresource: string) =>
-  unlessChanged(client.update(resource, request, { subresource }));
+  ignoreConflictOrNotFound(client.update(resource, request, { subresource }));

@@ -5,10 +5,10 @@ import type { Node } from "#api/types/core.v1.ts";
 import {
   awaitsSignature,
   clientApprovals,
-  expiryMs,
-  mayServe,
+  csrExpiryMs,
+  isValidServingCsr,
   signingProblem,
-  takeoverProblem,
+  manualApprovalReason,
   validSecondsOf,
 } from "./plan.ts";
 
@@ -111,12 +111,12 @@ test("a node serves only under the names of its Node object", () => {
     metadata: { name: "n2" },
     status: { addresses: [{ type: "InternalDNS", address }] },
   });
-  expect(mayServe(server(), serving, [node])).toBe(true);
-  expect(mayServe(server(), { ...serving, dnsNames: ["n1", "host"] }, [node, other("x")])).toBe(true);
-  expect(mayServe(server(), { ...serving, dnsNames: ["kubernetes"] }, [node])).toBe(false);
-  expect(mayServe(server(), { ...serving, ipAddresses: ["192.0.2.2"] }, [node])).toBe(false);
-  expect(mayServe(server(), serving, [])).toBe(false);
-  expect(mayServe(server(), serving, [{ ...node, metadata: { name: "n2" } }])).toBe(false);
+  expect(isValidServingCsr(server(), serving, [node])).toBe(true);
+  expect(isValidServingCsr(server(), { ...serving, dnsNames: ["n1", "host"] }, [node, other("x")])).toBe(true);
+  expect(isValidServingCsr(server(), { ...serving, dnsNames: ["kubernetes"] }, [node])).toBe(false);
+  expect(isValidServingCsr(server(), { ...serving, ipAddresses: ["192.0.2.2"] }, [node])).toBe(false);
+  expect(isValidServingCsr(server(), serving, [])).toBe(false);
+  expect(isValidServingCsr(server(), serving, [{ ...node, metadata: { name: "n2" } }])).toBe(false);
 });
 
 test("a node cannot serve under the name or address of another one, although it writes its addresses itself", () => {
@@ -129,19 +129,21 @@ test("a node cannot serve under the name or address of another one, although it 
     status: { addresses: [{ type: "InternalIP", address: "192.0.2.2" }] },
   };
   const wants = (names: Partial<RequestedCertificate>) => ({ ...requested(), ...names });
-  expect(mayServe(server(), wants({ dnsNames: ["n2"] }), [claiming("n2"), victim])).toBe(false);
-  expect(mayServe(server(), wants({ ipAddresses: ["192.0.2.2"] }), [claiming("192.0.2.2"), victim])).toBe(false);
-  expect(mayServe(server(), wants({ dnsNames: ["n3"] }), [claiming("n3"), victim])).toBe(true);
+  expect(isValidServingCsr(server(), wants({ dnsNames: ["n2"] }), [claiming("n2"), victim])).toBe(false);
+  expect(isValidServingCsr(server(), wants({ ipAddresses: ["192.0.2.2"] }), [claiming("192.0.2.2"), victim])).toBe(
+    false,
+  );
+  expect(isValidServingCsr(server(), wants({ dnsNames: ["n3"] }), [claiming("n3"), victim])).toBe(true);
 });
 
 test("another requester can obtain a node's certificate only while the node name is unused", () => {
   const joining = client({ username: "system:bootstrap:abc" });
   const free = { nodes: new Set<string>(), requests: [joining] };
-  expect(takeoverProblem(joining, requested(), free)).toBeUndefined();
-  expect(takeoverProblem(joining, requested(), { ...free, nodes: new Set(["n1"]) })).toBe(
+  expect(manualApprovalReason(joining, requested(), free)).toBeUndefined();
+  expect(manualApprovalReason(joining, requested(), { ...free, nodes: new Set(["n1"]) })).toBe(
     "a Node named n1 already exists",
   );
-  expect(takeoverProblem(client(), requested(), { ...free, nodes: new Set(["n1"]) })).toBeUndefined();
+  expect(manualApprovalReason(client(), requested(), { ...free, nodes: new Set(["n1"]) })).toBeUndefined();
 });
 
 describe("a CSR", () => {
@@ -172,11 +174,11 @@ describe("a CSR", () => {
   });
 
   test("expires an hour after the decision, or a day after its creation", () => {
-    expect(expiryMs(decided("Denied"))).toBe(Date.UTC(2026, 0, 1, 3));
-    expect(expiryMs(client())).toBe(Date.UTC(2026, 0, 2));
+    expect(csrExpiryMs(decided("Denied"))).toBe(Date.UTC(2026, 0, 1, 3));
+    expect(csrExpiryMs(client())).toBe(Date.UTC(2026, 0, 2));
   });
 
   test("waits a day for its signer", () => {
-    expect(expiryMs(decided("Approved"))).toBe(Date.UTC(2026, 0, 2, 2));
+    expect(csrExpiryMs(decided("Approved"))).toBe(Date.UTC(2026, 0, 2, 2));
   });
 });

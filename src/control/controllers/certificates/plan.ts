@@ -7,7 +7,12 @@ export const kubeletClientSigner = "kubernetes.io/kube-apiserver-client-kubelet"
 export const kubeletServingSigner = "kubernetes.io/kubelet-serving";
 const clientSigner = "kubernetes.io/kube-apiserver-client";
 const legacySigner = "kubernetes.io/legacy-unknown";
-export const ownSigners: readonly string[] = [clientSigner, kubeletClientSigner, kubeletServingSigner, legacySigner];
+export const builtInSigners: readonly string[] = [
+  clientSigner,
+  kubeletClientSigner,
+  kubeletServingSigner,
+  legacySigner,
+];
 
 const nodesGroup = "system:nodes";
 const nodePrefix = "system:node:";
@@ -30,7 +35,7 @@ export function signingProblem(
   }
 }
 
-export const isForUser = ({ spec }: CertificateSigningRequest): boolean =>
+export const isUserCsr = ({ spec }: CertificateSigningRequest): boolean =>
   [clientSigner, legacySigner].includes(spec.signerName);
 
 const keyUsages = ["digital signature", "key encipherment"];
@@ -112,7 +117,7 @@ export function clientApprovals(
  * Returns the reason that a node certificate request needs manual approval, if any. Permission to add nodes must not
  * let a user impersonate an existing node.
  */
-export function takeoverProblem(
+export function manualApprovalReason(
   request: CertificateSigningRequest,
   requested: RequestedCertificate,
   of: { readonly nodes: ReadonlySet<string>; readonly requests: Iterable<CertificateSigningRequest> },
@@ -134,7 +139,7 @@ export function takeoverProblem(
  * report their own addresses and could claim another node's, so a name or address that another node also lists is
  * rejected.
  */
-export function mayServe(
+export function isValidServingCsr(
   request: CertificateSigningRequest,
   requested: RequestedCertificate,
   nodes: Iterable<Node>,
@@ -163,7 +168,7 @@ export function hasCondition({ status }: CertificateSigningRequest, type: "Appro
  * Reports whether the request is approved for one of our signers and has not been signed, denied or marked as failed.
  */
 export function awaitsSignature(request: CertificateSigningRequest): boolean {
-  if (!ownSigners.includes(request.spec.signerName) || request.status?.certificate) return false;
+  if (!builtInSigners.includes(request.spec.signerName) || request.status?.certificate) return false;
   return hasCondition(request, "Approved") && !hasCondition(request, "Denied") && !hasCondition(request, "Failed");
 }
 
@@ -186,7 +191,7 @@ const hourMs = 3_600_000;
 const pendingMs = 24 * hourMs;
 
 /** Returns the time at which the request can be deleted. */
-export function expiryMs({ metadata, status }: CertificateSigningRequest): number {
+export function csrExpiryMs({ metadata, status }: CertificateSigningRequest): number {
   const deadlines = (status?.conditions ?? []).flatMap(({ type, lastUpdateTime, lastTransitionTime }) => {
     if (!["Approved", "Denied", "Failed"].includes(type)) return [];
     const awaitsSigner = type === "Approved" && !status?.certificate;

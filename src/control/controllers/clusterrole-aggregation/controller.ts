@@ -6,8 +6,8 @@
  */
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
-import { unlessChanged } from "../shared/writes.ts";
-import { planRules } from "./plan.ts";
+import { ignoreConflictOrNotFound } from "../shared/writes.ts";
+import { planAggregatedRules } from "./plan.ts";
 
 const { clusterRoles: resource } = resourceReferences;
 
@@ -30,8 +30,8 @@ export const clusterRoleAggregationController = defineController({
     return {
       watches: [watch(roles, aggregated)],
       async reconcile(role) {
-        const rules = planRules(role, roles.list());
-        if (rules) await unlessChanged(client.update(resource, { ...role, rules }));
+        const rules = planAggregatedRules(role, roles.list());
+        if (rules) await ignoreConflictOrNotFound(client.update(resource, { ...role, rules }));
       },
     };
   },

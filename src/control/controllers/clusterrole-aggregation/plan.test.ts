@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { ClusterRole, PolicyRule } from "#api/types/rbac.v1.ts";
-import { planRules } from "./plan.ts";
+import { planAggregatedRules } from "./plan.ts";
 
 const rule = (resource: string): PolicyRule => ({ apiGroups: [""], resources: [resource], verbs: ["get"] });
 const role = (name: string, labels: Record<string, string>, ...rules: PolicyRule[]): ClusterRole => {
@@ -18,14 +18,17 @@ const others = [
 ];
 
 test("rules are ordered by role, without duplicates and without the role itself", () => {
-  expect(planRules(gathering(rule("old")), [gathering(rule("old")), ...others])).toEqual([rule("pods"), rule("nodes")]);
+  expect(planAggregatedRules(gathering(rule("old")), [gathering(rule("old")), ...others])).toEqual([
+    rule("pods"),
+    rule("nodes"),
+  ]);
 });
 
 test("a role with the right rules is not changed", () => {
-  expect(planRules(gathering(rule("pods"), rule("nodes")), others)).toBeUndefined();
-  expect(planRules(role("plain", {}, rule("pods")), others)).toBeUndefined();
+  expect(planAggregatedRules(gathering(rule("pods"), rule("nodes")), others)).toBeUndefined();
+  expect(planAggregatedRules(role("plain", {}, rule("pods")), others)).toBeUndefined();
 });
 
 test("rules of roles that do not match any more are removed", () => {
-  expect(planRules(gathering(rule("pods")), [])).toEqual([]);
+  expect(planAggregatedRules(gathering(rule("pods")), [])).toEqual([]);
 });

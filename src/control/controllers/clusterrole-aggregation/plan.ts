@@ -3,7 +3,7 @@ import { selectorFromLabelSelector, selectorMatches, semanticallyEqual } from "#
 import type { ClusterRole, PolicyRule } from "#api/types/rbac.v1.ts";
 
 /** Returns undefined if the role has no aggregationRule or is already up to date. */
-export function planRules(role: ClusterRole, all: Iterable<ClusterRole>): PolicyRule[] | undefined {
+export function planAggregatedRules(role: ClusterRole, all: Iterable<ClusterRole>): PolicyRule[] | undefined {
   if (role.aggregationRule === undefined) return undefined;
   const selectors = (role.aggregationRule.clusterRoleSelectors ?? []).map(selectorFromLabelSelector);
   // Sort by name so that the result is deterministic.

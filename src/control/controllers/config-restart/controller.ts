@@ -5,7 +5,7 @@ import type { ConfigMap, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { digestOf, equalJson, lookupTable } from "#lib/base/index.ts";
 import { type ControllerDescriptor, defineController, eventPermission, watch } from "../controller.ts";
 import { ifFound } from "../shared/writes.ts";
-import { checksumsAnnotation, compareChecksums, parseChecksums, sourcesOf } from "./plan.ts";
+import { checksumsAnnotation, compareChecksums, parseChecksums, configSourcesOf } from "./plan.ts";
 
 type Workload = KubeObject & { readonly spec?: { readonly template?: PodTemplateSpec } };
 
@@ -35,7 +35,9 @@ function restarter(resource: ResourceReference<Workload>): ControllerDescriptor 
     ],
     setUp({ client, world, informers, recorder }, workloads) {
       workloads.addIndex(bySource, (each) =>
-        isWatched(each) ? sourcesOf(each.spec?.template).map((source) => `${each.metadata.namespace}/${source}`) : [],
+        isWatched(each)
+          ? configSourcesOf(each.spec?.template).map((source) => `${each.metadata.namespace}/${source}`)
+          : [],
       );
       return {
         watches: Object.entries(sourceKinds).map(([kind, reference]) =>
@@ -47,7 +49,7 @@ function restarter(resource: ResourceReference<Workload>): ControllerDescriptor 
           if (!isWatched(workload)) return;
           const { name = "", namespace, resourceVersion, annotations } = workload.metadata;
           const found = new Map<string, string | undefined>();
-          for (const source of sourcesOf(workload.spec?.template))
+          for (const source of configSourcesOf(workload.spec?.template))
             found.set(source, await checksumOf(client, workload, source));
           const known = parseChecksums(annotations?.[checksumsAnnotation]);
           const { checksums, changed } = compareChecksums(known, found);

@@ -6,13 +6,13 @@ import { isJsonObject } from "#lib/base/index.ts";
 export const checksumsAnnotation = "kubun.dev/config-checksums";
 
 /** Checksums keyed by source: `ConfigMap/name` or `Secret/name`. */
-export type Checksums = Readonly<Record<string, string>>;
+export type ConfigChecksums = Readonly<Record<string, string>>;
 
 /**
  * Returns the sources of environment variables and volumes. Image pull Secrets are excluded because containers never
  * see them.
  */
-export function sourcesOf({ spec }: PodTemplateSpec = {}): readonly string[] {
+export function configSourcesOf({ spec }: PodTemplateSpec = {}): readonly string[] {
   const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
   const variables = containers.flatMap(({ env = [] }) => env.flatMap(({ valueFrom }) => valueFrom ?? []));
   const wholes = containers.flatMap(({ envFrom = [] }) => envFrom);
@@ -35,10 +35,10 @@ export function sourcesOf({ spec }: PodTemplateSpec = {}): readonly string[] {
 }
 
 /** Returns an empty object if the annotation is malformed. */
-export function parseChecksums(text = "{}"): Checksums {
+export function parseChecksums(text = "{}"): ConfigChecksums {
   try {
     const parsed: unknown = JSON.parse(text);
-    return isJsonObject(parsed) ? (parsed as Checksums) : {};
+    return isJsonObject(parsed) ? (parsed as ConfigChecksums) : {};
   } catch {
     return {};
   }
@@ -50,9 +50,9 @@ export function parseChecksums(text = "{}"): Checksums {
  * counts as unchanged.
  */
 export function compareChecksums(
-  known: Checksums,
+  known: ConfigChecksums,
   found: ReadonlyMap<string, string | undefined>,
-): { readonly checksums: Checksums; readonly changed: readonly string[] } {
+): { readonly checksums: ConfigChecksums; readonly changed: readonly string[] } {
   const entries = [...found].flatMap(([source, checksum = known[source]]) =>
     checksum ? [[source, checksum] as const] : [],
   );

@@ -5,12 +5,12 @@
  */
 import { isNamespaceTerminating, controllerOf, isControlledBy, isReason } from "#api/index.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { byControllerUid, childrenOf, controllerUidIndex } from "../shared/pods.ts";
 import { writeAll, writeStatus } from "../shared/writes.ts";
-import { planCronJob, referenceTo } from "./plan.ts";
+import { planCronJob, jobReferenceOf } from "./plan.ts";
 
 const { cronJobs: cronJobResource, jobs: jobResource } = resourceReferences;
 
@@ -30,8 +30,8 @@ export const cronJobController = defineController({
   setUp({ client, world, informers, recorder }, cronJobs) {
     const jobs = informers.informer(jobResource);
     jobs.addIndex(byControllerUid, controllerUidIndex);
-    const writtenJobs = createOwnWrites(jobs);
-    const writtenStatuses = createOwnWrites(cronJobs);
+    const writtenJobs = createWriteTracker(jobs);
+    const writtenStatuses = createWriteTracker(cronJobs);
 
     /** Returns undefined if the namespace is terminating. */
     async function create(key: string, cronJob: CronJob, wanted: Job): Promise<Job | undefined> {
@@ -79,7 +79,7 @@ export const cronJobController = defineController({
         for (const job of plan.replace) await remove(cronJob, job);
         const created = plan.create && (await create(key, cronJob, plan.create));
         if (plan.create && !created) return { requeueAfterMs: requeueMaxMs };
-        const active = [...(plan.status.active ?? []), ...(created ? [referenceTo(created)] : [])];
+        const active = [...(plan.status.active ?? []), ...(created ? [jobReferenceOf(created)] : [])];
         const status = { ...plan.status, ...(active.length > 0 ? { active } : {}) };
         const written = await writeStatus(client, cronJobResource, cronJob, status);
         writtenStatuses.wrote(key, written?.metadata.resourceVersion);

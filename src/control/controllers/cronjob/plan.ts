@@ -4,7 +4,7 @@ import {
   formatLocalTime,
   formatTime,
   newControllerRef,
-  nextTime,
+  nextScheduleTimeMs,
   parseSchedule,
   parseTime,
 } from "#api/index.ts";
@@ -71,7 +71,7 @@ export function planCronJob(facts: CronJobFacts): CronJobPlan {
   const sinceMs = lastRunMs(facts);
   const dueMs = newestDue(facts, schedule, sinceMs);
   // An `@every` interval counts from the previous run.
-  const nextMs = nextTime(schedule, spec.timeZone, schedule.type === "every" ? (dueMs ?? sinceMs) : nowMs);
+  const nextMs = nextScheduleTimeMs(schedule, spec.timeZone, schedule.type === "every" ? (dueMs ?? sinceMs) : nowMs);
   if (nextMs === undefined) warn("InvalidSchedule", `invalid schedule: ${spec.schedule} : it is never due`);
   const isBlocked = dueMs !== undefined && spec.concurrencyPolicy === "Forbid" && running.length > 0;
   const delayMs = Math.min((nextMs ?? Infinity) - nowMs, isBlocked ? blockedRequeueMs : Infinity);
@@ -127,8 +127,8 @@ function lastRunMs({ cronJob: { metadata, status }, nowMs }: CronJobFacts): numb
 
 /** Estimates the number of missed runs from the interval between the first two. */
 function hasMissedMany({ cronJob: { spec }, nowMs }: CronJobFacts, schedule: Schedule, sinceMs: number): boolean {
-  const firstMs = nextTime(schedule, spec?.timeZone, sinceMs) ?? nowMs;
-  const intervalMs = (nextTime(schedule, spec?.timeZone, firstMs) ?? Infinity) - firstMs;
+  const firstMs = nextScheduleTimeMs(schedule, spec?.timeZone, sinceMs) ?? nowMs;
+  const intervalMs = (nextScheduleTimeMs(schedule, spec?.timeZone, firstMs) ?? Infinity) - firstMs;
   return nowMs - firstMs >= missedRunsMax * intervalMs;
 }
 
@@ -141,16 +141,16 @@ function newestDue(
   schedule: Schedule,
   sinceMs: number,
 ): number | undefined {
-  const firstMs = nextTime(schedule, spec?.timeZone, sinceMs);
+  const firstMs = nextScheduleTimeMs(schedule, spec?.timeZone, sinceMs);
   if (firstMs === undefined || firstMs > nowMs) return undefined;
   if (schedule.type === "every") return nowMs - ((nowMs - firstMs) % schedule.periodMs);
   for (let spanMs = 60_000; ; spanMs *= 8) {
     const fromMs = Math.max(sinceMs, nowMs - spanMs);
     let dueMs: number | undefined;
-    let nextMs = nextTime(schedule, spec?.timeZone, fromMs);
+    let nextMs = nextScheduleTimeMs(schedule, spec?.timeZone, fromMs);
     while (nextMs !== undefined && nextMs <= nowMs) {
       dueMs = nextMs;
-      nextMs = nextTime(schedule, spec?.timeZone, nextMs);
+      nextMs = nextScheduleTimeMs(schedule, spec?.timeZone, nextMs);
     }
     if (dueMs !== undefined) return dueMs;
   }
@@ -213,7 +213,7 @@ function byStart(a: Job, b: Job): number {
 
 function planStatus({ cronJob, jobs }: CronJobFacts, running: readonly Job[]): CronJobStatus {
   const { lastScheduleTime, lastSuccessfulTime, active } = cronJob.status ?? {};
-  const reference = (job: Job) => active?.find(({ uid }) => uid === job.metadata.uid) ?? referenceTo(job);
+  const reference = (job: Job) => active?.find(({ uid }) => uid === job.metadata.uid) ?? jobReferenceOf(job);
   const successes = jobs.map(endOf).filter((end) => end?.type === "Complete");
   const successMs = Math.max(parseTime(lastSuccessfulTime) ?? 0, ...successes.map((end) => end!.atMs));
   return {
@@ -223,7 +223,7 @@ function planStatus({ cronJob, jobs }: CronJobFacts, running: readonly Job[]): C
   };
 }
 
-export function referenceTo({ metadata: { name, namespace, uid, resourceVersion } }: Job): ObjectReference {
+export function jobReferenceOf({ metadata: { name, namespace, uid, resourceVersion } }: Job): ObjectReference {
   return { apiVersion: "batch/v1", kind: "Job", name, namespace, uid, resourceVersion };
 }
 

@@ -6,13 +6,13 @@ import { formatTime, isConditionTrue } from "#api/index.ts";
 import type { CustomResourceDefinition, CustomResourceDefinitionStatus } from "#api/types/apiextensions.v1.ts";
 import { resourceReferences, type Client } from "#api/client/index.ts";
 import { type Clock, equalJson } from "#lib/base/index.ts";
-import { planStatus, type Names } from "./plan.ts";
+import { planCrdStatus, type CrdNames } from "./plan.ts";
 
 const pageMax = 50;
 
 interface Known {
   readonly group: string;
-  readonly names: Names;
+  readonly names: CrdNames;
   /**
    * The resourceVersion at which the status was correct and final. Undefined while the status needs an update or may
    * still change.
@@ -74,7 +74,7 @@ export class AcceptedNames {
     return undefined;
   }
 
-  namesOf(name: string): Names | undefined {
+  namesOf(name: string): CrdNames | undefined {
     return this.#known.get(name)?.names;
   }
 
@@ -96,7 +96,7 @@ export class AcceptedNames {
     const others = [...this.#known].flatMap(([name, { group, names }]) =>
       name !== metadata.name && group === spec.group ? [names] : [],
     );
-    return planStatus(definition, others, formatTime(this.#clock.now()));
+    return planCrdStatus(definition, others, formatTime(this.#clock.now()));
   }
 
   #unsettle(definition: CustomResourceDefinition): void {

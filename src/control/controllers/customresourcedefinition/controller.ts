@@ -14,7 +14,7 @@ import {
   type ResourceReference,
 } from "#api/client/index.ts";
 import { watch, type ControllerContext, type ControllerDescriptor, type ControllerParts } from "../controller.ts";
-import { ifFound, unlessChanged } from "../shared/writes.ts";
+import { ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
 import { AcceptedNames } from "./accepted-names.ts";
 
 const { customResourceDefinitions: resource } = resourceReferences;
@@ -75,7 +75,7 @@ function setUp({ client, world, informers }: ControllerContext): ControllerParts
 }
 
 function writeStatus(client: Client, next: CustomResourceDefinition): Promise<CustomResourceDefinition | undefined> {
-  return unlessChanged(client.update(resource, next, { subresource: "status" }));
+  return ignoreConflictOrNotFound(client.update(resource, next, { subresource: "status" }));
 }
 
 /** Deletes the custom resources, then removes the CRD's cleanup finalizer. */

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import type { CustomResourceDefinition, CustomResourceDefinitionNames } from "#api/types/apiextensions.v1.ts";
-import { planStatus, type Names } from "./plan.ts";
+import { planCrdStatus, type CrdNames } from "./plan.ts";
 
-const names = (plural: string, kind: string, own: Names = {}): CustomResourceDefinitionNames => ({
+const names = (plural: string, kind: string, own: CrdNames = {}): CustomResourceDefinitionNames => ({
   plural,
   singular: kind.toLowerCase(),
   kind,
@@ -19,15 +19,15 @@ const definition = (
   ...own,
 });
 
-const conditionsOf = (of: CustomResourceDefinition, others: readonly Names[] = []) =>
+const conditionsOf = (of: CustomResourceDefinition, others: readonly CrdNames[] = []) =>
   Object.fromEntries(
-    planStatus(of, others, "now").conditions!.map(({ type, status, reason }) => [type, `${status} ${reason}`]),
+    planCrdStatus(of, others, "now").conditions!.map(({ type, status, reason }) => [type, `${status} ${reason}`]),
   );
 
 const foos = names("foos", "Foo", { shortNames: ["f"] });
 
 describe("names", () => {
-  test.each<[string, CustomResourceDefinitionNames, string, Names]>([
+  test.each<[string, CustomResourceDefinitionNames, string, CrdNames]>([
     ["nothing taken", names("bars", "Bar"), "True NoConflicts", names("bars", "Bar")],
     ["plural", names("foos", "Bar"), "False PluralConflict", names("", "Bar")],
     ["plural that is a short name", names("f", "Bar"), "False PluralConflict", names("", "Bar")],
@@ -41,22 +41,22 @@ describe("names", () => {
       NamesAccepted: expected,
       Established: isFree ? "True InitialNamesAccepted" : "False NotAccepted",
     });
-    expect(planStatus(definition(wanted), [foos], "now").acceptedNames).toMatchObject(accepted);
+    expect(planCrdStatus(definition(wanted), [foos], "now").acceptedNames).toMatchObject(accepted);
   });
 
   test("an established resource keeps its old names if the new ones are taken", () => {
-    const status = planStatus(definition(names("bars", "Bar")), [], "before");
+    const status = planCrdStatus(definition(names("bars", "Bar")), [], "before");
     const next = definition(names("bars", "Foo", { listKind: "BarList", singular: "bar" }), { status });
     expect(conditionsOf(next, [foos])).toEqual({
       NamesAccepted: "False KindConflict",
       Established: "True InitialNamesAccepted",
     });
-    expect(planStatus(next, [foos], "now").acceptedNames).toMatchObject({ kind: "Bar" });
+    expect(planCrdStatus(next, [foos], "now").acceptedNames).toMatchObject({ kind: "Bar" });
   });
 
   test("several conflicts are in one message", () => {
     const taken = names("bars", "Bar", { shortNames: ["f", "foo"] });
-    const [accepted] = planStatus(definition(taken), [foos], "now").conditions!;
+    const [accepted] = planCrdStatus(definition(taken), [foos], "now").conditions!;
     expect(accepted!.message).toBe('["f" is already in use, "foo" is already in use]');
   });
 });
@@ -75,6 +75,6 @@ test.each([
 
 test("conditions that do not change keep their time", () => {
   const made = definition(names("bars", "Bar"));
-  const status = planStatus(made, [], "before");
-  expect(planStatus({ ...made, status }, [], "now")).toEqual(status);
+  const status = planCrdStatus(made, [], "before");
+  expect(planCrdStatus({ ...made, status }, [], "now")).toEqual(status);
 });

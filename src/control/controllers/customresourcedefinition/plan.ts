@@ -13,12 +13,12 @@ import type {
   CustomResourceDefinitionStatus,
 } from "#api/types/apiextensions.v1.ts";
 
-export type Names = Partial<CustomResourceDefinitionNames>;
+export type CrdNames = Partial<CustomResourceDefinitionNames>;
 
 /** `others` lists the accepted names of the other CRDs in the group. */
-export function planStatus(
+export function planCrdStatus(
   definition: CustomResourceDefinition,
-  others: readonly Names[],
+  others: readonly CrdNames[],
   now: string,
 ): CustomResourceDefinitionStatus {
   const { status, spec, metadata } = definition;
@@ -55,13 +55,17 @@ interface Acceptance {
   readonly conflict: CustomResourceDefinitionCondition | undefined;
 }
 
-function acceptNames(wanted: CustomResourceDefinitionNames, accepted: Names, others: readonly Names[]): Acceptance {
+function acceptNames(
+  wanted: CustomResourceDefinitionNames,
+  accepted: CrdNames,
+  others: readonly CrdNames[],
+): Acceptance {
   const resources = new Set(
     others.flatMap(({ plural, singular, shortNames = [] }) => [plural, singular, ...shortNames]),
   );
   const kinds = new Set(others.flatMap(({ kind, listKind }) => [kind, listKind]));
   let conflict: CustomResourceDefinitionCondition | undefined;
-  const names: Names = { ...accepted, categories: wanted.categories ?? [] };
+  const names: CrdNames = { ...accepted, categories: wanted.categories ?? [] };
   if (wanted.categories === undefined) delete names.categories;
   const refuse = (reason: string, taken: readonly string[]): void => {
     const texts = taken.map((name) => `${JSON.stringify(name)} is already in use`);

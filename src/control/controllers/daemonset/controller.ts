@@ -14,8 +14,8 @@ import { indexPods } from "../shared/pods.ts";
 import { createRevisionHistory, revisionPermission } from "../shared/revision-history.ts";
 import { hashOfRevision, podRevisionLabel } from "../shared/revision-plan.ts";
 import { writeStatus } from "../shared/writes.ts";
-import { placementOn, targetNodeOf } from "./daemon-pod.ts";
-import { FailedPodBackOff } from "./failed-pod-back-off.ts";
+import { daemonPodPlacementOn, targetNodeOf } from "./daemon-pod.ts";
+import { FailedPodBackoff } from "./failed-pod-back-off.ts";
 import { planDaemonSet } from "./plan.ts";
 
 const { daemonSets: daemonSetResource, pods: podResource, nodes: nodeResource } = resourceReferences;
@@ -46,7 +46,7 @@ export const daemonSetController = defineController({
       selectorOf,
     });
     const history = createRevisionHistory({ client, informers, resource: daemonSetResource });
-    const failures = new FailedPodBackOff(world.clock);
+    const failures = new FailedPodBackoff(world.clock);
 
     function reportEnded(key: string, daemonSet: DaemonSet, pod: Pod): void {
       const { namespace, name } = pod.metadata;
@@ -104,5 +104,5 @@ export const daemonSetController = defineController({
 
 function hasSamePlacement(before: Node, after: Node, daemonSet: DaemonSet): boolean {
   if (before.metadata.labels === after.metadata.labels && before.spec === after.spec) return true;
-  return semanticallyEqual(placementOn(before, daemonSet), placementOn(after, daemonSet));
+  return semanticallyEqual(daemonPodPlacementOn(before, daemonSet), daemonPodPlacementOn(after, daemonSet));
 }

@@ -1,9 +1,9 @@
 /** Builds a DaemonSet's pod for a node, and decides whether it may run there. Pure. */
-import { isTolerated, nodeTestFromPod } from "#api/index.ts";
+import { isTolerated, nodePredicateFromPod } from "#api/index.ts";
 import type { ControllerRevision, DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, NodeSelector, Pod, PodSpec, Taint, Toleration } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { hashOfRevision, podRevisionLabel, templateOf } from "../shared/revision-plan.ts";
+import { hashOfRevision, podRevisionLabel, revisionTemplateOf } from "../shared/revision-plan.ts";
 import { podFromTemplate } from "../shared/pod-control.ts";
 
 const generationAnnotation = "deprecated.daemonset.template.generation";
@@ -26,7 +26,7 @@ const hostNetworkTaint: Toleration = {
 
 /** Returns a pod that the scheduler can bind to this node only. */
 export function newDaemonPod(daemonSet: DaemonSet, revision: ControllerRevision, nodeName: string): Pod {
-  const pod = podFromTemplate(daemonSet, resourceReferences.daemonSets, templateOf(revision));
+  const pod = podFromTemplate(daemonSet, resourceReferences.daemonSets, revisionTemplateOf(revision));
   const { affinity } = pod.spec!;
   const here: NodeSelector = {
     nodeSelectorTerms: [{ matchFields: [{ key: "metadata.name", operator: "In", values: [nodeName] }] }],
@@ -61,17 +61,17 @@ export function targetNodeOf({ spec }: Pod): string | undefined {
   return terms[0]?.matchFields?.find((each) => each.key === "metadata.name")?.values?.[0];
 }
 
-export interface Placement {
+export interface DaemonPodPlacement {
   /** The node should run a daemon pod. */
   readonly shouldRun: boolean;
   /** An existing pod may keep running. */
   readonly mayStay: boolean;
 }
 
-export function placementOn(node: Node, daemonSet: DaemonSet): Placement {
+export function daemonPodPlacementOn(node: Node, daemonSet: DaemonSet): DaemonPodPlacement {
   const spec = daemonSet.spec?.template.spec;
   const pod = { metadata: {}, spec } as Pod;
-  const isWanted = nodeTestFromPod(pod)?.(node) ?? true;
+  const isWanted = nodePredicateFromPod(pod)?.(node) ?? true;
   if (!spec || !isWanted || (spec.nodeName && spec.nodeName !== node.metadata.name)) {
     return { shouldRun: false, mayStay: false };
   }

@@ -12,7 +12,7 @@ interface Pause {
   readonly untilMs: number;
 }
 
-export class FailedPodBackOff {
+export class FailedPodBackoff {
   readonly #clock: Clock;
   /** Keyed by DaemonSet key, then by node name. */
   readonly #pauses = new Map<string, Map<string, Pause>>();

@@ -2,8 +2,8 @@ import { describe, expect, test } from "bun:test";
 import type { ControllerRevision, DaemonSet, DaemonSetSpec } from "#api/types/apps.v1.ts";
 import type { Node, NodeSpec, Pod } from "#api/types/core.v1.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
-import { newDaemonPod, placementOn, targetNodeOf } from "./daemon-pod.ts";
-import { FailedPodBackOff } from "./failed-pod-back-off.ts";
+import { newDaemonPod, daemonPodPlacementOn, targetNodeOf } from "./daemon-pod.ts";
+import { FailedPodBackoff } from "./failed-pod-back-off.ts";
 import { planDaemonSet, type DaemonSetFacts } from "./plan.ts";
 
 const template = { metadata: { labels: { app: "d" } }, spec: { containers: [{ name: "c", image: "new" }] } };
@@ -97,7 +97,7 @@ test.each([
 test("a failed pod is replaced after its backoff", () => {
   expect(next("f n", {}, { mayReplace: () => false })).toBe("");
   const clock = { time: 0, monotonicMs: () => clock.time, now: () => clock.time, after: () => () => {} };
-  const backOff = new FailedPodBackOff(clock);
+  const backOff = new FailedPodBackoff(clock);
   const pauses: number[] = [];
   for (let i = 0; i < 12; i++) {
     backOff.failed("k", "n");
@@ -143,7 +143,9 @@ describe("DaemonSet placement", () => {
     ["cleared", node("a", taint("NoExecute")), daemonSet(), no],
     ["not selected", node("a"), selecting, no],
     ["selected", node("a", {}, { disk: "ssd" }), selecting, yes],
-  ])("is decided for a node that is %s", (_, on, set, expected) => expect(placementOn(on, set)).toEqual(expected));
+  ])("is decided for a node that is %s", (_, on, set, expected) =>
+    expect(daemonPodPlacementOn(on, set)).toEqual(expected),
+  );
 });
 
 test("status counts nodes, by their oldest pod", () => {

@@ -4,7 +4,7 @@ import type { ControllerRevision, DaemonSet, DaemonSetStatus } from "#api/types/
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { hashOfRevision, podRevisionLabel } from "../shared/revision-plan.ts";
 import { availableInMs, isPodActive, isPodReady, isPodTerminal } from "../shared/pods.ts";
-import { newDaemonPod, placementOn, targetNodeOf, type Placement } from "./daemon-pod.ts";
+import { newDaemonPod, daemonPodPlacementOn, targetNodeOf, type DaemonPodPlacement } from "./daemon-pod.ts";
 
 /** Maximum pods created or deleted per reconcile. */
 const burst = 250;
@@ -34,7 +34,7 @@ export interface DaemonSetPlan {
   readonly requeueAfterMs?: number;
 }
 
-interface NodeState extends Placement {
+interface NodeState extends DaemonPodPlacement {
   readonly nodeName: string;
   /** Bound pods first, then oldest first. Excludes deleted pods that have stopped. */
   readonly pods: readonly Pod[];
@@ -69,7 +69,7 @@ function nodeStatesOf({ daemonSet, nodes, pods }: DaemonSetFacts): readonly Node
   const byNode = Map.groupBy(present.sort(bySeniority), targetNodeOf);
   return nodes.map((node) => {
     const nodeName = node.metadata.name!;
-    return { nodeName, pods: byNode.get(nodeName) ?? [], ...placementOn(node, daemonSet) };
+    return { nodeName, pods: byNode.get(nodeName) ?? [], ...daemonPodPlacementOn(node, daemonSet) };
   });
 }
 

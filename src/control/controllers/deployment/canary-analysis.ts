@@ -11,7 +11,7 @@
 import { type RolloutGuard, rolloutGuardOf } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import { compareRevisions, type Revisions, analysisAnnotation } from "./revisions.ts";
-import { isRollingUpdate, replicasOf, type Sizes, surelyAvailableOf } from "./sizes.ts";
+import { isRollingUpdate, replicasOf, type ReplicaSetSizes, retainedAvailableReplicas } from "./sizes.ts";
 
 export interface CanaryAnalysis {
   readonly guard: RolloutGuard;
@@ -27,7 +27,7 @@ export const analysisStateOf = ({ metadata }: ReplicaSet): string | undefined =>
   metadata.annotations?.[analysisAnnotation];
 
 /** Returns undefined if the current revision is not under analysis or there is no stable revision to roll back to. */
-export function analysisOf(deployment: Deployment, { current, old }: Revisions): CanaryAnalysis | undefined {
+export function canaryAnalysisOf(deployment: Deployment, { current, old }: Revisions): CanaryAnalysis | undefined {
   const guard = rolloutGuardOf(deployment);
   const state = current && analysisStateOf(current);
   if (guard === undefined || current === undefined || state === undefined) return undefined;
@@ -49,10 +49,14 @@ export function analysisOf(deployment: Deployment, { current, old }: Revisions):
  * Canary pods run in addition to the stable revision, which stays at full size, so a rollback does not need to start
  * any pods.
  */
-export function sizesForCanary(deployment: Deployment, analysis: CanaryAnalysis, old: readonly ReplicaSet[]): Sizes {
+export function sizesForCanary(
+  deployment: Deployment,
+  analysis: CanaryAnalysis,
+  old: readonly ReplicaSet[],
+): ReplicaSetSizes {
   const wanted = replicasOf(deployment);
   // Abandoned canaries keep their pods until the stable revision is fully available.
-  const others = surelyAvailableOf(analysis.fallback) >= wanted ? old : [];
+  const others = retainedAvailableReplicas(analysis.fallback) >= wanted ? old : [];
   return new Map([
     ...others.map((each) => [each, 0] as const),
     [analysis.fallback, wanted],
@@ -64,4 +68,5 @@ const canaryReplicas = (deployment: Deployment, { percent = 100 }: CanaryAnalysi
   Math.ceil((replicasOf(deployment) * percent) / 100);
 
 export const isCanaryAvailable = (deployment: Deployment, analysis: CanaryAnalysis): boolean =>
-  analysis.percent !== undefined && surelyAvailableOf(analysis.replicaSet) >= canaryReplicas(deployment, analysis);
+  analysis.percent !== undefined &&
+  retainedAvailableReplicas(analysis.replicaSet) >= canaryReplicas(deployment, analysis);

@@ -6,9 +6,9 @@
 import { controllerOf, isControlledBy, keyOf, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
-import { applyClaim } from "../shared/adoption.ts";
+import { adoptAndRelease } from "../shared/adoption.ts";
 import { claimChildren } from "../shared/claim.ts";
 import {
   byControllerUid,
@@ -19,9 +19,9 @@ import {
   namespaceIndex,
   orphansByNamespace,
   orphansIndex,
-  watchEnds,
+  watchPodTerminations,
 } from "../shared/pods.ts";
-import { unlessChanged, writeStatus } from "../shared/writes.ts";
+import { ignoreConflictOrNotFound, writeStatus } from "../shared/writes.ts";
 import { planDeployment, type DeploymentPlan } from "./plan.ts";
 import { ReplicaSetWriter } from "./replicaset-writer.ts";
 import { revisionAnnotation } from "./revisions.ts";
@@ -50,7 +50,7 @@ export const deploymentController = defineController({
     deployments.addIndex(byNamespace, namespaceIndex);
     replicaSets.addIndex(byControllerUid, controllerUidIndex);
     replicaSets.addIndex(orphansByNamespace, orphansIndex);
-    const written = createOwnWrites(replicaSets);
+    const written = createWriteTracker(replicaSets);
     const writer = new ReplicaSetWriter({ client, world, recorder, written });
 
     /** Adopts the orphans that the selector matches, and releases the ReplicaSets that it no longer matches. */
@@ -60,7 +60,7 @@ export const deploymentController = defineController({
         ...childrenOf(replicaSets, { namespace, uid }),
         ...replicaSets.byIndex(orphansByNamespace, namespace!),
       ]);
-      const changed = await applyClaim({
+      const changed = await adoptAndRelease({
         client,
         claim,
         owner: deployment,
@@ -76,7 +76,7 @@ export const deploymentController = defineController({
       if (revision === undefined) return writeStatus(client, deploymentResource, deployment, status);
       const annotations = { ...deployment.metadata.annotations, [revisionAnnotation]: revision };
       const next = { ...deployment, metadata: { ...deployment.metadata, annotations }, status };
-      return unlessChanged(client.update(deploymentResource, next, { subresource: "status" }));
+      return ignoreConflictOrNotFound(client.update(deploymentResource, next, { subresource: "status" }));
     }
 
     function keysForReplicaSet(replicaSet: ReplicaSet): string[] {
@@ -104,7 +104,7 @@ export const deploymentController = defineController({
     }
 
     return {
-      watches: [watch(replicaSets, keysForReplicaSet), watchEnds(pods, keysForPod)],
+      watches: [watch(replicaSets, keysForReplicaSet), watchPodTerminations(pods, keysForPod)],
       memories: [written],
       async reconcile(deployment, key) {
         const plan = planDeployment({

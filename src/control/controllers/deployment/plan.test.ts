@@ -5,12 +5,12 @@ import type { Deployment, DeploymentSpec, ReplicaSet } from "#api/types/apps.v1.
 import type { Pod } from "#api/types/core.v1.ts";
 import { planDeployment, type DeploymentPlan } from "./plan.ts";
 import {
-  availableOf,
+  availableReplicasOf,
   maxSurgeOf,
   maxUnavailableOf,
   replicasOf,
   sum,
-  surelyAvailableOf,
+  retainedAvailableReplicas,
   totalReplicas,
 } from "./sizes.ts";
 
@@ -84,7 +84,7 @@ class Simulation {
       return {
         ...each.status,
         replicas,
-        availableReplicas: Math.min(availableOf(each), replicas),
+        availableReplicas: Math.min(availableReplicasOf(each), replicas),
         readyReplicas: Math.min(each.status?.readyReplicas ?? 0, replicas),
       };
     });
@@ -94,7 +94,7 @@ class Simulation {
   changeAvailable(index: number, by: number): void {
     this.#mutate(index, (each) => {
       const present = each.status?.replicas ?? 0;
-      const available = Math.max(0, Math.min(present, availableOf(each) + by));
+      const available = Math.max(0, Math.min(present, availableReplicasOf(each) + by));
       return { ...each.status, replicas: present, availableReplicas: available, readyReplicas: available };
     });
   }
@@ -172,7 +172,7 @@ const step = fc.oneof(
 );
 
 /** The least number of available pods after a plan, for any choice of the deleted pods. */
-const surelyAvailable = (replicaSets: readonly ReplicaSet[]) => sum(replicaSets.map(surelyAvailableOf));
+const surelyAvailable = (replicaSets: readonly ReplicaSet[]) => sum(replicaSets.map(retainedAvailableReplicas));
 
 describe("rolling update", () => {
   test("respects maxSurge and maxUnavailable, and converges", () => {

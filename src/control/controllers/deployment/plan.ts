@@ -6,12 +6,12 @@ import { rolloutGuardOf } from "#api/index.ts";
 import type { Deployment, DeploymentCondition, DeploymentStatus, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { isPodTerminal } from "../shared/pods.ts";
-import { isCanaryAvailable, sizesForCanary, analysisOf } from "./canary-analysis.ts";
+import { isCanaryAvailable, sizesForCanary, canaryAnalysisOf } from "./canary-analysis.ts";
 import {
   compareRevisions,
   newReplicaSet,
   nextRevision,
-  refreshed,
+  withRevisionAnnotations,
   revisionAnnotation,
   sortRevisions,
   type Revisions,
@@ -20,19 +20,19 @@ import {
   isRollingUpdate,
   isScalingEvent,
   replicasOf,
-  resized,
-  sizeOfNew,
+  scaledReplicaSet,
+  newReplicaSetSize,
   sizesForScaling,
-  sizesOfOld,
-  type Sizes,
+  oldReplicaSetSizes,
+  type ReplicaSetSizes,
 } from "./sizes.ts";
 import {
   canaryConditions,
-  condition,
-  countedStatus,
-  deadlineInMs,
-  hasDeadline,
-  isComplete,
+  newDeploymentCondition,
+  calculateDeploymentStatus,
+  progressDeadlineInMs,
+  hasProgressDeadline,
+  isDeploymentComplete,
   pauseConditions,
   rolloutStatus,
   withCondition,
@@ -67,7 +67,7 @@ export interface ReplicaSetUpdate {
 export function planDeployment(facts: DeploymentFacts): DeploymentPlan {
   const { deployment, replicaSets, nowMs } = facts;
   const revisions = sortRevisions(deployment, replicaSets);
-  const analysis = analysisOf(deployment, revisions);
+  const analysis = canaryAnalysisOf(deployment, revisions);
   const watched =
     analysis && isCanaryAvailable(deployment, analysis) && !deployment.spec?.paused ? analysis.percent : undefined;
   const known = canaryConditions(deployment.status?.conditions ?? [], watched, nowMs);
@@ -89,7 +89,7 @@ function planCanary(draft: Draft): DeploymentPlan | undefined {
   const { deployment } = draft.facts;
   if (rolloutGuardOf(deployment) === undefined) return undefined;
   const ready = withCurrent(draft);
-  const analysis = analysisOf(deployment, ready.revisions);
+  const analysis = canaryAnalysisOf(deployment, ready.revisions);
   if (analysis?.percent === undefined) return undefined;
   const sized = withSizes(ready, ({ old }) => sizesForCanary(deployment, analysis, old));
   if (ready.create === undefined) return finish(sized, "rollout");
@@ -105,10 +105,12 @@ function planRollingUpdate(draft: Draft): DeploymentPlan {
   const { deployment } = draft.facts;
   const ready = withCurrent(draft);
   const grown = withCurrentScaled(ready);
-  // A step scales either up or down, never both. `sizesOfOld`, which plans the scale-down, must see the stored
+  // A step scales either up or down, never both. `oldReplicaSetSizes`, which plans the scale-down, must see the stored
   // ReplicaSet sizes and not a scale-up that is only planned.
   if (hasResized(grown, ready)) return finish(grown, "rollout");
-  const shrunk = withSizes(grown, ({ current, old }) => (current ? sizesOfOld(deployment, current, old) : new Map()));
+  const shrunk = withSizes(grown, ({ current, old }) =>
+    current ? oldReplicaSetSizes(deployment, current, old) : new Map(),
+  );
   if (hasResized(shrunk, grown)) return finish(shrunk, "rollout");
   return finish(shrunk, "rollout", cleanUpIfComplete(shrunk));
 }
@@ -146,10 +148,14 @@ function withCurrent(draft: Draft): Draft {
   const { deployment, nowMs } = draft.facts;
   const { old } = known.revisions;
   const empty = newReplicaSet(deployment, nextRevision(old));
-  const create = resized(deployment, empty, sizeOfNew(deployment, empty, [...old, empty]));
+  const create = scaledReplicaSet(deployment, empty, newReplicaSetSize(deployment, empty, [...old, empty]));
   const message = `Created new replica set ${JSON.stringify(create.metadata.name)}`;
-  const conditions = hasDeadline(deployment)
-    ? withCondition(known.conditions, condition("Progressing", "True", "NewReplicaSetCreated", message), nowMs)
+  const conditions = hasProgressDeadline(deployment)
+    ? withCondition(
+        known.conditions,
+        newDeploymentCondition("Progressing", "True", "NewReplicaSetCreated", message),
+        nowMs,
+      )
     : known.conditions;
   return { ...known, conditions, create, revisions: { current: create, old } };
 }
@@ -159,12 +165,16 @@ function withRefreshed(draft: Draft): Draft {
   const { deployment, nowMs } = draft.facts;
   const { current, old } = draft.revisions;
   if (!current) return draft;
-  const next = refreshed(deployment, current, nextRevision(old));
+  const next = withRevisionAnnotations(deployment, current, nextRevision(old));
   const isNoted = draft.conditions.some((each) => each.type === "Progressing");
   const message = `Found new replica set ${JSON.stringify(current.metadata.name)}`;
   const conditions =
-    hasDeadline(deployment) && !isNoted
-      ? withCondition(draft.conditions, condition("Progressing", "True", "FoundNewReplicaSet", message), nowMs)
+    hasProgressDeadline(deployment) && !isNoted
+      ? withCondition(
+          draft.conditions,
+          newDeploymentCondition("Progressing", "True", "FoundNewReplicaSet", message),
+          nowMs,
+        )
       : draft.conditions;
   return replaced({ ...draft, conditions }, current, next);
 }
@@ -173,14 +183,14 @@ function withRefreshed(draft: Draft): Draft {
 function withCurrentScaled(draft: Draft): Draft {
   const { current, old } = draft.revisions;
   if (!current || draft.create) return draft;
-  const size = sizeOfNew(draft.facts.deployment, current, [...old, current]);
+  const size = newReplicaSetSize(draft.facts.deployment, current, [...old, current]);
   return size === replicasOf(current) ? draft : withSizes(draft, () => new Map([[current, size]]));
 }
 
-function withSizes(draft: Draft, decide: (revisions: Revisions) => Sizes): Draft {
+function withSizes(draft: Draft, decide: (revisions: Revisions) => ReplicaSetSizes): Draft {
   let next = draft;
   for (const [replicaSet, replicas] of decide(draft.revisions)) {
-    next = replaced(next, replicaSet, resized(draft.facts.deployment, replicaSet, replicas));
+    next = replaced(next, replicaSet, scaledReplicaSet(draft.facts.deployment, replicaSet, replicas));
   }
   return next;
 }
@@ -207,7 +217,8 @@ function finish(draft: Draft, kind: "counted" | "rollout", remove: readonly Repl
   const { current, old } = revisions;
   const all = current ? [...old, current] : [...old];
   const statusFacts = { deployment, current, all, nowMs };
-  const status = kind === "rollout" ? rolloutStatus(statusFacts, conditions) : countedStatus(statusFacts, conditions);
+  const status =
+    kind === "rollout" ? rolloutStatus(statusFacts, conditions) : calculateDeploymentStatus(statusFacts, conditions);
   const revision = current?.metadata.annotations?.[revisionAnnotation];
   return {
     create,
@@ -215,15 +226,17 @@ function finish(draft: Draft, kind: "counted" | "rollout", remove: readonly Repl
     remove,
     revision: revision !== deployment.metadata.annotations?.[revisionAnnotation] ? revision : undefined,
     status,
-    requeueAfterMs: deadlineInMs(deployment, status, nowMs),
+    requeueAfterMs: progressDeadlineInMs(deployment, status, nowMs),
   };
 }
 
 function cleanUpIfComplete({ facts: { deployment, nowMs }, revisions: { current, old }, conditions }: Draft) {
   const all = current ? [...old, current] : old;
-  const status = countedStatus({ deployment, current, all, nowMs }, conditions);
+  const status = calculateDeploymentStatus({ deployment, current, all, nowMs }, conditions);
   // Keep old revisions during canary analysis, because a rollback needs them.
-  return isComplete(deployment, status) && !analysisOf(deployment, { current, old }) ? cleanUp(deployment, old) : [];
+  return isDeploymentComplete(deployment, status) && !canaryAnalysisOf(deployment, { current, old })
+    ? cleanUp(deployment, old)
+    : [];
 }
 
 /** Returns the oldest ReplicaSets beyond `revisionHistoryLimit`, skipping any that still have pods. */

@@ -1,12 +1,12 @@
 /** Creates, scales and deletes a Deployment's ReplicaSets, and records Events. */
 import { isNamespaceTerminating, isControlledBy, isReason, semanticallyEqual } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
-import { resourceReferences, type Client, type EventRecorder, type OwnWrites } from "#api/client/index.ts";
+import { resourceReferences, type Client, type EventRecorder, type WriteTracker } from "#api/client/index.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
 import { deleteObject, writeStatus } from "../shared/writes.ts";
 import type { ReplicaSetUpdate } from "./plan.ts";
 import { replicasOf } from "./sizes.ts";
-import { condition, hasDeadline, withCondition } from "./status.ts";
+import { newDeploymentCondition, hasProgressDeadline, withCondition } from "./status.ts";
 
 const { deployments: deploymentResource, replicaSets: replicaSetResource } = resourceReferences;
 
@@ -15,7 +15,7 @@ interface Dependencies {
   readonly world: World;
   readonly recorder: EventRecorder;
   /** Records each write under the Deployment's key. */
-  readonly written: OwnWrites;
+  readonly written: WriteTracker;
 }
 
 export class ReplicaSetWriter {
@@ -78,8 +78,8 @@ export class ReplicaSetWriter {
   async #reportFailedCreate(deployment: Deployment, name: string, error: unknown) {
     const message = `Failed to create new replica set ${JSON.stringify(name)}: ${errorMessage(error)}`;
     this.#of.recorder.event(deployment, { type: "Warning", reason: "ReplicaSetCreateError", message });
-    if (!hasDeadline(deployment)) return;
-    const failed = condition("Progressing", "False", "ReplicaSetCreateError", message);
+    if (!hasProgressDeadline(deployment)) return;
+    const failed = newDeploymentCondition("Progressing", "False", "ReplicaSetCreateError", message);
     const conditions = withCondition(deployment.status?.conditions ?? [], failed, this.#of.world.clock.now());
     await writeStatus(this.#of.client, deploymentResource, deployment, {
       ...deployment.status,

@@ -44,10 +44,10 @@ export function sortRevisions(deployment: Deployment, replicaSets: readonly Repl
 }
 
 function isSameTemplate(a: PodTemplateSpec | undefined, b: PodTemplateSpec | undefined): boolean {
-  return semanticallyEqual(withoutHash(a), withoutHash(b));
+  return semanticallyEqual(withoutTemplateHash(a), withoutTemplateHash(b));
 }
 
-export function withoutHash(template: PodTemplateSpec | undefined): PodTemplateSpec {
+export function withoutTemplateHash(template: PodTemplateSpec | undefined): PodTemplateSpec {
   const { [hashLabel]: _, ...labels } = template?.metadata?.labels ?? {};
   return { ...template, metadata: { ...template?.metadata, labels } };
 }
@@ -93,7 +93,7 @@ export function newReplicaSet(deployment: Deployment, revision: bigint): Replica
 }
 
 /** Returns the current template's ReplicaSet with updated annotations, or the same object if nothing changed. */
-export function refreshed(deployment: Deployment, replicaSet: ReplicaSet, revision: bigint): ReplicaSet {
+export function withRevisionAnnotations(deployment: Deployment, replicaSet: ReplicaSet, revision: bigint): ReplicaSet {
   const annotations = annotationsFor(deployment, replicaSet.metadata.annotations ?? {}, revision);
   const minReadySeconds = deployment.spec?.minReadySeconds ?? 0;
   const isSame =

@@ -6,15 +6,15 @@ export const desiredReplicasAnnotation = "deployment.kubernetes.io/desired-repli
 export const maxReplicasAnnotation = "deployment.kubernetes.io/max-replicas";
 
 /** The new replica count of each ReplicaSet that changes. */
-export type Sizes = ReadonlyMap<ReplicaSet, number>;
+export type ReplicaSetSizes = ReadonlyMap<ReplicaSet, number>;
 
 export const replicasOf = (of: Deployment | ReplicaSet): number => of.spec?.replicas ?? 1;
-export const availableOf = (of: ReplicaSet): number => of.status?.availableReplicas ?? 0;
+export const availableReplicasOf = (of: ReplicaSet): number => of.status?.availableReplicas ?? 0;
 /**
  * Available replicas, excluding pods that the ReplicaSet controller has yet to delete. Right after a scale-down, the
  * status still counts those pods as available, and relying on them would violate `maxUnavailable`.
  */
-export const surelyAvailableOf = (of: ReplicaSet): number => Math.min(availableOf(of), replicasOf(of));
+export const retainedAvailableReplicas = (of: ReplicaSet): number => Math.min(availableReplicasOf(of), replicasOf(of));
 export const totalReplicas = (of: readonly ReplicaSet[]): number => sum(of.map(replicasOf));
 export const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);
 
@@ -51,7 +51,7 @@ function fenceposts(deployment: Deployment): { readonly surge: number; readonly 
 }
 
 /** Returns the largest size currently allowed for the current template's ReplicaSet. */
-export function sizeOfNew(deployment: Deployment, current: ReplicaSet, all: readonly ReplicaSet[]): number {
+export function newReplicaSetSize(deployment: Deployment, current: ReplicaSet, all: readonly ReplicaSet[]): number {
   const wanted = replicasOf(deployment);
   const present = replicasOf(current);
   if (!isRollingUpdate(deployment) || present >= wanted) return wanted;
@@ -60,22 +60,26 @@ export function sizeOfNew(deployment: Deployment, current: ReplicaSet, all: read
 }
 
 /** Scales down old ReplicaSets: unavailable pods first, then as many available pods as `maxUnavailable` allows. */
-export function sizesOfOld(deployment: Deployment, current: ReplicaSet, old: readonly ReplicaSet[]): Sizes {
+export function oldReplicaSetSizes(
+  deployment: Deployment,
+  current: ReplicaSet,
+  old: readonly ReplicaSet[],
+): ReplicaSetSizes {
   const sizes = new Map<ReplicaSet, number>();
   const all = [...old, current];
   const minAvailable = replicasOf(deployment) - maxUnavailableOf(deployment);
-  const newUnavailable = replicasOf(current) - surelyAvailableOf(current);
+  const newUnavailable = replicasOf(current) - retainedAvailableReplicas(current);
   const budget = totalReplicas(all) - minAvailable - newUnavailable;
   if (totalReplicas(old) === 0 || budget <= 0) return sizes;
 
   const sizeNow = (each: ReplicaSet) => sizes.get(each) ?? replicasOf(each);
   let unhealthy = budget;
   for (const each of [...old].sort(compareAge)) {
-    const drop = Math.min(unhealthy, Math.max(0, replicasOf(each) - surelyAvailableOf(each)));
+    const drop = Math.min(unhealthy, Math.max(0, replicasOf(each) - retainedAvailableReplicas(each)));
     if (drop > 0) sizes.set(each, sizeNow(each) - drop);
     unhealthy -= drop;
   }
-  let healthy = sum(all.map(surelyAvailableOf)) - minAvailable;
+  let healthy = sum(all.map(retainedAvailableReplicas)) - minAvailable;
   for (const each of [...old].sort(compareAge)) {
     const drop = Math.min(Math.max(0, healthy), sizeNow(each));
     if (drop > 0) sizes.set(each, sizeNow(each) - drop);
@@ -92,7 +96,7 @@ export function sizesForScaling(
   deployment: Deployment,
   current: ReplicaSet | undefined,
   old: readonly ReplicaSet[],
-): Sizes {
+): ReplicaSetSizes {
   const wanted = replicasOf(deployment);
   const all = current ? [...old, current] : [...old];
   const active = all.filter((each) => replicasOf(each) > 0);
@@ -125,12 +129,12 @@ function isSaturated(deployment: Deployment, current: ReplicaSet): boolean {
   return (
     current.metadata.annotations?.[desiredReplicasAnnotation] === String(wanted) &&
     replicasOf(current) === wanted &&
-    availableOf(current) === wanted
+    availableReplicasOf(current) === wanted
   );
 }
 
 /** Distributes a change in total replicas proportionally. The largest ReplicaSet absorbs the rounding error. */
-function scaleInProportion(deployment: Deployment, active: readonly ReplicaSet[]): Sizes {
+function scaleInProportion(deployment: Deployment, active: readonly ReplicaSet[]): ReplicaSetSizes {
   const wanted = replicasOf(deployment);
   const allowed = wanted > 0 ? wanted + maxSurgeOf(deployment) : 0;
   const change = allowed - totalReplicas(active);
@@ -163,7 +167,7 @@ function fractionOf(deployment: Deployment, replicaSet: ReplicaSet): number {
 }
 
 /** Also records the Deployment's size in annotations, as the basis for the next proportional scaling. */
-export function resized(deployment: Deployment, replicaSet: ReplicaSet, replicas: number): ReplicaSet {
+export function scaledReplicaSet(deployment: Deployment, replicaSet: ReplicaSet, replicas: number): ReplicaSet {
   const annotations = {
     ...replicaSet.metadata.annotations,
     [desiredReplicasAnnotation]: String(replicasOf(deployment)),

@@ -1,13 +1,13 @@
 /** A Deployment's status: counts, and the conditions Available, Progressing and ReplicaFailure. Pure. */
 import { findCondition, formatTime, parseTime } from "#api/index.ts";
 import type { Deployment, DeploymentCondition, DeploymentStatus, ReplicaSet } from "#api/types/apps.v1.ts";
-import { availableOf, maxUnavailableOf, replicasOf, sum, totalReplicas } from "./sizes.ts";
+import { availableReplicasOf, maxUnavailableOf, replicasOf, sum, totalReplicas } from "./sizes.ts";
 
 /** The largest int32 means "no deadline", as upstream. */
 const noDeadline = 2 ** 31 - 1;
 const canaryReason = "CanaryRunning";
 
-export interface StatusFacts {
+export interface DeploymentStatusInput {
   readonly deployment: Deployment;
   readonly current: ReplicaSet | undefined;
   readonly all: readonly ReplicaSet[];
@@ -17,7 +17,7 @@ export interface StatusFacts {
 type Conditions = readonly DeploymentCondition[];
 type NewCondition = Required<Pick<DeploymentCondition, "type" | "status" | "reason" | "message">>;
 
-export function hasDeadline(deployment: Deployment): boolean {
+export function hasProgressDeadline(deployment: Deployment): boolean {
   const seconds = deployment.spec?.progressDeadlineSeconds;
   return seconds !== undefined && seconds !== null && seconds !== noDeadline;
 }
@@ -29,14 +29,19 @@ const deadlineMsOf = (deployment: Deployment): number =>
  * Computes the replica counts and the Available condition. `conditions` includes the changes made earlier in this
  * reconcile.
  */
-export function countedStatus(facts: StatusFacts, conditions: Conditions): DeploymentStatus {
+export function calculateDeploymentStatus(facts: DeploymentStatusInput, conditions: Conditions): DeploymentStatus {
   const { deployment, current, all, nowMs } = facts;
-  const available = sum(all.map(availableOf));
+  const available = sum(all.map(availableReplicasOf));
   const { collisionCount } = deployment.status ?? {};
   const hasMinimum = available >= replicasOf(deployment) - maxUnavailableOf(deployment);
   const availability: NewCondition = hasMinimum
-    ? condition("Available", "True", "MinimumReplicasAvailable", "Deployment has minimum availability.")
-    : condition("Available", "False", "MinimumReplicasUnavailable", "Deployment does not have minimum availability.");
+    ? newDeploymentCondition("Available", "True", "MinimumReplicasAvailable", "Deployment has minimum availability.")
+    : newDeploymentCondition(
+        "Available",
+        "False",
+        "MinimumReplicasUnavailable",
+        "Deployment does not have minimum availability.",
+      );
   return {
     observedGeneration: deployment.metadata.generation,
     replicas: sum(all.map((each) => each.status?.replicas ?? 0)),
@@ -51,27 +56,34 @@ export function countedStatus(facts: StatusFacts, conditions: Conditions): Deplo
 }
 
 /** Returns the status after a rollout step, including the Progressing and ReplicaFailure conditions. */
-export function rolloutStatus(facts: StatusFacts, before: Conditions): DeploymentStatus {
+export function rolloutStatus(facts: DeploymentStatusInput, before: Conditions): DeploymentStatus {
   const { deployment, nowMs } = facts;
-  const status = countedStatus(facts, hasDeadline(deployment) ? before : without(before, "Progressing"));
+  const status = calculateDeploymentStatus(
+    facts,
+    hasProgressDeadline(deployment) ? before : without(before, "Progressing"),
+  );
   const progressing = findCondition(status.conditions, "Progressing");
   const wasComplete = status.replicas === status.updatedReplicas && progressing?.reason === "NewReplicaSetAvailable";
   let conditions: Conditions = status.conditions ?? [];
-  if (hasDeadline(deployment) && !wasComplete) conditions = progressed(facts, status, conditions);
+  if (hasProgressDeadline(deployment) && !wasComplete) conditions = progressed(facts, status, conditions);
   const failure = replicaFailure(facts);
   conditions = failure ? withCondition(conditions, failure, nowMs) : without(conditions, "ReplicaFailure");
   return { ...status, conditions: [...conditions] };
 }
 
-function progressed(facts: StatusFacts, status: DeploymentStatus, conditions: Conditions): Conditions {
+function progressed(facts: DeploymentStatusInput, status: DeploymentStatus, conditions: Conditions): Conditions {
   const { deployment, nowMs } = facts;
   const name = subject(facts);
-  if (isComplete(deployment, status)) {
+  if (isDeploymentComplete(deployment, status)) {
     const message = `${name} has successfully progressed.`;
-    return withCondition(conditions, condition("Progressing", "True", "NewReplicaSetAvailable", message), nowMs);
+    return withCondition(
+      conditions,
+      newDeploymentCondition("Progressing", "True", "NewReplicaSetAvailable", message),
+      nowMs,
+    );
   }
   if (isProgressing(deployment.status, status)) {
-    const next = condition("Progressing", "True", "ReplicaSetUpdated", `${name} is progressing.`);
+    const next = newDeploymentCondition("Progressing", "True", "ReplicaSetUpdated", `${name} is progressing.`);
     const known = findCondition(conditions, "Progressing");
     const at = formatTime(nowMs);
     // Progress resets the deadline, so bump the update time even if the status and reason are unchanged.
@@ -80,18 +92,22 @@ function progressed(facts: StatusFacts, status: DeploymentStatus, conditions: Co
   }
   if (hasTimedOut(deployment, conditions, nowMs)) {
     const message = `${name} has timed out progressing.`;
-    return withCondition(conditions, condition("Progressing", "False", "ProgressDeadlineExceeded", message), nowMs);
+    return withCondition(
+      conditions,
+      newDeploymentCondition("Progressing", "False", "ProgressDeadlineExceeded", message),
+      nowMs,
+    );
   }
   return conditions;
 }
 
-function subject({ deployment, current }: StatusFacts): string {
+function subject({ deployment, current }: DeploymentStatusInput): string {
   return current
     ? `ReplicaSet ${JSON.stringify(current.metadata.name)}`
     : `Deployment ${JSON.stringify(deployment.metadata.name)}`;
 }
 
-export function isComplete(deployment: Deployment, status: DeploymentStatus): boolean {
+export function isDeploymentComplete(deployment: Deployment, status: DeploymentStatus): boolean {
   const wanted = replicasOf(deployment);
   return (
     status.updatedReplicas === wanted &&
@@ -121,11 +137,15 @@ function hasTimedOut(deployment: Deployment, conditions: Conditions, nowMs: numb
 }
 
 /** Returns the time until the progress deadline. No watch event signals its expiry. */
-export function deadlineInMs(deployment: Deployment, status: DeploymentStatus, nowMs: number): number | undefined {
+export function progressDeadlineInMs(
+  deployment: Deployment,
+  status: DeploymentStatus,
+  nowMs: number,
+): number | undefined {
   const progressing = findCondition(status.conditions, "Progressing");
-  if (!hasDeadline(deployment) || deployment.spec?.paused || !progressing) return undefined;
+  if (!hasProgressDeadline(deployment) || deployment.spec?.paused || !progressing) return undefined;
   if (progressing.reason === canaryReason || progressing.reason === "NewReplicaSetAvailable") return undefined;
-  if (isComplete(deployment, status) || progressing.reason === "ProgressDeadlineExceeded") return undefined;
+  if (isDeploymentComplete(deployment, status) || progressing.reason === "ProgressDeadlineExceeded") return undefined;
   const sinceMs = parseTime(progressing.lastUpdateTime) ?? nowMs;
   // Condition timestamps are truncated to seconds, so add one second to be sure that the deadline has passed.
   return Math.max(0, sinceMs + deadlineMsOf(deployment) - nowMs) + 1000;
@@ -134,19 +154,19 @@ export function deadlineInMs(deployment: Deployment, status: DeploymentStatus, n
 /** Pausing suspends the progress deadline, and resuming resets it. */
 export function pauseConditions(deployment: Deployment, conditions: Conditions, nowMs: number): Conditions {
   const progressing = findCondition(conditions, "Progressing");
-  if (!hasDeadline(deployment) || progressing?.reason === "ProgressDeadlineExceeded") return conditions;
+  if (!hasProgressDeadline(deployment) || progressing?.reason === "ProgressDeadlineExceeded") return conditions;
   const isPausedKnown = progressing?.reason === "DeploymentPaused";
   if (deployment.spec?.paused && !isPausedKnown) {
     return withCondition(
       conditions,
-      condition("Progressing", "Unknown", "DeploymentPaused", "Deployment is paused"),
+      newDeploymentCondition("Progressing", "Unknown", "DeploymentPaused", "Deployment is paused"),
       nowMs,
     );
   }
   if (!deployment.spec?.paused && isPausedKnown) {
     return withCondition(
       conditions,
-      condition("Progressing", "Unknown", "DeploymentResumed", "Deployment is resumed"),
+      newDeploymentCondition("Progressing", "Unknown", "DeploymentResumed", "Deployment is resumed"),
       nowMs,
     );
   }
@@ -160,25 +180,33 @@ export function pauseConditions(deployment: Deployment, conditions: Conditions, 
 export function canaryConditions(conditions: Conditions, percent: number | undefined, nowMs: number): Conditions {
   const known = findCondition(conditions, "Progressing");
   if (percent === undefined) {
-    const next = condition("Progressing", "True", "ReplicaSetUpdated", "The new ReplicaSet is progressing.");
+    const next = newDeploymentCondition(
+      "Progressing",
+      "True",
+      "ReplicaSetUpdated",
+      "The new ReplicaSet is progressing.",
+    );
     return known?.reason === canaryReason ? withCondition(conditions, next, nowMs) : conditions;
   }
   const message = `The new ReplicaSet gets ${percent}% of the requests.`;
   if (known === undefined || known.message === message) return conditions;
   return withCondition(
     without(conditions, "Progressing"),
-    condition("Progressing", "True", canaryReason, message),
+    newDeploymentCondition("Progressing", "True", canaryReason, message),
     nowMs,
   );
 }
 
-function replicaFailure({ current, all }: StatusFacts): NewCondition | undefined {
+function replicaFailure({ current, all }: DeploymentStatusInput): NewCondition | undefined {
   const failureOf = (of: ReplicaSet | undefined) => findCondition(of?.status?.conditions, "ReplicaFailure");
   const failure = failureOf(current) ?? all.map(failureOf).find((each) => each !== undefined);
-  return failure && condition("ReplicaFailure", failure.status ?? "", failure.reason ?? "", failure.message ?? "");
+  return (
+    failure &&
+    newDeploymentCondition("ReplicaFailure", failure.status ?? "", failure.reason ?? "", failure.message ?? "")
+  );
 }
 
-export function condition(type: string, status: string, reason: string, message: string): NewCondition {
+export function newDeploymentCondition(type: string, status: string, reason: string, message: string): NewCondition {
   return { type, status, reason, message };
 }
 

@@ -12,7 +12,7 @@ import type {
   ResourceClaim,
   ResourceSlice,
 } from "#api/types/resource.v1.ts";
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { compareNumbers } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { deviceEvictionTimeMs } from "../node/taints.ts";
@@ -46,7 +46,7 @@ export const deviceTaintController = defineController({
     claims.addIndex(byPool, poolsOfClaim);
     slices.addIndex(byPool, (slice) => [poolOfSlice(slice)]);
     /** Pod evictions that the informer may not reflect yet, by claim key. */
-    const evicted = createOwnWrites(pods);
+    const evicted = createWriteTracker(pods);
 
     /** Only slices from the pool's newest generation are valid. */
     function publishedTaintsOf({ driver, pool, device }: DeviceRequestAllocationResult): readonly DeviceTaint[] {
@@ -76,13 +76,17 @@ export const deviceTaintController = defineController({
         watch(pods, (pod) => (hasResourceClaims(pod) ? resourceClaimKeys(pod) : [])),
         watch(slices, (slice) => (isTainted(slice) ? claims.byIndex(byPool, poolOfSlice(slice)).map(keyOf) : [])),
         watch(rules, (rule) =>
-          [...claims.list()].filter((claim) => devicesOf(claim).some((each) => selectsDevice(rule, each))).map(keyOf),
+          [...claims.list()]
+            .filter((claim) => allocatedDevicesOf(claim).some((each) => selectsDevice(rule, each)))
+            .map(keyOf),
         ),
       ],
       memories: [evicted],
       async reconcile(claim, key) {
         const nowMs = world.clock.now();
-        const times = devicesOf(claim).map((each) => deviceEvictionTimeMs(each.tolerations, taintsOf(each), nowMs));
+        const times = allocatedDevicesOf(claim).map((each) =>
+          deviceEvictionTimeMs(each.tolerations, taintsOf(each), nowMs),
+        );
         const atMs = Math.min(...times.filter((each) => each !== undefined));
         if (atMs === Number.POSITIVE_INFINITY) return undefined;
         if (atMs > nowMs) return { requeueAfterMs: atMs - nowMs };
@@ -97,10 +101,10 @@ export const deviceTaintController = defineController({
   },
 });
 
-export const devicesOf = (claim: ResourceClaim) => claim.status?.allocation?.devices?.results ?? [];
+export const allocatedDevicesOf = (claim: ResourceClaim) => claim.status?.allocation?.devices?.results ?? [];
 
 const poolsOfClaim = (claim: ResourceClaim): readonly string[] => [
-  ...new Set(devicesOf(claim).map(({ driver, pool }) => `${driver}/${pool}`)),
+  ...new Set(allocatedDevicesOf(claim).map(({ driver, pool }) => `${driver}/${pool}`)),
 ];
 
 const poolOfSlice = ({ spec }: ResourceSlice): string => `${spec.driver}/${spec.pool.name}`;

@@ -9,7 +9,7 @@ import type { DeviceTaintRule, ResourceClaim } from "#api/types/resource.v1.ts";
 import { defineController, watch } from "../controller.ts";
 import { deviceEvictionTimeMs } from "../node/taints.ts";
 import { writeStatus } from "../shared/writes.ts";
-import { devicesOf } from "./controller.ts";
+import { allocatedDevicesOf } from "./controller.ts";
 
 const { deviceTaintRules, resourceClaims } = resourceReferences;
 const type = "EvictionInProgress";
@@ -23,7 +23,9 @@ export const deviceTaintRuleController = defineController({
   setUp({ client, world, informers }, rules) {
     const claims = informers.informer(resourceClaims);
     const rulesOf = (claim: ResourceClaim) =>
-      [...rules.list()].filter((rule) => devicesOf(claim).some((device) => selectsDevice(rule, device))).map(keyOf);
+      [...rules.list()]
+        .filter((rule) => allocatedDevicesOf(claim).some((device) => selectsDevice(rule, device)))
+        .map(keyOf);
     return {
       watches: [watch(claims, rulesOf)],
       async reconcile(rule) {
@@ -45,7 +47,7 @@ export const deviceTaintRuleController = defineController({
 function podsToEvict(rule: DeviceTaintRule, claims: readonly ResourceClaim[]): number {
   const taints = [{ ...rule.spec.taint!, effect: "NoExecute" as const }];
   const affected = claims.filter((claim) =>
-    devicesOf(claim).some(
+    allocatedDevicesOf(claim).some(
       (device) => selectsDevice(rule, device) && deviceEvictionTimeMs(device.tolerations, taints, 0) !== undefined,
     ),
   );

@@ -15,7 +15,7 @@ import {
   type ControllerParts,
 } from "../controller.ts";
 import { indexPods } from "../shared/pods.ts";
-import { Throttle, podsPerMsListed } from "../shared/throttle.ts";
+import { Throttle, listThrottlePodsPerMs } from "../shared/throttle.ts";
 import { createPodSelections } from "../shared/pod-selections.ts";
 import { endpointsSelector, hasManagedEndpoints } from "../shared/service-endpoints.ts";
 import { deleteObject } from "../shared/writes.ts";
@@ -42,7 +42,7 @@ function setUp({ client, world, informers, recorder }: ControllerContext): Contr
   const nodes = informers.informer(resources.nodes);
   const endpoints = informers.informer(resources.endpoints);
   const selections = createPodSelections(services, pods, endpointsSelector);
-  const throttle = new Throttle(world.clock, podsPerMsListed);
+  const throttle = new Throttle(world.clock, listThrottlePodsPerMs);
   /** The UID that the Endpoints of each deleted Service had at the time. */
   const leftovers = new Map<string, string>();
   services.subscribe(({ type, object }) => {

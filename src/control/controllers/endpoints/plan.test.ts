@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Endpoints } from "#api/types/core.v1.ts";
 import { testPod, testService } from "../shared/test-objects.ts";
-import { addressesMax, planEndpoints } from "./plan.ts";
+import { endpointAddressesMax, planEndpoints } from "./plan.ts";
 
 function endpointsOf(
   ...[service, pods, present]: [
@@ -51,12 +51,12 @@ describe("planEndpoints", () => {
   });
 
   test("addresses beyond the limit are dropped, unready ones first, and an annotation reports it", () => {
-    const pods = Array.from({ length: addressesMax + 1 }, (_, index) =>
+    const pods = Array.from({ length: endpointAddressesMax + 1 }, (_, index) =>
       testPod(`p${index}`, { ready: index !== 0, ip: `10.0.${index >> 8}.${index & 255}` }),
     );
     const truncated = endpointsOf(testService(), pods);
     expect(truncated.metadata.annotations).toEqual({ "endpoints.kubernetes.io/over-capacity": "truncated" });
-    expect(truncated.subsets?.[0]?.addresses?.length).toBe(addressesMax);
+    expect(truncated.subsets?.[0]?.addresses?.length).toBe(endpointAddressesMax);
     expect(truncated.subsets?.[0]?.notReadyAddresses).toBeUndefined();
     expect(endpointsOf(testService(), pods.slice(1, 5), truncated).metadata.annotations).toEqual({});
   });

@@ -2,18 +2,25 @@
  * Builds a Service's Endpoints object for clients that do not use EndpointSlices. Covers only the primary IP family.
  * Pure.
  */
-import { familiesOf, semanticallyEqual } from "#api/index.ts";
+import { serviceIpFamiliesOf, semanticallyEqual } from "#api/index.ts";
 import type { EndpointAddress, EndpointPort, Endpoints, EndpointSubset, Pod, Service } from "#api/types/core.v1.ts";
-import { compare, familyOf } from "#lib/base/index.ts";
+import { compare, ipFamilyOf } from "#lib/base/index.ts";
 import { isPodReady } from "../shared/pods.ts";
-import { headlessLabel, hostnameIn, isHeadless, mayBeEndpoint, podIpOf, portsOf } from "../shared/service-endpoints.ts";
+import {
+  headlessLabel,
+  endpointHostnameOf,
+  isHeadless,
+  mayBeEndpoint,
+  podIpOf,
+  endpointPortsOf,
+} from "../shared/service-endpoints.ts";
 import type { MetricsEndpoint } from "../shared/metrics-endpoints.ts";
 
 const overCapacityAnnotation = "endpoints.kubernetes.io/over-capacity";
 export const endpointsManagedByLabel = "endpoints.kubernetes.io/managed-by";
 
 /** Maximum addresses per object. The rest are dropped, and the over-capacity annotation is set. */
-export const addressesMax = 1000;
+export const endpointAddressesMax = 1000;
 
 export interface EndpointsFacts {
   readonly service: Service;
@@ -62,21 +69,21 @@ interface Backend {
 function subsetsOf(service: Service, pods: readonly Pod[], metrics: readonly MetricsEndpoint[]) {
   const publishNotReady = service.spec?.publishNotReadyAddresses === true;
   const backends: Backend[] = metrics
-    .filter(({ ip }) => familyOf(ip) === familiesOf(service)[0])
+    .filter(({ ip }) => ipFamilyOf(ip) === serviceIpFamiliesOf(service)[0])
     .map(({ port, ...address }) => ({ address, ready: true, ports: [port] }));
   for (const pod of pods) {
-    if (!mayBeEndpoint(pod, familiesOf(service)[0]!, { terminating: publishNotReady })) continue;
-    const ports = portsOf(service, pod)?.map(({ name, port, ...rest }) => ({
+    if (!mayBeEndpoint(pod, serviceIpFamiliesOf(service)[0]!, { terminating: publishNotReady })) continue;
+    const ports = endpointPortsOf(service, pod)?.map(({ name, port, ...rest }) => ({
       ...(name ? { name } : {}),
       ...rest,
       port: port!,
     }));
     if (ports) backends.push({ address: addressOf(service, pod), ready: publishNotReady || isPodReady(pod), ports });
   }
-  // Ready addresses come first because only `addressesMax` fit. Ties are sorted by address so that the result is
+  // Ready addresses come first because only `endpointAddressesMax` fit. Ties are sorted by address so that the result is
   // deterministic.
   backends.sort((a, b) => Number(b.ready) - Number(a.ready) || compare(a.address.ip, b.address.ip));
-  const fitting = backends.slice(0, addressesMax);
+  const fitting = backends.slice(0, endpointAddressesMax);
   const byPorts = Map.groupBy(fitting, (each) => JSON.stringify(each.ports));
   const subsets = [...byPorts].sort(([a], [b]) => compare(a, b)).map(([, group]) => subsetOf(group));
   return { subsets, truncated: backends.length > fitting.length };
@@ -96,9 +103,9 @@ function subsetOf(group: readonly Backend[]): EndpointSubset {
 function addressOf(service: Service, pod: Pod): EndpointAddress {
   const { name, namespace, uid } = pod.metadata;
   const nodeName = pod.spec?.nodeName;
-  const hostname = hostnameIn(service, pod);
+  const hostname = endpointHostnameOf(service, pod);
   return {
-    ip: podIpOf(pod, familiesOf(service)[0]!)!,
+    ip: podIpOf(pod, serviceIpFamiliesOf(service)[0]!)!,
     ...(hostname ? { hostname } : {}),
     ...(nodeName ? { nodeName } : {}),
     targetRef: { kind: "Pod", namespace, name, uid },

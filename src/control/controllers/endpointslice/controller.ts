@@ -7,15 +7,15 @@ import { isNamespaceTerminating, isReason, keyOf, serviceNameLabel } from "#api/
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { equalJson, errorMessage } from "#lib/base/index.ts";
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, watchChanges } from "../controller.ts";
 import { byNodeName, indexPods } from "../shared/pods.ts";
-import { Throttle, podsPerMsListed } from "../shared/throttle.ts";
+import { Throttle, listThrottlePodsPerMs } from "../shared/throttle.ts";
 import { createPodSelections } from "../shared/pod-selections.ts";
 import { endpointsSelector, hasManagedEndpoints } from "../shared/service-endpoints.ts";
-import { unlessChanged } from "../shared/writes.ts";
-import { managedBy, managedByLabel, planSlices } from "./plan.ts";
-import { planRemoval } from "./slices.ts";
+import { ignoreConflictOrNotFound } from "../shared/writes.ts";
+import { sliceControllerName, managedByLabel, planSlices } from "./plan.ts";
+import { planSliceRemoval } from "./slices.ts";
 import { wantsTopologyHints, zoneLabel, zoneSizesOf } from "./topology-hints.ts";
 import { writeSlices } from "./write-slices.ts";
 import { metricsEndpointsOf, watchMetricsPorts } from "../shared/metrics-endpoints.ts";
@@ -43,8 +43,8 @@ export const endpointSliceController = defineController({
     const slices = informers.informer(resources.endpointSlices);
     slices.addIndex(byService, keysForSlice);
     const selections = createPodSelections(services, pods, endpointsSelector);
-    const throttle = new Throttle(world.clock, podsPerMsListed);
-    const written = createOwnWrites(slices);
+    const throttle = new Throttle(world.clock, listThrottlePodsPerMs);
+    const written = createWriteTracker(slices);
 
     function reportFailure(service: Service, error: unknown): void {
       const { namespace, name } = service.metadata;
@@ -80,7 +80,7 @@ export const endpointSliceController = defineController({
     }
 
     async function removeSlices(stale: readonly EndpointSlice[]): Promise<void> {
-      await unlessChanged(writeSlices(client, planRemoval(stale), () => undefined));
+      await ignoreConflictOrNotFound(writeSlices(client, planSliceRemoval(stale), () => undefined));
     }
 
     return {
@@ -137,5 +137,5 @@ const zoneOf = ({ metadata }: Node): string | undefined => metadata.labels?.[zon
 
 function keysForSlice({ metadata: { namespace, labels } }: EndpointSlice): string[] {
   const service = labels?.[serviceNameLabel];
-  return service && labels[managedByLabel] === managedBy ? [`${namespace}/${service}`] : [];
+  return service && labels[managedByLabel] === sliceControllerName ? [`${namespace}/${service}`] : [];
 }

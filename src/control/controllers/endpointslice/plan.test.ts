@@ -2,9 +2,9 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { testPod, testService, type PodFacts } from "../shared/test-objects.ts";
+import { testPod, testService, type TestPodOptions } from "../shared/test-objects.ts";
 import { planSlices } from "./plan.ts";
-import { endpointsMax } from "./slices.ts";
+import { endpointsPerSliceMax } from "./slices.ts";
 
 const nodeLabels = (name: string) => ({ "topology.kubernetes.io/zone": `zone-of-${name}` });
 
@@ -30,7 +30,7 @@ class Slices {
   }
 }
 
-const pods = (count: number, facts: PodFacts = {}): Pod[] =>
+const pods = (count: number, facts: TestPodOptions = {}): Pod[] =>
   Array.from({ length: count }, (_, index) =>
     testPod(`p${String(index).padStart(4, "0")}`, { ready: true, ip: `10.0.${index >> 8}.${index & 255}`, ...facts }),
   );
@@ -88,7 +88,7 @@ describe("planSlices", () => {
   });
 
   const conditions: readonly (readonly [
-    PodFacts,
+    TestPodOptions,
     boolean,
     readonly [ready: boolean, serving: boolean, terminating: boolean],
   ])[] = [
@@ -218,7 +218,7 @@ describe("planSlices", () => {
             .sort();
           expect(actual).toEqual(model);
           expect(slices.items.length).toBeGreaterThan(0);
-          expect(slices.items.every((each) => (each.endpoints?.length ?? 0) <= endpointsMax)).toBe(true);
+          expect(slices.items.every((each) => (each.endpoints?.length ?? 0) <= endpointsPerSliceMax)).toBe(true);
           slices.apply(service, present);
           expect(slices.writes).toBe(0);
         }

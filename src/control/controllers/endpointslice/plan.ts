@@ -1,19 +1,26 @@
 /** Computes a Service's EndpointSlices from its pods. Pure. */
-import { familiesOf, isControlledBy, newControllerRef, serviceNameLabel } from "#api/index.ts";
+import { serviceIpFamiliesOf, isControlledBy, newControllerRef, serviceNameLabel } from "#api/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
-import { familyOf } from "#lib/base/index.ts";
+import { ipFamilyOf } from "#lib/base/index.ts";
 import { isPodReady } from "../shared/pods.ts";
-import { headlessLabel, hostnameIn, isHeadless, mayBeEndpoint, podIpOf, portsOf } from "../shared/service-endpoints.ts";
-import { distribute, endpointId, type Group, groupKey, type SlicePlan } from "./slices.ts";
+import {
+  headlessLabel,
+  endpointHostnameOf,
+  isHeadless,
+  mayBeEndpoint,
+  podIpOf,
+  endpointPortsOf,
+} from "../shared/service-endpoints.ts";
+import { distributeEndpoints, endpointId, type EndpointGroup, endpointGroupKey, type SlicePlan } from "./slices.ts";
 import { addTopologyHints, wantsTopologyHints, zoneLabel, type ZoneSizes } from "./topology-hints.ts";
 import type { MetricsEndpoint } from "../shared/metrics-endpoints.ts";
 
 export type { SlicePlan } from "./slices.ts";
 export const managedByLabel = "endpointslice.kubernetes.io/managed-by";
-export const managedBy = "endpointslice-controller.k8s.io";
+export const sliceControllerName = "endpointslice-controller.k8s.io";
 
-export interface SliceFacts {
+export interface EndpointSliceInput {
   readonly service: Service;
   /** All pods that match the selector. */
   readonly pods: readonly Pod[];
@@ -27,40 +34,44 @@ export interface SliceFacts {
 }
 
 /** `hintsProblem` explains why requested topology hints could not be assigned. */
-export function planSlices(facts: SliceFacts): SlicePlan & { readonly hintsProblem: string | undefined } {
+export function planSlices(facts: EndpointSliceInput): SlicePlan & { readonly hintsProblem: string | undefined } {
   const { service, slices, zoneSizes } = facts;
   const groups = groupsOf(facts);
   const hintsProblem = wantsTopologyHints(service) ? addTopologyHints(groups.values(), zoneSizes) : undefined;
   // The slices of an earlier Service with this name are about to be garbage collected.
   const isOwn = (slice: EndpointSlice) =>
     service.metadata.deletionTimestamp || slice.metadata.deletionTimestamp || isControlledBy(slice, service);
-  const plan = distribute(groups, slices.filter(isOwn), {
+  const plan = distributeEndpoints(groups, slices.filter(isOwn), {
     name: service.metadata.name!,
     namespace: service.metadata.namespace!,
     labels: labelsFor(service),
-    families: familiesOf(service),
+    families: serviceIpFamiliesOf(service),
     ownerReferences: [newControllerRef(service, { apiVersion: "v1", kind: "Service" })],
   });
   return { ...plan, remove: [...plan.remove, ...slices.filter((slice) => !isOwn(slice))], hintsProblem };
 }
 
-function groupsOf({ service, pods, metrics = [], nodeLabels }: SliceFacts): Map<string, Group> {
-  const groups = new Map<string, Group>();
-  const groupFor = (addressType: Group["addressType"], ports: Group["ports"]): Group =>
-    groups.getOrInsertComputed(groupKey(addressType, ports), () => ({ addressType, ports, endpoints: new Map() }));
+function groupsOf({ service, pods, metrics = [], nodeLabels }: EndpointSliceInput): Map<string, EndpointGroup> {
+  const groups = new Map<string, EndpointGroup>();
+  const groupFor = (addressType: EndpointGroup["addressType"], ports: EndpointGroup["ports"]): EndpointGroup =>
+    groups.getOrInsertComputed(endpointGroupKey(addressType, ports), () => ({
+      addressType,
+      ports,
+      endpoints: new Map(),
+    }));
   for (const { ip, port, nodeName, targetRef } of metrics) {
-    if (!familiesOf(service).includes(familyOf(ip))) continue;
+    if (!serviceIpFamiliesOf(service).includes(ipFamilyOf(ip))) continue;
     const conditions = { ready: true, serving: true, terminating: false };
     const endpoint = { addresses: [ip], conditions, nodeName, targetRef };
-    groupFor(familyOf(ip), [port]).endpoints.set(endpointId(endpoint), endpoint);
+    groupFor(ipFamilyOf(ip), [port]).endpoints.set(endpointId(endpoint), endpoint);
   }
   for (const pod of [...pods].sort(byName)) {
     // A deleted node's addresses may already belong to another node.
     const isOrphaned = pod.spec?.nodeName && nodeLabels(pod.spec.nodeName) === undefined;
     if (isOrphaned && !service.spec?.publishNotReadyAddresses) continue;
     // A pod without the Service's named ports gets no traffic, but still has a DNS record.
-    const ports = portsOf(service, pod) ?? [];
-    for (const addressType of familiesOf(service)) {
+    const ports = endpointPortsOf(service, pod) ?? [];
+    for (const addressType of serviceIpFamiliesOf(service)) {
       if (!mayBeEndpoint(pod, addressType, { terminating: true })) continue;
       const endpoint = { addresses: [podIpOf(pod, addressType)!], ...endpointOf(service, pod, nodeLabels) };
       groupFor(addressType, ports).endpoints.set(endpointId(endpoint), endpoint);
@@ -69,11 +80,15 @@ function groupsOf({ service, pods, metrics = [], nodeLabels }: SliceFacts): Map<
   return groups;
 }
 
-function endpointOf(service: Service, pod: Pod, nodeLabels: SliceFacts["nodeLabels"]): Omit<Endpoint, "addresses"> {
+function endpointOf(
+  service: Service,
+  pod: Pod,
+  nodeLabels: EndpointSliceInput["nodeLabels"],
+): Omit<Endpoint, "addresses"> {
   const { name, namespace, uid, deletionTimestamp } = pod.metadata;
   const nodeName = pod.spec?.nodeName;
   const zone = nodeName ? nodeLabels(nodeName)?.[zoneLabel] : undefined;
-  const hostname = hostnameIn(service, pod);
+  const hostname = endpointHostnameOf(service, pod);
   const serving = isPodReady(pod);
   const terminating = deletionTimestamp !== undefined;
   const ready = service.spec?.publishNotReadyAddresses === true || (serving && !terminating);
@@ -92,7 +107,7 @@ function labelsFor(service: Service): Record<string, string> {
   return {
     ...labels,
     [serviceNameLabel]: service.metadata.name!,
-    [managedByLabel]: managedBy,
+    [managedByLabel]: sliceControllerName,
     ...(isHeadless(service) ? { [headlessLabel]: "" } : {}),
   };
 }

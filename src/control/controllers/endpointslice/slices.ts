@@ -7,7 +7,7 @@ import { type KubeObject, semanticallyEqual } from "#api/index.ts";
 import type { Endpoint, EndpointPort, EndpointSlice } from "#api/types/discovery.v1.ts";
 
 /** Maximum endpoints per slice. */
-export const endpointsMax = 100;
+export const endpointsPerSliceMax = 100;
 
 export interface SlicePlan {
   readonly create: readonly EndpointSlice[];
@@ -16,7 +16,7 @@ export interface SlicePlan {
 }
 
 /** Endpoints that can share a slice. */
-export interface Group {
+export interface EndpointGroup {
   readonly addressType: EndpointSlice["addressType"];
   readonly ports: readonly EndpointPort[];
   /** Keyed by `endpointId`. */
@@ -38,18 +38,18 @@ export interface SliceTemplate {
 export const endpointId = ({ targetRef, addresses, hostname }: Endpoint): string =>
   `${addresses[0]} ${hostname} ${targetRef?.uid}`;
 
-export function groupKey(addressType: string, ports: readonly EndpointPort[]): string {
+export function endpointGroupKey(addressType: string, ports: readonly EndpointPort[]): string {
   return `${addressType} ${portsKey(ports)}`;
 }
 
-/** `groups` is keyed by `groupKey`. Mutates the groups by removing endpoints that already have a slice. */
-export function distribute(
-  groups: ReadonlyMap<string, Group>,
+/** `groups` is keyed by `endpointGroupKey`. Mutates the groups by removing endpoints that already have a slice. */
+export function distributeEndpoints(
+  groups: ReadonlyMap<string, EndpointGroup>,
   present: readonly EndpointSlice[],
   template: SliceTemplate,
 ): SlicePlan {
   const usable = present.filter(({ metadata }) => !metadata.deletionTimestamp);
-  const slicesOf = Map.groupBy(usable, ({ addressType, ports = [] }) => groupKey(addressType, ports));
+  const slicesOf = Map.groupBy(usable, ({ addressType, ports = [] }) => endpointGroupKey(addressType, ports));
 
   const filled: {
     readonly slice: EndpointSlice;
@@ -61,8 +61,8 @@ export function distribute(
     const kept = (slicesOf.get(key) ?? []).map((slice) => ({ slice, ports, endpoints: takeKnown(slice, endpoints) }));
     filled.push(...kept);
     const rest = fillSpareCapacity(kept, [...endpoints.values()]);
-    for (let at = 0; at < rest.length; at += endpointsMax) {
-      fresh.push({ addressType, ports, endpoints: rest.slice(at, at + endpointsMax) });
+    for (let at = 0; at < rest.length; at += endpointsPerSliceMax) {
+      fresh.push({ addressType, ports, endpoints: rest.slice(at, at + endpointsPerSliceMax) });
     }
   }
   for (const [key, slices] of slicesOf) {
@@ -94,7 +94,7 @@ export function distribute(
 }
 
 /** Plans the removal of slices that will no longer be updated, because other pods will reuse their addresses. */
-export function planRemoval(slices: readonly EndpointSlice[]): SlicePlan {
+export function planSliceRemoval(slices: readonly EndpointSlice[]): SlicePlan {
   const remove = slices.filter(({ metadata }) => !metadata.deletionTimestamp);
   return { create: [], update: emptyTerminating(slices), remove };
 }
@@ -109,7 +109,7 @@ function emptyTerminating(slices: readonly EndpointSlice[]): EndpointSlice[] {
     .map((slice) => ({ ...slice, endpoints: [] }));
 }
 
-interface Content extends Omit<Group, "endpoints"> {
+interface Content extends Omit<EndpointGroup, "endpoints"> {
   readonly endpoints: readonly Endpoint[];
 }
 
@@ -119,7 +119,7 @@ function takeKnown(slice: EndpointSlice, wanted: Map<string, Endpoint>): Endpoin
   for (const endpoint of slice.endpoints ?? []) {
     const id = endpointId(endpoint);
     const next = wanted.get(id);
-    if (!next || known.length >= endpointsMax) continue;
+    if (!next || known.length >= endpointsPerSliceMax) continue;
     known.push(next);
     wanted.delete(id);
   }
@@ -141,7 +141,7 @@ function fillSpareCapacity(
     .sort((a, b) => Number(b.written) - Number(a.written) || b.endpoints.length - a.endpoints.length);
   let rest = endpoints;
   for (const { endpoints: held } of order) {
-    const spare = endpointsMax - held.length;
+    const spare = endpointsPerSliceMax - held.length;
     held.push(...rest.slice(0, spare));
     rest = rest.slice(spare);
   }

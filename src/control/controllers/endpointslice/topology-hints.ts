@@ -7,7 +7,7 @@
 import { quantityMilliValue, tryParseQuantity } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { Endpoint } from "#api/types/discovery.v1.ts";
-import type { Group } from "./slices.ts";
+import type { EndpointGroup } from "./slices.ts";
 
 export const zoneLabel = "topology.kubernetes.io/zone";
 /** Maximum load on an endpoint, as a multiple of its even share of requests. */
@@ -44,7 +44,7 @@ export function zoneSizesOf(nodes: Iterable<Node>): ZoneSizes {
  * Adds hints to the ready endpoints in `groups`. If an address family cannot have hints, returns the reason in
  * upstream's wording.
  */
-export function addTopologyHints(groups: Iterable<Group>, sizes: ZoneSizes): string | undefined {
+export function addTopologyHints(groups: Iterable<EndpointGroup>, sizes: ZoneSizes): string | undefined {
   let problem: string | undefined;
   for (const [addressType, family] of Map.groupBy(groups, (group) => group.addressType)) {
     const ready = family.flatMap(({ endpoints }) =>

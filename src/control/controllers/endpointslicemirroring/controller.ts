@@ -6,12 +6,12 @@
  */
 import { isNamespaceTerminating, keyOf, serviceNameLabel } from "#api/index.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { managedByLabel } from "../endpointslice/plan.ts";
 import { writeSlices } from "../endpointslice/write-slices.ts";
-import { isMirrored, mirroredBy, planMirror } from "./plan.ts";
-import { planRemoval } from "../endpointslice/slices.ts";
+import { isMirrored, mirroringControllerName, planMirroredSlices } from "./plan.ts";
+import { planSliceRemoval } from "../endpointslice/slices.ts";
 
 const resources = resourceReferences;
 const byService = "mirroredFor";
@@ -28,14 +28,16 @@ export const endpointSliceMirroringController = defineController({
     const services = informers.informer(resources.services);
     const slices = informers.informer(resources.endpointSlices);
     slices.addIndex(byService, keysForSlice);
-    const written = createOwnWrites(slices);
+    const written = createWriteTracker(slices);
     return {
       watches: [watch(services, (service) => [keyOf(service)]), watch(slices, keysForSlice)],
       memories: [written],
-      cleanUp: (key) => writeSlices(client, planRemoval(slices.byIndex(byService, key)), () => undefined),
+      cleanUp: (key) => writeSlices(client, planSliceRemoval(slices.byIndex(byService, key)), () => undefined),
       async reconcile(endpoints, key) {
         const present = slices.byIndex(byService, key);
-        const plan = isMirrored(endpoints, services.get(key)) ? planMirror(endpoints, present) : planRemoval(present);
+        const plan = isMirrored(endpoints, services.get(key))
+          ? planMirroredSlices(endpoints, present)
+          : planSliceRemoval(present);
         try {
           await writeSlices(client, plan, (version) => written.wrote(key, version));
         } catch (error) {
@@ -49,5 +51,5 @@ export const endpointSliceMirroringController = defineController({
 
 function keysForSlice({ metadata: { namespace, labels } }: EndpointSlice): string[] {
   const service = labels?.[serviceNameLabel];
-  return service && labels[managedByLabel] === mirroredBy ? [`${namespace}/${service}`] : [];
+  return service && labels[managedByLabel] === mirroringControllerName ? [`${namespace}/${service}`] : [];
 }

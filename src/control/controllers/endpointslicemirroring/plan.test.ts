@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Endpoints } from "#api/types/core.v1.ts";
 import { testService } from "../shared/test-objects.ts";
-import { isMirrored, planMirror } from "./plan.ts";
+import { isMirrored, planMirroredSlices } from "./plan.ts";
 
 const endpoints: Endpoints = {
   metadata: { name: "svc", namespace: "default", uid: "uid-e", labels: { tier: "data" } },
@@ -16,7 +16,7 @@ const endpoints: Endpoints = {
 };
 
 test("each family and each set of ports has a slice; an equal object changes nothing", () => {
-  const { create } = planMirror(endpoints, []);
+  const { create } = planMirroredSlices(endpoints, []);
   const summary = create.map(({ addressType, ports, endpoints: list }) => [
     addressType,
     ports?.[0]?.name,
@@ -32,8 +32,8 @@ test("each family and each set of ports has a slice; an equal object changes not
     "kubernetes.io/service-name": "svc",
     "endpointslice.kubernetes.io/managed-by": "endpointslicemirroring-controller.k8s.io",
   });
-  expect(planMirror(endpoints, create)).toEqual({ create: [], update: [], remove: [] });
-  const fewer = planMirror({ ...endpoints, subsets: endpoints.subsets!.slice(1) }, create);
+  expect(planMirroredSlices(endpoints, create)).toEqual({ create: [], update: [], remove: [] });
+  const fewer = planMirroredSlices({ ...endpoints, subsets: endpoints.subsets!.slice(1) }, create);
   expect([fewer.create.length, fewer.update.length, fewer.remove.length]).toEqual([0, 0, 2]);
 });
 
@@ -41,7 +41,7 @@ test("pods that were selected before the Service lost its selector are not mirro
   const labels = { "endpoints.kubernetes.io/managed-by": "endpoint-controller" };
   const subsets = [{ addresses: [{ ip: "10.42.0.5", targetRef: { kind: "Pod", name: "a" } }, { ip: "192.0.2.1" }] }];
   const addressesOf = (metadata: Endpoints["metadata"]) =>
-    planMirror({ metadata, subsets }, []).create[0]!.endpoints!.flatMap(({ addresses }) => addresses);
+    planMirroredSlices({ metadata, subsets }, []).create[0]!.endpoints!.flatMap(({ addresses }) => addresses);
   expect(addressesOf({ ...endpoints.metadata, labels })).toEqual(["192.0.2.1"]);
   expect(addressesOf(endpoints.metadata)).toEqual(["10.42.0.5", "192.0.2.1"]);
 });

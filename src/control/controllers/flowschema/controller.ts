@@ -6,7 +6,7 @@
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { writeStatus } from "../shared/writes.ts";
-import { plannedStatus } from "./plan.ts";
+import { planFlowSchemaStatus } from "./plan.ts";
 
 const { flowSchemas: schemaResource, priorityLevelConfigurations: levelResource } = resourceReferences;
 
@@ -26,7 +26,7 @@ export const flowSchemaController = defineController({
       watches: [watch(levels, schemasWith)],
       async reconcile(schema) {
         const hasLevel = levels.get(schema.spec?.priorityLevelConfiguration.name ?? "") !== undefined;
-        const status = plannedStatus(schema, hasLevel, world.clock.now());
+        const status = planFlowSchemaStatus(schema, hasLevel, world.clock.now());
         if (status !== undefined) await writeStatus(client, schemaResource, schema, status);
       },
     };

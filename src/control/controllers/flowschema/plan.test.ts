@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import type { FlowSchema } from "#api/types/flowcontrol.v1.ts";
-import { plannedStatus } from "./plan.ts";
+import { planFlowSchemaStatus } from "./plan.ts";
 
 const schema: FlowSchema = { metadata: { name: "s" }, spec: { priorityLevelConfiguration: { name: "l" } } };
 const nowMs = Date.UTC(2026, 0, 1);
 
 test("the condition says whether the priority level exists, and since when", () => {
-  const missing = plannedStatus(schema, false, nowMs)!;
+  const missing = planFlowSchemaStatus(schema, false, nowMs)!;
   expect(missing.conditions).toEqual([
     {
       type: "Dangling",
@@ -16,15 +16,17 @@ test("the condition says whether the priority level exists, and since when", () 
       lastTransitionTime: "2026-01-01T00:00:00Z",
     },
   ]);
-  expect(plannedStatus({ ...schema, status: missing }, false, nowMs + 1000)).toBeUndefined();
-  const found = plannedStatus({ ...schema, status: missing }, true, nowMs + 1000)!;
+  expect(planFlowSchemaStatus({ ...schema, status: missing }, false, nowMs + 1000)).toBeUndefined();
+  const found = planFlowSchemaStatus({ ...schema, status: missing }, true, nowMs + 1000)!;
   expect(found.conditions).toMatchObject([
     { status: "False", reason: "Found", lastTransitionTime: "2026-01-01T00:00:01Z" },
   ]);
 });
 
 test("the transition time is unchanged if only the priority level changes", () => {
-  const status = plannedStatus(schema, true, nowMs)!;
+  const status = planFlowSchemaStatus(schema, true, nowMs)!;
   const moved: FlowSchema = { ...schema, spec: { priorityLevelConfiguration: { name: "m" } }, status };
-  expect(plannedStatus(moved, true, nowMs + 1000)!.conditions![0]!.lastTransitionTime).toBe("2026-01-01T00:00:00Z");
+  expect(planFlowSchemaStatus(moved, true, nowMs + 1000)!.conditions![0]!.lastTransitionTime).toBe(
+    "2026-01-01T00:00:00Z",
+  );
 });

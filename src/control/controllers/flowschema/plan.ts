@@ -3,7 +3,11 @@ import { formatTime } from "#api/index.ts";
 import type { FlowSchema, FlowSchemaStatus } from "#api/types/flowcontrol.v1.ts";
 
 /** Returns undefined if the status is up to date. */
-export function plannedStatus(schema: FlowSchema, hasLevel: boolean, nowMs: number): FlowSchemaStatus | undefined {
+export function planFlowSchemaStatus(
+  schema: FlowSchema,
+  hasLevel: boolean,
+  nowMs: number,
+): FlowSchemaStatus | undefined {
   const level = JSON.stringify(schema.spec?.priorityLevelConfiguration.name ?? "");
   const about = `This FlowSchema references the PriorityLevelConfiguration object named ${level}`;
   const wanted = hasLevel

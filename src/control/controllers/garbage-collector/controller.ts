@@ -14,9 +14,9 @@ import {
 } from "../controller.ts";
 import { ifFound, writeAll } from "../shared/writes.ts";
 import { OwnerGraph, ownersOf, type GraphNode } from "./graph.ts";
-import { Observer } from "./observer.ts";
+import { GraphBuilder } from "./observer.ts";
 import { canOwn, OwnerStates } from "./owner-states.ts";
-import { planCollection, type CollectionPlan, type OwnerState } from "./plan.ts";
+import { planGarbageCollection, type GarbageCollectionPlan, type OwnerState } from "./plan.ts";
 
 /** Interval for rechecking an owner that exists on the API server but is not in any informer. */
 const lookUpAgainMs = 30_000;
@@ -38,7 +38,7 @@ function setUp({ client, world, informers, kinds, recorder }: ControllerContext)
   const wake = (uid: string) => enqueue(uid);
   const graph = new OwnerGraph();
   const owners = new OwnerStates(client, graph);
-  const observer = new Observer({ clock: world.clock, informers, kinds, graph, owners, wake });
+  const observer = new GraphBuilder({ clock: world.clock, informers, kinds, graph, owners, wake });
 
   async function reconcile(uid: string): Promise<ReconcileResult> {
     const node = graph.get(uid);
@@ -56,7 +56,11 @@ function setUp({ client, world, informers, kinds, recorder }: ControllerContext)
     // Ignore dependents in other namespaces. Cross-namespace owner references are invalid, and honoring them would let
     // a user in another namespace block this deletion indefinitely.
     const dependents = graph.dependentsOf(uid).filter((each) => canOwn(latest, each));
-    const plan = planCollection({ node: latest, dependents, stateOf: (owner) => states.get(owner.uid) ?? "unknown" });
+    const plan = planGarbageCollection({
+      node: latest,
+      dependents,
+      stateOf: (owner) => states.get(owner.uid) ?? "unknown",
+    });
     if (plan.type === "removeFinalizer" || plan.type === "orphanDependents") {
       // An unseen dependent would be deleted later, instead of being orphaned or awaited.
       if (observer.isListing) return { requeueAfterMs: listPollMs };
@@ -109,7 +113,7 @@ function setUp({ client, world, informers, kinds, recorder }: ControllerContext)
 async function carryOut(
   client: Client,
   node: GraphNode,
-  plan: Exclude<CollectionPlan, { readonly type: "wakeDependents" }>,
+  plan: Exclude<GarbageCollectionPlan, { readonly type: "wakeDependents" }>,
 ): Promise<void> {
   const { finalizers = [], uid, resourceVersion } = node.metadata;
   const removeFinalizer = (finalizer: string) =>

@@ -1,7 +1,7 @@
 /** The ownership graph of all objects, keyed by UID. */
 import type { KubeObject } from "#api/index.ts";
 import type { ObjectMeta, OwnerReference } from "#api/types/meta.v1.ts";
-import { Table, equalJson } from "#lib/base/index.ts";
+import { CompactHashMap, equalJson } from "#lib/base/index.ts";
 import type { ResourceReference } from "#api/client/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 
@@ -14,7 +14,7 @@ export interface GraphNode {
 }
 
 export class OwnerGraph {
-  readonly #nodes = new Table<GraphNode>((node, uid) => uidOf(node) === uid);
+  readonly #nodes = new CompactHashMap<GraphNode>((node, uid) => uidOf(node) === uid);
   /** Table slots of each owner's dependents, by owner UID. */
   readonly #dependents = new Map<string, Set<number>>();
   /** The UIDs of deleted objects, and the keys of lookups that found nothing. */

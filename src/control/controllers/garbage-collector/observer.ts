@@ -2,7 +2,7 @@
 import type { KubeObject } from "#api/index.ts";
 import type { DiscoveredResource, Informer, InformerSet } from "#api/client/index.ts";
 import type { Cancel, Clock } from "#lib/base/index.ts";
-import { supports, type ServedKinds } from "../shared/served-kinds.ts";
+import { supportsVerbs, type ServedKinds } from "../shared/served-kinds.ts";
 import type { OwnerGraph } from "./graph.ts";
 import type { OwnerStates } from "./owner-states.ts";
 
@@ -17,7 +17,7 @@ const listWaitMs = 1_000;
 /** How long a stalled list delays the owners that wait for their dependents, as upstream. */
 const syncTimeoutMs = 30_000;
 
-export interface ObserverOptions {
+export interface GraphBuilderOptions {
   readonly clock: Clock;
   readonly informers: InformerSet;
   readonly kinds: ServedKinds;
@@ -27,8 +27,8 @@ export interface ObserverOptions {
   readonly wake: (uid: string) => void;
 }
 
-export class Observer {
-  readonly #of: ObserverOptions;
+export class GraphBuilder {
+  readonly #of: GraphBuilderOptions;
   readonly #informers = new Map<DiscoveredResource, Informer<KubeObject>>();
   readonly #waiting: DiscoveredResource[] = [];
   /** When each kind was discovered, until its initial list is in the graph. */
@@ -40,7 +40,7 @@ export class Observer {
    */
   readonly undecided = new Set<string>();
 
-  constructor(of: ObserverOptions) {
+  constructor(of: GraphBuilderOptions) {
     this.#of = of;
     of.kinds.follow({
       added: (kind) => this.#add(kind),
@@ -68,8 +68,8 @@ export class Observer {
   }
 
   #add(kind: DiscoveredResource): void {
-    const isCollected = supports(kind, "delete", "list", "watch", "patch") && kind.plural !== "events";
-    if (isCollected || supports(kind, "get")) this.#of.owners.addKind(kind);
+    const isCollected = supportsVerbs(kind, "delete", "list", "watch", "patch") && kind.plural !== "events";
+    if (isCollected || supportsVerbs(kind, "get")) this.#of.owners.addKind(kind);
     if (!isCollected) return;
     this.#unlistedSince.set(kind, this.#of.clock.monotonicMs());
     this.#waiting.push(kind);

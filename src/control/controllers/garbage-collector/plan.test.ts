@@ -3,7 +3,7 @@ import fc from "fast-check";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import { expireCaches, expiryIntervalMs } from "#lib/cache/index.ts";
 import { OwnerGraph, type GraphNode } from "./graph.ts";
-import { planCollection, type OwnerState } from "./plan.ts";
+import { planGarbageCollection, type OwnerState } from "./plan.ts";
 
 const resource = { group: "", version: "v1", plural: "things", kind: "Thing", namespaced: true };
 const at = "2026-01-01T00:00:00Z";
@@ -23,10 +23,10 @@ function node(uid: string, owners: readonly string[] = [], metadata: Partial<Obj
 const foreground = { deletionTimestamp: at, finalizers: ["foregroundDeletion"] };
 
 function decide(of: GraphNode, states: Record<string, OwnerState> = {}, dependents: readonly GraphNode[] = []) {
-  return planCollection({ node: of, dependents, stateOf: (owner) => states[owner.uid] ?? "absent" });
+  return planGarbageCollection({ node: of, dependents, stateOf: (owner) => states[owner.uid] ?? "absent" });
 }
 
-describe("planCollection", () => {
+describe("planGarbageCollection", () => {
   const table: readonly (readonly [why: string, ReturnType<typeof decide>, object])[] = [
     ["no owners", decide(node("a")), { type: "keep" }],
     ["its owner exists", decide(node("a", ["o"]), { o: "present" }), { type: "keep" }],

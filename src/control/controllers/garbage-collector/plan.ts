@@ -25,7 +25,7 @@ export type OwnerState = "present" | "waiting" | "absent" | "unknown";
 
 export type Propagation = "Orphan" | "Foreground" | "Background";
 
-export type CollectionPlan =
+export type GarbageCollectionPlan =
   | { readonly type: "keep" }
   | { readonly type: "orphanDependents"; readonly dependents: readonly GraphNode[] }
   | { readonly type: "removeFinalizer"; readonly finalizer: string }
@@ -39,13 +39,13 @@ export type CollectionPlan =
       readonly unblockOwners: boolean;
     };
 
-export interface CollectionFacts {
+export interface GarbageCollectionInput {
   readonly node: GraphNode;
   readonly dependents: readonly GraphNode[];
   readonly stateOf: (owner: OwnerReference) => OwnerState;
 }
 
-export function planCollection({ node, dependents, stateOf }: CollectionFacts): CollectionPlan {
+export function planGarbageCollection({ node, dependents, stateOf }: GarbageCollectionInput): GarbageCollectionPlan {
   if (node.metadata.deletionTimestamp) return planDeparture(node, dependents);
   const owners = ownersOf(node);
   if (owners.length === 0) return { type: "keep" };
@@ -62,7 +62,7 @@ export function planCollection({ node, dependents, stateOf }: CollectionFacts): 
   return { type: "delete", propagation: propagationBy(node), unblockOwners: false };
 }
 
-function planDeparture(node: GraphNode, dependents: readonly GraphNode[]): CollectionPlan {
+function planDeparture(node: GraphNode, dependents: readonly GraphNode[]): GarbageCollectionPlan {
   if (hasFinalizer(node, orphanFinalizer)) {
     return dependents.length > 0
       ? { type: "orphanDependents", dependents }

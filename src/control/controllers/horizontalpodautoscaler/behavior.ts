@@ -3,26 +3,26 @@ import { defaultBehavior } from "#api/index.ts";
 import type { HorizontalPodAutoscalerSpec, HPAScalingRules } from "#api/types/autoscaling.v2.ts";
 
 /** An autoscaler's recent history. Times are monotonic. */
-export interface History {
+export interface ScalingHistory {
   /** Replica counts recommended by the metrics. */
-  readonly recommendations: readonly Entry[];
+  readonly recommendations: readonly TimestampedReplicas[];
   /** Replica deltas that were applied. Negative for a scale-down. */
-  readonly changes: readonly Entry[];
+  readonly changes: readonly TimestampedReplicas[];
 }
 
-export interface Entry {
+export interface TimestampedReplicas {
   readonly atMs: number;
   readonly replicas: number;
 }
 
-export interface Step {
+export interface ScalingContext {
   readonly spec: HorizontalPodAutoscalerSpec;
-  readonly history: History;
+  readonly history: ScalingHistory;
   readonly replicas: number;
   readonly atMs: number;
 }
 
-export type Limit = "ScaleUpLimit" | "ScaleDownLimit" | "TooManyReplicas" | "TooFewReplicas";
+export type ScalingLimitReason = "ScaleUpLimit" | "ScaleDownLimit" | "TooManyReplicas" | "TooFewReplicas";
 
 const scaleDownWindowSeconds = 300;
 
@@ -32,11 +32,14 @@ function rulesOf({ behavior }: HorizontalPodAutoscalerSpec): Record<"up" | "down
   return { up: complete.scaleUp!, down: { stabilizationWindowSeconds: scaleDownWindowSeconds, ...complete.scaleDown } };
 }
 
-const since = (entries: readonly Entry[], atMs: number, seconds = 0): readonly Entry[] =>
+const since = (entries: readonly TimestampedReplicas[], atMs: number, seconds = 0): readonly TimestampedReplicas[] =>
   entries.filter((each) => each.atMs > atMs - seconds * 1000);
 
 /** Scales up to the lowest recommendation in the scale-up window, or down to the highest in the scale-down window. */
-export function stabilize(recommended: number, { spec, history, replicas, atMs }: Step): number {
+export function stabilizeRecommendation(
+  recommended: number,
+  { spec, history, replicas, atMs }: ScalingContext,
+): number {
   const { up, down } = rulesOf(spec);
   const within = ({ stabilizationWindowSeconds }: HPAScalingRules): readonly number[] => [
     recommended,
@@ -46,7 +49,10 @@ export function stabilize(recommended: number, { spec, history, replicas, atMs }
 }
 
 /** Clamps `wanted` to the autoscaler's policies and replica range. */
-export function limit(wanted: number, step: Step): { readonly replicas: number; readonly by?: Limit } {
+export function applyScalingLimits(
+  wanted: number,
+  step: ScalingContext,
+): { readonly replicas: number; readonly by?: ScalingLimitReason } {
   const { minReplicas = 1, maxReplicas } = step.spec;
   const { up, down } = rulesOf(step.spec);
   const highest = step.replicas + largestChange(up, 1, step);
@@ -59,7 +65,11 @@ export function limit(wanted: number, step: Step): { readonly replicas: number; 
 }
 
 /** Each policy limits the change relative to the replica count at the start of its period. */
-function largestChange({ selectPolicy, policies = [] }: HPAScalingRules, direction: 1 | -1, step: Step): number {
+function largestChange(
+  { selectPolicy, policies = [] }: HPAScalingRules,
+  direction: 1 | -1,
+  step: ScalingContext,
+): number {
   if (selectPolicy === "Disabled") return 0;
   const allowed = policies.map(({ type, value, periodSeconds }) => {
     const made = since(step.history.changes, step.atMs, periodSeconds).reduce((sum, each) => sum + each.replicas, 0);
@@ -72,7 +82,10 @@ function largestChange({ selectPolicy, policies = [] }: HPAScalingRules, directi
 }
 
 /** Adds entries to the history, and drops those older than every window or policy period. */
-export function remember({ spec, history, atMs }: Step, added: { recommended?: number; change?: number }): History {
+export function recordScalingHistory(
+  { spec, history, atMs }: ScalingContext,
+  added: { recommended?: number; change?: number },
+): ScalingHistory {
   const rules = Object.values(rulesOf(spec));
   const window = Math.max(...rules.map(({ stabilizationWindowSeconds = 0 }) => stabilizationWindowSeconds));
   const period = Math.max(...rules.flatMap(({ policies = [] }) => policies.map((each) => each.periodSeconds)));

@@ -10,7 +10,7 @@ import { equalJson } from "#lib/base/index.ts";
 import { type ControllerContext, type ControllerDescriptor, eventPermission, watchChanges } from "../controller.ts";
 import { byMeasuredService, indexAutoscalers, measuredServices, TrafficLog } from "../service-traffic/index.ts";
 import { indexPods } from "../shared/pods.ts";
-import { type History, remember } from "./behavior.ts";
+import { type ScalingHistory, recordScalingHistory } from "./behavior.ts";
 import { readMetric } from "./metrics.ts";
 import {
   ableToGetScale,
@@ -20,10 +20,10 @@ import {
   planWithoutMetrics,
   rescaledTo,
   scaledToZero,
-  statusWith,
+  updatedHpaStatus,
 } from "./plan.ts";
-import type { Reading } from "./proposal.ts";
-import { readTarget, SelectedPods, type Target } from "./target.ts";
+import type { MetricReading } from "./proposal.ts";
+import { readScaleTarget, SelectedPods, type ScaleTarget } from "./target.ts";
 
 const { horizontalPodAutoscalers: resource } = resourceReferences;
 
@@ -85,11 +85,11 @@ export const horizontalPodAutoscalerController: ControllerDescriptor = {
 };
 
 type ScalerContext = ControllerContext & { readonly traffic: TrafficLog; readonly selected: SelectedPods };
-type StatusChanges = Parameters<typeof statusWith>[1];
+type StatusChanges = Parameters<typeof updatedHpaStatus>[1];
 
 class Scaler {
   readonly #context: ScalerContext;
-  readonly #histories = new Map<string, History>();
+  readonly #histories = new Map<string, ScalingHistory>();
 
   constructor(context: ScalerContext) {
     this.#context = context;
@@ -105,7 +105,7 @@ class Scaler {
     // Bypass the informer, which may be missing the latest status. The status records whether this autoscaler scaled to
     // zero.
     let autoscaler = await client.get(resource, { name, namespace });
-    const target = await readTarget(client, kinds, autoscaler).catch((error: Error) => error);
+    const target = await readScaleTarget(client, kinds, autoscaler).catch((error: Error) => error);
     if (target instanceof Error) {
       this.#context.selected.forget(key);
       const message = `the HPA controller was unable to get the target's current scale: ${target.message}`;
@@ -128,7 +128,11 @@ class Scaler {
     await this.#write(autoscaler, { ...changes, ...more, reported: [...changes.reported, ...reported] });
   }
 
-  async #planByMetrics(key: string, autoscaler: HorizontalPodAutoscaler, { scale }: Target): Promise<AutoscalerPlan> {
+  async #planByMetrics(
+    key: string,
+    autoscaler: HorizontalPodAutoscaler,
+    { scale }: ScaleTarget,
+  ): Promise<AutoscalerPlan> {
     const { world, recorder, selected } = this.#context;
     const { namespace = "" } = autoscaler.metadata;
     const { selector = "", replicas: presentReplicas = 0 } = scale.status ?? {};
@@ -146,19 +150,19 @@ class Scaler {
     if (rival)
       return inactive("AmbiguousSelector", `pods by selector ${selector} are also controlled by the HPA ${rival}`);
 
-    const readings: Reading[] = [];
+    const readings: MetricReading[] = [];
     // Read sequentially so that an autoscaler with a thousand metrics cannot flood the metrics servers.
     for (const metric of autoscaler.spec!.metrics ?? []) {
       readings.push(await readMetric(this.#context, metric, { namespace, selector }));
     }
     const step = this.#step(key, autoscaler, scale.spec?.replicas ?? 0);
     const plan = planAutoscaler({ ...step, autoscaler, presentReplicas, pods, readings, nowMs: world.clock.now() });
-    this.#histories.set(key, remember(step, plan));
+    this.#histories.set(key, recordScalingHistory(step, plan));
     for (const warning of plan.warnings ?? []) recorder.event(autoscaler, { type: "Warning", ...warning });
     return plan;
   }
 
-  async #carryOut(key: string, autoscaler: HorizontalPodAutoscaler, target: Target, plan: AutoscalerPlan) {
+  async #carryOut(key: string, autoscaler: HorizontalPodAutoscaler, target: ScaleTarget, plan: AutoscalerPlan) {
     const { world, recorder } = this.#context;
     const from = target.scale.spec?.replicas ?? 0;
     const { replicas = from, reason } = plan;
@@ -175,7 +179,7 @@ class Scaler {
       const failed: HpaCondition = ["AbleToScale", false, "FailedUpdateScale", why];
       return { reported: [failed], desiredReplicas: autoscaler.status?.desiredReplicas ?? 0 };
     }
-    this.#histories.set(key, remember(this.#step(key, autoscaler, from), { change: replicas - from }));
+    this.#histories.set(key, recordScalingHistory(this.#step(key, autoscaler, from), { change: replicas - from }));
     recorder.event(autoscaler, { type: "Normal", reason: "SuccessfulRescale", message });
     const lastScaleTime = formatTime(world.clock.now());
     return { reported: [rescaledTo(replicas), scaledToZero(replicas === 0)], lastScaleTime };
@@ -198,7 +202,7 @@ class Scaler {
 
   async #write(autoscaler: HorizontalPodAutoscaler, changes: StatusChanges): Promise<HorizontalPodAutoscaler> {
     const { client, world } = this.#context;
-    const status: HorizontalPodAutoscalerStatus = statusWith(autoscaler, changes, world.clock.now());
+    const status: HorizontalPodAutoscalerStatus = updatedHpaStatus(autoscaler, changes, world.clock.now());
     if (semanticallyEqual(status, autoscaler.status)) return autoscaler;
     return client.update(resource, { ...autoscaler, status }, { subresource: "status" });
   }

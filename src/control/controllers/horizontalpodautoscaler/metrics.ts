@@ -2,10 +2,10 @@
 import { formatSelector, parseTime, selectorFromLabelSelector } from "#api/index.ts";
 import type { MetricIdentifier, MetricSpec, ObjectMetricSource } from "#api/types/autoscaling.v2.ts";
 import type { PodMetrics } from "#api/types/metrics.v1beta1.ts";
-import { errorMessage, getKey, parseDuration, within } from "#lib/base/index.ts";
+import { errorMessage, getKey, parseDuration, raceTimeout } from "#lib/base/index.ts";
 import type { ControllerContext } from "../controller.ts";
 import { measuredService, type TrafficLog } from "../service-traffic/index.ts";
-import { failure, milliOf, type PodSample, type Reading } from "./proposal.ts";
+import { metricFailure, milliValueOf, type PodSample, type MetricReading } from "./proposal.ts";
 
 export interface MetricContext extends Pick<ControllerContext, "client" | "kinds" | "world"> {
   readonly traffic: TrafficLog;
@@ -27,19 +27,26 @@ const customGroup = "custom.metrics.k8s.io";
 const timeoutMs = 10_000;
 
 /** Never rejects. A metrics server error is returned as a failure of this metric only. */
-export async function readMetric(context: MetricContext, metric: MetricSpec, scope: MetricScope): Promise<Reading> {
-  const result = read(context, metric, scope).catch((error: unknown) => failure(errorMessage(error)));
-  return within(context.world.clock, timeoutMs, { result, late: failure("timed out waiting for the metrics API") });
+export async function readMetric(
+  context: MetricContext,
+  metric: MetricSpec,
+  scope: MetricScope,
+): Promise<MetricReading> {
+  const result = read(context, metric, scope).catch((error: unknown) => metricFailure(errorMessage(error)));
+  return raceTimeout(context.world.clock, timeoutMs, {
+    result,
+    late: metricFailure("timed out waiting for the metrics API"),
+  });
 }
 
-async function read(context: MetricContext, metric: MetricSpec, scope: MetricScope): Promise<Reading> {
+async function read(context: MetricContext, metric: MetricSpec, scope: MetricScope): Promise<MetricReading> {
   const { namespace, selector } = scope;
   const { resource, containerResource, pods, object, external } = metric;
   const service = measuredService(metric);
   if (service !== undefined) {
     const rate = context.traffic.requestsPerSecond(`${namespace}/${service}`);
     if (rate === undefined)
-      return failure(`no request counts are available for Service ${service}; check that it exists`);
+      return metricFailure(`no request counts are available for Service ${service}; check that it exists`);
     return { type: "total", milli: Math.ceil(rate * 1000) };
   }
   if (external) {
@@ -65,16 +72,16 @@ function usageOf(pod: PodMetrics, resource: string, only: string | undefined): (
     .filter(({ name }) => only === undefined || name === only)
     .map(({ usage }) => getKey(usage, resource));
   if (amounts.length === 0 || amounts.includes(undefined)) return [];
-  const milli = amounts.reduce((sum, each) => sum + milliOf(each!), 0);
+  const milli = amounts.reduce((sum, each) => sum + milliValueOf(each!), 0);
   const sinceMs = (parseTime(pod.timestamp) ?? 0) - (parseDuration(pod.window) ?? 0);
   return [[pod.metadata.name!, { milli, sinceMs }]];
 }
 
-const sampleOf = (value: string): PodSample => ({ milli: milliOf(value), sinceMs: 0 });
+const sampleOf = (value: string): PodSample => ({ milli: milliValueOf(value), sinceMs: 0 });
 
-const totalOf = (items: readonly MetricValue[]): Reading => ({
+const totalOf = (items: readonly MetricValue[]): MetricReading => ({
   type: "total",
-  milli: items.reduce((sum, { value }) => sum + milliOf(value), 0),
+  milli: items.reduce((sum, { value }) => sum + milliValueOf(value), 0),
 });
 
 /** A Namespace object always refers to the autoscaler's own namespace, regardless of the name given. */

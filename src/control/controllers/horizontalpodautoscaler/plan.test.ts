@@ -2,9 +2,9 @@ import { describe, expect, test } from "bun:test";
 import { formatTime } from "#api/index.ts";
 import type { HorizontalPodAutoscalerSpec, MetricSpec } from "#api/types/autoscaling.v2.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { type History, remember } from "./behavior.ts";
+import { type ScalingHistory, recordScalingHistory } from "./behavior.ts";
 import { planAutoscaler, planWithoutMetrics } from "./plan.ts";
-import { failure, type Reading } from "./proposal.ts";
+import { metricFailure, type MetricReading } from "./proposal.ts";
 
 const nowMs = Date.parse("2027-01-01T12:00:00Z");
 const cpu: MetricSpec = {
@@ -29,7 +29,7 @@ function podOf(use: Use, at: number): Pod {
   };
 }
 
-const usage = (uses: readonly Use[]): Reading => ({
+const usage = (uses: readonly Use[]): MetricReading => ({
   type: "pods",
   byName: new Map(
     uses.flatMap((use, at) => {
@@ -47,7 +47,7 @@ const specOf = (more: Partial<HorizontalPodAutoscalerSpec>): HorizontalPodAutosc
   ...more,
 });
 
-const noHistory: History = { recommendations: [], changes: [] };
+const noHistory: ScalingHistory = { recommendations: [], changes: [] };
 
 function plan(uses: readonly Use[], spec: Partial<HorizontalPodAutoscalerSpec> = {}, readings = [usage(uses)]) {
   const autoscaler = { metadata: {}, spec: specOf(spec) };
@@ -92,16 +92,16 @@ test("a container without a request is reported by name", () => {
 });
 
 test("the metric that recommends the most replicas wins, and can only scale up while another metric fails", () => {
-  const both = (uses: readonly Use[], other: Reading) =>
+  const both = (uses: readonly Use[], other: MetricReading) =>
     plan(uses, { metrics: [cpu, queue] }, [usage(uses), other]).replicas;
   expect(both([50, 50], { type: "total", milli: 45_000 })).toBe(5);
-  expect(both([100, 100], failure("down"))).toBe(4);
-  expect(both([10, 10], failure("down"))).toBeUndefined();
+  expect(both([100, 100], metricFailure("down"))).toBe(4);
+  expect(both([10, 10], metricFailure("down"))).toBeUndefined();
 });
 
 test("missing pod metrics are not an error at zero replicas", () => {
   const from = (milli: number) =>
-    plan([], { minReplicas: 0, metrics: [cpu, queue] }, [failure("no pods"), { type: "total", milli }]);
+    plan([], { minReplicas: 0, metrics: [cpu, queue] }, [metricFailure("no pods"), { type: "total", milli }]);
   expect([from(0), from(1)]).toMatchObject([
     { replicas: 0, warnings: [] },
     { replicas: 1, warnings: [] },
@@ -132,13 +132,13 @@ describe("over time", () => {
   ): number[] {
     const spec = specOf({ metrics: [queue], ...(behavior && { behavior }) });
     let replicas = from;
-    let history = { ...noHistory, recommendations: [{ atMs: 0, replicas: from }] } as History;
+    let history = { ...noHistory, recommendations: [{ atMs: 0, replicas: from }] } as ScalingHistory;
     return wishes.map((wish, at) => {
       const step = { spec, history, replicas, atMs: at * 15_000 };
-      const readings: Reading[] = [{ type: "total", milli: wish * 10_000 }];
+      const readings: MetricReading[] = [{ type: "total", milli: wish * 10_000 }];
       const autoscaler = { metadata: {}, spec };
       const next = planAutoscaler({ ...step, autoscaler, presentReplicas: replicas, pods: [], readings, nowMs });
-      history = remember(step, { recommended: next.recommended!, change: next.replicas! - replicas });
+      history = recordScalingHistory(step, { recommended: next.recommended!, change: next.replicas! - replicas });
       return (replicas = next.replicas!);
     });
   }

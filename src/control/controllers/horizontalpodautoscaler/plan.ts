@@ -7,17 +7,28 @@ import type {
   MetricStatus,
 } from "#api/types/autoscaling.v2.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { limit, type Limit, stabilize, type Step } from "./behavior.ts";
-import { type Failure, milliOf, type Proposal, propose, type Reading } from "./proposal.ts";
+import {
+  applyScalingLimits,
+  type ScalingLimitReason,
+  stabilizeRecommendation,
+  type ScalingContext,
+} from "./behavior.ts";
+import {
+  type MetricFailure,
+  milliValueOf,
+  type ReplicaProposal,
+  proposeReplicas,
+  type MetricReading,
+} from "./proposal.ts";
 
-export interface AutoscalerFacts extends Pick<Step, "history" | "atMs"> {
+export interface AutoscalerFacts extends Pick<ScalingContext, "history" | "atMs"> {
   readonly autoscaler: HorizontalPodAutoscaler;
   /** `replicas` and `presentReplicas` are `spec.replicas` and `status.replicas` of the target's scale. */
   readonly replicas: number;
   readonly presentReplicas: number;
   readonly pods: readonly Pod[];
   /** One reading per metric, in spec order. */
-  readonly readings: readonly Reading[];
+  readonly readings: readonly MetricReading[];
   readonly nowMs: number;
 }
 
@@ -59,13 +70,13 @@ export function planWithoutMetrics({ spec, status }: HorizontalPodAutoscaler, re
 export function planAutoscaler(facts: AutoscalerFacts): AutoscalerPlan {
   const { autoscaler, replicas, presentReplicas, pods, readings, nowMs } = facts;
   const { metrics: specs = [], behavior } = autoscaler.spec!;
-  const toleranceOf = (text = defaultTolerance): number => milliOf(text) / 1000;
+  const toleranceOf = (text = defaultTolerance): number => milliValueOf(text) / 1000;
   const tolerance = {
     down: toleranceOf(behavior?.scaleDown?.tolerance),
     up: toleranceOf(behavior?.scaleUp?.tolerance),
   };
   const workload = { wantedReplicas: replicas, presentReplicas, pods, tolerance, nowMs };
-  const results = specs.map((spec, at) => ({ spec, result: propose(spec, readings[at]!, workload) }));
+  const results = specs.map((spec, at) => ({ spec, result: proposeReplicas(spec, readings[at]!, workload) }));
   const metrics = results.map(({ spec, result }) => metricStatus(spec, result));
   // Pod metrics are not expected at zero replicas.
   const expected = results.filter(({ spec }) => replicas > 0 || spec.object || spec.external);
@@ -81,8 +92,8 @@ export function planAutoscaler(facts: AutoscalerFacts): AutoscalerPlan {
   }
   const { spec, recommended } = highest!;
   const step = { ...facts, spec: autoscaler.spec! };
-  const stable = stabilize(recommended, step);
-  const limited = limit(stable, step);
+  const stable = stabilizeRecommendation(recommended, step);
+  const limited = applyScalingLimits(stable, step);
   const found = `the HPA was able to successfully calculate a replica count from ${nameOf(spec)}`;
   return {
     replicas: limited.replicas,
@@ -107,7 +118,7 @@ function stabilization(recommended: number, stable: number): readonly [string, s
   return [reason, `recent recommendations were ${than} than current one, applying the ${taken} recent recommendation`];
 }
 
-const limitTexts: Readonly<Record<Limit, string>> = {
+const limitTexts: Readonly<Record<ScalingLimitReason, string>> = {
   ScaleUpLimit: "increasing faster than the maximum scale rate",
   ScaleDownLimit: "decreasing faster than the maximum scale rate",
   TooManyReplicas: "more than the maximum replica count",
@@ -124,7 +135,7 @@ function nameOf({ resource, containerResource, pods, object, external }: MetricS
   return pods ? `pods metric ${pods.metric.name}` : `external metric ${external?.metric.name}`;
 }
 
-const warningOf = (spec: MetricSpec, { message }: Failure) => ({
+const warningOf = (spec: MetricSpec, { message }: MetricFailure) => ({
   reason: `FailedGet${spec.type}Metric`,
   message: `failed to get ${nameOf(spec)}: ${message}`,
 });
@@ -133,7 +144,7 @@ const warningOf = (spec: MetricSpec, { message }: Failure) => ({
  * A metric's status is its spec with the current value in place of the target. A failed metric gets an empty entry so
  * that indexes still match.
  */
-function metricStatus({ type, ...sources }: MetricSpec, result: Proposal | Failure): MetricStatus {
+function metricStatus({ type, ...sources }: MetricSpec, result: ReplicaProposal | MetricFailure): MetricStatus {
   if (result.type === "failure") return { type: "" };
   const [field, { target: _, ...source }] = Object.entries(sources).find(([, each]) => each)!;
   return { type, [field]: { ...source, current: result.current } };
@@ -159,7 +170,7 @@ export const scaledToZero = (isZero: boolean): HpaCondition =>
     : ["ScaledToZero", false, "NotScaledToZero", "the HPA controller did not scale the workload to zero"];
 
 /** Returns the status with the changes applied. If a condition type occurs twice, the last one wins. */
-export function statusWith(
+export function updatedHpaStatus(
   { metadata, status }: HorizontalPodAutoscaler,
   { reported, ...changes }: Partial<HorizontalPodAutoscalerStatus> & { readonly reported: readonly HpaCondition[] },
   nowMs: number,

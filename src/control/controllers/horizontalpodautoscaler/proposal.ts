@@ -16,10 +16,10 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import { isPodReady } from "../shared/pods.ts";
 
-export type Reading =
+export type MetricReading =
   | { readonly type: "pods"; readonly byName: ReadonlyMap<string, PodSample> }
   | { readonly type: "total"; readonly milli: number }
-  | Failure;
+  | MetricFailure;
 
 export interface PodSample {
   readonly milli: number;
@@ -27,18 +27,18 @@ export interface PodSample {
   readonly sinceMs: number;
 }
 
-export interface Failure {
+export interface MetricFailure {
   readonly type: "failure";
   readonly message: string;
 }
 
-export interface Proposal {
+export interface ReplicaProposal {
   readonly type: "proposal";
   readonly replicas: number;
   readonly current: MetricValueStatus;
 }
 
-export interface Workload {
+export interface ScaledWorkload {
   readonly wantedReplicas: number;
   readonly presentReplicas: number;
   readonly pods: readonly Pod[];
@@ -52,29 +52,33 @@ const cpuStartUpMs = 5 * 60_000;
 /** A pod that became unready within this time of starting is assumed never to have been ready. */
 const firstReadinessMs = 30_000;
 
-export const milliOf = (quantity: string): number => Number(quantityMilliValue(parseQuantity(quantity)));
+export const milliValueOf = (quantity: string): number => Number(quantityMilliValue(parseQuantity(quantity)));
 
-export const failure = (message: string): Failure => ({ type: "failure", message });
+export const metricFailure = (message: string): MetricFailure => ({ type: "failure", message });
 
-export function propose(metric: MetricSpec, reading: Reading, workload: Workload): Proposal | Failure {
+export function proposeReplicas(
+  metric: MetricSpec,
+  reading: MetricReading,
+  workload: ScaledWorkload,
+): ReplicaProposal | MetricFailure {
   if (reading.type === "failure") return reading;
   if (reading.type === "pods") return fromPods(metric, reading.byName, workload);
   return fromTotal((metric.object ?? metric.external)!.target, reading.milli, workload);
 }
 
 /** Proposes replicas from one value for the whole workload, such as the length of a queue. */
-function fromTotal(target: MetricTarget, milli: number, workload: Workload): Proposal | Failure {
+function fromTotal(target: MetricTarget, milli: number, workload: ScaledWorkload): ReplicaProposal | MetricFailure {
   const { wantedReplicas, presentReplicas, pods } = workload;
   if (target.averageValue !== undefined && (target.type !== "Value" || target.value === undefined)) {
-    const needed = milli / milliOf(target.averageValue);
+    const needed = milli / milliValueOf(target.averageValue);
     const replicas = isTolerated(needed / presentReplicas, workload) ? presentReplicas : Math.ceil(needed);
     return proposal(replicas, { averageValue: quantityOf(Math.ceil(milli / Math.max(1, presentReplicas))) });
   }
-  const ratio = milli / milliOf(target.value!);
+  const ratio = milli / milliValueOf(target.value!);
   const current = { value: quantityOf(milli) };
   if (wantedReplicas === 0) return proposal(Math.ceil(ratio), current);
   if (isTolerated(ratio, workload)) return proposal(wantedReplicas, current);
-  if (pods.length === 0) return failure(noPods);
+  if (pods.length === 0) return metricFailure(noPods);
   return proposal(Math.ceil(ratio * pods.filter(isPodReady).length), current);
 }
 
@@ -90,7 +94,11 @@ interface Share {
  * Proposes replicas from per-pod values. Pods without a usable value only dampen a change: they count as idle for a
  * scale-up and as fully utilized for a scale-down.
  */
-function fromPods(metric: MetricSpec, samples: ReadonlyMap<string, PodSample>, workload: Workload): Proposal | Failure {
+function fromPods(
+  metric: MetricSpec,
+  samples: ReadonlyMap<string, PodSample>,
+  workload: ScaledWorkload,
+): ReplicaProposal | MetricFailure {
   const { wantedReplicas, nowMs } = workload;
   const { target } = (metric.resource ?? metric.containerResource ?? metric.pods)!;
   const resource = (metric.resource ?? metric.containerResource)?.name;
@@ -100,7 +108,7 @@ function fromPods(metric: MetricSpec, samples: ReadonlyMap<string, PodSample>, w
     if (pod.metadata.deletionTimestamp || pod.status?.phase === "Failed") continue;
     const base =
       percent === undefined
-        ? milliOf(target.averageValue!)
+        ? milliValueOf(target.averageValue!)
         : requestOf(pod, resource!, metric.containerResource?.container);
     if (typeof base !== "number") return base;
     const sample = samples.get(pod.metadata.name!);
@@ -108,9 +116,9 @@ function fromPods(metric: MetricSpec, samples: ReadonlyMap<string, PodSample>, w
     groups[isStarting ? "starting" : sample ? "measured" : "missing"].push({ milli: sample?.milli ?? 0, base });
   }
   const { measured, missing, starting } = groups;
-  if (workload.pods.length === 0) return failure(noPods);
+  if (workload.pods.length === 0) return metricFailure(noPods);
   if (total(measured, "base") === 0)
-    return failure("did not receive metrics for targeted pods (pods might be unready)");
+    return metricFailure("did not receive metrics for targeted pods (pods might be unready)");
 
   const current = {
     ...(percent !== undefined && { averageUtilization: utilizationOf(measured) }),
@@ -145,19 +153,19 @@ function isCpuOfStart({ status }: Pod, sample: PodSample | undefined, nowMs: num
  * Returns the request of the container `only`, if given. Otherwise returns the pod-level request, or else the sum over
  * regular and sidecar containers.
  */
-function requestOf({ metadata, spec }: Pod, resource: string, only: string | undefined): number | Failure {
+function requestOf({ metadata, spec }: Pod, resource: string, only: string | undefined): number | MetricFailure {
   const ofPod = only === undefined ? getKey(spec?.resources?.requests, resource) : undefined;
-  if (ofPod !== undefined) return milliOf(ofPod);
+  if (ofPod !== undefined) return milliValueOf(ofPod);
   const running = [...(spec?.containers ?? []), ...(spec?.initContainers ?? []).filter(isSidecar)];
   const containers = running.filter(({ name }) => only === undefined || name === only);
-  if (containers.length === 0) return failure(`container ${only} not found in Pod ${metadata.name}`);
+  if (containers.length === 0) return metricFailure(`container ${only} not found in Pod ${metadata.name}`);
   let sum = 0;
   for (const { name, resources } of containers) {
     const request = getKey(resources?.requests, resource);
     if (request === undefined) {
-      return failure(`missing request for ${resource} in container ${name} of Pod ${metadata.name}`);
+      return metricFailure(`missing request for ${resource} in container ${name} of Pod ${metadata.name}`);
     }
-    sum += milliOf(request);
+    sum += milliValueOf(request);
   }
   return sum;
 }
@@ -169,10 +177,10 @@ const total = (shares: readonly Share[], field: keyof Share): number =>
 const utilizationOf = (shares: readonly Share[]): number =>
   Math.min(2 ** 31 - 1, Math.floor((100 * total(shares, "milli")) / total(shares, "base")));
 
-const isTolerated = (ratio: number, { tolerance }: Workload): boolean =>
+const isTolerated = (ratio: number, { tolerance }: ScaledWorkload): boolean =>
   ratio >= 1 - tolerance.down && ratio <= 1 + tolerance.up;
 
-const proposal = (replicas: number, current: MetricValueStatus): Proposal => ({
+const proposal = (replicas: number, current: MetricValueStatus): ReplicaProposal => ({
   type: "proposal",
   replicas: Math.max(0, replicas),
   current,

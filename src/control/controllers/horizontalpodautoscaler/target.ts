@@ -7,13 +7,17 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { byNamespace } from "../shared/pods.ts";
 import type { ServedKinds } from "../shared/served-kinds.ts";
 
-export interface Target {
+export interface ScaleTarget {
   readonly scale: Scale;
   rescale(replicas: number): Promise<unknown>;
 }
 
 /** Throws if the kind is not served or has no `scale` subresource, or if the object does not exist. */
-export async function readTarget(client: Client, kinds: ServedKinds, of: HorizontalPodAutoscaler): Promise<Target> {
+export async function readScaleTarget(
+  client: Client,
+  kinds: ServedKinds,
+  of: HorizontalPodAutoscaler,
+): Promise<ScaleTarget> {
   const reference = of.spec!.scaleTargetRef;
   await kinds.ready;
   const resource = kinds.findKind(reference) as ResourceReference<Scale> | undefined;

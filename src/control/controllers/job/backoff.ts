@@ -2,7 +2,7 @@
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { exactBackoffMs, isFromFuture } from "#lib/base/index.ts";
-import { earlierAttemptsOf, finishedAtMs, hasFailed, hasSucceeded, isTracked } from "./job-pod.ts";
+import { earlierAttemptsOf, finishedAtMs, isPodFailed, isPodSucceeded, hasTrackingFinalizer } from "./job-pod.ts";
 
 const backoff = { initialMs: 10_000, maxMs: 10 * 60_000 };
 /** Further failures do not lengthen the delay. */
@@ -17,9 +17,9 @@ export function recentFailuresOf(job: Job, pods: readonly Pod[], known: RecentFa
   for (const pod of pods) {
     const { uid = "", deletionTimestamp } = pod.metadata;
     // Such a pod is either known already, or the controller deleted it as surplus.
-    if (deletionTimestamp && !isTracked(pod)) continue;
-    if (hasSucceeded(pod)) successMs = Math.max(successMs, finishedAtMs(pod));
-    else if (hasFailed(job, pod)) failures.set(uid, finishedAtMs(pod));
+    if (deletionTimestamp && !hasTrackingFinalizer(pod)) continue;
+    if (isPodSucceeded(pod)) successMs = Math.max(successMs, finishedAtMs(pod));
+    else if (isPodFailed(job, pod)) failures.set(uid, finishedAtMs(pod));
   }
   const recent = [...failures].filter(([, atMs]) => atMs >= successMs);
   return new Map(recent.sort(([, a], [, b]) => b - a).slice(0, failuresKeptMax));

@@ -7,15 +7,15 @@ import { controllerOf, keyOf } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, type PolicyRule } from "../controller.ts";
 import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl } from "../shared/pod-control.ts";
 import { childrenOf, indexPods } from "../shared/pods.ts";
 import { ifFound, removeFinalizer, writeAll, writeStatus } from "../shared/writes.ts";
 import type { RecentFailures } from "./backoff.ts";
-import { isTracked, trackingFinalizer } from "./job-pod.ts";
-import { isFinished } from "./outcome.ts";
+import { hasTrackingFinalizer, trackingFinalizer } from "./job-pod.ts";
+import { isJobFinished } from "./outcome.ts";
 import { planJob } from "./plan.ts";
 
 const { jobs: jobResource, pods: podResource } = resourceReferences;
@@ -49,7 +49,7 @@ export const jobController = defineController({
       finalizer: trackingFinalizer,
     });
     // Counts are added to the stored status, so a stale status would count pods twice.
-    const writtenStatuses = createOwnWrites(jobs);
+    const writtenStatuses = createWriteTracker(jobs);
     const recentFailures = new Map<string, RecentFailures>();
     jobs.subscribe(({ type, object }) => {
       if (type === "deleted") recentFailures.delete(object.metadata.uid!);
@@ -68,13 +68,13 @@ export const jobController = defineController({
         if ((job.spec?.managedBy ?? ownName) !== ownName || podControl.hasPendingDeletions(job)) return;
         const uid = job.metadata.uid!;
         // A finished Job neither adopts nor releases pods.
-        const owned = isFinished(job) ? childrenOf(pods, job.metadata) : await ownedPods.of(key, job);
+        const owned = isJobFinished(job) ? childrenOf(pods, job.metadata) : await ownedPods.of(key, job);
         const plan = planJob({ job, pods: owned, recentFailures: recentFailures.get(uid), nowMs: world.clock.now() });
         if (plan.recentFailures?.size && jobs.get(key)?.metadata.uid === uid)
           recentFailures.set(uid, plan.recentFailures);
         else recentFailures.delete(uid);
         // A webhook that rejects updates to one pod must not stall the whole Job.
-        const stillTracked = new Set([...plan.untrack, ...plan.deleteUncounted].filter(isTracked));
+        const stillTracked = new Set([...plan.untrack, ...plan.deleteUncounted].filter(hasTrackingFinalizer));
         const untrackFailure = await writeAll([...stillTracked], async (pod) => {
           await untrack(pod);
           stillTracked.delete(pod);
@@ -101,7 +101,7 @@ export const jobOrphansController = defineController({
   name: "job-orphans",
   identity: "job-controller",
   for: podResource,
-  filter: isTracked,
+  filter: hasTrackingFinalizer,
   concurrency: 2,
   permissions,
   setUp({ client, informers }, pods) {
@@ -114,10 +114,10 @@ export const jobOrphansController = defineController({
     }
 
     return {
-      watches: [watch(jobs, (job) => childrenOf(pods, job.metadata).filter(isTracked).map(keyOf))],
+      watches: [watch(jobs, (job) => childrenOf(pods, job.metadata).filter(hasTrackingFinalizer).map(keyOf))],
       async reconcile(pod) {
         const owner = controllerOf(pod);
-        if (!isTracked(pod)) return;
+        if (!hasTrackingFinalizer(pod)) return;
         const isOfJob = owner?.apiVersion === "batch/v1" && owner.kind === "Job";
         if (owner && (!isOfJob || (await exists(owner, pod.metadata.namespace)))) return;
         await removeFinalizer(client, podResource, pod, trackingFinalizer);

@@ -16,17 +16,17 @@ import { applyFailurePolicy, type FailurePolicyResult } from "./failure-policy.t
 import {
   earlierAttemptsOf,
   earlierFailuresOf,
-  hasFailed,
-  hasSucceeded,
-  indexOf,
-  isIndexed,
-  isTracked,
+  isPodFailed,
+  isPodSucceeded,
+  completionIndexOf,
+  isIndexedJob,
+  hasTrackingFinalizer,
 } from "./job-pod.ts";
 
 /** Maximum UIDs per uncounted list, to bound the object size. */
 const uncountedMax = 500;
 
-export interface Count {
+export interface JobPodCounts {
   /** `succeeded` and `failed` include pods that are still in `uncountedTerminatedPods`. */
   readonly succeeded: number;
   readonly failed: number;
@@ -54,12 +54,12 @@ export interface Count {
 }
 
 /** Pods that are still running count as failures if the `outcome` is Failed, and not at all if it is Complete. */
-export function countPods(job: Job, pods: readonly Pod[], outcome: "Complete" | "Failed" | undefined): Count {
+export function countPods(job: Job, pods: readonly Pod[], outcome: "Complete" | "Failed" | undefined): JobPodCounts {
   const { status = {}, spec } = job;
   const completions = spec?.completions ?? 0;
-  const indexed = isIndexed(job);
+  const indexed = isIndexedJob(job);
   const stored = status.uncountedTerminatedPods ?? {};
-  const tracked = new Map(pods.filter(isTracked).map((pod) => [pod.metadata.uid!, pod]));
+  const tracked = new Map(pods.filter(hasTrackingFinalizer).map((pod) => [pod.metadata.uid!, pod]));
   const storedIndexes = indexed ? readIndexes(status.completedIndexes, completions) : new Set<number>();
   const completedIndexes = new Set(storedIndexes);
   const failedIndexes = readIndexes(status.failedIndexes, completions);
@@ -82,13 +82,13 @@ export function countPods(job: Job, pods: readonly Pod[], outcome: "Complete" | 
 
   for (const [uid, pod] of tracked) {
     if (known.has(uid)) continue;
-    const index = indexOf(job, pod);
+    const index = completionIndexOf(job, pod);
     const isForeign = indexed && index === undefined;
-    if (hasSucceeded(pod)) {
+    if (isPodSucceeded(pod)) {
       if (!indexed) listed.succeeded.push(uid);
       else if (isForeign || storedIndexes.has(index!)) untrack.push(pod);
       else completedIndexes.add(index!);
-    } else if (hasFailed(job, pod) || outcome === "Failed") {
+    } else if (isPodFailed(job, pod) || outcome === "Failed") {
       const policy = applyFailurePolicy(job, pod);
       if (policy.action === "FailJob") jobFailure ??= policy;
       if (isForeign || policy.action === "Ignore") untrack.push(pod);
@@ -134,10 +134,10 @@ export function countPods(job: Job, pods: readonly Pod[], outcome: "Complete" | 
 function lastFailedPods(job: Job, pods: readonly Pod[], finishedIndexes: ReadonlySet<number>): Map<number, Pod> {
   const last = new Map<number, Pod>();
   if (job.spec?.backoffLimitPerIndex === undefined) return last;
-  for (const [index, ofIndex] of Map.groupBy(pods, (pod) => indexOf(job, pod))) {
+  for (const [index, ofIndex] of Map.groupBy(pods, (pod) => completionIndexOf(job, pod))) {
     if (index === undefined || finishedIndexes.has(index) || ofIndex.some(isPodActive)) continue;
     const [pod] = ofIndex
-      .filter((each) => isTracked(each) && hasFailed(job, each))
+      .filter((each) => hasTrackingFinalizer(each) && isPodFailed(job, each))
       .sort((a, b) => earlierAttemptsOf(b) - earlierAttemptsOf(a));
     if (pod) last.set(index, pod);
   }
@@ -146,6 +146,6 @@ function lastFailedPods(job: Job, pods: readonly Pod[], finishedIndexes: Readonl
 
 function hasIndexFailed(job: Job, pod: Pod, { action }: FailurePolicyResult): boolean {
   const limit = job.spec?.backoffLimitPerIndex;
-  if (limit === undefined || action === "Ignore" || !hasFailed(job, pod)) return false;
+  if (limit === undefined || action === "Ignore" || !isPodFailed(job, pod)) return false;
   return action === "FailIndex" || earlierFailuresOf(pod) >= limit;
 }

@@ -13,8 +13,9 @@ const ignoredCountAnnotation = "batch.kubernetes.io/job-index-ignored-failure-co
 /** The API server cuts a longer `generateName`, which would remove the index from the pod's name. */
 const generateNameLengthMax = 58;
 
-export const isIndexed = ({ spec }: Job): boolean => spec?.completionMode === "Indexed";
-export const isTracked = ({ metadata }: Pod): boolean => metadata.finalizers?.includes(trackingFinalizer) ?? false;
+export const isIndexedJob = ({ spec }: Job): boolean => spec?.completionMode === "Indexed";
+export const hasTrackingFinalizer = ({ metadata }: Pod): boolean =>
+  metadata.finalizers?.includes(trackingFinalizer) ?? false;
 
 interface IndexToRun {
   readonly index: number;
@@ -67,7 +68,7 @@ function numberIn({ metadata }: Pod, annotation: string): number | undefined {
 }
 
 /** Returns undefined if the pod has no index, or if the Job has since been scaled down below it. */
-export function indexOf({ spec }: Job, pod: Pod): number | undefined {
+export function completionIndexOf({ spec }: Job, pod: Pod): number | undefined {
   const index = numberIn(pod, indexAnnotation);
   return index !== undefined && index < (spec?.completions ?? 0) ? index : undefined;
 }
@@ -76,12 +77,12 @@ export const earlierFailuresOf = (pod: Pod): number => numberIn(pod, failureCoun
 export const ignoredFailuresOf = (pod: Pod): number => numberIn(pod, ignoredCountAnnotation) ?? 0;
 export const earlierAttemptsOf = (pod: Pod): number => earlierFailuresOf(pod) + ignoredFailuresOf(pod);
 
-export const hasSucceeded = ({ status }: Pod): boolean => status?.phase === "Succeeded";
+export const isPodSucceeded = ({ status }: Pod): boolean => status?.phase === "Succeeded";
 
 /** A pod deleted before it finishes also counts as failed, unless `podReplacementPolicy` is `Failed`. */
-export function hasFailed(job: Job, pod: Pod): boolean {
+export function isPodFailed(job: Job, pod: Pod): boolean {
   if (pod.status?.phase === "Failed") return true;
-  if (job.spec?.podReplacementPolicy === "Failed" || hasSucceeded(pod)) return false;
+  if (job.spec?.podReplacementPolicy === "Failed" || isPodSucceeded(pod)) return false;
   return pod.metadata.deletionTimestamp !== undefined;
 }
 

@@ -3,8 +3,8 @@ import { findCondition, isConditionTrue, parseTime, readIndexes } from "#api/ind
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { isPodActive, isPodTerminal } from "../shared/pods.ts";
-import type { Count } from "./count.ts";
-import { isIndexed, restartsOf } from "./job-pod.ts";
+import type { JobPodCounts } from "./count.ts";
+import { isIndexedJob, restartsOf } from "./job-pod.ts";
 
 export interface JobOutcome {
   readonly type: "Complete" | "Failed";
@@ -15,7 +15,7 @@ export interface JobOutcome {
 /** The condition that records each outcome while pods are still terminating. Once it is set, the outcome is final. */
 export const interimConditionOf = { Complete: "SuccessCriteriaMet", Failed: "FailureTarget" } as const;
 
-export function isFinished({ status }: Job): boolean {
+export function isJobFinished({ status }: Job): boolean {
   return isConditionTrue(status?.conditions, "Complete") || isConditionTrue(status?.conditions, "Failed");
 }
 
@@ -28,19 +28,24 @@ export function decidedOutcome({ status }: Job): JobOutcome | undefined {
   return undefined;
 }
 
-export function outcomeOf(job: Job, pods: readonly Pod[], count: Count, nowMs: number): JobOutcome | undefined {
+export function jobOutcomeOf(
+  job: Job,
+  pods: readonly Pod[],
+  count: JobPodCounts,
+  nowMs: number,
+): JobOutcome | undefined {
   return failureOf(job, pods, count, nowMs) ?? completionOf(job, pods, count);
 }
 
 const failed = (reason: string, message: string): JobOutcome => ({ type: "Failed", reason, message });
 
-function failureOf(job: Job, pods: readonly Pod[], count: Count, nowMs: number): JobOutcome | undefined {
+function failureOf(job: Job, pods: readonly Pod[], count: JobPodCounts, nowMs: number): JobOutcome | undefined {
   const { spec } = job;
   if (count.jobFailure) return failed("PodFailurePolicy", count.jobFailure.message);
   if (count.failed > (spec?.backoffLimit ?? 6) || hasRestartedTooOften(job, pods)) {
     return failed("BackoffLimitExceeded", "Job has reached the specified backoff limit");
   }
-  if (deadlineInMs(job, nowMs) === 0) {
+  if (activeDeadlineInMs(job, nowMs) === 0) {
     return failed("DeadlineExceeded", "Job was active longer than specified deadline");
   }
   const { maxFailedIndexes, completions = 0 } = spec ?? {};
@@ -63,20 +68,20 @@ function hasRestartedTooOften({ spec }: Job, pods: readonly Pod[]): boolean {
 }
 
 /** Returns the time until activeDeadlineSeconds: 0 if it has passed, undefined if there is none. */
-export function deadlineInMs({ spec, status }: Job, nowMs: number): number | undefined {
+export function activeDeadlineInMs({ spec, status }: Job, nowMs: number): number | undefined {
   const start = parseTime(status?.startTime);
   if (spec?.activeDeadlineSeconds === undefined || start === undefined || spec.suspend) return undefined;
   return Math.max(0, start + Number(spec.activeDeadlineSeconds) * 1_000 - nowMs);
 }
 
-function completionOf(job: Job, pods: readonly Pod[], count: Count): JobOutcome | undefined {
+function completionOf(job: Job, pods: readonly Pod[], count: JobPodCounts): JobOutcome | undefined {
   const { completions, successPolicy } = job.spec ?? {};
   const rule = (successPolicy?.rules ?? []).findIndex(({ succeededIndexes, succeededCount }) => {
     const wanted = succeededIndexes === undefined ? undefined : readIndexes(succeededIndexes, completions ?? 0);
     const met = [...count.completedIndexes].filter((index) => wanted?.has(index) ?? true).length;
     return met > 0 && (met === wanted?.size || met >= (succeededCount ?? Number.POSITIVE_INFINITY));
   });
-  if (rule >= 0 && isIndexed(job)) {
+  if (rule >= 0 && isIndexedJob(job)) {
     return { type: "Complete", reason: "SuccessPolicy", message: `Matched rules at index ${rule}` };
   }
   // Suspension stops the remaining pods.

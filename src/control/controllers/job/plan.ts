@@ -11,10 +11,24 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { isPodActive, isPodReady, isPodTerminating } from "../shared/pods.ts";
 import { rankByProgress } from "../replicaset/ranking.ts";
 import { indexBackoffMs, jobBackoffMs, type RecentFailures, recentFailuresOf } from "./backoff.ts";
-import { countPods, type Count } from "./count.ts";
+import { countPods, type JobPodCounts } from "./count.ts";
 import { applyFailurePolicy } from "./failure-policy.ts";
-import { earlierFailuresOf, ignoredFailuresOf, indexOf, isIndexed, isTracked, newJobPod } from "./job-pod.ts";
-import { deadlineInMs, interimConditionOf, isFinished, outcomeOf, decidedOutcome, type JobOutcome } from "./outcome.ts";
+import {
+  earlierFailuresOf,
+  ignoredFailuresOf,
+  completionIndexOf,
+  isIndexedJob,
+  hasTrackingFinalizer,
+  newJobPod,
+} from "./job-pod.ts";
+import {
+  activeDeadlineInMs,
+  interimConditionOf,
+  isJobFinished,
+  jobOutcomeOf,
+  decidedOutcome,
+  type JobOutcome,
+} from "./outcome.ts";
 
 /** Maximum pods created or deleted per reconcile. */
 const burst = 500;
@@ -56,18 +70,18 @@ interface PodsPlan {
 
 export function planJob(facts: JobFacts): JobPlan {
   const { job, pods, nowMs } = facts;
-  if (isFinished(job)) {
+  if (isJobFinished(job)) {
     return {
       create: [],
       deleteUncounted: [],
       deleteCounted: [],
-      untrack: pods.filter(isTracked),
+      untrack: pods.filter(hasTrackingFinalizer),
       status: job.status!,
       events: [],
     };
   }
   const countSoFar = countPods(job, pods, undefined);
-  const outcome = decidedOutcome(job) ?? outcomeOf(job, pods, countSoFar, nowMs);
+  const outcome = decidedOutcome(job) ?? jobOutcomeOf(job, pods, countSoFar, nowMs);
   const count = outcome ? countPods(job, pods, outcome.type) : countSoFar;
   const recentFailures = recentFailuresOf(job, pods, facts.recentFailures);
   const active = pods.filter(isPodActive);
@@ -81,7 +95,7 @@ export function planJob(facts: JobFacts): JobPlan {
   const begun = isResumed ? undefined : job.status?.startTime;
   const startTime = job.spec?.suspend && !outcome ? undefined : (begun ?? formatTime(nowMs));
   const isComplete = isOver && outcome.type === "Complete";
-  const waits = [waitMs, deadlineInMs(job, nowMs)].filter((each) => each !== undefined && each > 0) as number[];
+  const waits = [waitMs, activeDeadlineInMs(job, nowMs)].filter((each) => each !== undefined && each > 0) as number[];
   return {
     create,
     deleteUncounted,
@@ -94,7 +108,7 @@ export function planJob(facts: JobFacts): JobPlan {
   };
 }
 
-function planPods(facts: JobFacts, count: Count, failures: RecentFailures): PodsPlan {
+function planPods(facts: JobFacts, count: JobPodCounts, failures: RecentFailures): PodsPlan {
   const { job, pods, nowMs } = facts;
   const active = pods.filter(isPodActive);
   const { parallelism = 1, completions, suspend } = job.spec ?? {};
@@ -111,7 +125,7 @@ function planPods(facts: JobFacts, count: Count, failures: RecentFailures): Pods
   if (missing <= 0) return { create: [], deleteUncounted: [] };
   const waitMs = job.spec?.backoffLimitPerIndex === undefined ? jobBackoffMs(failures, nowMs) : 0;
   if (waitMs > 0) return { create: [], deleteUncounted: [], waitMs };
-  if (isIndexed(job)) return planIndexes(facts, count, occupying, missing);
+  if (isIndexedJob(job)) return planIndexes(facts, count, occupying, missing);
   return { create: Array.from({ length: missing }, () => newJobPod(job, undefined)), deleteUncounted: [] };
 }
 
@@ -119,16 +133,23 @@ function planPods(facts: JobFacts, count: Count, failures: RecentFailures): Pods
 function surplusOf(job: Job, active: readonly Pod[], wanted: number): readonly Pod[] {
   const beyond = (count: number, pods: readonly Pod[]) =>
     pods.length > count ? rankByProgress(pods).slice(0, pods.length - count) : [];
-  if (!isIndexed(job)) return beyond(wanted, active);
-  const byIndex = Map.groupBy(active, (pod) => indexOf(job, pod));
+  if (!isIndexedJob(job)) return beyond(wanted, active);
+  const byIndex = Map.groupBy(active, (pod) => completionIndexOf(job, pod));
   const useless = new Set([...byIndex].flatMap(([index, pods]) => (index === undefined ? pods : beyond(1, pods))));
-  const useful = active.filter((pod) => !useless.has(pod)).sort((a, b) => indexOf(job, a)! - indexOf(job, b)!);
+  const useful = active
+    .filter((pod) => !useless.has(pod))
+    .sort((a, b) => completionIndexOf(job, a)! - completionIndexOf(job, b)!);
   return [...useless, ...beyond(wanted, useful)];
 }
 
 /** Plans pods for the lowest indexes that need one. An index that waits for its backoff keeps its place. */
-function planIndexes({ job, nowMs }: JobFacts, count: Count, occupying: readonly Pod[], missing: number): PodsPlan {
-  const occupied = new Set(occupying.map((pod) => indexOf(job, pod)));
+function planIndexes(
+  { job, nowMs }: JobFacts,
+  count: JobPodCounts,
+  occupying: readonly Pod[],
+  missing: number,
+): PodsPlan {
+  const occupied = new Set(occupying.map((pod) => completionIndexOf(job, pod)));
   const waits: number[] = [];
   const create: Pod[] = [];
   for (let index = 0; index < (job.spec?.completions ?? 0) && create.length + waits.length < missing; index++) {
@@ -180,7 +201,7 @@ function planConditions({ job, nowMs }: JobFacts, outcome: JobOutcome | undefine
 function planStatus(
   { pods, nowMs }: JobFacts,
   of: {
-    readonly count: Count;
+    readonly count: JobPodCounts;
     readonly active: readonly Pod[];
     readonly conditions: readonly JobCondition[];
     readonly startTime: string | undefined;

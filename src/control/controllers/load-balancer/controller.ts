@@ -3,7 +3,7 @@
  * from one snapshot. This controller is the only allocator of ports on the nodes (decision 0139). Gateways and Compose
  * projects request their ports by creating Services, and the controller also accounts for the host ports of pods.
  */
-import { createOwnWrites, type EventReport, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, type EventReport, resourceReferences } from "#api/client/index.ts";
 import {
   type AddressPool,
   addressPools,
@@ -14,14 +14,14 @@ import {
 } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { catchUpMs, type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
-import { unlessChanged, writeAll } from "../shared/writes.ts";
-import type { PoolFacts } from "./facts.ts";
-import { concernsAddresses } from "./node-addresses.ts";
-import { planBalances } from "./plan.ts";
+import { staleCacheRequeueMs, type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
+import { ignoreConflictOrNotFound, writeAll } from "../shared/writes.ts";
+import type { AddressPoolInput } from "./facts.ts";
+import { affectsLoadBalancers } from "./node-addresses.ts";
+import { planLoadBalancers } from "./plan.ts";
 import { type PoolReport, usablePools } from "./pools.ts";
 import { hostPortsOf } from "./ports.ts";
-import { planRelease, planStatus, responsibilityFor, type ServiceChange } from "./status.ts";
+import { planLoadBalancerCleanup, planServiceStatus, loadBalancerActionFor, type ServiceChange } from "./status.ts";
 
 const resources = resourceReferences;
 const byService = "service";
@@ -47,7 +47,7 @@ export const loadBalancerController: ControllerDescriptor = {
     slices.addIndex(byService, serviceOf);
     const pods = informers.informer(resources.pods);
     pods.addIndex(byHostPort, hostPortsOf);
-    const written = createOwnWrites(services);
+    const written = createWriteTracker(services);
     const pools = informers.informer(addressPools);
     const isOn = settings !== undefined;
 
@@ -59,12 +59,12 @@ export const loadBalancerController: ControllerDescriptor = {
           .flatMap(({ nodeName, conditions }) => (nodeName && conditions?.ready !== false ? [nodeName] : [])),
       );
 
-    function planChanges(usable: PoolFacts | undefined): readonly ServiceChange[] {
-      const groups = Map.groupBy(services.list(), (service) => responsibilityFor(service, isOn));
+    function planChanges(usable: AddressPoolInput | undefined): readonly ServiceChange[] {
+      const groups = Map.groupBy(services.list(), (service) => loadBalancerActionFor(service, isOn));
       const balanced = groups.get("balance") ?? [];
       const balances =
         settings && balanced.length > 0
-          ? planBalances({
+          ? planLoadBalancers({
               services: balanced,
               nodes: [...nodes.list()],
               nodesWithEndpoints,
@@ -78,30 +78,32 @@ export const loadBalancerController: ControllerDescriptor = {
           : new Map<string, never>();
       const nowMs = world.clock.now();
       return [
-        ...(groups.get("release") ?? []).map(planRelease),
+        ...(groups.get("release") ?? []).map(planLoadBalancerCleanup),
         ...balanced.flatMap((service) => {
           const { namespace, name } = service.metadata;
-          return planStatus(service, balances.get(`${namespace}/${name}`)!, nowMs) ?? [];
+          return planServiceStatus(service, balances.get(`${namespace}/${name}`)!, nowMs) ?? [];
         }),
       ];
     }
 
     async function write({ next, events }: ServiceChange): Promise<void> {
-      const saved = await unlessChanged(client.update(resources.services, next, { subresource: "status" }));
+      const saved = await ignoreConflictOrNotFound(client.update(resources.services, next, { subresource: "status" }));
       if (saved === undefined) return;
       written.wrote(all, saved.metadata.resourceVersion);
       for (const event of events) recorder.event(next, event);
     }
 
     /** Updates each pool's Ready condition and returns the usable ranges. */
-    async function syncPools(): Promise<PoolFacts | undefined> {
+    async function syncPools(): Promise<AddressPoolInput | undefined> {
       const present = [...pools.list()].filter(({ metadata }) => metadata.deletionTimestamp === undefined);
       if (!settings || present.length === 0) return undefined;
       const { ranges, reports } = usablePools(present, settings.networks);
       for (const pool of present) {
         const change = planPoolStatus(pool, reports.get(pool.metadata.name!)!, world.clock.now());
         if (change === undefined) continue;
-        const saved = await unlessChanged(client.update(addressPools, change.next, { subresource: "status" }));
+        const saved = await ignoreConflictOrNotFound(
+          client.update(addressPools, change.next, { subresource: "status" }),
+        );
         if (saved && change.event) recorder.event(saved, change.event);
       }
       const [since = ""] = present.map(({ metadata }) => metadata.creationTimestamp ?? "").sort();
@@ -115,7 +117,7 @@ export const loadBalancerController: ControllerDescriptor = {
         // Report the AddressPool watch as already synced, so that other controllers do not wait for it at startup. This
         // controller checks `pools.hasSynced` itself.
         { ...watch(pools, () => [all]), synced: Promise.resolve() },
-        watch(services, (service) => (responsibilityFor(service, isOn) === "none" ? [] : [all])),
+        watch(services, (service) => (loadBalancerActionFor(service, isOn) === "none" ? [] : [all])),
         ...(proxyPorts ? [proxyPorts.watch] : []),
         watch(slices, (slice) => (isLocal(slice) ? [all] : [])),
         watchChanges(pods, (change, enqueue) => {
@@ -123,12 +125,12 @@ export const loadBalancerController: ControllerDescriptor = {
           if (hostPortsOf(change.object).join() !== before.join()) enqueue(all);
         }),
         watchChanges(nodes, (change, enqueue) => {
-          if (concernsAddresses(change)) enqueue(all);
+          if (affectsLoadBalancers(change)) enqueue(all);
         }),
       ],
       async reconcile() {
         // Planning without our own latest writes could give one port to two Services.
-        if (!written.isCaughtUp(all) || !pools.hasSynced) return { requeueAfterMs: catchUpMs };
+        if (!written.isCaughtUp(all) || !pools.hasSynced) return { requeueAfterMs: staleCacheRequeueMs };
         const usable = await syncPools();
         await writeAll(planChanges(usable), write);
         return undefined;

@@ -2,7 +2,7 @@
 import type { LoadBalancerIngress, Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { AddressRange } from "./pools.ts";
 
-export interface BalancerFacts {
+export interface LoadBalancerInput {
   /** The Services that this controller manages. */
   readonly services: readonly Service[];
   readonly nodes: readonly Node[];
@@ -23,7 +23,7 @@ export interface BalancerFacts {
   /** The floating API address. No Service gets it, even if it is in a pool. */
   readonly apiAddress?: string | undefined;
   /** Undefined if there are no address pools. */
-  readonly pools: PoolFacts | undefined;
+  readonly pools: AddressPoolInput | undefined;
 }
 
 /**
@@ -45,7 +45,7 @@ export interface ProxyPorts {
   readonly yieldsTo: readonly string[];
 }
 
-export interface PoolFacts {
+export interface AddressPoolInput {
   readonly ranges: readonly AddressRange[];
   /** Creation time of the oldest pool, in RFC 3339 format. */
   readonly since: string;
@@ -60,7 +60,7 @@ export interface ReservedPorts {
   readonly nodePorts: { readonly first: number; readonly last: number };
 }
 
-export interface Balance {
+export interface LoadBalancerPlan {
   readonly ingress: readonly LoadBalancerIngress[];
   /** The nodes that announce the address, if it comes from a pool. */
   readonly announcers?: readonly string[];
@@ -71,16 +71,20 @@ export interface Balance {
 }
 
 /** Pairs of Service key and Balance. */
-export type Balances = readonly (readonly [string, Balance])[];
+export type LoadBalancerPlans = readonly (readonly [string, LoadBalancerPlan])[];
 
-export const noNodes = "there are no available nodes";
+export const noAvailableNodesMessage = "there are no available nodes";
 
 /** Returns the nodes that should receive a Service's traffic. If it has no endpoints, any eligible node will do. */
-export function nodesFor(service: Service, { eligible, nodesWithEndpoints }: BalancerFacts): readonly Node[] {
+export function backendNodesFor(
+  service: Service,
+  { eligible, nodesWithEndpoints }: LoadBalancerInput,
+): readonly Node[] {
   if (service.spec?.externalTrafficPolicy !== "Local") return eligible;
   const names = nodesWithEndpoints(service);
   const chosen = eligible.filter(({ metadata }) => names.has(metadata.name!));
   return chosen.length > 0 ? chosen : eligible;
 }
 
-export const ingressOf = ({ status }: Service): readonly LoadBalancerIngress[] => status?.loadBalancer?.ingress ?? [];
+export const loadBalancerIngressOf = ({ status }: Service): readonly LoadBalancerIngress[] =>
+  status?.loadBalancer?.ingress ?? [];

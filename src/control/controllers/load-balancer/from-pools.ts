@@ -1,21 +1,28 @@
 /** Assigns Services one address per IP family from the address pools. Pure. */
-import { foreignRequests } from "#api/kubun/index.ts";
-import { canonicalIp, cidrContains, familyOf, ipFamilies, type IpFamily, parseIp } from "#lib/base/index.ts";
-import { announcersOf, familiesOf, keyOf, segmentsOf } from "#api/index.ts";
+import { thirdPartyKeys } from "#api/kubun/index.ts";
+import { canonicalIp, cidrContains, ipFamilyOf, ipFamilies, type IpFamily, parseIp } from "#lib/base/index.ts";
+import { announcersOf, serviceIpFamiliesOf, keyOf, networkSegmentsOf } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import { chooseAnnouncers } from "./announcers.ts";
-import { type Balance, type BalancerFacts, type Balances, ingressOf, nodesFor, noNodes } from "./facts.ts";
-import { type AddressGrant, grantAddresses } from "./pools.ts";
+import {
+  type LoadBalancerPlan,
+  type LoadBalancerInput,
+  type LoadBalancerPlans,
+  loadBalancerIngressOf,
+  backendNodesFor,
+  noAvailableNodesMessage,
+} from "./facts.ts";
+import { type AddressAllocation, allocatePoolAddresses } from "./pools.ts";
 import { groupByAddress, sharingConflict, sharingKeyOf } from "./sharing.ts";
 
 const noNearNodes =
   "no node in the network of its address is available; with externalTrafficPolicy Local, one of these nodes needs a ready pod";
 
-export function balanceFromPools(services: readonly Service[], facts: BalancerFacts): Balances {
+export function assignPoolAddresses(services: readonly Service[], facts: LoadBalancerInput): LoadBalancerPlans {
   const byFamily = new Map(ipFamilies.map((family) => [family, grantsOf(family, services, facts)]));
   /** A dual-stack Service is served as soon as it has one address. */
-  const outcomeOf = (service: Service): Balance => {
-    const grants = familiesOf(service).map((family) => byFamily.get(family)!.get(keyOf(service))!);
+  const outcomeOf = (service: Service): LoadBalancerPlan => {
+    const grants = serviceIpFamiliesOf(service).map((family) => byFamily.get(family)!.get(keyOf(service))!);
     const ingress = grants.flatMap((grant) => ("address" in grant ? [{ ip: grant.address, ipMode: "VIP" }] : []));
     return { ingress, ...grants.find((grant) => "problem" in grant) };
   };
@@ -29,7 +36,7 @@ export function balanceFromPools(services: readonly Service[], facts: BalancerFa
   const ofGroups = chooseAnnouncers(
     groups.map((group) => {
       const [candidates = all, ...others] = group
-        .map((service) => nodesFor(service, facts))
+        .map((service) => backendNodesFor(service, facts))
         .flatMap((nodes) => (nodes === facts.eligible ? [] : [namesOf(nodes)]));
       const common = others.reduce((a, b) => a.intersection(b), candidates);
       const present = group.map(announcersOf).find((each) => each.length > 0) ?? [];
@@ -42,13 +49,16 @@ export function balanceFromPools(services: readonly Service[], facts: BalancerFa
   const announcers = new Map(
     groups.flatMap((group) => group.map((each) => [keyOf(each), ofGroups.get(keyOf(group[0]!))])),
   );
-  return services.map((service): readonly [string, Balance] => {
+  return services.map((service): readonly [string, LoadBalancerPlan] => {
     const key = keyOf(service);
     const outcome = outcomeOf(service);
     const chosen = announcers.get(key);
     if (chosen === undefined) return [key, outcome];
     if (unheard.has(service)) return [key, { ...outcome, announcers: chosen, problem: noNearNodes }];
-    return [key, chosen.length === 0 ? { ...outcome, problem: noNodes } : { ...outcome, announcers: chosen }];
+    return [
+      key,
+      chosen.length === 0 ? { ...outcome, problem: noAvailableNodesMessage } : { ...outcome, announcers: chosen },
+    ];
   });
 }
 
@@ -59,7 +69,7 @@ export function balanceFromPools(services: readonly Service[], facts: BalancerFa
  */
 function distantNodes(nodes: readonly Node[]): (address: string) => ReadonlySet<string> {
   const known = nodes.flatMap((node) => {
-    const segments = segmentsOf(node);
+    const segments = networkSegmentsOf(node);
     return segments ? [{ name: node.metadata.name!, segments }] : [];
   });
   return (address) => {
@@ -73,23 +83,28 @@ function distantNodes(nodes: readonly Node[]): (address: string) => ReadonlySet<
 function grantsOf(
   family: IpFamily,
   services: readonly Service[],
-  facts: BalancerFacts,
-): ReadonlyMap<string, AddressGrant> {
+  facts: LoadBalancerInput,
+): ReadonlyMap<string, AddressAllocation> {
   const ofNodes = new Set(facts.nodes.flatMap(({ status }) => status?.addresses ?? []).map(({ address }) => address));
-  const isOfFamily = (address = ""): boolean => familyOf(address) === family;
+  const isOfFamily = (address = ""): boolean => ipFamilyOf(address) === family;
   const claims = services
-    .filter((service) => familiesOf(service).includes(family))
+    .filter((service) => serviceIpFamiliesOf(service).includes(family))
     .map((service) => ({
       service: keyOf(service),
       createdAt: service.metadata.creationTimestamp ?? "",
       requested: requestedAddresses(service).find(isOfFamily),
-      held: ingressOf(service).find(({ ip }) => isOfFamily(ip))?.ip,
+      held: loadBalancerIngressOf(service).find(({ ip }) => isOfFamily(ip))?.ip,
       sharingKey: sharingKeyOf(service),
     }));
   const byKey = new Map(services.map((service) => [keyOf(service), service]));
   const conflictOf = (service: string, holder: string) => sharingConflict(byKey.get(service)!, byKey.get(holder)!);
   const ranges = (facts.pools?.ranges ?? []).filter((range) => range.family === family);
-  return grantAddresses(claims, ranges, (address) => ofNodes.has(address) || address === facts.apiAddress, conflictOf);
+  return allocatePoolAddresses(
+    claims,
+    ranges,
+    (address) => ofNodes.has(address) || address === facts.apiAddress,
+    conflictOf,
+  );
 }
 
 /** Returns the addresses that the Service explicitly requests, ignoring IP families that it does not use. */
@@ -98,10 +113,10 @@ export function requestedAddresses(service: Service): readonly string[] {
     metadata: { annotations },
     spec,
   } = service;
-  const listed = foreignRequests.fixedAddress
+  const listed = thirdPartyKeys.fixedAddress
     .flatMap((name) => annotations?.[name]?.split(",") ?? [])
     .map((each) => each.trim());
   return [...listed, spec?.loadBalancerIP ?? ""]
-    .filter((address) => address !== "" && familiesOf(service).includes(familyOf(address)))
+    .filter((address) => address !== "" && serviceIpFamiliesOf(service).includes(ipFamilyOf(address)))
     .map((address) => canonicalIp(address) ?? address);
 }

@@ -8,16 +8,16 @@ const excludeLabel = "node.kubernetes.io/exclude-from-external-load-balancers";
 /** Maximum addresses per IP family, because every Service lists them in its status. */
 const addressesMax = 100;
 
-export function isEligible(node: Node): boolean {
+export function isLoadBalancerNode(node: Node): boolean {
   const { labels = {}, deletionTimestamp } = node.metadata;
   return isNodeReady(node) && !(excludeLabel in labels) && deletionTimestamp === undefined;
 }
 
 /** Reports whether a node change affects load balancing. Most are heartbeats, which do not. */
-export function concernsAddresses(change: InformerChange<Node>): boolean {
+export function affectsLoadBalancers(change: InformerChange<Node>): boolean {
   const usedOf = (node: Node) => [
-    isEligible(node),
-    addressesOf([node]),
+    isLoadBalancerNode(node),
+    preferredNodeAddresses([node]),
     node.metadata.annotations?.[segmentsAnnotation],
   ];
   return change.type !== "updated" || !equalJson(usedOf(change.old), usedOf(change.object));
@@ -27,7 +27,7 @@ export function concernsAddresses(change: InformerChange<Node>): boolean {
  * Returns each node's external address, or else its internal address, grouped by IP family. External addresses come
  * first, and each group is sorted by node name.
  */
-export function addressesOf(nodes: readonly Node[], families: readonly IpFamily[] = ipFamilies): string[] {
+export function preferredNodeAddresses(nodes: readonly Node[], families: readonly IpFamily[] = ipFamilies): string[] {
   const byName = nodes.toSorted((a, b) => (a.metadata.name! < b.metadata.name! ? -1 : 1));
   return families.flatMap((family) => {
     const external = byName.map((node) => nodeAddressOf(node, "ExternalIP", family));

@@ -5,45 +5,47 @@
  * receive each other's traffic, regardless of the order in which a proxy sees them. Other products' proxies do not read
  * that list, so with them a Service gets a node's address only if it was granted all of its ports there.
  */
-import { familyOf } from "#lib/base/index.ts";
-import { familiesOf, keyOf } from "#api/index.ts";
+import { ipFamilyOf } from "#lib/base/index.ts";
+import { serviceIpFamiliesOf, keyOf } from "#api/index.ts";
 import type { PortStatus, Service } from "#api/types/core.v1.ts";
 import {
-  type Balance,
-  type BalancerFacts,
-  type Balances,
-  ingressOf,
-  nodesFor,
-  noNodes,
+  type LoadBalancerPlan,
+  type LoadBalancerInput,
+  type LoadBalancerPlans,
+  loadBalancerIngressOf,
+  backendNodesFor,
+  noAvailableNodesMessage,
   type ProxyPorts,
   type ReservedPorts,
 } from "./facts.ts";
-import { addressesOf } from "./node-addresses.ts";
-import { grantPorts, type PortClaim, type PortGrant, textOf } from "./ports.ts";
+import { preferredNodeAddresses } from "./node-addresses.ts";
+import { allocateHostPorts, type PortClaim, type PortAllocation, formatServicePort } from "./ports.ts";
 
 /** A Service on this port would lock administrators out of every node. */
 const sshPort = 22;
 const portInUse = "kubun.dev/PortInUse";
 
-export function balanceOnNodes(services: readonly Service[], facts: BalancerFacts): Balances {
+export function assignNodeAddresses(services: readonly Service[], facts: LoadBalancerInput): LoadBalancerPlans {
   const reserved = reservedFor(facts.reserved);
-  const grants = grantPorts(
+  const grants = allocateHostPorts(
     services.map(claimOf),
     (port, claim) => reserved(port) ?? proxyOn(port, claim, facts.proxy),
   );
-  const ofAll = addressesOf(facts.eligible);
+  const ofAll = preferredNodeAddresses(facts.eligible);
   return services.map((service) => {
     const key = keyOf(service);
-    const nodes = nodesFor(service, facts);
-    const all = nodes === facts.eligible ? ofAll : addressesOf(nodes);
-    const addresses = familiesOf(service).flatMap((family) => all.filter((address) => familyOf(address) === family));
+    const nodes = backendNodesFor(service, facts);
+    const all = nodes === facts.eligible ? ofAll : preferredNodeAddresses(nodes);
+    const addresses = serviceIpFamiliesOf(service).flatMap((family) =>
+      all.filter((address) => ipFamilyOf(address) === family),
+    );
     const granted = balance(service, grants.get(key)!, addresses, hostPortConflicts(service, facts));
     return [key, facts.hasForeignProxy ? withoutSharedAddresses(granted) : granted];
   });
 }
 
 /** Withholds the addresses on which something else owns one of the Service's ports. */
-function withoutSharedAddresses(balance: Balance): Balance {
+function withoutSharedAddresses(balance: LoadBalancerPlan): LoadBalancerPlan {
   const ingress = balance.ingress.filter(({ ports = [] }) => ports.every(({ error }) => error === undefined));
   const isRefused = ingress.length === 0 && balance.ingress.length > 0;
   return { ...balance, ingress, ...(isRefused && { isRefused }) };
@@ -61,18 +63,21 @@ interface HostPortConflict {
  * exception is a Service in the pod's own namespace, which may shadow the host port, as many ingress controller charts
  * do.
  */
-function hostPortConflicts(service: Service, { eligible, podsWithHostPort }: BalancerFacts): HostPortConflict[] {
-  return (service.spec?.ports ?? []).map(textOf).flatMap((port) => {
+function hostPortConflicts(service: Service, { eligible, podsWithHostPort }: LoadBalancerInput): HostPortConflict[] {
+  return (service.spec?.ports ?? []).map(formatServicePort).flatMap((port) => {
     const pods = podsWithHostPort?.(port).filter(({ metadata }) => metadata.namespace !== service.metadata.namespace);
     if (!pods?.length) return [];
     const nodeNames = new Set(pods.map(({ spec }) => spec?.nodeName));
     return eligible
       .filter(({ metadata }) => nodeNames.has(metadata.name))
-      .map((node) => ({ port, nodeName: node.metadata.name!, addresses: addressesOf([node]) }));
+      .map((node) => ({ port, nodeName: node.metadata.name!, addresses: preferredNodeAddresses([node]) }));
   });
 }
 
-function problemOf({ refused }: PortGrant, [hostPort]: readonly HostPortConflict[]): Pick<Balance, "problem"> {
+function problemOf(
+  { refused }: PortAllocation,
+  [hostPort]: readonly HostPortConflict[],
+): Pick<LoadBalancerPlan, "problem"> {
   const [conflict] = refused;
   if (conflict) return { problem: `port ${conflict[0]} of the nodes belongs to ${ownerText(conflict[1])}` };
   if (hostPort === undefined) return {};
@@ -82,33 +87,35 @@ function problemOf({ refused }: PortGrant, [hostPort]: readonly HostPortConflict
 
 function balance(
   service: Service,
-  grant: PortGrant,
+  grant: PortAllocation,
   addresses: readonly string[],
   conflicts: readonly HostPortConflict[],
-): Balance {
+): LoadBalancerPlan {
   const { granted } = grant;
   const problem = problemOf(grant, conflicts);
   if (granted.size === 0) return { ingress: [], ...problem, ...(grant.refused.size > 0 && { isRefused: true }) };
   // Keep the current addresses, because they may have been published elsewhere.
-  if (addresses.length === 0) return { ingress: ingressOf(service), problem: noNodes };
+  if (addresses.length === 0) return { ingress: loadBalancerIngressOf(service), problem: noAvailableNodesMessage };
   const isGranted = (port: string, ip: string) =>
     granted.has(port) && !conflicts.some((each) => each.port === port && each.addresses.includes(ip));
   const portsAt = (ip: string) =>
     (service.spec?.ports ?? []).map((port): PortStatus => ({
       port: port.port,
       protocol: port.protocol ?? "TCP",
-      ...(isGranted(textOf(port), ip) ? {} : { error: portInUse }),
+      ...(isGranted(formatServicePort(port), ip) ? {} : { error: portInUse }),
     }));
   return { ingress: addresses.map((ip) => ({ ip, ipMode: "VIP", ports: portsAt(ip) })), ...problem };
 }
 
 function claimOf(service: Service): PortClaim {
-  const held = ingressOf(service).flatMap(({ ports = [] }) => ports.filter(({ error }) => error === undefined));
+  const held = loadBalancerIngressOf(service).flatMap(({ ports = [] }) =>
+    ports.filter(({ error }) => error === undefined),
+  );
   return {
     service: keyOf(service),
     createdAt: service.metadata.creationTimestamp ?? "",
-    ports: (service.spec?.ports ?? []).map(textOf),
-    held: new Set(held.map(textOf)),
+    ports: (service.spec?.ports ?? []).map(formatServicePort),
+    held: new Set(held.map(formatServicePort)),
   };
 }
 

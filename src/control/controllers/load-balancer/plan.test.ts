@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import type { Node, Service, ServiceSpec } from "#api/types/core.v1.ts";
 import { startMs, testService } from "../shared/test-objects.ts";
-import type { BalancerFacts } from "./facts.ts";
-import { planBalances } from "./plan.ts";
-import { parseRange } from "./pools.ts";
-import { planRelease, planStatus, responsibilityFor } from "./status.ts";
+import type { LoadBalancerInput } from "./facts.ts";
+import { planLoadBalancers } from "./plan.ts";
+import { parseAddressRange } from "./pools.ts";
+import { planLoadBalancerCleanup, planServiceStatus, loadBalancerActionFor } from "./status.ts";
 
 const reserved = { cluster: [6443, 10250], nodePorts: { first: 30000, last: 32767 } };
 
@@ -40,11 +40,11 @@ function balance(
   services: readonly Service[],
   nodes: readonly Node[] = threeNodes,
   withEndpoints: string[] = [],
-  facts: Partial<BalancerFacts> = {},
+  facts: Partial<LoadBalancerInput> = {},
 ) {
   const nodesWithEndpoints = () => new Set(withEndpoints);
   const none = { pools: undefined };
-  const balances = planBalances({ services, nodes, nodesWithEndpoints, reserved, ...none, ...facts });
+  const balances = planLoadBalancers({ services, nodes, nodesWithEndpoints, reserved, ...none, ...facts });
   return services.map(({ metadata }) => balances.get(`default/${metadata.name}`)!);
 }
 
@@ -56,7 +56,9 @@ describe("load balancer addresses", () => {
     const nodes = [node("n1", "10.0.0.1"), node("n2", "2001:db8::2")];
     expect(addresses([dual], nodes)).toEqual(["2001:db8::2", "10.0.0.1"]);
     expect(addresses([balancer("a", [80])], nodes)).toEqual(["10.0.0.1"]);
-    const pools = (...ranges: string[]) => ({ pools: { ranges: ranges.map((each) => parseRange(each)!), since: "" } });
+    const pools = (...ranges: string[]) => ({
+      pools: { ranges: ranges.map((each) => parseAddressRange(each)!), since: "" },
+    });
     expect(addresses([dual], nodes, [], pools("192.0.2.1", "2001:db8::100/120"))).toEqual([
       "2001:db8::101",
       "192.0.2.1",
@@ -79,7 +81,7 @@ describe("load balancer addresses", () => {
     );
     const plan = (address: string, spec: Partial<ServiceSpec> = {}) =>
       balance([balancer("a", [80], spec)], nodes, ["cloud"], {
-        pools: { ranges: [parseRange(address)!], since: "" },
+        pools: { ranges: [parseAddressRange(address)!], since: "" },
       })[0]!;
     expect(plan("192.168.1.200").announcers).toEqual(["home"]);
     expect(plan("192.168.2.200").announcers).toEqual(["cloud", "home"]);
@@ -105,7 +107,7 @@ describe("load balancer addresses", () => {
 
   test("the current addresses are kept if there are no nodes", () => {
     const service = balancer("a", [80]);
-    const before = planStatus(service, balance([service])[0]!, startMs)!.next;
+    const before = planServiceStatus(service, balance([service])[0]!, startMs)!.next;
     const after = balance([before], [])[0]!;
     expect(after).toEqual({ ingress: before.status!.loadBalancer!.ingress!, problem: "there are no available nodes" });
   });
@@ -127,7 +129,7 @@ test("port conflicts are reported, and the status lists the open ports", () => {
 
 test("with another product's proxy, a Service gets no address on which one of its ports is taken", () => {
   const before = balancer("a", [8080]);
-  const { status } = planStatus(before, balance([before])[0]!, startMs)!.next;
+  const { status } = planServiceStatus(before, balance([before])[0]!, startMs)!.next;
   const withSsh = { ...balancer("a", [8080, 22]), status: status! };
   const free = balancer("bb", [8081]);
   expect(addresses([withSsh])).toHaveLength(3);
@@ -143,8 +145,8 @@ test("with another product's proxy, a Service gets no address on which one of it
 });
 
 test("Services younger than the first pool use it, and older ones if they have no address or ask for one", () => {
-  const pools = { ranges: [parseRange("192.0.2.1-192.0.2.9")!], since: "2026-01-01T00:00:03Z" };
-  const onNodes = (service: Service) => planStatus(service, balance([service])[0]!, startMs)!.next;
+  const pools = { ranges: [parseAddressRange("192.0.2.1-192.0.2.9")!], since: "2026-01-01T00:00:03Z" };
+  const onNodes = (service: Service) => planServiceStatus(service, balance([service])[0]!, startMs)!.next;
   const first = (service: Service) => balance([service], threeNodes, [], { pools })[0]!.ingress[0]!.ip;
   // The length of the name is the age.
   expect(first(onNodes(balancer("aa", [80])))).toBe("203.0.113.2");
@@ -154,30 +156,30 @@ test("Services younger than the first pool use it, and older ones if they have n
 });
 
 describe("status", () => {
-  const reasons = (change: ReturnType<typeof planStatus>) => change?.events.map(({ reason }) => reason);
+  const reasons = (change: ReturnType<typeof planServiceStatus>) => change?.events.map(({ reason }) => reason);
 
   test("follows a Service from pending to served, moved to other nodes, and released", () => {
     const service = balancer("bb", [80]);
     const blocker = balancer("a", [80]);
-    const pending = planStatus(service, balance([service, blocker])[0]!, startMs)!;
+    const pending = planServiceStatus(service, balance([service, blocker])[0]!, startMs)!;
     expect(reasons(pending)).toEqual(["EnsuringLoadBalancer", "SyncLoadBalancerFailed"]);
     expect(pending.events[1]!.message).toEndWith("port 80/TCP of the nodes belongs to the Service default/a");
     expect(pending.next.metadata.finalizers).toEqual(["service.kubernetes.io/load-balancer-cleanup"]);
-    expect(planStatus(pending.next, balance([pending.next, blocker])[0]!, startMs + 1000)).toBeUndefined();
+    expect(planServiceStatus(pending.next, balance([pending.next, blocker])[0]!, startMs + 1000)).toBeUndefined();
 
-    const served = planStatus(pending.next, balance([pending.next])[0]!, startMs)!;
+    const served = planServiceStatus(pending.next, balance([pending.next])[0]!, startMs)!;
     expect(reasons(served)).toEqual(["EnsuredLoadBalancer"]);
-    const moved = planStatus(served.next, balance([served.next], [node("n1", "10.0.0.1")])[0]!, startMs)!;
+    const moved = planServiceStatus(served.next, balance([served.next], [node("n1", "10.0.0.1")])[0]!, startMs)!;
     expect(reasons(moved)).toEqual(["UpdatedLoadBalancer"]);
 
-    const released = planRelease(moved.next);
+    const released = planLoadBalancerCleanup(moved.next);
     expect(reasons(released)).toEqual(["DeletingLoadBalancer", "DeletedLoadBalancer"]);
     expect([released.next.metadata.finalizers, released.next.status]).toEqual([[], { loadBalancer: {} }]);
   });
 
   test("Services of other controllers are not touched", () => {
     const mine = balancer("a", [80]);
-    const served = planStatus(mine, balance([mine])[0]!, startMs)!.next;
+    const served = planServiceStatus(mine, balance([mine])[0]!, startMs)!.next;
     const finalizers = ["service.kubernetes.io/load-balancer-cleanup"];
     const deleted = (of: Service) => ({
       ...of,
@@ -197,13 +199,13 @@ describe("status", () => {
       [deleted(classed), "none", "none"],
     ];
     for (const [service, on, off] of table) {
-      expect([responsibilityFor(service, true), responsibilityFor(service, false)]).toEqual([on, off] as never);
+      expect([loadBalancerActionFor(service, true), loadBalancerActionFor(service, false)]).toEqual([on, off] as never);
     }
   });
 });
 
 describe("a shared address", () => {
-  const pools = { ranges: [parseRange("192.0.2.1-192.0.2.9")!], since: "" };
+  const pools = { ranges: [parseAddressRange("192.0.2.1-192.0.2.9")!], since: "" };
   const selector = { app: "dns" };
   const keyed = (service: Service, key = "dns", domain = "metallb.io"): Service => ({
     ...service,
@@ -237,7 +239,7 @@ describe("a shared address", () => {
 
   test("stays with its announcers, and with the older Service when the other one stops sharing", () => {
     const planned = (service: Service, announcers: string[]) =>
-      planStatus(service, { ingress: [{ ip: "192.0.2.5" }], announcers }, startMs)!.next;
+      planServiceStatus(service, { ingress: [{ ip: "192.0.2.5" }], announcers }, startMs)!.next;
     const first = planned(tcp(), ["n3", "n2"]);
     expect(plan(keyed(udp()), first).map(({ announcers }) => announcers)).toEqual([
       ["n3", "n2"],
@@ -253,7 +255,7 @@ describe.each(["lbipam.cilium.io/ips", "io.cilium/lb-ipam-ips", "metallb.io/load
   const service = { ...plain, metadata: { ...plain.metadata, annotations: { [annotation]: "192.0.2.7" } } };
 
   test("selects the address from a pool", () => {
-    const pools = { ranges: [parseRange("192.0.2.1-192.0.2.9")!], since: "" };
+    const pools = { ranges: [parseAddressRange("192.0.2.1-192.0.2.9")!], since: "" };
     expect(addresses([service], threeNodes, [], { pools })).toEqual(["192.0.2.7"]);
   });
 

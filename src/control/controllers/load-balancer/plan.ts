@@ -6,23 +6,26 @@
  */
 import { keyOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
-import { type Balance, type BalancerFacts, ingressOf } from "./facts.ts";
-import { balanceFromPools, requestedAddresses } from "./from-pools.ts";
-import { isEligible } from "./node-addresses.ts";
-import { balanceOnNodes } from "./on-nodes.ts";
+import { type LoadBalancerPlan, type LoadBalancerInput, loadBalancerIngressOf } from "./facts.ts";
+import { assignPoolAddresses, requestedAddresses } from "./from-pools.ts";
+import { isLoadBalancerNode } from "./node-addresses.ts";
+import { assignNodeAddresses } from "./on-nodes.ts";
 
 /** The result is keyed by Service key. */
-export function planBalances(known: Omit<BalancerFacts, "eligible">): ReadonlyMap<string, Balance> {
-  const facts = { ...known, eligible: known.nodes.filter(isEligible) };
+export function planLoadBalancers(known: Omit<LoadBalancerInput, "eligible">): ReadonlyMap<string, LoadBalancerPlan> {
+  const facts = { ...known, eligible: known.nodes.filter(isLoadBalancerNode) };
   const groups = Map.groupBy(facts.services, (service) => (usesPools(service, facts) ? "pools" : "nodes"));
   const onNodes = groups.get("nodes") ?? [];
-  const balances = new Map([...balanceOnNodes(onNodes, facts), ...balanceFromPools(groups.get("pools") ?? [], facts)]);
+  const balances = new Map([
+    ...assignNodeAddresses(onNodes, facts),
+    ...assignPoolAddresses(groups.get("pools") ?? [], facts),
+  ]);
   for (const service of onNodes) balances.set(keyOf(service), withUnmetRequest(service, balances.get(keyOf(service))!));
   return balances;
 }
 
 /** Without pools, only the nodes' own addresses can be had. */
-function withUnmetRequest(service: Service, balance: Balance): Balance {
+function withUnmetRequest(service: Service, balance: LoadBalancerPlan): LoadBalancerPlan {
   const unmet = requestedAddresses(service).find((address) => !balance.ingress.some(({ ip }) => ip === address));
   if (unmet === undefined || balance.problem !== undefined) return balance;
   return { ...balance, problem: `it asks for the address ${unmet}; create an AddressPool that contains it` };
@@ -33,9 +36,9 @@ function withUnmetRequest(service: Service, balance: Balance): Balance {
  * them when the first pool is created, unless it requests a specific address. To tell which came first, this compares
  * creation times, because the controller may see a Service before it sees an older pool.
  */
-function usesPools(service: Service, { pools }: Pick<BalancerFacts, "pools">): boolean {
+function usesPools(service: Service, { pools }: Pick<LoadBalancerInput, "pools">): boolean {
   if (pools === undefined) return false;
-  const isOnNodes = ingressOf(service).some(({ ports }) => ports !== undefined);
+  const isOnNodes = loadBalancerIngressOf(service).some(({ ports }) => ports !== undefined);
   const isOlder = (service.metadata.creationTimestamp ?? "") < pools.since;
   return !(isOnNodes && isOlder) || requestedAddresses(service).length > 0;
 }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { AddressPool } from "#api/index.ts";
 import { chooseAnnouncers } from "./announcers.ts";
-import { grantAddresses, parseRange, usablePools } from "./pools.ts";
+import { allocatePoolAddresses, parseAddressRange, usablePools } from "./pools.ts";
 
 const pool = (name: string, createdAt: string, ...addresses: readonly string[]): AddressPool => ({
   metadata: { name, creationTimestamp: createdAt },
@@ -35,9 +35,9 @@ function grant(...lines: readonly string[]): string[] {
     const [, service = "", createdAt = "", requested, held] = /^(\w+) (\d)(?: =(\S+))?(?: \((.*)\))?$/.exec(line)!;
     return { service, createdAt, requested, held };
   });
-  const grants = grantAddresses(
+  const grants = allocatePoolAddresses(
     claims,
-    [parseRange("192.0.2.1-192.0.2.4")!],
+    [parseAddressRange("192.0.2.1-192.0.2.4")!],
     (address) => address === "192.0.2.2",
     () => "no key",
   );

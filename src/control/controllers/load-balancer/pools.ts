@@ -6,7 +6,7 @@ import {
   formatIp,
   type IpAddress,
   type IpFamily,
-  networkOf,
+  maskedCidr,
   parseCidr,
   parseIp,
 } from "#lib/base/index.ts";
@@ -32,12 +32,12 @@ export interface UsablePools {
 /** If two pools overlap, the older one is used. `taken` maps the name of each reserved network to its CIDRs. */
 export function usablePools(pools: readonly AddressPool[], taken: ReadonlyMap<string, string>): UsablePools {
   const owners: { readonly name: string; readonly range: AddressRange }[] = [...taken].flatMap(([name, cidrs]) =>
-    cidrs.split(",").map((cidr) => ({ name, range: parseRange(cidr)! })),
+    cidrs.split(",").map((cidr) => ({ name, range: parseAddressRange(cidr)! })),
   );
   const ranges: AddressRange[] = [];
   const reports = new Map<string, PoolReport>();
   for (const { metadata, spec } of pools.toSorted(byAge)) {
-    const own = spec.addresses.map((text) => ({ text, range: parseRange(text) }));
+    const own = spec.addresses.map((text) => ({ text, range: parseAddressRange(text) }));
     const malformed = own.find(({ range }) => range === undefined);
     const overlap = own
       .flatMap(({ text, range }) => owners.map((owner) => ({ text, range, owner })))
@@ -71,7 +71,7 @@ export interface AddressClaim {
   readonly sharingKey?: string | undefined;
 }
 
-export type AddressGrant = { readonly address: string } | { readonly problem: string };
+export type AddressAllocation = { readonly address: string } | { readonly problem: string };
 
 /**
  * Allocates pool addresses. A Service keeps its address for as long as that address is in a pool, and free addresses go
@@ -80,12 +80,12 @@ export type AddressGrant = { readonly address: string } | { readonly problem: st
  * @param isUsed reports whether a host already has the address
  * @param conflictOf returns the reason that a Service cannot share the holder's address, if any
  */
-export function grantAddresses(
+export function allocatePoolAddresses(
   claims: readonly AddressClaim[],
   ranges: readonly AddressRange[],
   isUsed: (address: string) => boolean,
   conflictOf: (service: string, holder: string) => string | undefined,
-): ReadonlyMap<string, AddressGrant> {
+): ReadonlyMap<string, AddressAllocation> {
   const byAge = claims.toSorted((a, b) => compare(a.createdAt, b.createdAt) || compare(a.service, b.service));
   const isInPool = (text: string) => {
     const address = parseIp(text);
@@ -93,7 +93,7 @@ export function grantAddresses(
   };
   const holders = new Map<string, readonly string[]>();
   const addressesByKey = new Map<string | undefined, Set<string>>();
-  const grants = new Map<string, AddressGrant>();
+  const grants = new Map<string, AddressAllocation>();
   const grant = ({ service, sharingKey }: AddressClaim, address: string): void => {
     holders.set(address, [...(holders.get(address) ?? []), service]);
     if (sharingKey !== undefined)
@@ -137,10 +137,10 @@ function* freeAddresses(
   return undefined;
 }
 
-export function parseRange(text: string): AddressRange | undefined {
+export function parseAddressRange(text: string): AddressRange | undefined {
   const cidr = parseCidr(text);
   if (cidr) {
-    const first = networkOf(cidr).value;
+    const first = maskedCidr(cidr).value;
     return { family: cidr.family, first, last: first + cidrSize(cidr) - 1n };
   }
   const [from, to, ...rest] = text.split("-").map(parseIp);

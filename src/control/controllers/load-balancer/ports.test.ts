@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { grantPorts } from "./ports.ts";
+import { allocateHostPorts } from "./ports.ts";
 
 /** `name age: wanted ports (held ports)` */
 function grant(...lines: readonly string[]): string[] {
@@ -9,7 +9,7 @@ function grant(...lines: readonly string[]): string[] {
     )!;
     return { service, createdAt, ports: ports.split(" "), held: new Set(held.split(" ")) };
   });
-  const grants = grantPorts(claims, (port) => (port === "6443" ? "the cluster" : undefined));
+  const grants = allocateHostPorts(claims, (port) => (port === "6443" ? "the cluster" : undefined));
   return claims.map(({ service }) => {
     const { granted, refused } = grants.get(service)!;
     const owners = [...refused].map(([port, owner]) => `${port} belongs to ${owner}`);

@@ -13,7 +13,7 @@ export interface PortClaim {
   readonly held: ReadonlySet<string>;
 }
 
-export interface PortGrant {
+export interface PortAllocation {
   readonly granted: ReadonlySet<string>;
   /** Maps each denied port to its holder. */
   readonly refused: ReadonlyMap<string, string>;
@@ -25,10 +25,10 @@ export interface PortGrant {
  *
  * @param reservedFor returns the owner of a port that the Service may not use
  */
-export function grantPorts(
+export function allocateHostPorts(
   claims: readonly PortClaim[],
   reservedFor: (port: string, claim: PortClaim) => string | undefined,
-): ReadonlyMap<string, PortGrant> {
+): ReadonlyMap<string, PortAllocation> {
   const byAge = claims.toSorted((a, b) => compare(a.createdAt, b.createdAt) || compare(a.service, b.service));
   const owners = new Map<string, string>();
   const ownerOf = (port: string, claim: PortClaim) => reservedFor(port, claim) ?? owners.get(port);
@@ -54,7 +54,7 @@ export function grantPorts(
   );
 }
 
-export const textOf = ({ port, protocol = "TCP" }: Pick<ServicePort, "port" | "protocol">): string =>
+export const formatServicePort = ({ port, protocol = "TCP" }: Pick<ServicePort, "port" | "protocol">): string =>
   `${port}/${protocol}`;
 
 /** Returns the host ports, such as `80/TCP`, that a scheduled pod binds on a non-loopback address. */
@@ -63,6 +63,6 @@ export function hostPortsOf({ spec, status }: Pod): string[] {
   return [...(spec.initContainers ?? []), ...spec.containers]
     .flatMap(({ ports = [] }) => ports)
     .flatMap(({ hostPort: port, hostIP = "", protocol = "TCP" }) =>
-      port && !isLoopbackIp(hostIP) ? [textOf({ port, protocol })] : [],
+      port && !isLoopbackIp(hostIP) ? [formatServicePort({ port, protocol })] : [],
     );
 }

@@ -3,21 +3,21 @@
  * because charts such as Pi-hole's are written for them. Pure.
  */
 import { keyOf, labelPairs } from "#api/index.ts";
-import { foreignRequests } from "#api/kubun/index.ts";
+import { thirdPartyKeys } from "#api/kubun/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
-import { textOf } from "./ports.ts";
+import { formatServicePort } from "./ports.ts";
 
 /** Returns undefined if the Service does not allow address sharing. */
 export const sharingKeyOf = ({ metadata }: Service): string | undefined =>
-  foreignRequests.sharedAddress.map((name) => metadata.annotations?.[name]).find(Boolean);
+  thirdPartyKeys.sharedAddress.map((name) => metadata.annotations?.[name]).find(Boolean);
 
 /** Returns the reason that `service` cannot share `holder`'s address, or undefined if it can. */
 export function sharingConflict(service: Service, holder: Service): string | undefined {
   const key = sharingKeyOf(service);
   if (key === undefined || key !== sharingKeyOf(holder))
-    return `to share it, both need the same value in the annotation ${foreignRequests.sharedAddress[0]}`;
-  const taken = new Set(holder.spec?.ports?.map(textOf));
-  const clash = service.spec?.ports?.map(textOf).find((port) => taken.has(port));
+    return `to share it, both need the same value in the annotation ${thirdPartyKeys.sharedAddress[0]}`;
+  const taken = new Set(holder.spec?.ports?.map(formatServicePort));
+  const clash = service.spec?.ports?.map(formatServicePort).find((port) => taken.has(port));
   if (clash !== undefined) return `both have the port ${clash}`;
   // A single node announces the address, so it must run pods for both Services.
   const isLocal = [service, holder].some(({ spec }) => spec?.externalTrafficPolicy === "Local");

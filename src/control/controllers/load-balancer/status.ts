@@ -1,5 +1,5 @@
 /**
- * Computes the Service update for a new `Balance` (the addresses assigned to the Service, or the reason that it has
+ * Computes the Service update for a new `LoadBalancerPlan` (the addresses assigned to the Service, or the reason that it has
  * none), with the same Events as upstream's service controller. Pure.
  */
 import {
@@ -15,7 +15,7 @@ import {
 } from "#api/index.ts";
 import type { EventReport } from "#api/client/index.ts";
 import type { LoadBalancerIngress, Service } from "#api/types/core.v1.ts";
-import { type Balance, ingressOf } from "./facts.ts";
+import { type LoadBalancerPlan, loadBalancerIngressOf } from "./facts.ts";
 
 export interface ServiceChange {
   /** Written to `/status`, which also accepts metadata changes. */
@@ -27,7 +27,11 @@ export interface ServiceChange {
 const cleanupFinalizer = "service.kubernetes.io/load-balancer-cleanup";
 
 /** Returns undefined if nothing changes. */
-export function planStatus(service: Service, balance: Balance, nowMs: number): ServiceChange | undefined {
+export function planServiceStatus(
+  service: Service,
+  balance: LoadBalancerPlan,
+  nowMs: number,
+): ServiceChange | undefined {
   const { metadata, status } = service;
   const { ingress, problem, announcers = [] } = balance;
   const before = findCondition(status?.conditions, loadBalancerCondition);
@@ -61,7 +65,7 @@ export function planStatus(service: Service, balance: Balance, nowMs: number): S
     const message = `Error syncing load balancer: failed to ensure load balancer: ${problem}`;
     events.push({ type: "Warning", reason: "SyncLoadBalancerFailed", message });
   }
-  const old = addressesOf(ingressOf(service));
+  const old = addressesOf(loadBalancerIngressOf(service));
   if (ingress.length > 0 && old === "") events.push(normal("EnsuredLoadBalancer", "Ensured load balancer"));
   else if (ingress.length > 0 && (isMoved || old !== addressesOf(ingress))) {
     events.push(normal("UpdatedLoadBalancer", "Updated load balancer with new hosts"));
@@ -73,7 +77,7 @@ export function planStatus(service: Service, balance: Balance, nowMs: number): S
  * Plans the update for a Service that is being deleted or is no longer a LoadBalancer. The write releases its
  * addresses.
  */
-export function planRelease(service: Service): ServiceChange {
+export function planLoadBalancerCleanup(service: Service): ServiceChange {
   const { metadata, status } = service;
   const conditions = removeCondition(status?.conditions, loadBalancerCondition);
   return {
@@ -98,13 +102,13 @@ function withAnnouncers(metadata: Service["metadata"], announcers: readonly stri
   return { ...metadata, annotations: { ...others, [announcersAnnotation]: announcers.join() } };
 }
 
-export type Responsibility = "balance" | "release" | "none";
+export type LoadBalancerAction = "balance" | "release" | "none";
 
 /**
  * `isOn` is false if load balancing is disabled, in which case the controller only releases addresses that it assigned
  * earlier.
  */
-export function responsibilityFor(service: Service, isOn: boolean): Responsibility {
+export function loadBalancerActionFor(service: Service, isOn: boolean): LoadBalancerAction {
   const { metadata, spec } = service;
   const isBalancer = spec?.type === "LoadBalancer";
   if (isBalancer && spec.loadBalancerClass !== undefined) return "none";

@@ -6,15 +6,15 @@ import {
   formatTime,
   isLocalVolume,
   isLocalVolumeUsed,
-  localAnnotations,
+  localVolumeAnnotations,
   localFolderOf,
-  localNodeOf,
+  localVolumeNodeOf,
   localVolumeInventories,
 } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import type { PersistentVolume } from "#api/types/core.v1.ts";
 import { defineController, watch } from "../controller.ts";
-import { unlessChanged } from "../shared/writes.ts";
+import { ignoreConflictOrNotFound } from "../shared/writes.ts";
 
 const { persistentVolumes: volumeResource } = resourceReferences;
 
@@ -30,19 +30,19 @@ export const localVolumeUseController = defineController({
   permissions: [{ apiGroups: [""], resources: ["persistentvolumes"], verbs: ["patch"] }],
   setUp({ client, informers, world }, volumes) {
     const inventories = informers.informer(localVolumeInventories);
-    volumes.addIndex(unusedByNode, (volume) => (isUnused(volume) ? [localNodeOf(volume)] : []));
+    volumes.addIndex(unusedByNode, (volume) => (isUnused(volume) ? [localVolumeNodeOf(volume)] : []));
     const unusedOn = (nodeName: string) =>
       volumes.byIndex(unusedByNode, nodeName).map(({ metadata }) => metadata.name!);
     return {
       watches: [watch(inventories, ({ metadata }) => unusedOn(metadata.name!))],
       async reconcile(volume, name) {
         if (!isUnused(volume)) return undefined;
-        const directories = inventories.get(localNodeOf(volume))?.spec.directories ?? [];
+        const directories = inventories.get(localVolumeNodeOf(volume))?.spec.directories ?? [];
         if (!directories.some((each) => each.kind === "localVolumes" && each.name === localFolderOf(volume)))
           return undefined;
         const { resourceVersion } = volume.metadata;
-        const annotations = { [localAnnotations.used]: formatTime(world.clock.now()) };
-        await unlessChanged(
+        const annotations = { [localVolumeAnnotations.used]: formatTime(world.clock.now()) };
+        await ignoreConflictOrNotFound(
           client.patch(volumeResource, { name }, { metadata: { resourceVersion, annotations } }, { type: "merge" }),
         );
         return undefined;

@@ -6,18 +6,18 @@ import {
   isLocalVolumeUsed,
   isReason,
   localFolderOf,
-  type LocalKind,
-  localNodeOf,
-  type LocalTransfer,
+  type LocalStorageKind,
+  localVolumeNodeOf,
+  type VolumeTransferRequest,
 } from "#api/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { PersistentVolume } from "#api/types/core.v1.ts";
 import type { PolicyRule } from "../controller.ts";
 import { ifFound } from "../shared/writes.ts";
 
-export interface Location {
+export interface VolumeLocation {
   readonly nodeName: string;
-  readonly kind: LocalKind;
+  readonly kind: LocalStorageKind;
   readonly folder: string;
   /** False if no pod has mounted the volume yet. It is then empty, and its directory may not exist. */
   readonly isUsed: boolean;
@@ -28,9 +28,9 @@ export const diskPermissions: readonly PolicyRule[] = [
   { apiGroups: [""], resources: ["nodes/proxy"], verbs: ["delete", "update"] },
 ];
 
-export function locationOfVolume(volume: PersistentVolume): Location {
+export function locationOfVolume(volume: PersistentVolume): VolumeLocation {
   return {
-    nodeName: localNodeOf(volume),
+    nodeName: localVolumeNodeOf(volume),
     kind: "localVolumes",
     folder: localFolderOf(volume),
     isUsed: isLocalVolumeUsed(volume),
@@ -38,12 +38,12 @@ export function locationOfVolume(volume: PersistentVolume): Location {
 }
 
 /** A snapshot handle has the form `<node>/<directory name>`. */
-export function locationOfSnapshot(snapshotHandle: string): Location {
+export function locationOfSnapshot(snapshotHandle: string): VolumeLocation {
   const [nodeName = "", folder = ""] = snapshotHandle.split("/");
   return { nodeName, kind: "localSnapshots", folder, isUsed: true };
 }
 
-type DiskLocation = Omit<Location, "isUsed">;
+type DiskLocation = Omit<VolumeLocation, "isUsed">;
 
 const pathOf = ({ nodeName, kind, folder }: DiskLocation): string =>
   `/api/v1/nodes/${encodeURIComponent(nodeName)}/proxy/${kind}/${encodeURIComponent(folder)}`;
@@ -58,7 +58,7 @@ async function put(client: Client, path: string, query: Readonly<Record<string, 
 export async function copyOnNode(
   client: Client,
   to: DiskLocation,
-  { from, sizeBytes }: { readonly from: Location; readonly sizeBytes: number },
+  { from, sizeBytes }: { readonly from: VolumeLocation; readonly sizeBytes: number },
 ): Promise<boolean> {
   if (from.nodeName !== to.nodeName)
     throw new Error(`the source has moved to node ${from.nodeName}; request a new copy`);
@@ -67,7 +67,7 @@ export async function copyOnNode(
 }
 
 /** Allows the node `reader` to fetch the directory for one minute, and reports whether a pod is still using it. */
-export async function allowReader(
+export async function grantVolumeRead(
   client: Client,
   from: DiskLocation,
   reader: string,
@@ -80,7 +80,7 @@ export async function allowReader(
 export function transferToNode(
   client: Client,
   to: DiskLocation,
-  { from, sizeBytes, pass }: LocalTransfer,
+  { from, sizeBytes, pass }: VolumeTransferRequest,
 ): Promise<boolean> {
   const { nodeName: node, address, port, folder } = from;
   const query = { node, address, port: String(port), folder, sizeBytes: String(sizeBytes), pass: String(pass) };

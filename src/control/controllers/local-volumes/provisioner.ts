@@ -6,7 +6,7 @@
  */
 import {
   isLocalVolume,
-  localNodeOf,
+  localVolumeNodeOf,
   localVolumeDriver,
   mountRestrictionsOf,
   newLocalVolume,
@@ -18,14 +18,14 @@ import { resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import {
-  classNameOf,
+  volumeClassNameOf,
   copyFromAnnotation,
   provisionerAnnotations,
   selectedNodeAnnotation,
 } from "../persistentvolume/match.ts";
 import { addFinalizer, createIfAbsent, deleteObject, removeFinalizer } from "../shared/writes.ts";
 import { copyOnNode, diskPermissions, locationOfSnapshot, locationOfVolume, removeFromNode } from "./node-disks.ts";
-import { findSource } from "./sources.ts";
+import { findVolumeDataSource } from "./sources.ts";
 
 const {
   persistentVolumeClaims: claimResource,
@@ -61,13 +61,13 @@ export const localVolumeProvisioner = defineController({
       void recorder.event(claim, { type: "Warning", reason: "ProvisioningFailed", message });
     return {
       async reconcile(claim) {
-        const storageClass = classes.get(classNameOf(claim));
+        const storageClass = classes.get(volumeClassNameOf(claim));
         if (storageClass?.provisioner !== localVolumeDriver || volumes.get(volumeNameOf(claim))) return undefined;
         if (!needsVolume(claim) || claim.metadata.deletionTimestamp) return undefined;
         if (claim.spec!.volumeMode === "Block") return refuse(claim, "local volumes cannot have volumeMode Block");
         const [restriction] = mountRestrictionsOf(storageClass.mountOptions);
         if (restriction) return refuse(claim, `local volumes do not support the mount option ${restriction}`);
-        const source = claim.spec!.dataSourceRef && (await findSource(client, claim));
+        const source = claim.spec!.dataSourceRef && (await findVolumeDataSource(client, claim));
         if (typeof source === "string") return refuse(claim, source) ?? { requeueAfterMs: sourceRetryMs };
         const nodeName = source?.location.nodeName ?? claim.metadata.annotations?.[selectedNodeAnnotation];
         if (!nodeName) return refuse(claim, "local volumes need a class with volumeBindingMode WaitForFirstConsumer");
@@ -106,7 +106,7 @@ export const localVolumeController = defineController({
       const from =
         kind === "localVolumes"
           ? original && locationOfVolume(original)
-          : locationOfSnapshot(`${localNodeOf(volume)}/${name}`);
+          : locationOfSnapshot(`${localVolumeNodeOf(volume)}/${name}`);
       if (from === undefined) throw new Error("the data source has been deleted");
       const copy = { from, sizeBytes: storageBytes(volume.spec!.capacity) };
       if (!(await copyOnNode(client, locationOfVolume(volume), copy))) return false;

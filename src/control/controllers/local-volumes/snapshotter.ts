@@ -13,7 +13,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import { defineController } from "../controller.ts";
 import { removeFinalizer, writeStatus } from "../shared/writes.ts";
 import { withSnapshots } from "../volumesnapshot/definitions.ts";
-import { beingDeletedAnnotation, finalizers } from "../volumesnapshot/plan.ts";
+import { beingDeletedAnnotation, snapshotFinalizers } from "../volumesnapshot/plan.ts";
 import { copyOnNode, diskPermissions, locationOfSnapshot, locationOfVolume, removeFromNode } from "./node-disks.ts";
 
 const { contents: contentResource } = snapshotResources;
@@ -62,7 +62,7 @@ export const localSnapshotter = withSnapshots(
         if (!metadata.annotations?.[beingDeletedAnnotation]) return;
         const handle = status?.snapshotHandle;
         if (handle && spec.deletionPolicy === "Delete") await removeFromNode(client, locationOfSnapshot(handle));
-        await removeFinalizer(client, contentResource, content, finalizers.content);
+        await removeFinalizer(client, contentResource, content, snapshotFinalizers.content);
       }
 
       return {

@@ -10,18 +10,21 @@ import {
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { ifFound } from "../shared/writes.ts";
-import { contentNameOf } from "../volumesnapshot/plan.ts";
-import { type Location, locationOfSnapshot, locationOfVolume } from "./node-disks.ts";
+import { snapshotContentNameOf } from "../volumesnapshot/plan.ts";
+import { type VolumeLocation, locationOfSnapshot, locationOfVolume } from "./node-disks.ts";
 
-export interface Source {
+export interface VolumeDataSource {
   /** `localVolumes/<volume>` or `localSnapshots/<directory>`. */
   readonly name: string;
-  readonly location: Location;
+  readonly location: VolumeLocation;
   readonly sizeBytes: number;
 }
 
 /** Resolves the PVC's `dataSourceRef`. Returns a message instead if the source cannot be used right now. */
-export async function findSource(client: Client, { metadata, spec }: PersistentVolumeClaim): Promise<Source | string> {
+export async function findVolumeDataSource(
+  client: Client,
+  { metadata, spec }: PersistentVolumeClaim,
+): Promise<VolumeDataSource | string> {
   const { apiGroup = "", kind, name, namespace } = spec!.dataSourceRef!;
   if (namespace && namespace !== metadata.namespace) return "a data source must be in the namespace of the claim";
   const key = { namespace: metadata.namespace!, name };
@@ -36,7 +39,7 @@ export async function findSource(client: Client, { metadata, spec }: PersistentV
 
 type Key = { readonly namespace: string; readonly name: string };
 
-async function findVolume(client: Client, key: Key): Promise<Source | string> {
+async function findVolume(client: Client, key: Key): Promise<VolumeDataSource | string> {
   const claim = await ifFound(client.get(resourceReferences.persistentVolumeClaims, key));
   if (!claim || claim.metadata.deletionTimestamp) return "does not exist";
   const name = claim.status?.phase === "Bound" ? claim.spec?.volumeName : undefined;
@@ -50,10 +53,10 @@ async function findVolume(client: Client, key: Key): Promise<Source | string> {
   };
 }
 
-async function findSnapshot(client: Client, key: Key): Promise<Source | string> {
+async function findSnapshot(client: Client, key: Key): Promise<VolumeDataSource | string> {
   const snapshot = await ifFound(client.get(snapshotResources.snapshots, key));
   if (!snapshot) return "does not exist";
-  const content = await ifFound(client.get(snapshotResources.contents, { name: contentNameOf(snapshot) }));
+  const content = await ifFound(client.get(snapshotResources.contents, { name: snapshotContentNameOf(snapshot) }));
   const isOwn = content !== undefined && content.spec.volumeSnapshotRef.uid === snapshot.metadata.uid;
   if (!isOwn || !content.status?.readyToUse) return "is not ready yet";
   if (content.spec.driver !== localVolumeDriver) return "is not a snapshot of a local volume";

@@ -14,9 +14,9 @@ import {
 } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController, watch } from "../controller.ts";
-import { preferredOnly, supports } from "../shared/served-kinds.ts";
-import { ifFound, unlessChanged } from "../shared/writes.ts";
-import { namespaceFinalizer, planNamespace, type Remainder } from "./plan.ts";
+import { preferredVersionsOnly, supportsVerbs } from "../shared/served-kinds.ts";
+import { ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
+import { namespaceFinalizer, planNamespace, type RemainingResource } from "./plan.ts";
 
 const { namespaces: namespaceResource, pods: podResource } = resourceReferences;
 
@@ -83,9 +83,11 @@ export const namespaceController = defineController({
  * run.
  */
 async function deleteContent(client: Client, resources: readonly DiscoveredResource[], namespace: string) {
-  const deletable = preferredOnly(resources).filter((each) => each.namespaced && supports(each, "delete", "list"));
+  const deletable = preferredVersionsOnly(resources).filter(
+    (each) => each.namespaced && supportsVerbs(each, "delete", "list"),
+  );
   const isPods = ({ group, plural }: DiscoveredResource) => group === "" && plural === "pods";
-  const remainders: Remainder[] = [];
+  const remainders: RemainingResource[] = [];
   const contentErrors: string[] = [];
   for (const stage of [deletable.filter(isPods), deletable.filter((each) => !isPods(each))]) {
     await inBatches(stage, async (resource) => {
@@ -101,10 +103,10 @@ async function deleteContent(client: Client, resources: readonly DiscoveredResou
 }
 
 /** Returns what remains: objects held back by finalizers or grace periods. */
-async function deleteAll(client: Client, resource: DiscoveredResource, namespace: string): Promise<Remainder> {
+async function deleteAll(client: Client, resource: DiscoveredResource, namespace: string): Promise<RemainingResource> {
   const body = JSON.stringify({ kind: "DeleteOptions", apiVersion: "v1", propagationPolicy: "Background" });
   const isCollection =
-    supports(resource, "deletecollection") &&
+    supportsVerbs(resource, "deletecollection") &&
     (await ifServed(client.raw(collectionPath(resource, namespace), { method: "DELETE", body }))) !== undefined;
   const items = (await ifServed(client.list(resource, { namespace, metadataOnly: true })))?.items ?? [];
   if (!isCollection) {
@@ -145,7 +147,7 @@ async function writeConditions(
 ): Promise<void> {
   if (semanticallyEqual(conditions, namespace.status?.conditions)) return;
   const next = { ...namespace, status: { ...namespace.status, conditions } };
-  await unlessChanged(client.update(namespaceResource, next, { subresource: "status" }));
+  await ignoreConflictOrNotFound(client.update(namespaceResource, next, { subresource: "status" }));
 }
 
 const needsCleanup = ({ metadata, spec }: Namespace): boolean =>

@@ -4,7 +4,7 @@ import type { Namespace, NamespaceCondition } from "#api/types/core.v1.ts";
 
 export const namespaceFinalizer = "kubernetes";
 
-export interface Remainder {
+export interface RemainingResource {
   /** The resource and group as upstream prints them: `deployments.apps`, or `pods.` for the core group. */
   readonly resource: string;
   readonly count: number;
@@ -14,7 +14,7 @@ export interface Remainder {
 
 export interface NamespaceFacts {
   readonly namespace: Namespace;
-  readonly remainders: readonly Remainder[];
+  readonly remainders: readonly RemainingResource[];
   readonly discoveryErrors: readonly string[];
   readonly contentErrors: readonly string[];
   readonly nowMs: number;

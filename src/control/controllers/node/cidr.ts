@@ -1,6 +1,6 @@
 /** Divides a cluster CIDR into equally sized node CIDRs. Pure. The cost is independent of the number of nodes. */
 
-import { addressBits, type Cidr, cidrSize, formatCidr, networkOf, parseCidr } from "#lib/base/index.ts";
+import { addressBits, type Cidr, cidrSize, formatCidr, maskedCidr, parseCidr } from "#lib/base/index.ts";
 
 export class CidrPool {
   readonly #cluster: Cidr;
@@ -58,7 +58,7 @@ export class CidrPool {
   #indexesOf(text: string): readonly number[] {
     const range = parseCidr(text);
     if (range?.family !== this.#cluster.family) return [];
-    const start = networkOf(range).value - this.#cluster.value;
+    const start = maskedCidr(range).value - this.#cluster.value;
     const end = start + cidrSize(range) - 1n;
     if (end < 0n) return [];
     const first = Math.max(0, Number(start / this.#size));

@@ -4,7 +4,7 @@ import type { Node } from "#api/types/core.v1.ts";
 import type { Informer } from "#api/client/index.ts";
 import type { Clock } from "#lib/base/index.ts";
 import type { KubeletProbes } from "./kubelet-probes.ts";
-import { isSettled } from "./node-loss.ts";
+import { isNodeFailoverComplete } from "./node-loss.ts";
 
 /**
  * How long the result is cached. The result is needed for every unresponsive node, and computing it scans all nodes.
@@ -24,7 +24,7 @@ export class ClusterDisruption {
     const { clock, nodes, probes } = this.#of;
     if (clock.monotonicMs() - this.#measuredMs < keptMs) return this.#isPresent;
     this.#measuredMs = clock.monotonicMs();
-    return (this.#isPresent = isDisrupted({
+    return (this.#isPresent = isInClusterDisruption({
       nodes: nodes.list(),
       isSuspect: (name) => probes.isSuspect(name),
       isAnswering: (name) => probes.isAnswering(name),
@@ -47,7 +47,7 @@ export interface DisruptionFacts {
  * If more than half of the nodes are unresponsive, the leader itself is probably partitioned. If no node is ready,
  * evicted pods have nowhere to go. Nodes that were declared lost long ago are not counted.
  */
-export function isDisrupted({ nodes, isSuspect, isAnswering, nowMs }: DisruptionFacts): boolean {
+export function isInClusterDisruption({ nodes, isSuspect, isAnswering, nowMs }: DisruptionFacts): boolean {
   let count = 0;
   let silent = 0;
   let ready = 0;
@@ -55,7 +55,7 @@ export function isDisrupted({ nodes, isSuspect, isAnswering, nowMs }: Disruption
     const name = node.metadata.name!;
     const status = findCondition(node.status?.conditions, "Ready")?.status;
     if (status === undefined) continue;
-    if (isSettled(node, nowMs)) continue;
+    if (isNodeFailoverComplete(node, nowMs)) continue;
     count += 1;
     if (status === "True") ready += 1;
     if (isSuspect(name) || (status === "Unknown" && !isAnswering(name))) silent += 1;

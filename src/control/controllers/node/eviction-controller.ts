@@ -4,13 +4,13 @@
  * @see k8s.io/kubernetes/pkg/controller/tainteviction
  */
 import type { Pod } from "#api/types/core.v1.ts";
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { evictPod } from "../shared/disruption.ts";
 import { byNodeName, indexPods, isPodActive } from "../shared/pods.ts";
 import { taintsThatEvict } from "./fence.ts";
 import { followClaimAffinities, withEffectiveTolerations } from "./pinned-pods.ts";
-import { evictionTimeMs, taintsInForce, taintsSinceArrival } from "./taints.ts";
+import { evictionTimeMs, effectiveTaints, taintsSinceArrival } from "./taints.ts";
 
 const { nodes: nodeResource, pods: podResource } = resourceReferences;
 
@@ -26,7 +26,7 @@ export const taintEvictionController = defineController({
   setUp({ client, world, informers, recorder }, nodes) {
     const pods = indexPods(informers.informer(podResource));
     /** Evictions that the informer may not reflect yet, by node. */
-    const evicted = createOwnWrites(pods);
+    const evicted = createWriteTracker(pods);
     /** The nodes with NoExecute taints, and when each taint key was first seen there. Every pod change consults this. */
     const tainted = new Map<string, ReadonlyMap<string, number>>();
     nodes.subscribe(({ type, object: { metadata, spec } }) => {
@@ -64,7 +64,7 @@ export const taintEvictionController = defineController({
           .filter(isPodActive)
           .flatMap((pod) => {
             const { spec } = withEffectiveTolerations(pod, node, affinityOfClaim);
-            const taints = taintsSinceArrival(pod, taintsInForce(node), ({ key }) => firstSeen.get(key) ?? nowMs);
+            const taints = taintsSinceArrival(pod, effectiveTaints(node), ({ key }) => firstSeen.get(key) ?? nowMs);
             const atMs = evictionTimeMs(spec?.tolerations, taintsThatEvict(pod, taints), nowMs);
             return atMs === undefined ? [] : [{ pod, atMs }];
           });

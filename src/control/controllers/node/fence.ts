@@ -27,7 +27,7 @@ export interface FenceFacts {
  * Returns the time until a fenced pod has definitely stopped and should be deleted. Returns undefined if the pod is not
  * fenced or not due for eviction.
  */
-export function fencedPodGoesInMs({ pod, taints, silentForMs, nowMs }: FenceFacts): number | undefined {
+export function fencedPodDeletionInMs({ pod, taints, silentForMs, nowMs }: FenceFacts): number | undefined {
   const fenceMs = fenceAfterMs(pod);
   if (fenceMs === undefined) return undefined;
   const leavesAtMs = pod.metadata.deletionTimestamp ? nowMs : evictionTimeMs(pod.spec?.tolerations, taints, nowMs);
@@ -39,7 +39,7 @@ export function fencedPodGoesInMs({ pod, taints, silentForMs, nowMs }: FenceFact
  * Returns the time until a pod that is bound to the node but not yet started by its kubelet should be replaced.
  * Replacing it loses no work. Returns undefined if the pod is not due for eviction or no controller would recreate it.
  */
-export function unstartedPodGoesInMs({ pod, taints, nowMs }: Omit<FenceFacts, "silentForMs">): number | undefined {
+export function unstartedPodDeletionInMs({ pod, taints, nowMs }: Omit<FenceFacts, "silentForMs">): number | undefined {
   const { metadata, spec, status } = pod;
   if (status?.startTime || metadata.deletionTimestamp || !controllerOf(pod)) return undefined;
   const leavesAtMs = evictionTimeMs(spec?.tolerations, taintsThatEvict(pod, taints), nowMs);
@@ -50,7 +50,7 @@ export function unstartedPodGoesInMs({ pod, taints, nowMs }: Omit<FenceFacts, "s
  * Treats the unreachable taint as NoExecute. For fenced and unstarted pods, the toleration period starts when the node
  * becomes unresponsive, not when it is declared lost.
  */
-export function taintsOfSilence(taints: readonly Taint[]): readonly Taint[] {
+export function withUnreachableNoExecute(taints: readonly Taint[]): readonly Taint[] {
   return taints.map((taint) => (taint.key === unreachableTaint ? { ...taint, effect: "NoExecute" } : taint));
 }
 

@@ -6,14 +6,14 @@ import type { Node, NodeCondition } from "#api/types/core.v1.ts";
 /** Conditions that the kubelet reports. They become Unknown when its heartbeats stop. */
 const kubeletConditions = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
 
-export interface HealthFacts {
+export interface NodeHealthInput {
   readonly node: Node;
   readonly silentForMs: number;
   readonly graceMs: number;
   readonly nowMs: number;
 }
 
-export interface HealthPlan {
+export interface NodeHealthPlan {
   /** Undefined if the conditions are unchanged. */
   readonly conditions: NodeCondition[] | undefined;
   /** Time until the next heartbeat is late, or until the grace period ends. */
@@ -23,11 +23,11 @@ export interface HealthPlan {
 /**
  * Time after which a heartbeat is late. Probing starts then, so that a result is available when the grace period ends.
  */
-export const lateMs = (graceMs: number): number => graceMs / 2;
+export const heartbeatLateMs = (graceMs: number): number => graceMs / 2;
 
-export function planHealth({ node, silentForMs, graceMs, nowMs }: HealthFacts): HealthPlan {
+export function planNodeHealth({ node, silentForMs, graceMs, nowMs }: NodeHealthInput): NodeHealthPlan {
   if (silentForMs < graceMs) {
-    const untilMs = silentForMs < lateMs(graceMs) ? lateMs(graceMs) : graceMs;
+    const untilMs = silentForMs < heartbeatLateMs(graceMs) ? heartbeatLateMs(graceMs) : graceMs;
     return { conditions: undefined, checkAfterMs: untilMs - silentForMs };
   }
   const present = node.status?.conditions ?? [];
@@ -57,6 +57,6 @@ export function planHealth({ node, silentForMs, graceMs, nowMs }: HealthFacts): 
  */
 export function statusHeartbeat({ metadata, status }: Node): string {
   const at = findCondition(status?.conditions, "Ready")?.lastHeartbeatTime ?? "";
-  // `planHealth` writes this time for a kubelet that has never sent a heartbeat.
+  // `planNodeHealth` writes this time for a kubelet that has never sent a heartbeat.
   return at === metadata.creationTimestamp ? "" : at;
 }

@@ -7,7 +7,7 @@ import { graceSecondsAnnotation, heartbeatTtlMs, nodeLeaseNamespace } from "#api
 import type { Lease } from "#api/types/coordination.v1.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Clock } from "#lib/base/index.ts";
-import type { KeyMemory, LiveNodes, Watch } from "../controller.ts";
+import type { PerKeyState, LiveNodes, Watch } from "../controller.ts";
 import { ifFound } from "../shared/writes.ts";
 import { statusHeartbeat } from "./health.ts";
 
@@ -25,7 +25,7 @@ interface Heartbeat {
   readonly isFirst: boolean;
 }
 
-export interface Silence {
+export interface HeartbeatAge {
   readonly silentForMs: number;
   /** Time without a heartbeat after which the node's conditions become Unknown. */
   readonly graceMs: number;
@@ -35,7 +35,7 @@ export interface Silence {
   readonly hasHeartbeat: boolean;
 }
 
-export class Heartbeats implements KeyMemory {
+export class Heartbeats implements PerKeyState {
   readonly #client: Client;
   readonly #clock: Clock;
   readonly #leases: Informer<Lease>;
@@ -61,7 +61,7 @@ export class Heartbeats implements KeyMemory {
     this.#graceMs = of.graceMs ?? defaultGraceMs;
   }
 
-  silenceOf(node: Node): Silence {
+  silenceOf(node: Node): HeartbeatAge {
     const name = node.metadata.name!;
     const lease = this.#leases.get(`${nodeLeaseNamespace}/${name}`);
     const nowMs = this.#clock.monotonicMs();

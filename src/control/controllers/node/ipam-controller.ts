@@ -7,7 +7,7 @@ import { cidrsOf } from "#lib/base/index.ts";
 import { nodePrefixLength } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController } from "../controller.ts";
-import { unlessChanged } from "../shared/writes.ts";
+import { ignoreConflictOrNotFound } from "../shared/writes.ts";
 import { CidrPool } from "./cidr.ts";
 
 const { nodes: nodeResource } = resourceReferences;
@@ -49,7 +49,7 @@ export const nodeIpamController = defineController({
         }
         assigned.set(name, podCIDRs);
         const spec = { ...node.spec, podCIDR: podCIDRs[0]!, podCIDRs };
-        await unlessChanged(client.update(nodeResource, { ...node, spec }));
+        await ignoreConflictOrNotFound(client.update(nodeResource, { ...node, spec }));
       },
     };
   },

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Node } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import type { OnProbeAnswer, ProbeAnswer, ProbeTarget } from "../controller.ts";
+import type { OnNodeProbeResult, NodeProbeResult, ProbeTarget } from "../controller.ts";
 import { KubeletProbes } from "./kubelet-probes.ts";
 
 const node: Node = {
@@ -16,7 +16,7 @@ const silence = (silentForMs: number) => ({ silentForMs, graceMs: 4_000, hasHear
 test("a node is probed while its heartbeat is late, and requeued after each result", async () => {
   const world = createFakeWorld();
   const rounds: (readonly ProbeTarget[])[] = [];
-  let answer: ProbeAnswer = "accepted";
+  let answer: NodeProbeResult = "accepted";
   const probes = new KubeletProbes(world, (targets, onAnswer) => {
     rounds.push(targets);
     return Promise.resolve().then(() => onAnswer("n", answer));
@@ -58,7 +58,7 @@ test("a node counts as responsive only once this server has observed a heartbeat
 
 test("a response takes effect immediately, and overrides a timeout from an earlier round", async () => {
   const world = createFakeWorld();
-  const rounds: OnProbeAnswer[] = [];
+  const rounds: OnNodeProbeResult[] = [];
   const probes = new KubeletProbes(world, (_targets, onAnswer) => {
     rounds.push(onAnswer);
     return new Promise(() => {});

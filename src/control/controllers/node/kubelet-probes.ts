@@ -2,14 +2,14 @@
  * Probes the kubelet port of nodes with late heartbeats to find out whether their hosts are up. Each round probes all
  * late nodes.
  */
-import { kubeletOf } from "#api/index.ts";
+import { kubeletEndpointOf } from "#api/index.ts";
 import { serverPathsOf } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { sleep, type World } from "#lib/base/index.ts";
-import type { KeyMemory, ProbeAnswer, ProbeNodes, ProbeTarget, Watch } from "../controller.ts";
-import { lateMs } from "./health.ts";
-import type { Silence } from "./heartbeats.ts";
-import { probedSilenceMs, type UnresponsiveNode } from "./node-loss.ts";
+import type { PerKeyState, NodeProbeResult, ProbeNodes, ProbeTarget, Watch } from "../controller.ts";
+import { heartbeatLateMs } from "./health.ts";
+import type { HeartbeatAge } from "./heartbeats.ts";
+import { probedHeartbeatAgeMsMax, type UnresponsiveNode } from "./node-loss.ts";
 
 /** Interval between rounds. A round does not wait for the previous one to finish. */
 const periodMs = 1_000;
@@ -18,12 +18,12 @@ interface Probed {
   readonly target: ProbeTarget;
   /** When the last heartbeat was seen. */
   readonly silentSinceMs: number;
-  answer: ProbeAnswer | undefined;
+  answer: NodeProbeResult | undefined;
   /** When a server last got a response. Initially the time of the last heartbeat. */
   answeredMs: number;
 }
 
-export class KubeletProbes implements KeyMemory {
+export class KubeletProbes implements PerKeyState {
   readonly #world: Pick<World, "clock" | "log">;
   readonly #probeNodes: ProbeNodes | undefined;
   /** Nodes with a late heartbeat, by name. */
@@ -42,9 +42,9 @@ export class KubeletProbes implements KeyMemory {
    * Call this with each silence measurement. The node is probed from the time its heartbeat is late until the next one
    * arrives.
    */
-  observe(node: Node, silence: Silence): UnresponsiveNode {
+  observe(node: Node, silence: HeartbeatAge): UnresponsiveNode {
     const name = node.metadata.name!;
-    const isLate = silence.silentForMs >= lateMs(silence.graceMs);
+    const isLate = silence.silentForMs >= heartbeatLateMs(silence.graceMs);
     if (!isLate && silence.hasHeartbeat) this.#punctual.add(name);
     else this.#punctual.delete(name);
     const target = this.#probeNodes && targetOf(node);
@@ -105,7 +105,7 @@ export class KubeletProbes implements KeyMemory {
   #due(): readonly Probed[] {
     if (!this.#enqueue) return [];
     const nowMs = this.#world.clock.monotonicMs();
-    return [...this.#late.values()].filter(({ silentSinceMs }) => nowMs - silentSinceMs < probedSilenceMs);
+    return [...this.#late.values()].filter(({ silentSinceMs }) => nowMs - silentSinceMs < probedHeartbeatAgeMsMax);
   }
 
   async #probe(round: readonly Probed[]): Promise<void> {
@@ -131,7 +131,7 @@ export class KubeletProbes implements KeyMemory {
 }
 
 function targetOf(node: Node): ProbeTarget | undefined {
-  const kubelet = kubeletOf(node);
+  const kubelet = kubeletEndpointOf(node);
   if (kubelet === undefined) return undefined;
   const { nodeName: name, address, port } = kubelet;
   const target = { name, address, port };

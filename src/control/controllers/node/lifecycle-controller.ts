@@ -8,14 +8,14 @@ import { resourceReferences } from "#api/client/index.ts";
 import { findCondition, isNodeReady, semanticallyEqual } from "#api/index.ts";
 import { isShutDown, nodeLeaseNamespace } from "#api/kubun/index.ts";
 import type { Node, NodeCondition, Taint } from "#api/types/core.v1.ts";
-import { catchUpMs, defineController, eventPermission, watch } from "../controller.ts";
+import { staleCacheRequeueMs, defineController, eventPermission, watch } from "../controller.ts";
 import { indexPods } from "../shared/pods.ts";
-import { unlessChanged } from "../shared/writes.ts";
+import { ignoreConflictOrNotFound } from "../shared/writes.ts";
 import { ClusterDisruption } from "./cluster-disruption.ts";
-import { planHealth } from "./health.ts";
+import { planNodeHealth } from "./health.ts";
 import { Heartbeats } from "./heartbeats.ts";
 import { KubeletProbes } from "./kubelet-probes.ts";
-import { arePodsUnknown, isExpectedBack, isDeclaredLost } from "./node-loss.ts";
+import { shouldMarkPodsNotReady, isAwaitedAfterRestore, isDeclaredLost } from "./node-loss.ts";
 import { followClaimAffinities } from "./pinned-pods.ts";
 import { plannedTaints } from "./taints.ts";
 import { UnresponsiveNodePods } from "./unresponsive-node-pods.ts";
@@ -65,7 +65,7 @@ export const nodeLifecycleController = defineController({
 
     async function writeConditions(node: Node, conditions: NodeCondition[]): Promise<Node | undefined> {
       const next = { ...node, status: { ...node.status, conditions } };
-      const written = await unlessChanged(client.update(nodeResource, next, { subresource: "status" }));
+      const written = await ignoreConflictOrNotFound(client.update(nodeResource, next, { subresource: "status" }));
       if (written && isNodeReady(node)) {
         const { name } = node.metadata;
         world.log.warn("node stopped sending heartbeats", { node: name });
@@ -76,7 +76,10 @@ export const nodeLifecycleController = defineController({
     }
 
     async function writeTaints(node: Node, taints: Taint[]): Promise<Node> {
-      return (await unlessChanged(client.update(nodeResource, { ...node, spec: { ...node.spec, taints } }))) ?? node;
+      return (
+        (await ignoreConflictOrNotFound(client.update(nodeResource, { ...node, spec: { ...node.spec, taints } }))) ??
+        node
+      );
     }
 
     return {
@@ -91,14 +94,15 @@ export const nodeLifecycleController = defineController({
         const silence = heartbeats.silenceOf(node);
         const { silentForMs, graceMs } = silence;
         const silent = probes.observe(node, silence);
-        const { conditions, checkAfterMs } = planHealth({ node, silentForMs, graceMs, nowMs: clock.now() });
+        const { conditions, checkAfterMs } = planNodeHealth({ node, silentForMs, graceMs, nowMs: clock.now() });
         if (conditions && !(await heartbeats.isStillSilent(node))) return { requeueAfterMs: graceMs };
         const current = conditions ? await writeConditions(node, conditions) : node;
         if (!current) return undefined;
 
         const nowMs = clock.now();
         const isUnknown = findCondition(current.status?.conditions, "Ready")?.status === "Unknown";
-        const isDisrupted = !isNodeReady(current) && (isExpectedBack(current, silence) || disruption.isPresent());
+        const isDisrupted =
+          !isNodeReady(current) && (isAwaitedAfterRestore(current, silence) || disruption.isPresent());
         const declaredLost = isDeclaredLost({ node: current, silent, isDisrupted, nowMs });
         const taints = plannedTaints(current, { isDeclaredLost: declaredLost, nowMs });
         const isSame = semanticallyEqual(taints, current.spec?.taints, "taints");
@@ -111,8 +115,8 @@ export const nodeLifecycleController = defineController({
 
         if (isNodeReady(current) && heartbeats.isLive(name)) return undefined;
         if (!isUnknown) return { requeueAfterMs: checkAfterMs };
-        if (!unresponsiveNodePods.written.isCaughtUp(name)) return { requeueAfterMs: catchUpMs };
-        if (arePodsUnknown(silent) || isShutDown(current)) await unresponsiveNodePods.markNotReady(current);
+        if (!unresponsiveNodePods.written.isCaughtUp(name)) return { requeueAfterMs: staleCacheRequeueMs };
+        if (shouldMarkPodsNotReady(silent) || isShutDown(current)) await unresponsiveNodePods.markNotReady(current);
         // Once the node is declared lost, the taint eviction controller evicts all its pods.
         const replacesUnstarted = !declaredLost && silentForMs >= graceMs;
         const nextMs = await unresponsiveNodePods.replaceIdle(tainted, { silentForMs, isDisrupted, replacesUnstarted });

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import { formatTime } from "#api/index.ts";
 import type { Node, Taint } from "#api/types/core.v1.ts";
-import type { ProbeAnswer } from "../controller.ts";
+import type { NodeProbeResult } from "../controller.ts";
 import { startMs } from "../shared/test-objects.ts";
-import { isDisrupted } from "./cluster-disruption.ts";
-import { isExpectedBack, isDeclaredLost } from "./node-loss.ts";
+import { isInClusterDisruption } from "./cluster-disruption.ts";
+import { isAwaitedAfterRestore, isDeclaredLost } from "./node-loss.ts";
 import { plannedTaints } from "./taints.ts";
 
 type Status = "True" | "False" | "Unknown";
@@ -18,7 +18,7 @@ const graceMs = 4_000;
 interface Course {
   /** Seconds at which the heartbeats stop and come back. */
   readonly silent: readonly [from: number, to: number];
-  readonly answerAt: (second: number) => ProbeAnswer;
+  readonly answerAt: (second: number) => NodeProbeResult;
   readonly isDisrupted?: boolean;
 }
 
@@ -48,7 +48,7 @@ function changesIn({ silent: [from, to], answerAt, isDisrupted: isHeld = false }
 
 test("a restored cluster waits for a worker as long as for a paused node, and not for a former server", () => {
   const isExpected = (as: string, silentForMs: number) =>
-    isExpectedBack(
+    isAwaitedAfterRestore(
       { metadata: { annotations: { "kubun.dev/awaiting-reconnect": as } } },
       { silentForMs, graceMs, hasHeartbeat: false },
     );
@@ -121,7 +121,7 @@ describe("no node is declared lost", () => {
   const ready = (name: string) => nodeWith(name, "True");
   const silent = (name: string) => nodeWith(name, "Unknown");
   const among = (nodes: readonly Node[], { suspects = "", answering = "" } = {}) =>
-    isDisrupted({
+    isInClusterDisruption({
       nodes,
       isSuspect: (name) => suspects.includes(name),
       isAnswering: (name) => answering.includes(name),

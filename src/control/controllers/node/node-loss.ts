@@ -13,10 +13,10 @@
  * ```
  */
 import { findCondition, parseTime } from "#api/index.ts";
-import { awaitedAs } from "#api/kubun/index.ts";
+import { reconnectRoleOf } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import type { ProbeAnswer } from "../controller.ts";
-import type { Silence } from "./heartbeats.ts";
+import type { NodeProbeResult } from "../controller.ts";
+import type { HeartbeatAge } from "./heartbeats.ts";
 import { readinessTaint } from "./taints.ts";
 
 /**
@@ -31,22 +31,22 @@ const podsReadyMs = 40_000;
 const settledMs = 60_000;
 
 /** Time without heartbeats after which probe results no longer matter. */
-export const probedSilenceMs = silenceMsMax.accepted;
+export const probedHeartbeatAgeMsMax = silenceMsMax.accepted;
 
 export interface KubeletProbe {
   /** Undefined until a server has tried to connect. */
-  readonly answer: ProbeAnswer | undefined;
+  readonly answer: NodeProbeResult | undefined;
   /** Time since the last result other than `none`. */
   readonly unansweredForMs: number;
 }
 
-export interface UnresponsiveNode extends Silence {
+export interface UnresponsiveNode extends HeartbeatAge {
   /** Unset if the kubelet port is unknown. The decision is then based on heartbeats alone. */
   readonly probe?: KubeletProbe | undefined;
 }
 
 /** Reports whether the node should be presumed dead. */
-export function isLost({ silentForMs, graceMs, probe }: UnresponsiveNode): boolean {
+export function isNodePresumedDead({ silentForMs, graceMs, probe }: UnresponsiveNode): boolean {
   if (silentForMs < graceMs) return false;
   if (probe === undefined || silentForMs >= silenceMsMax.accepted) return true;
   const { answer = "accepted", unansweredForMs } = probe;
@@ -54,8 +54,8 @@ export function isLost({ silentForMs, graceMs, probe }: UnresponsiveNode): boole
 }
 
 /** Reports whether the node's pods should be marked as not ready. */
-export function arePodsUnknown(node: UnresponsiveNode): boolean {
-  return isLost(node) || node.silentForMs >= Math.max(node.graceMs, podsReadyMs);
+export function shouldMarkPodsNotReady(node: UnresponsiveNode): boolean {
+  return isNodePresumedDead(node) || node.silentForMs >= Math.max(node.graceMs, podsReadyMs);
 }
 
 export interface NodeLossFacts {
@@ -71,13 +71,13 @@ export interface NodeLossFacts {
 export function isDeclaredLost({ node, silent, isDisrupted, nowMs }: NodeLossFacts): boolean {
   const ready = findCondition(node.status?.conditions, "Ready")?.status;
   if (ready !== "False" && ready !== "Unknown") return false;
-  if (isSettled(node, nowMs)) return true;
+  if (isNodeFailoverComplete(node, nowMs)) return true;
   if (isDisrupted) return false;
   if (ready === "False") return (taintedForMs(node, "NoSchedule", nowMs) ?? 0) >= notReadyGraceMs;
   const { silentForMs, graceMs, hasHeartbeat, probe } = silent;
   const isKnown = silentForMs < graceMs ? hasHeartbeat : probe === undefined || probe.answer !== undefined;
   // A new leader has no measurements yet, so it keeps the previous leader's decision.
-  return isKnown ? isLost(silent) : taintedForMs(node, "NoExecute", nowMs) !== undefined;
+  return isKnown ? isNodePresumedDead(silent) : taintedForMs(node, "NoExecute", nowMs) !== undefined;
 }
 
 /**
@@ -85,15 +85,15 @@ export function isDeclaredLost({ node, silent, isDisrupted, nowMs }: NodeLossFac
  * may be rebooting after the same power outage that destroyed the server. It is therefore given the same long timeout
  * as a node that misses heartbeats but still responds to TCP probes.
  */
-export function isExpectedBack(node: Node, { silentForMs }: Silence): boolean {
-  return awaitedAs(node) === "worker" && silentForMs < silenceMsMax.accepted;
+export function isAwaitedAfterRestore(node: Node, { silentForMs }: HeartbeatAge): boolean {
+  return reconnectRoleOf(node) === "worker" && silentForMs < silenceMsMax.accepted;
 }
 
 /**
  * Reports whether the node was declared lost long enough ago that its pods have been evicted. It stays lost until it is
  * ready.
  */
-export function isSettled(node: Node, nowMs: number): boolean {
+export function isNodeFailoverComplete(node: Node, nowMs: number): boolean {
   return (taintedForMs(node, "NoExecute", nowMs) ?? 0) >= settledMs;
 }
 

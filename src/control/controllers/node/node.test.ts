@@ -5,8 +5,8 @@ import { formatTime } from "#api/index.ts";
 import type { Node, NodeCondition, Taint, Toleration } from "#api/types/core.v1.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import { CidrPool } from "./cidr.ts";
-import { fencedPodGoesInMs, taintsOfSilence, taintsThatEvict, unstartedPodGoesInMs } from "./fence.ts";
-import { planHealth } from "./health.ts";
+import { fencedPodDeletionInMs, withUnreachableNoExecute, taintsThatEvict, unstartedPodDeletionInMs } from "./fence.ts";
+import { planNodeHealth } from "./health.ts";
 import { evictionTimeMs, plannedTaints } from "./taints.ts";
 
 const condition = (type: string, status: "True" | "False" | "Unknown"): NodeCondition => ({ type, status });
@@ -18,19 +18,19 @@ const nodeWith = (conditions: NodeCondition[], spec: Node["spec"] = {}): Node =>
 const shown = (taints: readonly Taint[]) =>
   taints.map((each) => `${each.key.replace("node.kubernetes.io/", "")}:${each.effect}`);
 
-describe("planHealth", () => {
+describe("planNodeHealth", () => {
   const node = nodeWith([condition("Ready", "True"), condition("MemoryPressure", "False"), condition("Other", "True")]);
 
   test("a node with heartbeats is checked again when the next one is late, and at the end of the grace period", () => {
-    expect(planHealth({ node, silentForMs: 1000, graceMs: 4000, nowMs: startMs })).toEqual({
+    expect(planNodeHealth({ node, silentForMs: 1000, graceMs: 4000, nowMs: startMs })).toEqual({
       conditions: undefined,
       checkAfterMs: 1000,
     });
-    expect(planHealth({ node, silentForMs: 3000, graceMs: 4000, nowMs: startMs }).checkAfterMs).toBe(1000);
+    expect(planNodeHealth({ node, silentForMs: 3000, graceMs: 4000, nowMs: startMs }).checkAfterMs).toBe(1000);
   });
 
   test("the conditions of an unresponsive node become Unknown", () => {
-    const { conditions } = planHealth({ node, silentForMs: 4000, graceMs: 4000, nowMs: startMs });
+    const { conditions } = planNodeHealth({ node, silentForMs: 4000, graceMs: 4000, nowMs: startMs });
     expect(conditions!.map((each) => [each.type, each.status, each.reason])).toEqual([
       ["Other", "True", undefined],
       ["Ready", "Unknown", "NodeStatusUnknown"],
@@ -39,7 +39,9 @@ describe("planHealth", () => {
       ["PIDPressure", "Unknown", "NodeStatusNeverUpdated"],
     ]);
     const again = nodeWith(conditions!);
-    expect(planHealth({ node: again, silentForMs: 9000, graceMs: 4000, nowMs: startMs }).conditions).toBeUndefined();
+    expect(
+      planNodeHealth({ node: again, silentForMs: 9000, graceMs: 4000, nowMs: startMs }).conditions,
+    ).toBeUndefined();
   });
 });
 
@@ -123,7 +125,7 @@ describe("a fenced pod on an unresponsive node", () => {
   const annotations = { "kubun.dev/fence-after": "10s" };
   const fenced = testPod("p", { annotations, spec: { tolerations } });
   const goesInMs = (pod: typeof fenced, silentForMs: number, nowMs = startMs + 60_000) =>
-    fencedPodGoesInMs({ pod, taints: [taint], silentForMs, nowMs });
+    fencedPodDeletionInMs({ pod, taints: [taint], silentForMs, nowMs });
 
   test("is replaced when the fence has expired on the slowest clock, and not before its eviction", () => {
     expect(goesInMs(fenced, 4_000)).toBe(8_100);
@@ -141,7 +143,7 @@ describe("a fenced pod on an unresponsive node", () => {
   test("is replaced even if the node's host responds to probes", () => {
     const silent: Taint = { ...taint, effect: "NoSchedule" };
     const other: Taint = { key: "mine", effect: "NoSchedule" };
-    expect(taintsOfSilence([silent, other])).toEqual([taint, other]);
+    expect(withUnreachableNoExecute([silent, other])).toEqual([taint, other]);
   });
 
   test("is not evicted for missed heartbeats alone, unlike other pods", () => {
@@ -160,7 +162,7 @@ test("a pod that its unresponsive node has not started is replaced if a controll
   const pod = testPod("p", { spec: { tolerations } });
   const owner = { apiVersion: "apps/v1", kind: "ReplicaSet", name: "r", uid: "r", controller: true };
   const owned = { ...pod, metadata: { ...pod.metadata, ownerReferences: [owner] } };
-  const goesInMs = (of: typeof pod) => unstartedPodGoesInMs({ pod: of, taints, nowMs: startMs + 2_000 });
+  const goesInMs = (of: typeof pod) => unstartedPodDeletionInMs({ pod: of, taints, nowMs: startMs + 2_000 });
   expect(goesInMs(owned)).toBe(3_000);
   expect(goesInMs(pod)).toBeUndefined();
   expect(goesInMs({ ...owned, status: { startTime: formatTime(startMs) } })).toBeUndefined();

@@ -16,8 +16,8 @@ import { isShutDown, rebootMsMax } from "#api/kubun/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { watch, type Watch } from "../controller.ts";
 import { isOutOfService } from "../pod-gc/plan.ts";
-import { isLeaving } from "./shutdown-plan.ts";
-import { absenceTaints } from "./taints.ts";
+import { isPodBeingEvicted } from "./shutdown-plan.ts";
+import { nodeDownTaints } from "./taints.ts";
 
 /**
  * Returns the pod with the tolerations to use for eviction. A pinned pod's default tolerations never expire, unless it
@@ -26,11 +26,11 @@ import { absenceTaints } from "./taints.ts";
 export function withEffectiveTolerations(pod: Pod, node: Node, affinityOfClaim: AffinityOfClaim): Pod {
   if (isOutOfService(node)) return pod;
   const isKept = fenceAfterMs(pod) === undefined && isPinned(pod, node, affinityOfClaim);
-  const awaitsReboot = isShutDown(node) && !isLeaving(pod);
+  const awaitsReboot = isShutDown(node) && !isPodBeingEvicted(pod);
   if (!isKept && !awaitsReboot) return pod;
   const tolerations = pod.spec!.tolerations?.map((each) => {
     if (isKept && isDefaultToleration(pod, each)) return { ...each, tolerationSeconds: undefined };
-    if (!awaitsReboot || each.tolerationSeconds === undefined || !absenceTaints.has(each.key ?? "")) return each;
+    if (!awaitsReboot || each.tolerationSeconds === undefined || !nodeDownTaints.has(each.key ?? "")) return each;
     // A pod that fits nowhere else is replaced in the end, so that an autoscaler sees it as pending.
     const seconds = Math.max(Number(each.tolerationSeconds), rebootMsMax / 1000);
     return { ...each, tolerationSeconds: controllerOf(pod) ? seconds : undefined };

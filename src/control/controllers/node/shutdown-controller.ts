@@ -1,13 +1,19 @@
 /** Moves pods off nodes that shut down, regardless of disruption budgets, and deletes the pods that a shutdown has ended. */
-import { createOwnWrites, type InformerSet, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, type InformerSet, resourceReferences } from "#api/client/index.ts";
 import { controllerOf, formatTime, isMirrorPod, isNodeReady, type KubeObject } from "#api/index.ts";
 import { isShutDown, shutdownReason, terminatedReason } from "#api/kubun/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { defineController, eventPermission, watch, watchChanges } from "../controller.ts";
 import { byNodeName, indexPods, isPodTerminal } from "../shared/pods.ts";
-import { ifFound, unlessChanged } from "../shared/writes.ts";
+import { ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
 import { followClaimAffinities } from "./pinned-pods.ts";
-import { isLeaving, isMovable, mustStopFirst, type ShutdownFacts, type WorkloadSpec } from "./shutdown-plan.ts";
+import {
+  isPodBeingEvicted,
+  isPodReschedulable,
+  mustStopFirst,
+  type ShutdownFacts,
+  type WorkloadSpec,
+} from "./shutdown-plan.ts";
 import { readinessTaint } from "./taints.ts";
 
 const { nodes: nodeResource, pods: podResource } = resourceReferences;
@@ -28,7 +34,7 @@ export const nodeShutdownController = defineController({
   ],
   setUp({ client, world, informers, recorder, options: { placeReplacements } }, nodes) {
     const pods = indexPods(informers.informer(podResource));
-    const written = createOwnWrites(pods);
+    const written = createWriteTracker(pods);
     const claims = followClaimAffinities(informers, () => []);
     const workloads = followWorkloads(informers);
     const facts: ShutdownFacts = { ...claims, workloadOf: workloads.specOf };
@@ -68,13 +74,13 @@ export const nodeShutdownController = defineController({
         const isTainted = node.spec?.taints?.some(({ key }) => key === readinessTaint(node));
         if (!isShutDown(node) || !isTainted || !placeReplacements) return undefined;
         const bound = pods.byIndex(byNodeName, name).filter((pod) => !isPodTerminal(pod));
-        const movable = bound.filter((pod) => !isLeaving(pod) && isMovable(pod, node, facts));
+        const movable = bound.filter((pod) => !isPodBeingEvicted(pod) && isPodReschedulable(pod, node, facts));
         if (movable.length === 0) return undefined;
         const ready = new Set([...nodes.list()].filter(isNodeReady).map(({ metadata }) => metadata.name));
         if (ready.size === 0) return { requeueAfterMs: recheckMs };
         movable.sort((a, b) => (b.spec?.priority ?? 0) - (a.spec?.priority ?? 0));
         // Reserve room for the pods that are already leaving, because their replacements may not exist yet.
-        const placements = await placeReplacements([...bound.filter(isLeaving), ...movable]);
+        const placements = await placeReplacements([...bound.filter(isPodBeingEvicted), ...movable]);
         const moving = isDown(name) ? movable.filter((pod) => ready.has(placements.get(pod))) : [];
         await Promise.all(moving.map((pod) => ifFound(move(pod, name))));
         return { requeueAfterMs: recheckMs };
@@ -121,7 +127,7 @@ export const shutdownCleanupController = defineController({
     async reconcile(pod) {
       const { name = "", namespace, uid } = pod.metadata;
       if (isLeftOver(pod))
-        await unlessChanged(
+        await ignoreConflictOrNotFound(
           client.delete(podResource, { name, namespace }, { gracePeriodSeconds: 0, preconditions: { uid } }),
         );
       return undefined;

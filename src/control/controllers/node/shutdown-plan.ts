@@ -24,11 +24,11 @@ export interface WorkloadSpec {
   readonly strategy?: { readonly type?: string | undefined } | undefined;
 }
 
-export const isLeaving = (pod: Pod): boolean =>
+export const isPodBeingEvicted = (pod: Pod): boolean =>
   pod.metadata.deletionTimestamp !== undefined || isConditionTrue(pod.status?.conditions, "DisruptionTarget");
 
 /** Reports whether a controller would replace the pod with one that the scheduler may put on another node. */
-export function isMovable(pod: Pod, node: Node, { affinityOfClaim, workloadOf }: ShutdownFacts): boolean {
+export function isPodReschedulable(pod: Pod, node: Node, { affinityOfClaim, workloadOf }: ShutdownFacts): boolean {
   const owner = controllerOf(pod)?.kind;
   if (owner === undefined || owner === "Node" || !isPodActive(pod) || keepsPods(node)) return false;
   // The replacement of a pod that bypassed the scheduler would land on this node again.

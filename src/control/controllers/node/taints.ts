@@ -75,15 +75,15 @@ export function plannedTaints(node: Node, { isDeclaredLost, nowMs }: TaintRules)
   ];
 }
 
-export const absenceTaints: ReadonlySet<string> = new Set([notReadyTaint, unreachableTaint, outOfServiceTaint]);
+export const nodeDownTaints: ReadonlySet<string> = new Set([notReadyTaint, unreachableTaint, outOfServiceTaint]);
 
 /**
  * Returns the taints that may evict pods. A node in offline mode runs its pods without the servers, so taints that
  * signal its absence do not count. Nor does a readiness taint that is outdated, and about to be removed.
  */
-export function taintsInForce(node: Node): readonly Taint[] {
+export function effectiveTaints(node: Node): readonly Taint[] {
   const taints = node.spec?.taints ?? [];
-  if (keepsPods(node)) return taints.filter(({ key }) => !absenceTaints.has(key));
+  if (keepsPods(node)) return taints.filter(({ key }) => !nodeDownTaints.has(key));
   return taints.filter((taint) => !isReadinessTaint(taint) || taint.key === readinessTaint(node));
 }
 

@@ -3,12 +3,12 @@
  * running: fenced pods past their timeout, pods that never started, and deleted pods that a shutdown has stopped.
  */
 import {
-  createOwnWrites,
+  createWriteTracker,
   resourceReferences,
   type Client,
   type EventRecorder,
   type Informer,
-  type OwnWrites,
+  type WriteTracker,
 } from "#api/client/index.ts";
 import { type AffinityOfClaim, formatTime, isFenceable, singleWriterVolumesOf, type VolumeLookup } from "#api/index.ts";
 import { isShutDown, isSuspended, keepsPods } from "#api/kubun/index.ts";
@@ -16,8 +16,8 @@ import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { Clock } from "#lib/base/index.ts";
 import { disruptPod, evictPod } from "../shared/disruption.ts";
 import { byNodeName, isPodReady, isPodTerminal } from "../shared/pods.ts";
-import { ifFound, unlessChanged } from "../shared/writes.ts";
-import { fencedPodGoesInMs, taintsOfSilence, unstartedPodGoesInMs } from "./fence.ts";
+import { ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
+import { fencedPodDeletionInMs, withUnreachableNoExecute, unstartedPodDeletionInMs } from "./fence.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 import { withEffectiveTolerations } from "./pinned-pods.ts";
 
@@ -36,11 +36,11 @@ interface Dependencies {
 export class UnresponsiveNodePods {
   readonly #of: Dependencies;
   /** Keyed by node name. */
-  readonly written: OwnWrites;
+  readonly written: WriteTracker;
 
   constructor(of: Dependencies) {
     this.#of = of;
-    this.written = createOwnWrites(of.pods);
+    this.written = createWriteTracker(of.pods);
   }
 
   /** Marks the pods as not ready, which removes them from Service endpoints, because their state is unknown. */
@@ -57,7 +57,7 @@ export class UnresponsiveNodePods {
       each.type === "Ready" ? { ...each, status: "False" as const, lastTransitionTime: at } : each,
     );
     const next = { ...pod, status: { ...pod.status, conditions } };
-    const marked = await unlessChanged(client.update(podResource, next, { subresource: "status" }));
+    const marked = await ignoreConflictOrNotFound(client.update(podResource, next, { subresource: "status" }));
     if (!marked) return;
     this.written.wrote(pod.spec!.nodeName!, marked.metadata.resourceVersion);
     recorder.event(pod, { type: "Warning", reason: "NodeNotReady", message: "Node is not ready" });
@@ -74,17 +74,17 @@ export class UnresponsiveNodePods {
     if (keepsPods(node)) return undefined;
     const nowMs = this.#of.clock.now();
     const present = node.spec?.taints ?? [];
-    const taints = of.isDisrupted ? present : taintsOfSilence(present);
+    const taints = of.isDisrupted ? present : withUnreachableNoExecute(present);
     const idle = this.#of.pods.byIndex(byNodeName, node.metadata.name!).flatMap((pod) => {
       // The grace period is 0 if only finalizers remain.
       if (pod.metadata.deletionGracePeriodSeconds && isShutDown(node) && isSuspended(pod))
         return [{ inMs: 0, replace: () => this.#finishDeletion(node, pod) }];
       if (isPodTerminal(pod)) return [];
       const effective = withEffectiveTolerations(pod, node, this.#of.affinityOfClaim);
-      const fencedMs = fencedPodGoesInMs({ pod: effective, taints, silentForMs: of.silentForMs, nowMs });
+      const fencedMs = fencedPodDeletionInMs({ pod: effective, taints, silentForMs: of.silentForMs, nowMs });
       if (fencedMs !== undefined) return [{ inMs: fencedMs, replace: () => this.#replaceFenced(node, pod) }];
       if (!of.replacesUnstarted) return [];
-      const unstartedMs = unstartedPodGoesInMs({ pod: effective, taints, nowMs });
+      const unstartedMs = unstartedPodDeletionInMs({ pod: effective, taints, nowMs });
       return unstartedMs === undefined ? [] : [{ inMs: unstartedMs, replace: () => this.#replaceUnstarted(node, pod) }];
     });
     await Promise.all(idle.filter(({ inMs }) => inMs === 0).map(({ replace }) => ifFound(replace())));

@@ -8,15 +8,15 @@ import { defaultStorageClassOf, keyOf, semanticallyEqual } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeClaimStatus } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, type PolicyRule } from "../controller.ts";
-import { ifFound, unlessChanged, writeStatus } from "../shared/writes.ts";
+import { ifFound, ignoreConflictOrNotFound, writeStatus } from "../shared/writes.ts";
 import {
   bindCompletedAnnotation,
   boundByControllerAnnotation,
-  classNameOf,
+  volumeClassNameOf,
   copyFromAnnotation,
-  findVolume,
-  isFor,
-  mismatchOf,
+  findMatchingVolume,
+  isVolumeBoundToClaim,
+  volumeMismatchReason,
   provisionerAnnotations,
   referenceToClaim,
   selectedNodeAnnotation,
@@ -99,12 +99,12 @@ export const claimBinder = defineController({
       }
       if (!volume.spec?.claimRef) {
         // Upstream trusts the annotation here, with which a tenant could take a volume of any class.
-        const mismatch = claim.status?.phase === "Bound" ? undefined : mismatchOf(volume, claim);
+        const mismatch = claim.status?.phase === "Bound" ? undefined : volumeMismatchReason(volume, claim);
         if (mismatch === undefined) return bind(claim, volume);
         const message = `Cannot bind to requested volume "${name}": ${mismatch}`;
         return warn(claim, "VolumeMismatch", message);
       }
-      if (isFor(volume, claim)) return bind(claim, volume);
+      if (isVolumeBoundToClaim(volume, claim)) return bind(claim, volume);
       if (wasBound(claim))
         return markLost(claim, "ClaimMisbound", `volume "${name}" is now bound to a different claim`);
       // Do not reveal the other PVC's name, because it may belong to another tenant.
@@ -119,7 +119,7 @@ export const claimBinder = defineController({
     }
 
     async function requestVolume(claim: PersistentVolumeClaim, provisioner: string | undefined): Promise<void> {
-      const className = classNameOf(claim);
+      const className = volumeClassNameOf(claim);
       if (className === "") {
         const message = "no persistent volumes available for this claim and no storage class is set";
         return report(claim, "FailedBinding", message);
@@ -165,14 +165,14 @@ export const claimBinder = defineController({
         if (name) return updateBound(claim, volumes.get(name));
         // An empty volume would hide that the data is missing.
         if (wasBound(claim)) return markLost(claim, "ClaimLost", "the claim was bound, but no longer names its volume");
-        const storageClass = classes.get(classNameOf(claim));
+        const storageClass = classes.get(volumeClassNameOf(claim));
         const isDelayed = storageClass?.volumeBindingMode === "WaitForFirstConsumer";
         const isWaiting = isDelayed && !claim.metadata.annotations?.[selectedNodeAnnotation];
         // Only the scheduler knows which volumes the pod's node can reach. It reserves one, or asks for a new one.
-        const candidates = [...volumes.list()].filter((volume) => !isDelayed || isFor(volume, claim));
-        const volume = findVolume(claim, candidates);
+        const candidates = [...volumes.list()].filter((volume) => !isDelayed || isVolumeBoundToClaim(volume, claim));
+        const volume = findMatchingVolume(claim, candidates);
         if (volume) return bind(claim, volume);
-        const hasClass = claim.spec?.storageClassName !== undefined || classNameOf(claim) !== "";
+        const hasClass = claim.spec?.storageClassName !== undefined || volumeClassNameOf(claim) !== "";
         const fallback = hasClass ? undefined : defaultStorageClassOf([...classes.list()]);
         if (fallback) {
           // Assign the default class retroactively (KEP-3333).
@@ -217,7 +217,7 @@ export const volumeReleaser = defineController({
         // Update the phase of terminating volumes too, because their finalizers depend on it.
         const plan = await confirmedPlan(volume);
         if (plan.type === "unbind") {
-          await unlessChanged(client.update(volumeResource, plan.volume));
+          await ignoreConflictOrNotFound(client.update(volumeResource, plan.volume));
           return;
         }
         const phase = volume.status?.phase;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec } from "#api/types/core.v1.ts";
-import { findVolume } from "./match.ts";
+import { findMatchingVolume } from "./match.ts";
 
 const claim: PersistentVolumeClaim = {
   metadata: { name: "data", namespace: "default", uid: "uid-data" },
@@ -12,7 +12,7 @@ function volume(name: string, storage: string, spec: Partial<PersistentVolumeSpe
   return { metadata: { name, labels: { disk: name } }, spec: { ...base, ...spec } };
 }
 
-const found = (...volumes: PersistentVolume[]) => findVolume(claim, volumes)?.metadata.name;
+const found = (...volumes: PersistentVolume[]) => findMatchingVolume(claim, volumes)?.metadata.name;
 
 test("selects the smallest volume that is large enough", () => {
   expect(found(volume("a", "10Gi"), volume("b", "2Gi"), volume("c", "1Gi"), volume("d", "3Gi"))).toBe("b");
@@ -34,5 +34,5 @@ test("a volume that is reserved for the PVC has precedence", () => {
 
 test("a selector limits the choice", () => {
   const selecting = { ...claim, spec: { ...claim.spec, selector: { matchLabels: { disk: "b" } } } };
-  expect(findVolume(selecting, [volume("a", "2Gi"), volume("b", "9Gi")])?.metadata.name).toBe("b");
+  expect(findMatchingVolume(selecting, [volume("a", "2Gi"), volume("b", "9Gi")])?.metadata.name).toBe("b");
 });

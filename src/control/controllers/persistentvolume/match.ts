@@ -24,7 +24,7 @@ export const copyFromAnnotation = "local.kubun.dev/copy-from";
 const betaClassAnnotation = "volume.beta.kubernetes.io/storage-class";
 
 /** Returns an empty string if there is no storage class. */
-export function classNameOf({ metadata, spec }: PersistentVolumeClaim | PersistentVolume): string {
+export function volumeClassNameOf({ metadata, spec }: PersistentVolumeClaim | PersistentVolume): string {
   return metadata.annotations?.[betaClassAnnotation] ?? spec?.storageClassName ?? "";
 }
 
@@ -34,14 +34,14 @@ export function referenceToClaim({ metadata }: PersistentVolumeClaim): ObjectRef
 }
 
 /** Reports whether the volume is bound to the PVC or reserved for it by name. */
-export function isFor(volume: PersistentVolume, { metadata }: PersistentVolumeClaim): boolean {
+export function isVolumeBoundToClaim(volume: PersistentVolume, { metadata }: PersistentVolumeClaim): boolean {
   const reference = volume.spec?.claimRef;
   if (reference?.namespace !== metadata.namespace || reference?.name !== metadata.name) return false;
   return !reference?.uid || reference.uid === metadata.uid;
 }
 
 /** Prefers a volume that is reserved for the claim, then one with the fewest access modes, and then the smallest. */
-export function findVolume(
+export function findMatchingVolume(
   claim: PersistentVolumeClaim,
   volumes: Iterable<PersistentVolume>,
 ): PersistentVolume | undefined {
@@ -49,22 +49,22 @@ export function findVolume(
   for (const volume of volumes) {
     if (volume.metadata.deletionTimestamp) continue;
     // A reservation overrides the class and the selector, and nothing else.
-    if (isFor(volume, claim) && incompatibilityOf(volume, claim) === undefined) return volume;
-    if (volume.spec?.claimRef || !accepts(volume, claim)) continue;
+    if (isVolumeBoundToClaim(volume, claim) && incompatibilityOf(volume, claim) === undefined) return volume;
+    if (volume.spec?.claimRef || !volumeMatchesClaim(volume, claim)) continue;
     if (!best || (modeCount(volume) - modeCount(best) || compareSizes(volume, best)) < 0) best = volume;
   }
   return best;
 }
 
-export function accepts(volume: PersistentVolume, claim: PersistentVolumeClaim): boolean {
+export function volumeMatchesClaim(volume: PersistentVolume, claim: PersistentVolumeClaim): boolean {
   const selector = claim.spec?.selector;
   if (selector && !selectorMatches(selectorFromLabelSelector(selector), volume.metadata.labels)) return false;
-  return mismatchOf(volume, claim) === undefined;
+  return volumeMismatchReason(volume, claim) === undefined;
 }
 
 /** Returns the reason that the PVC cannot bind to the volume even by name, if any. */
-export function mismatchOf(volume: PersistentVolume, claim: PersistentVolumeClaim): string | undefined {
-  const isSameClass = classNameOf(volume) === classNameOf(claim);
+export function volumeMismatchReason(volume: PersistentVolume, claim: PersistentVolumeClaim): string | undefined {
+  const isSameClass = volumeClassNameOf(volume) === volumeClassNameOf(claim);
   return incompatibilityOf(volume, claim) ?? (isSameClass ? undefined : "storageClassName does not match");
 }
 

@@ -6,7 +6,7 @@
  */
 import { isControlledBy, keyOf, type KubeObject } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import { ifAbsent, resourceReferences } from "#api/client/index.ts";
+import { ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { byClaim, claimKeysOf, isPodTerminal } from "../shared/pods.ts";
@@ -138,7 +138,7 @@ export const ephemeralClaims = defineController({
     /** Creates the PVC, or returns the existing PVC with that name. */
     async function create(pod: Pod, claim: PersistentVolumeClaim): Promise<PersistentVolumeClaim> {
       const { name = "", namespace } = claim.metadata;
-      const created = await ifAbsent(client.create(claimResource, claim)).catch((error: unknown) => {
+      const created = await ignoreAlreadyExists(client.create(claimResource, claim)).catch((error: unknown) => {
         warn(pod, `failed to create PVC "${name}": ${errorMessage(error)}`);
         throw error;
       });

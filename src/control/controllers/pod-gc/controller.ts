@@ -15,7 +15,7 @@ import {
 } from "../controller.ts";
 import { disruptPod } from "../shared/disruption.ts";
 import { byNodeName, indexPods, isPodTerminal } from "../shared/pods.ts";
-import { deleteObject, ifFound, unlessChanged } from "../shared/writes.ts";
+import { deleteObject, ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
 import { isOutOfService, planPodGc } from "./plan.ts";
 
 const { nodes: nodeResource, pods: podResource } = resourceReferences;
@@ -105,7 +105,7 @@ function setUp({ client, world, informers, options }: ControllerContext): Contro
 
   async function remove(pod: Pod, disruption?: string): Promise<void> {
     // A Job may keep its finalizer on a pod until the phase is terminal.
-    if (!isPodTerminal(pod) && (await unlessChanged(markFailed(pod, disruption))) === undefined) return;
+    if (!isPodTerminal(pod) && (await ignoreConflictOrNotFound(markFailed(pod, disruption))) === undefined) return;
     await deleteObject(client, podResource, pod, { gracePeriodSeconds: 0, preconditions: { uid: pod.metadata.uid } });
   }
 

@@ -6,15 +6,15 @@
 import { controllerOf, selectorFromLabelSelector } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { indexPods } from "../shared/pods.ts";
-import { Throttle, podsPerMsCounted } from "../shared/throttle.ts";
+import { Throttle, countThrottlePodsPerMs } from "../shared/throttle.ts";
 import { createPodSelections } from "../shared/pod-selections.ts";
 import { writeStatus } from "../shared/writes.ts";
 import { createScaleReader } from "./desired-scale.ts";
-import { type BudgetPlan, needsScale, planBudget, planFailure } from "./plan.ts";
+import { type PdbPlan, needsControllerScale, planPdbStatus, planPdbFailSafe } from "./plan.ts";
 
 const { podDisruptionBudgets: budgetResource, pods: podResource } = resourceReferences;
 
@@ -32,24 +32,24 @@ export const disruptionController = defineController({
     const { client, world, informers, recorder } = context;
     const pods = indexPods(informers.informer(podResource));
     const selections = createPodSelections(budgets, pods, selectorOf);
-    const throttle = new Throttle(world.clock, podsPerMsCounted);
+    const throttle = new Throttle(world.clock, countThrottlePodsPerMs);
     const readScale = createScaleReader(context);
-    const written = createOwnWrites(budgets);
+    const written = createWriteTracker(budgets);
 
-    async function plan(budget: PodDisruptionBudget, selected: readonly Pod[]): Promise<BudgetPlan> {
+    async function plan(budget: PodDisruptionBudget, selected: readonly Pod[]): Promise<PdbPlan> {
       const facts = { budget, pods: selected, nowMs: world.clock.now() };
       if (selected.length === 0)
         recorder.event(budget, { type: "Normal", reason: "NoPods", message: "No matching pods found" });
-      if (!needsScale(budget)) return planBudget({ ...facts, wanted: 0 });
+      if (!needsControllerScale(budget)) return planPdbStatus({ ...facts, wanted: 0 });
       const warn = (reason: string, message: string) => recorder.event(budget, { type: "Warning", reason, message });
       if (selected.some((pod) => !controllerOf(pod))) {
         warn("UnmanagedPods", "Some selected pods have no controller. Set minAvailable to an integer to count them.");
       }
       try {
-        return planBudget({ ...facts, wanted: await readScale(budget.metadata.namespace!, selected) });
+        return planPdbStatus({ ...facts, wanted: await readScale(budget.metadata.namespace!, selected) });
       } catch (error) {
         warn("CalculateExpectedPodCountFailed", errorMessage(error));
-        return planFailure(facts, errorMessage(error));
+        return planPdbFailSafe(facts, errorMessage(error));
       }
     }
 

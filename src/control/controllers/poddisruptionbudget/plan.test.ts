@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { formatTime } from "#api/index.ts";
 import type { PodDisruptionBudget, PodDisruptionBudgetSpec } from "#api/types/policy.v1.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
-import { planBudget } from "./plan.ts";
+import { planPdbStatus } from "./plan.ts";
 
 const budget = (spec: PodDisruptionBudgetSpec, disruptedPods: Record<string, string> = {}): PodDisruptionBudget => ({
   metadata: { name: "b", generation: 2 },
@@ -23,7 +23,7 @@ test.each([
   [{ maxUnavailable: "100%" }, 5, 0, 5],
   [{ minAvailable: 0 }, 0, 0, 0],
 ])("%j with %d ready and %d unready pods allows %d disruptions", (spec, ready, sick, expected) => {
-  const { status } = planBudget({
+  const { status } = planPdbStatus({
     budget: budget(spec),
     pods: pods(ready, sick),
     wanted: ready + sick,
@@ -36,8 +36,8 @@ test.each([
 test("an evicted pod does not count, until the eviction expires", () => {
   const disrupted = { p0: formatTime(startMs), elsewhere: formatTime(startMs) };
   const facts = { budget: budget({ maxUnavailable: 1 }, disrupted), pods: pods(3), wanted: 3 };
-  const during = planBudget({ ...facts, nowMs: startMs + 60_000 });
+  const during = planPdbStatus({ ...facts, nowMs: startMs + 60_000 });
   expect(during.status).toMatchObject({ disruptionsAllowed: 0, disruptedPods: { p0: formatTime(startMs) } });
   expect(during.requeueAfterMs).toBe(60_000);
-  expect(planBudget({ ...facts, nowMs: startMs + 120_000 }).status.disruptionsAllowed).toBe(1);
+  expect(planPdbStatus({ ...facts, nowMs: startMs + 120_000 }).status.disruptionsAllowed).toBe(1);
 });

@@ -9,7 +9,7 @@ const evictionMs = 2 * 60_000;
 
 const retryMs = 10_000;
 
-export interface BudgetFacts {
+export interface PdbInput {
   readonly budget: PodDisruptionBudget;
   readonly pods: readonly Pod[];
   /** Total desired replicas of the pods' controllers. */
@@ -17,17 +17,17 @@ export interface BudgetFacts {
   readonly nowMs: number;
 }
 
-export interface BudgetPlan {
+export interface PdbPlan {
   readonly status: PodDisruptionBudgetStatus;
   /** Time until the next `disruptedPods` entry expires, or until a retry. */
   readonly requeueAfterMs?: number;
 }
 
-export const needsScale = ({ spec }: PodDisruptionBudget): boolean =>
+export const needsControllerScale = ({ spec }: PodDisruptionBudget): boolean =>
   spec?.maxUnavailable !== undefined || typeof spec?.minAvailable === "string";
 
 /** Allows no disruption while the desired number of pods is unknown. */
-export function planFailure({ budget, nowMs }: Pick<BudgetFacts, "budget" | "nowMs">, message: string): BudgetPlan {
+export function planPdbFailSafe({ budget, nowMs }: Pick<PdbInput, "budget" | "nowMs">, message: string): PdbPlan {
   const { status } = budget;
   const condition = {
     type: "DisruptionAllowed",
@@ -41,7 +41,7 @@ export function planFailure({ budget, nowMs }: Pick<BudgetFacts, "budget" | "now
   return { status: { ...status, disruptionsAllowed: 0, conditions }, requeueAfterMs: retryMs };
 }
 
-export function planBudget({ budget, pods, wanted, nowMs }: BudgetFacts): BudgetPlan {
+export function planPdbStatus({ budget, pods, wanted, nowMs }: PdbInput): PdbPlan {
   const { minAvailable, maxUnavailable } = budget.spec ?? {};
   const disruptedPods = Object.fromEntries(
     Object.entries(budget.status?.disruptedPods ?? {}).filter(([name, at]) => {

@@ -12,12 +12,12 @@ import { defineController, eventPermission, watch, type ControllerDescriptor } f
 import { byControllerUid, childrenOf, controllerUidIndex, indexPods, isPodTerminal } from "../shared/pods.ts";
 import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl, podFromTemplate } from "../shared/pod-control.ts";
-import { Throttle, podsPerMsCounted } from "../shared/throttle.ts";
+import { Throttle, countThrottlePodsPerMs } from "../shared/throttle.ts";
 import { writeStatus } from "../shared/writes.ts";
 import { CordonedPods } from "./cordoned-pods.ts";
 import { countPods, type PodCounts } from "./counts.ts";
-import { Crowding } from "./crowding.ts";
-import { planReplicas, planStatus } from "./plan.ts";
+import { StatusUpdateThrottle } from "./crowding.ts";
+import { planReplicas, planReplicaSetStatus } from "./plan.ts";
 import { PodCounter } from "./pod-counter.ts";
 
 const { pods: podResource, replicaSets, replicationControllers } = resourceReferences;
@@ -77,8 +77,8 @@ function replicatedController<T extends Replicated>(
       });
       const podCounter = new PodCounter(pods, resource.kind);
       const cordoned = new CordonedPods({ owners, pods, nodes: informers.informer(resourceReferences.nodes) });
-      const throttle = new Throttle(world.clock, podsPerMsCounted);
-      const crowding = new Crowding();
+      const throttle = new Throttle(world.clock, countThrottlePodsPerMs);
+      const crowding = new StatusUpdateThrottle();
 
       /**
        * Fast path that uses incremental counts. Returns undefined if the pods must be scanned: when some need to be
@@ -129,7 +129,7 @@ function replicatedController<T extends Replicated>(
             (await podControl.create(key, owner, wanted)) ?? (await podControl.delete(owner, plan.remove));
           // Skip the status write. The pods' watch events trigger another reconcile, which writes it.
           if (!isCounting && plan.isLast && !failure) return undefined;
-          await writeStatus(client, resource, owner, statusOf(planStatus(facts, failure)));
+          await writeStatus(client, resource, owner, statusOf(planReplicaSetStatus(facts, failure)));
           if (failure) throw failure.error;
           return { requeueAfterMs: counts.nextAvailableInMs };
         },

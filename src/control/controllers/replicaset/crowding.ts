@@ -10,7 +10,7 @@ const msPerFurtherSet = 40;
 const delayMsMax = 250;
 const setsCountedMax = freeSets + Math.ceil(delayMsMax / msPerFurtherSet);
 
-export class Crowding {
+export class StatusUpdateThrottle {
   /** The time of each ReplicaSet's last update, oldest first. Holds at most `setsCountedMax` entries. */
   readonly #updatedMs = new Map<string, number>();
 

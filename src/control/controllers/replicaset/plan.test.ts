@@ -3,9 +3,9 @@ import fc from "fast-check";
 import { findCondition } from "#api/index.ts";
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { startMs, testPod, type PodFacts } from "../shared/test-objects.ts";
+import { startMs, testPod, type TestPodOptions } from "../shared/test-objects.ts";
 import { countPods } from "./counts.ts";
-import { burstReplicas, planReplicas, planStatus } from "./plan.ts";
+import { burstReplicas, planReplicas, planReplicaSetStatus } from "./plan.ts";
 import { rankForDeletion } from "./ranking.ts";
 
 const replicaSet = (replicas: number, changes: Partial<ReplicaSet> = {}): ReplicaSet => ({
@@ -35,7 +35,7 @@ describe("planReplicas", () => {
   const cases: {
     readonly name: string;
     readonly replicas: number;
-    readonly pods: PodFacts[];
+    readonly pods: TestPodOptions[];
     readonly create: number;
     readonly remove: number;
   }[] = [
@@ -81,13 +81,13 @@ describe("planReplicas", () => {
     });
     fc.assert(
       fc.property(state, ({ replicas, pods }) => {
-        let owned = pods.map((facts, index) => testPod(`p${index}`, facts as PodFacts));
+        let owned = pods.map((facts, index) => testPod(`p${index}`, facts as TestPodOptions));
         for (let round = 0; round < 3; round++) {
           const plan = planReplicas(factsOf(replicaSet(replicas), owned));
           const gone = new Set(plan.remove);
           const fresh = Array.from({ length: plan.create }, (_, index) => testPod(`new${round}-${index}`));
           owned = [...owned.filter((pod) => !gone.has(pod)), ...fresh];
-          const status = planStatus(factsOf(replicaSet(replicas), owned), undefined);
+          const status = planReplicaSetStatus(factsOf(replicaSet(replicas), owned), undefined);
           expect(status.replicas).toBe(replicas);
         }
       }),
@@ -96,10 +96,10 @@ describe("planReplicas", () => {
 });
 
 describe("rankForDeletion", () => {
-  const first = (a: PodFacts, b: PodFacts, related: readonly Pod[] = []) =>
+  const first = (a: TestPodOptions, b: TestPodOptions, related: readonly Pod[] = []) =>
     rankForDeletion([testPod("b", b), testPod("a", a)], related, startMs + 3_600_000)[0]!.metadata.name;
 
-  const table: readonly (readonly [why: string, goes: PodFacts, stays: PodFacts])[] = [
+  const table: readonly (readonly [why: string, goes: TestPodOptions, stays: TestPodOptions])[] = [
     ["without a node", { nodeName: "", ready: true }, {}],
     ["pending", { phase: "Pending" }, { phase: "Running" }],
     ["not ready", { ready: false }, { ready: true }],
@@ -150,10 +150,10 @@ describe("rankForDeletion", () => {
   });
 });
 
-describe("planStatus", () => {
+describe("planReplicaSetStatus", () => {
   const statusOf = (owned: readonly Pod[], minReadySeconds = 0, nowMs = startMs + 60_000) => {
     const of = replicaSet(3);
-    return planStatus(factsOf({ ...of, spec: { ...of.spec!, minReadySeconds } }, owned, nowMs), undefined);
+    return planReplicaSetStatus(factsOf({ ...of, spec: { ...of.spec!, minReadySeconds } }, owned, nowMs), undefined);
   };
 
   test("counts replicas by state", () => {
@@ -185,12 +185,12 @@ describe("planStatus", () => {
   test("the condition ReplicaFailure changes only with its reason", () => {
     const of = replicaSet(1);
     const failed = (message: string, before: ReplicaSet = of) =>
-      planStatus(factsOf(before, []), { reason: "FailedCreate", message });
+      planReplicaSetStatus(factsOf(before, []), { reason: "FailedCreate", message });
     const once = failed("quota, pod-1");
     const twice = failed("quota, pod-2", { ...of, status: once });
     expect(twice).toEqual(once);
     expect(findCondition(once.conditions, "ReplicaFailure")).toMatchObject({ status: "True", message: "quota, pod-1" });
-    const over = planStatus(factsOf({ ...of, status: once }, []), undefined);
+    const over = planReplicaSetStatus(factsOf({ ...of, status: once }, []), undefined);
     expect(over.conditions).toBeUndefined();
   });
 });

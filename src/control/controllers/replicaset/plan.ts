@@ -43,7 +43,7 @@ export function planReplicas(facts: ReplicaSetFacts): ReplicaSetPlan {
   return { create: 0, remove: rankForDeletion(owned.filter(isPodActive), related(), nowMs).slice(0, surplus), isLast };
 }
 
-export function planStatus(
+export function planReplicaSetStatus(
   { replicaSet, counts, nowMs }: Pick<ReplicaSetFacts, "replicaSet" | "counts" | "nowMs">,
   failure: ReplicaFailure | undefined,
 ): ReplicaSetStatus {

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { startMs, testInformer, testPod, type PodFacts } from "../shared/test-objects.ts";
+import { startMs, testInformer, testPod, type TestPodOptions } from "../shared/test-objects.ts";
 import { countPods } from "./counts.ts";
 import { PodCounter } from "./pod-counter.ts";
 
@@ -14,7 +14,7 @@ const replicaSet: ReplicaSet = {
   },
 };
 
-function podOf(name: string, owner: string, facts: PodFacts): Pod {
+function podOf(name: string, owner: string, facts: TestPodOptions): Pod {
   const pod = testPod(name, facts);
   const ownerReferences = [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: owner, uid: owner, controller: true }];
   return { ...pod, metadata: { ...pod.metadata, ownerReferences } };
@@ -38,7 +38,7 @@ test("the incremental pod counts always equal a count of all pods", () => {
       const pods = testInformer<Pod>();
       const podCounter = new PodCounter(pods, "ReplicaSet");
       for (const { name, owner, isGone, facts } of steps) {
-        pods.set(podOf(name, owner, facts as PodFacts), isGone);
+        pods.set(podOf(name, owner, facts as TestPodOptions), isGone);
         const owned = [...pods.list()].filter((pod) => pod.metadata.ownerReferences![0]!.uid === "rs");
         expect(podCounter.countsOf(replicaSet)).toEqual(countPods(replicaSet, owned, startMs));
       }

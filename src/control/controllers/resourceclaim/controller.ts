@@ -16,7 +16,7 @@ import {
 } from "#api/index.ts";
 import type { Pod, PodResourceClaim, PodResourceClaimStatus } from "#api/types/core.v1.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch, type PolicyRule } from "../controller.ts";
 import { byControllerUid, childrenOf, controllerUidIndex } from "../shared/pods.ts";
@@ -63,7 +63,7 @@ export const resourceClaimController = defineController({
     claims.addIndex(byControllerUid, controllerUidIndex);
     pods.addIndex(byTemplate, templateKeys);
     pods.addIndex(byResourceClaim, claimsOfPod);
-    const created = createOwnWrites(claims);
+    const created = createWriteTracker(claims);
 
     /** Reports whether the pod status already names a claim for this request and that claim exists. */
     async function isComplete(pod: Pod, request: PodResourceClaim): Promise<boolean> {

@@ -3,9 +3,9 @@
  * declares the resource name and no node advertises it. Upstream's scheduler creates these claims itself. In kubun they
  * exist before the pod is scheduled.
  */
-import { classOfResource, deviceResources, extendedClaimAnnotation, isControlledBy, keyOf } from "#api/index.ts";
+import { deviceClassForResource, deviceResources, extendedClaimAnnotation, isControlledBy, keyOf } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { byControllerUid, childrenOf, controllerUidIndex } from "../shared/pods.ts";
 import { resourceClaimController } from "./controller.ts";
@@ -30,11 +30,11 @@ export const extendedResourceClaims = defineController({
     claims.addIndex(byControllerUid, controllerUidIndex);
     pods.addIndex(byDeviceResource, (pod) => (needsClaim(pod) ? deviceResources(pod) : []));
     nodes.addIndex(byDeviceResource, resourcesOfNode);
-    const created = createOwnWrites(claims);
+    const created = createWriteTracker(claims);
 
     function classesFor(pod: Pod): ReadonlyMap<string, string> {
       const found = deviceResources(pod).flatMap((name) => {
-        const deviceClass = classOfResource(name, classes.list());
+        const deviceClass = deviceClassForResource(name, classes.list());
         const isResourceOfNodes = nodes.byIndex(byDeviceResource, name).length > 0;
         return deviceClass && !isResourceOfNodes ? [[name, deviceClass.metadata.name!] as const] : [];
       });

@@ -25,10 +25,17 @@ import {
   type Watch,
   watchChanges,
 } from "../controller.ts";
-import { byNamespace, namespaceIndex, watchEnds } from "../shared/pods.ts";
-import { preferredOnly } from "../shared/served-kinds.ts";
-import { ifFound, unlessChanged } from "../shared/writes.ts";
-import { type CountedKind, countsKind, isOutdated, kindsOf, needsRecount, plannedStatus } from "./plan.ts";
+import { byNamespace, namespaceIndex, watchPodTerminations } from "../shared/pods.ts";
+import { preferredVersionsOnly } from "../shared/served-kinds.ts";
+import { ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
+import {
+  type CountedKind,
+  quotaCountsKind,
+  isQuotaStatusStale,
+  quotaKindsOf,
+  needsRecount,
+  planQuotaStatus,
+} from "./plan.ts";
 
 const { pods: podResource, resourceQuotas: quotaResource } = resourceReferences;
 
@@ -69,7 +76,7 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
     const objects: CountedObject[] = [];
     const discover = discovery();
     const failures = new Map<CountedKind, unknown>();
-    for (const kind of kindsOf(quota)) {
+    for (const kind of quotaKindsOf(quota)) {
       try {
         const listed = await objectsOf(kind, namespace, discover);
         const lookup =
@@ -80,10 +87,10 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
         failures.set(kind, error);
       }
     }
-    const status = plannedStatus(quota, objects, world.clock.now(), [...failures.keys()]);
+    const status = planQuotaStatus(quota, objects, world.clock.now(), [...failures.keys()]);
     const isCurrent =
       status === undefined ||
-      (await unlessChanged(client.update(quotaResource, { ...quota, status }, { subresource: "status" })));
+      (await ignoreConflictOrNotFound(client.update(quotaResource, { ...quota, status }, { subresource: "status" })));
     if (failures.size > 0) throw failures.values().next().value;
     // A conflict means that an object was created concurrently and may be missing from this count, so recount now.
     return { requeueAfterMs: isCurrent ? recountAfterMs : 0 };
@@ -111,7 +118,7 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
     let discovering: ReturnType<typeof discoverResources> | undefined;
     return async ({ group, plural }) => {
       const { resources } = await (discovering ??= discoverResources(client));
-      return preferredOnly(resources).find((each) => each.group === group && each.plural === plural);
+      return preferredVersionsOnly(resources).find((each) => each.group === group && each.plural === plural);
     };
   }
 
@@ -134,7 +141,7 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
   }
 
   function wakeQuotasOf(kind: CountedKind): void {
-    for (const quota of quotas.list()) if (countsKind(quota, kind)) enqueue(keyOf(quota));
+    for (const quota of quotas.list()) if (quotaCountsKind(quota, kind)) enqueue(keyOf(quota));
   }
 
   kinds.follow({
@@ -154,8 +161,8 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
 
   return {
     watches: [
-      watch(quotas, (quota) => (isOutdated(quota) ? [keyOf(quota)] : [])),
-      watchEnds(pods, ({ metadata }) => keysIn(metadata.namespace)),
+      watch(quotas, (quota) => (isQuotaStatusStale(quota) ? [keyOf(quota)] : [])),
+      watchPodTerminations(pods, ({ metadata }) => keysIn(metadata.namespace)),
       watchChanges(pods, (change, add) => {
         if (change.type !== "updated" || !needsRecount(change.old, change.object)) return;
         for (const key of keysIn(change.object.metadata.namespace)) add(key);

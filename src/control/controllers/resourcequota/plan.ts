@@ -6,8 +6,8 @@ import {
   formatAmounts,
   parseAmounts,
   semanticallyEqual,
-  usageIn,
-  type Amounts,
+  usageInQuota,
+  type ResourceAmounts,
   type CountedObject,
 } from "#api/index.ts";
 import type { Pod, ResourceQuota, ResourceQuotaStatus } from "#api/types/core.v1.ts";
@@ -31,30 +31,30 @@ const ofCore = [
 const wellKnown: readonly CountedKind[] = [...ofCore, { group: "resource.k8s.io", plural: "resourceclaims" }];
 
 /** Returns the kinds that count against the quota. */
-export function kindsOf(quota: ResourceQuota): readonly CountedKind[] {
-  const known = wellKnown.filter((kind) => countsKind(quota, kind));
+export function quotaKindsOf(quota: ResourceQuota): readonly CountedKind[] {
+  const known = wellKnown.filter((kind) => quotaCountsKind(quota, kind));
   const others = Object.keys(quota.spec?.hard ?? {}).flatMap((name) => countedResource(name) ?? []);
   const isNew = ({ group, plural }: CountedKind) =>
     !known.some((each) => each.group === group && each.plural === plural);
   return [...known, ...others.filter(isNew)];
 }
 
-export function countsKind({ spec }: ResourceQuota, kind: CountedKind): boolean {
+export function quotaCountsKind({ spec }: ResourceQuota, kind: CountedKind): boolean {
   return Object.keys(spec?.hard ?? {}).some((name) => appliesToKind(kind, name));
 }
 
 /**
  * Returns undefined if the status is up to date. The resources of `unlisted` kinds keep their previous usage, if any.
  */
-export function plannedStatus(
+export function planQuotaStatus(
   { spec, status }: ResourceQuota,
   objects: readonly CountedObject[],
   nowMs: number,
   unlisted: readonly CountedKind[] = [],
 ): ResourceQuotaStatus | undefined {
   const hard = spec?.hard ?? {};
-  const nothing: Amounts = parseAmounts(Object.fromEntries(Object.keys(hard).map((name) => [name, "0"])));
-  const used = objects.reduce((sum, counted) => addAmounts(sum, usageIn(spec, counted, nowMs)), nothing);
+  const nothing: ResourceAmounts = parseAmounts(Object.fromEntries(Object.keys(hard).map((name) => [name, "0"])));
+  const used = objects.reduce((sum, counted) => addAmounts(sum, usageInQuota(spec, counted, nowMs)), nothing);
   const isUnknown = (name: string) => unlisted.some((kind) => appliesToKind(kind, name));
   const kept = [...parseAmounts(status?.used)].filter(([name]) => used.has(name) && isUnknown(name));
   const next = { hard, used: formatAmounts(new Map([...kept, ...[...used].filter(([name]) => !isUnknown(name))])) };
@@ -62,7 +62,7 @@ export function plannedStatus(
 }
 
 /** Reports whether the quota is new or its `spec.hard` has changed. */
-export function isOutdated({ spec, status }: ResourceQuota): boolean {
+export function isQuotaStatusStale({ spec, status }: ResourceQuota): boolean {
   const names = Object.keys(spec?.hard ?? {});
   return !semanticallyEqual(spec?.hard, status?.hard) || names.some((name) => getKey(status?.used, name) === undefined);
 }

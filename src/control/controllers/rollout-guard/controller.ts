@@ -6,10 +6,10 @@ import { resourceReferences } from "#api/client/index.ts";
 import { keyOf, rolloutGuardOf, serviceTraffic } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
-import { type CanaryAnalysis, analysisOf, analysisStateOf } from "../deployment/canary-analysis.ts";
-import { revisionOf, sortRevisions, analysisAnnotation, withoutHash } from "../deployment/revisions.ts";
+import { type CanaryAnalysis, canaryAnalysisOf, analysisStateOf } from "../deployment/canary-analysis.ts";
+import { revisionOf, sortRevisions, analysisAnnotation, withoutTemplateHash } from "../deployment/revisions.ts";
 import { GuardedDeployments, TrafficLog } from "../service-traffic/index.ts";
-import { isStepAvailable, decideAnalysis, type AnalysisDecision } from "./plan.ts";
+import { isCanaryStepAvailable, decideCanaryStep, type AnalysisDecision } from "./plan.ts";
 
 const { deployments: deploymentResource, replicaSets: replicaSetResource } = resourceReferences;
 
@@ -37,10 +37,10 @@ export const rolloutGuard = defineController({
       const step = `${analysis.replicaSet.metadata.uid}/${revisionOf(analysis.replicaSet)}/${analysis.step}`;
       const known = observations.get(key)?.step === step ? observations.get(key) : undefined;
       const beginMs = known?.beginMs ?? nowMs;
-      const availableMs = isStepAvailable(deployment, analysis) ? (known?.availableMs ?? nowMs) : undefined;
+      const availableMs = isCanaryStepAvailable(deployment, analysis) ? (known?.availableMs ?? nowMs) : undefined;
       observations.set(key, { step, beginMs, availableMs });
       const services = guarded.servicesOf(deployment);
-      return decideAnalysis({
+      return decideCanaryStep({
         deployment,
         analysis,
         inStep: traffic.sum(services, beginMs),
@@ -77,7 +77,7 @@ export const rolloutGuard = defineController({
           const message = `${name} is replaced by revision ${revisionOf(fallback)}, because ${decision.why}`;
           recorder.event(deployment, { type: "Warning", reason: "RolledBack", message });
         }
-        const spec = { ...deployment.spec!, template: withoutHash(fallback.spec?.template) };
+        const spec = { ...deployment.spec!, template: withoutTemplateHash(fallback.spec?.template) };
         await client.update(deploymentResource, { ...deployment, spec });
       }
     }
@@ -90,7 +90,7 @@ export const rolloutGuard = defineController({
       memories: [{ forget: (key) => void observations.delete(key) }],
       async reconcile(deployment, key) {
         const revisions = sortRevisions(deployment, guarded.replicaSetsOf(deployment));
-        const analysis = analysisOf(deployment, revisions);
+        const analysis = canaryAnalysisOf(deployment, revisions);
         if (analysis === undefined) {
           observations.delete(key);
           // Canary analysis needs both a rollout guard and an earlier revision to roll back to. One of them is missing,

@@ -2,9 +2,9 @@
 import { findCondition, type TrafficCounts } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { isCanaryAvailable, type CanaryAnalysis } from "../deployment/canary-analysis.ts";
-import { isComplete } from "../deployment/status.ts";
+import { isDeploymentComplete } from "../deployment/status.ts";
 
-export interface AnalysisFacts {
+export interface CanaryAnalysisInput {
   readonly deployment: Deployment;
   readonly analysis: CanaryAnalysis;
   /** Response counts for the Deployment's Services since this step began. `recent` covers the last several minutes. */
@@ -23,13 +23,13 @@ export type AnalysisDecision =
 /** Minimum responses needed for a meaningful error rate. */
 const responsesMin = 20;
 
-export function isStepAvailable(deployment: Deployment, analysis: CanaryAnalysis): boolean {
+export function isCanaryStepAvailable(deployment: Deployment, analysis: CanaryAnalysis): boolean {
   if (deployment.spec?.paused) return false;
   if (analysis.percent !== undefined) return isCanaryAvailable(deployment, analysis);
-  return isComplete(deployment, deployment.status ?? {});
+  return isDeploymentComplete(deployment, deployment.status ?? {});
 }
 
-export function decideAnalysis(facts: AnalysisFacts): AnalysisDecision {
+export function decideCanaryStep(facts: CanaryAnalysisInput): AnalysisDecision {
   const { deployment, analysis, availableForMs } = facts;
   // Leave a paused Deployment under its user's control.
   if (deployment.spec?.paused) return { type: "wait" };
@@ -55,7 +55,7 @@ function missedDeadline({ metadata, spec, status }: Deployment): string | undefi
  * Compares the error rate with the old revision's, so that a shared failure such as a database outage does not cause a
  * rollback.
  */
-function excessErrors({ analysis, inStep, recent }: AnalysisFacts): string | undefined {
+function excessErrors({ analysis, inStep, recent }: CanaryAnalysisInput): string | undefined {
   if (inStep.canaryResponses < responsesMin) return undefined;
   const percent = (100 * inStep.canaryErrors) / inStep.canaryResponses;
   const usual = oldErrorPercent(inStep) ?? oldErrorPercent(recent) ?? 0;

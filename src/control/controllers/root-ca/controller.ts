@@ -6,7 +6,7 @@
 import { isNamespaceTerminating, isReason, semanticallyEqual } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
-import { isActive } from "../serviceaccount/controller.ts";
+import { isNamespaceActive } from "../serviceaccount/controller.ts";
 
 const { namespaces: namespaceResource, configMaps: configMapResource } = resourceReferences;
 export const rootCaConfigMapName = "kube-root-ca.crt";
@@ -26,7 +26,7 @@ export const rootCaPublisher = defineController({
     return {
       watches: [watch(configMaps, ({ metadata }) => [metadata.namespace!])],
       async reconcile(namespace, name) {
-        if (!isActive(namespace)) return;
+        if (!isNamespaceActive(namespace)) return;
         const present = configMaps.get(`${name}/${rootCaConfigMapName}`);
         if (present?.metadata.annotations?.[descriptionAnnotation] && semanticallyEqual(present.data, data, "data"))
           return;

@@ -3,10 +3,10 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/certificates/clustertrustbundlepublisher
  */
-import { ifAbsent, resourceReferences } from "#api/client/index.ts";
+import { ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import { fnv1a32 } from "#api/index.ts";
 import { type ControllerDescriptor, watch } from "../controller.ts";
-import { deleteObject, unlessChanged } from "../shared/writes.ts";
+import { deleteObject, ignoreConflictOrNotFound } from "../shared/writes.ts";
 
 const { clusterTrustBundles } = resourceReferences;
 const group = "certificates.k8s.io";
@@ -36,9 +36,9 @@ export const trustBundlePublisher: ControllerDescriptor = {
         if (options.rootCa === "") return undefined;
         const present = bundles.get(name);
         if (!present) {
-          await ifAbsent(client.create(clusterTrustBundles, { metadata: { name }, spec }));
+          await ignoreAlreadyExists(client.create(clusterTrustBundles, { metadata: { name }, spec }));
         } else if (present.spec.trustBundle !== spec.trustBundle) {
-          await unlessChanged(client.update(clusterTrustBundles, { ...present, spec }));
+          await ignoreConflictOrNotFound(client.update(clusterTrustBundles, { ...present, spec }));
         }
         // Delete old bundles only after creating the new one, so that pods always find a bundle.
         const others = [...bundles.list()].filter(({ metadata }) => metadata.name !== name);

@@ -10,8 +10,14 @@ import type { TokenRequest } from "#api/types/authentication.v1.ts";
 import type { Secret, ServiceAccount } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { watch, type ControllerContext, type ControllerDescriptor, type ControllerParts } from "../controller.ts";
-import { deleteObject, ifFound, unlessChanged } from "../shared/writes.ts";
-import { accountOf, filledSecret, hasToken, isComplete, uidAnnotation } from "./plan.ts";
+import { deleteObject, ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
+import {
+  serviceAccountNameOf,
+  populatedTokenSecret,
+  hasCurrentToken,
+  isTokenSecretCurrent,
+  serviceAccountUidAnnotation,
+} from "./plan.ts";
 
 const { secrets: secretResource, serviceAccounts: accountResource } = resourceReferences;
 
@@ -36,19 +42,19 @@ function setUp({ client, informers, options }: ControllerContext): ControllerPar
   async function reconcile(key: string): Promise<void> {
     const secret = secrets.get(key);
     if (secret === undefined || secret.metadata.deletionTimestamp) return;
-    const target = { namespace: secret.metadata.namespace, name: accountOf(secret) };
+    const target = { namespace: secret.metadata.namespace, name: serviceAccountNameOf(secret) };
     // Confirm with the API server, so that a stale informer cannot cause the Secret to be deleted.
     const account =
       accounts.get(`${target.namespace}/${target.name}`) ?? (await ifFound(client.get(accountResource, target)));
     if (account === undefined) await deleteObject(client, secretResource, secret);
-    else if (!isComplete(secret, account, options)) await unlessChanged(fill(secret, account));
+    else if (!isTokenSecretCurrent(secret, account, options)) await ignoreConflictOrNotFound(fill(secret, account));
   }
 
   async function fill(secret: Secret, account: ServiceAccount): Promise<Secret> {
-    const isForAccount = secret.metadata.annotations?.[uidAnnotation] === account.metadata.uid;
+    const isForAccount = secret.metadata.annotations?.[serviceAccountUidAnnotation] === account.metadata.uid;
     const token =
-      isForAccount && hasToken(secret, options) ? atob(secret.data!["token"]!) : await tokenFor(secret, account);
-    return client.update(secretResource, filledSecret(secret, account, options.rootCa, token));
+      isForAccount && hasCurrentToken(secret, options) ? atob(secret.data!["token"]!) : await tokenFor(secret, account);
+    return client.update(secretResource, populatedTokenSecret(secret, account, options.rootCa, token));
   }
 
   async function tokenFor({ metadata }: Secret, account: ServiceAccount): Promise<string> {
@@ -61,7 +67,9 @@ function setUp({ client, informers, options }: ControllerContext): ControllerPar
 
   const secretsOf = ({ metadata }: ServiceAccount) =>
     [...secrets.list()]
-      .filter((secret) => secret.metadata.namespace === metadata.namespace && accountOf(secret) === metadata.name)
+      .filter(
+        (secret) => secret.metadata.namespace === metadata.namespace && serviceAccountNameOf(secret) === metadata.name,
+      )
       .map(keyOf);
   return { watches: [watch(secrets, (secret) => [keyOf(secret)]), watch(accounts, secretsOf)], reconcile };
 }

@@ -3,34 +3,39 @@ import { tokenKeyIdOf } from "#api/index.ts";
 import type { Secret, ServiceAccount } from "#api/types/core.v1.ts";
 
 const nameAnnotation = "kubernetes.io/service-account.name";
-export const uidAnnotation = "kubernetes.io/service-account.uid";
+export const serviceAccountUidAnnotation = "kubernetes.io/service-account.uid";
 
-export const accountOf = ({ metadata }: Secret): string => metadata.annotations?.[nameAnnotation] ?? "";
+export const serviceAccountNameOf = ({ metadata }: Secret): string => metadata.annotations?.[nameAnnotation] ?? "";
 
 /** The current CA (PEM) and the `kid` of new tokens. Both change on CA rotation. */
-export interface Present {
+export interface TokenSigningState {
   readonly rootCa: string;
   readonly tokenKeyId?: string | undefined;
 }
 
 /** Also compares the UID, because a token for a deleted account with the same name is invalid. */
-export function isComplete(secret: Secret, account: ServiceAccount, present: Present): boolean {
+export function isTokenSecretCurrent(secret: Secret, account: ServiceAccount, present: TokenSigningState): boolean {
   const { metadata, data = {} } = secret;
-  const isForAccount = metadata.annotations?.[uidAnnotation] === account.metadata.uid;
-  return isForAccount && !!data["namespace"] && data["ca.crt"] === base64(present.rootCa) && hasToken(secret, present);
+  const isForAccount = metadata.annotations?.[serviceAccountUidAnnotation] === account.metadata.uid;
+  return (
+    isForAccount && !!data["namespace"] && data["ca.crt"] === base64(present.rootCa) && hasCurrentToken(secret, present)
+  );
 }
 
 /** Reports whether the Secret has a token signed with the current key, which does not need to be reissued. */
-export function hasToken({ data = {} }: Secret, { tokenKeyId }: Present): boolean {
+export function hasCurrentToken({ data = {} }: Secret, { tokenKeyId }: TokenSigningState): boolean {
   const token = data["token"];
   return !!token && (tokenKeyId === undefined || tokenKeyIdOf(atob(token)) === tokenKeyId);
 }
 
-export function filledSecret(secret: Secret, account: ServiceAccount, rootCa: string, token: string): Secret {
+export function populatedTokenSecret(secret: Secret, account: ServiceAccount, rootCa: string, token: string): Secret {
   const { metadata, data } = secret;
   return {
     ...secret,
-    metadata: { ...metadata, annotations: { ...metadata.annotations, [uidAnnotation]: account.metadata.uid! } },
+    metadata: {
+      ...metadata,
+      annotations: { ...metadata.annotations, [serviceAccountUidAnnotation]: account.metadata.uid! },
+    },
     data: {
       ...data,
       "ca.crt": base64(rootCa),

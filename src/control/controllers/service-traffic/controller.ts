@@ -3,7 +3,7 @@
  * object if an autoscaler uses its request rate, or if it selects the pods of a Deployment with a rollout guard (canary
  * analysis).
  */
-import { ifAbsent, resourceReferences } from "#api/client/index.ts";
+import { ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import {
   controllerOf,
   findCondition,
@@ -18,7 +18,7 @@ import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { HorizontalPodAutoscaler } from "#api/types/autoscaling.v2.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { defineController, watch } from "../controller.ts";
-import { analysisOf, analysisStateOf } from "../deployment/canary-analysis.ts";
+import { canaryAnalysisOf, analysisStateOf } from "../deployment/canary-analysis.ts";
 import { sortRevisions } from "../deployment/revisions.ts";
 import { childrenOf, indexPods } from "../shared/pods.ts";
 import { deleteObject } from "../shared/writes.ts";
@@ -50,7 +50,7 @@ export const serviceTrafficController = defineController({
       const deployments = guarded.behind(key);
       if (measuring.length === 0 && deployments.length === 0) return undefined;
       const analysis = deployments
-        .map((each) => analysisOf(each, sortRevisions(each, guarded.replicaSetsOf(each))))
+        .map((each) => canaryAnalysisOf(each, sortRevisions(each, guarded.replicaSetsOf(each))))
         .find((each) => each !== undefined);
       const holding = measuring.some(startsFromZero) ? { holdRequests: true } : {};
       if (analysis === undefined) return holding;
@@ -96,7 +96,9 @@ export const serviceTrafficController = defineController({
           const ownerReferences = [newControllerRef(service, { apiVersion: "v1", kind: "Service" })];
           const metadata = { name, namespace, ownerReferences };
           // If it already exists, its watch event triggers another reconcile.
-          await ifAbsent(client.create(serviceTraffic, { apiVersion: `${group}/${version}`, kind, metadata, spec }));
+          await ignoreAlreadyExists(
+            client.create(serviceTraffic, { apiVersion: `${group}/${version}`, kind, metadata, spec }),
+          );
           return undefined;
         }
         // No precondition: only this controller writes the spec, and proxy reports would cause constant conflicts.

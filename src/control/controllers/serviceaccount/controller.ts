@@ -21,7 +21,7 @@ export const serviceAccountController = defineController({
     return {
       watches: [watch(accounts, ({ metadata }) => (metadata.name === accountName ? [metadata.namespace!] : []))],
       async reconcile(namespace, name) {
-        if (!isActive(namespace) || accounts.get(`${name}/${accountName}`)) return;
+        if (!isNamespaceActive(namespace) || accounts.get(`${name}/${accountName}`)) return;
         try {
           const metadata = { name: accountName, namespace: name };
           await client.create(serviceAccountResource, { apiVersion: "v1", kind: "ServiceAccount", metadata });
@@ -33,6 +33,6 @@ export const serviceAccountController = defineController({
   },
 });
 
-export function isActive({ metadata, status }: Namespace): boolean {
+export function isNamespaceActive({ metadata, status }: Namespace): boolean {
   return !metadata.deletionTimestamp && status?.phase !== "Terminating";
 }

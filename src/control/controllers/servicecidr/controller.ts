@@ -7,8 +7,8 @@ import { formatTime, setCondition } from "#api/index.ts";
 import type { ServiceCIDR } from "#api/types/networking.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watchChanges } from "../controller.ts";
-import { removeFinalizer, unlessChanged, writeStatus } from "../shared/writes.ts";
-import { stateOf } from "./plan.ts";
+import { removeFinalizer, ignoreConflictOrNotFound, writeStatus } from "../shared/writes.ts";
+import { serviceCidrStateOf } from "./plan.ts";
 
 const { serviceCidrs, ipAddresses } = resourceReferences;
 const finalizer = "networking.k8s.io/service-cidr-finalizer";
@@ -53,11 +53,11 @@ export const serviceCidrController = defineController({
         if (!isDeleted(range) && !finalizers.includes(finalizer)) {
           const metadata = { ...range.metadata, finalizers: [...finalizers, finalizer] };
           // The resulting watch event triggers another reconcile.
-          await unlessChanged(client.update(serviceCidrs, { ...range, metadata }));
+          await ignoreConflictOrNotFound(client.update(serviceCidrs, { ...range, metadata }));
           return undefined;
         }
         const nowMs = world.clock.now();
-        const state = stateOf({ range, others: ranges.list(), addresses: addresses.list(), nowMs });
+        const state = serviceCidrStateOf({ range, others: ranges.list(), addresses: addresses.list(), nowMs });
         if (state.type === "unused") {
           if (state.removeAfterMs > 0) return { requeueAfterMs: state.removeAfterMs };
           await removeFinalizer(client, serviceCidrs, range, finalizer);

@@ -6,20 +6,20 @@ import { cidrContains, parseCidr, parseIp } from "#lib/base/index.ts";
 /** Delay before removal, because API servers that have not seen the deletion may still allocate from the range. */
 const graceMs = 10_000;
 
-export type RangeState =
+export type ServiceCidrState =
   | { readonly type: "ready" }
   /** Some allocated addresses are not covered by any other range. */
   | { readonly type: "in use" }
   | { readonly type: "unused"; readonly removeAfterMs: number };
 
-export interface RangeFacts {
+export interface ServiceCidrInput {
   readonly range: ServiceCIDR;
   readonly others: Iterable<ServiceCIDR>;
   readonly addresses: Iterable<IPAddress>;
   readonly nowMs: number;
 }
 
-export function stateOf({ range, others, addresses, nowMs }: RangeFacts): RangeState {
+export function serviceCidrStateOf({ range, others, addresses, nowMs }: ServiceCidrInput): ServiceCidrState {
   const { deletionTimestamp, name } = range.metadata;
   if (deletionTimestamp === undefined) return { type: "ready" };
   const blocksOf = ({ spec }: ServiceCIDR) => (spec?.cidrs ?? []).flatMap((cidr) => parseCidr(cidr) ?? []);

@@ -1,14 +1,14 @@
 /** Applies the result of claim.ts by adding and removing owner references. */
 import { conflict, isReason, newControllerRef, type KubeObject } from "#api/index.ts";
 import { apiVersionOf, type Client, type ResourceReference } from "#api/client/index.ts";
-import type { Claim } from "./claim.ts";
+import type { OwnershipClaim } from "./claim.ts";
 
 export interface AdoptionOptions<O extends KubeObject, T extends KubeObject> {
   readonly client: Client;
   readonly owner: O;
   readonly ownerResource: ResourceReference<O>;
   readonly childResource: ResourceReference<T>;
-  readonly claim: Claim<T>;
+  readonly claim: OwnershipClaim<T>;
   /** Added to adopted objects. */
   readonly finalizer?: string | undefined;
 }
@@ -19,7 +19,7 @@ export interface AdoptionOptions<O extends KubeObject, T extends KubeObject> {
  *
  * @throws Conflict if that check fails, so that the caller does not replace the objects that it could not adopt
  */
-export async function applyClaim<O extends KubeObject, T extends KubeObject>(
+export async function adoptAndRelease<O extends KubeObject, T extends KubeObject>(
   options: AdoptionOptions<O, T>,
 ): Promise<readonly T[]> {
   const { client, owner, ownerResource, childResource, claim, finalizer } = options;

@@ -4,7 +4,7 @@
  */
 import { controllerOf, selectorMatches, type KubeObject, type Selector } from "#api/index.ts";
 
-export interface Claim<T extends KubeObject> {
+export interface OwnershipClaim<T extends KubeObject> {
   /** Objects that the owner controls and selects, including terminating objects. */
   readonly owned: readonly T[];
   /** Selected objects that have no controller. */
@@ -19,7 +19,7 @@ export function claimChildren<T extends KubeObject>(
   selector: Selector,
   candidates: Iterable<T>,
   accepts: (child: T) => boolean = () => true,
-): Claim<T> {
+): OwnershipClaim<T> {
   const claim = { owned: [] as T[], adopt: [] as T[], release: [] as T[] };
   const isLeaving = owner.metadata.deletionTimestamp !== undefined;
   for (const child of candidates) {

@@ -1,7 +1,7 @@
 /** Endpoints for a Service that exposes the metrics of a node component (decision 0122). */
 import type { Informer } from "#api/client/index.ts";
 import { keyOf, serverLabel } from "#api/index.ts";
-import { metricsAddressOf, metricsPortsAnnotation, metricsRequestOf } from "#api/kubun/index.ts";
+import { metricsAddressOf, metricsPortsAnnotation, scrapeTargetOf } from "#api/kubun/index.ts";
 import type { EndpointPort, Node, ObjectReference, Service } from "#api/types/core.v1.ts";
 import { equalJson } from "#lib/base/index.ts";
 import { type Watch, watchChanges } from "../controller.ts";
@@ -18,7 +18,7 @@ export interface MetricsEndpoint {
 }
 
 export function metricsEndpointsOf(service: Service, nodes: Pick<Informer<Node>, "list">): readonly MetricsEndpoint[] {
-  const request = metricsRequestOf(service);
+  const request = scrapeTargetOf(service);
   if (request === undefined) return [];
   const { name } = request.servicePort;
   return [...nodes.list()].flatMap((node) => {
@@ -44,6 +44,6 @@ export function watchMetricsPorts(nodes: Informer<Node>, services: Informer<Serv
   return watchChanges(nodes, (change, enqueue) => {
     const before = change.type === "updated" ? factsOf(change.old) : undefined;
     if (equalJson(before, factsOf(change.object))) return;
-    for (const service of services.list()) if (metricsRequestOf(service)) enqueue(keyOf(service));
+    for (const service of services.list()) if (scrapeTargetOf(service)) enqueue(keyOf(service));
   });
 }

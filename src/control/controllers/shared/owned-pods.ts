@@ -10,7 +10,7 @@ import {
 import type { Pod } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import { resourceReferences, type Client, type Informer, type ResourceReference } from "#api/client/index.ts";
-import { applyClaim } from "./adoption.ts";
+import { adoptAndRelease } from "./adoption.ts";
 import { claimChildren } from "./claim.ts";
 import { byNamespace, childrenOf, namespaceIndex, orphansByNamespace } from "./pods.ts";
 import type { PodControl } from "./pod-control.ts";
@@ -60,7 +60,7 @@ export function createOwnedPods<T extends KubeObject>(options: {
       // Filter before the first await. Once the informer has seen a deletion, these copies would look like live pods.
       const live = childrenOf(pods, owner.metadata).filter((pod) => !podControl.isPendingDeletion(pod));
       const claim = claimOf(owner, [...live, ...orphans(owner)]);
-      const changed = await applyClaim<T, Pod>({
+      const changed = await adoptAndRelease<T, Pod>({
         client,
         owner,
         ownerResource: resource,

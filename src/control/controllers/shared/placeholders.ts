@@ -17,7 +17,7 @@ export const placeholderPermission = {
 };
 
 /** Creates missing CRDs and upgrades outdated placeholders. Leaves user-installed CRDs alone. */
-export async function keepPlaceholders(
+export async function ensurePlaceholderCrds(
   client: Client,
   bundled: readonly CustomResourceDefinition[],
   log: Logger,

@@ -6,12 +6,12 @@ import { isNamespaceTerminating, isReason, keyOf, newControllerRef, type KubeObj
 import type { Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import {
   apiVersionOf,
-  createOwnWrites,
+  createWriteTracker,
   resourceReferences,
   type Client,
   type EventRecorder,
   type Informer,
-  type OwnWrites,
+  type WriteTracker,
   type ResourceReference,
 } from "#api/client/index.ts";
 import { inSlowStartBatches } from "./slow-start.ts";
@@ -26,7 +26,7 @@ export interface PodFailure {
 
 export interface PodControl {
   /** Created and updated pods, by owner key. */
-  readonly written: OwnWrites;
+  readonly written: WriteTracker;
   /**
    * Creates pods in growing batches and stops at the first failure. A terminating namespace is not a failure, because
    * the owner is being deleted too.
@@ -60,7 +60,7 @@ export function createPodControl(of: {
   readonly eventText?: PodEventText;
 }): PodControl {
   const { client, recorder, pods, eventText = usualText } = of;
-  const written = createOwnWrites(pods);
+  const written = createWriteTracker(pods);
   const pendingDeletions = new PendingDeletions();
   pods.subscribe(({ type, object }) => {
     if (type === "deleted" || object.metadata.deletionTimestamp) pendingDeletions.delete(object.metadata.uid!);

@@ -35,7 +35,7 @@ export function availableInMs(pod: Pod, minReadySeconds: number, nowMs: number):
 }
 
 /** Enqueues keys when a pod terminates or is deleted. */
-export function watchEnds(pods: Informer<Pod>, keysOf: (pod: Pod) => readonly string[]): Watch {
+export function watchPodTerminations(pods: Informer<Pod>, keysOf: (pod: Pod) => readonly string[]): Watch {
   return {
     synced: pods.synced,
     start: (enqueue) =>

@@ -8,14 +8,14 @@ import type { ControllerRevision } from "#api/types/apps.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import {
   type Client,
-  createOwnWrites,
-  ifAbsent,
+  createWriteTracker,
+  ignoreAlreadyExists,
   type InformerSet,
   type ResourceReference,
   resourceReferences,
 } from "#api/client/index.ts";
-import { type KeyMemory, type PolicyRule, type Watch, watch } from "../controller.ts";
-import { applyClaim } from "./adoption.ts";
+import { type PerKeyState, type PolicyRule, type Watch, watch } from "../controller.ts";
+import { adoptAndRelease } from "./adoption.ts";
 import { claimChildren } from "./claim.ts";
 import { byControllerUid, childrenOf, controllerUidIndex, orphansByNamespace, orphansIndex } from "./pods.ts";
 import { planRevision, surplusRevisions, type RevisionedWorkload } from "./revision-plan.ts";
@@ -40,7 +40,7 @@ interface Workload extends RevisionedWorkload {
   readonly spec?: RevisionedWorkload["spec"] & { readonly selector?: LabelSelector };
 }
 
-export interface RevisionHistory<T extends Workload> extends KeyMemory {
+export interface RevisionHistory<T extends Workload> extends PerKeyState {
   /** Also delays the first reconcile until the revisions are listed. */
   readonly watch: Watch;
   /**
@@ -61,7 +61,7 @@ export function createRevisionHistory<T extends Workload>(of: {
   const revisions = informers.informer(controllerRevisions);
   revisions.addIndex(byControllerUid, controllerUidIndex);
   revisions.addIndex(orphansByNamespace, orphansIndex);
-  const written = createOwnWrites(revisions);
+  const written = createWriteTracker(revisions);
 
   async function present(key: string, owner: T): Promise<readonly ControllerRevision[]> {
     const { uid, namespace } = owner.metadata;
@@ -69,7 +69,7 @@ export function createRevisionHistory<T extends Workload>(of: {
       ...childrenOf(revisions, { namespace, uid }),
       ...revisions.byIndex(orphansByNamespace, namespace!),
     ]);
-    const changed = await applyClaim<T, ControllerRevision>({
+    const changed = await adoptAndRelease<T, ControllerRevision>({
       client,
       owner,
       claim,
@@ -82,7 +82,7 @@ export function createRevisionHistory<T extends Workload>(of: {
 
   /** Returns undefined on a name collision. */
   async function create(wanted: ControllerRevision): Promise<ControllerRevision | undefined> {
-    const created = await ifAbsent(client.create(controllerRevisions, wanted));
+    const created = await ignoreAlreadyExists(client.create(controllerRevisions, wanted));
     if (created) return created;
     const { name, namespace } = wanted.metadata;
     const holder = await client.get(controllerRevisions, { name: name!, namespace });

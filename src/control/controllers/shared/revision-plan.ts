@@ -56,7 +56,7 @@ export function planRevision<T extends RevisionedWorkload>(
 /** Returns undefined if the revision holds no pod template. The API server does not validate its data. */
 function withDefaults(revision: ControllerRevision): RevisionData | undefined {
   try {
-    const template = cloneJson(templateOf(revision));
+    const template = cloneJson(revisionTemplateOf(revision));
     defaultPodTemplate(template);
     return dataOf(template);
   } catch {
@@ -78,7 +78,7 @@ export function surplusRevisions(
   return limit < 0 ? [] : history.slice(0, Math.max(0, count - limit));
 }
 
-export function templateOf(revision: ControllerRevision): PodTemplateSpec {
+export function revisionTemplateOf(revision: ControllerRevision): PodTemplateSpec {
   const { $patch: _directive, ...template } = (revision.data as RevisionData).spec.template;
   return template;
 }

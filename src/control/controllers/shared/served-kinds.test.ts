@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { DiscoveredResource } from "#api/client/index.ts";
-import { nextKinds } from "./served-kinds.ts";
+import { mergeDiscoveredKinds } from "./served-kinds.ts";
 
 const kind = (group: string, version: string, plural = "things"): DiscoveredResource => ({
   group,
@@ -16,7 +16,7 @@ const kind = (group: string, version: string, plural = "things"): DiscoveredReso
 
 const kindsAfter = (...rounds: { served: readonly DiscoveredResource[]; stale?: readonly string[] }[]) => {
   let known: ReadonlyMap<string, DiscoveredResource> = new Map();
-  for (const { served, stale = [] } of rounds) known = nextKinds(known, served, new Set(stale));
+  for (const { served, stale = [] } of rounds) known = mergeDiscoveredKinds(known, served, new Set(stale));
   return [...known.values()].map(({ group, version, plural }) => `${plural}.${version}.${group}`);
 };
 

@@ -64,7 +64,7 @@ export function createServedKinds(of: {
       const { resources, stale } = await discoverResources(client);
       failures = 0;
       if (stale.length > 0) world.log.warn("discovery of some groups failed", { stale });
-      if (!stopped) update(nextKinds(known, resources, new Set(stale)));
+      if (!stopped) update(mergeDiscoveredKinds(known, resources, new Set(stale)));
     } catch (error) {
       if (!stopped) world.log.warn("discovery failed", { error });
       nextMs = exactBackoffMs(retry, failures++);
@@ -119,7 +119,7 @@ export function createServedKinds(of: {
  * Returns the kinds by `group/plural`. A known kind keeps its version for as long as that is served, and a new kind
  * uses its preferred version. Kinds in stale groups are kept unchanged.
  */
-export function nextKinds(
+export function mergeDiscoveredKinds(
   known: ReadonlyMap<string, DiscoveredResource>,
   resources: readonly DiscoveredResource[],
   stale: ReadonlySet<string>,
@@ -140,10 +140,10 @@ export function nextKinds(
 }
 
 /** Returns each resource once, in its preferred version, because all versions serve the same objects. */
-export function preferredOnly(resources: readonly DiscoveredResource[]): readonly DiscoveredResource[] {
-  return [...nextKinds(new Map(), resources, new Set()).values()];
+export function preferredVersionsOnly(resources: readonly DiscoveredResource[]): readonly DiscoveredResource[] {
+  return [...mergeDiscoveredKinds(new Map(), resources, new Set()).values()];
 }
 
-export function supports(resource: DiscoveredResource, ...verbs: readonly string[]): boolean {
+export function supportsVerbs(resource: DiscoveredResource, ...verbs: readonly string[]): boolean {
   return verbs.every((each) => resource.verbs.includes(each));
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Pod, Service } from "#api/types/core.v1.ts";
-import { portsOf } from "./service-endpoints.ts";
+import { endpointPortsOf } from "./service-endpoints.ts";
 
 test("the work for one pod does not grow with the Service's ports times the pod's ports", () => {
   let reads = 0;
@@ -14,7 +14,7 @@ test("the work for one pod does not grow with the Service's ports times the pod'
   const ports = Array.from({ length: 2_000 }, (_, index) => ({ port: index + 1, targetPort: "c99" }));
   const service = { metadata: {}, spec: { ports } } as Service;
   const pod = { metadata: {}, spec: { containers: [{ name: "c", ports: offered }] } } as Pod;
-  const found = portsOf(service, pod)!;
+  const found = endpointPortsOf(service, pod)!;
   expect(reads).toBeLessThan(1_000);
   expect(found).toHaveLength(1_000);
   expect(found[0]!.port).toBe(100);

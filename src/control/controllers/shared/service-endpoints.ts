@@ -2,7 +2,7 @@
  * Decides which pods are a Service's endpoints, and with which addresses and ports. Shared by the Endpoints and
  * EndpointSlice controllers. Pure.
  */
-import { familyOf, type IpFamily } from "#lib/base/index.ts";
+import { ipFamilyOf, type IpFamily } from "#lib/base/index.ts";
 import { isSidecar, selectorFromLabels, type Selector } from "#api/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { EndpointPort } from "#api/types/discovery.v1.ts";
@@ -26,7 +26,7 @@ export function isHeadless(service: Service): boolean {
 
 export function podIpOf(pod: Pod, family: IpFamily): string | undefined {
   const addresses = [...(pod.status?.podIPs ?? []).map((each) => each.ip), pod.status?.podIP];
-  return addresses.find((each) => each !== undefined && each !== "" && familyOf(each) === family);
+  return addresses.find((each) => each !== undefined && each !== "" && ipFamilyOf(each) === family);
 }
 
 export function mayBeEndpoint(pod: Pod, family: IpFamily, include: { readonly terminating: boolean }): boolean {
@@ -35,7 +35,7 @@ export function mayBeEndpoint(pod: Pod, family: IpFamily, include: { readonly te
 }
 
 /** Returns the DNS name of the pod in a headless Service, if the pod has one. */
-export function hostnameIn(service: Service, pod: Pod): string | undefined {
+export function endpointHostnameOf(service: Service, pod: Pod): string | undefined {
   const { hostname, subdomain } = pod.spec ?? {};
   return hostname && subdomain === service.metadata.name ? hostname : undefined;
 }
@@ -47,7 +47,7 @@ const portsMax = 1_000;
  * Resolves the Service's ports for this pod. Returns undefined if the Service has ports and the pod exposes none of
  * them.
  */
-export function portsOf(service: Service, pod: Pod): EndpointPort[] | undefined {
+export function endpointPortsOf(service: Service, pod: Pod): EndpointPort[] | undefined {
   const wanted = (service.spec?.ports ?? []).slice(0, portsMax);
   let named: ReadonlyMap<string, number> | undefined;
   const ports = wanted.flatMap((each) => {

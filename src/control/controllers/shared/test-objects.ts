@@ -5,7 +5,7 @@ import type { Informer, InformerChange } from "#api/client/index.ts";
 
 export const startMs = Date.UTC(2026, 0, 1);
 
-export interface PodFacts {
+export interface TestPodOptions {
   readonly labels?: Record<string, string>;
   readonly phase?: PodStatus["phase"];
   readonly ready?: boolean;
@@ -19,7 +19,7 @@ export interface PodFacts {
   readonly spec?: Partial<PodSpec>;
 }
 
-export function testPod(name: string, facts: PodFacts = {}): Pod {
+export function testPod(name: string, facts: TestPodOptions = {}): Pod {
   const { labels = { app: "a" }, phase = "Running", ready = false, nodeName = "n1", annotations, restarts } = facts;
   const readyAt = formatTime(facts.readySinceMs ?? startMs);
   return {

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { Throttle, podsPerMsCounted } from "./throttle.ts";
+import { Throttle, countThrottlePodsPerMs } from "./throttle.ts";
 
 test("the throttle delay grows with the number of pods, and small sets have none", async () => {
   const world = createFakeWorld();
-  const throttle = new Throttle(world.clock, podsPerMsCounted);
+  const throttle = new Throttle(world.clock, countThrottlePodsPerMs);
   expect(throttle.waitMs("a")).toBe(0);
   throttle.ran("a", 10_000);
   throttle.ran("b", 199);

@@ -5,9 +5,9 @@
 import type { Clock } from "#lib/base/index.ts";
 
 /** A controller that only counts pods runs at most every 50 ms for 1,000 pods, and every 500 ms for 10,000 pods. */
-export const podsPerMsCounted = 20;
+export const countThrottlePodsPerMs = 20;
 /** A controller that writes pod lists, which are sent to all watchers, runs at most every 200 ms for 1,000 pods. */
-export const podsPerMsListed = 5;
+export const listThrottlePodsPerMs = 5;
 /** Smaller sets are not throttled. */
 const podsMin = 200;
 

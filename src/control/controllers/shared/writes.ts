@@ -3,12 +3,12 @@
  * produces a watch event, so the controller does not need to retry.
  */
 import { isReason, semanticallyEqual, type KubeObject } from "#api/index.ts";
-import { type Client, type DeleteOptions, ifAbsent, type ResourceReference } from "#api/client/index.ts";
+import { type Client, type DeleteOptions, ignoreAlreadyExists, type ResourceReference } from "#api/client/index.ts";
 
 export { ifFound } from "#api/client/index.ts";
 
 /** Returns undefined if the object was modified or deleted after it was read. */
-export async function unlessChanged<T>(write: Promise<T>): Promise<T | undefined> {
+export async function ignoreConflictOrNotFound<T>(write: Promise<T>): Promise<T | undefined> {
   try {
     return await write;
   } catch (error) {
@@ -25,7 +25,7 @@ export async function writeStatus<T extends KubeObject & { readonly status?: unk
   status: T["status"],
 ): Promise<T | undefined> {
   if (semanticallyEqual(status, object.status)) return undefined;
-  return unlessChanged(client.update(resource, { ...object, status }, { subresource: "status" }));
+  return ignoreConflictOrNotFound(client.update(resource, { ...object, status }, { subresource: "status" }));
 }
 
 /**
@@ -38,7 +38,7 @@ export function deleteObject<T extends KubeObject>(
   { metadata: { name = "", namespace, uid } }: T,
   options: DeleteOptions = {},
 ): Promise<unknown> {
-  return unlessChanged(client.delete(resource, { name, namespace }, { preconditions: { uid }, ...options }));
+  return ignoreConflictOrNotFound(client.delete(resource, { name, namespace }, { preconditions: { uid }, ...options }));
 }
 
 /** Returns false, without changing anything, if an object with that name already exists. */
@@ -47,7 +47,7 @@ export async function createIfAbsent<T extends KubeObject>(
   resource: ResourceReference<T>,
   object: T,
 ): Promise<boolean> {
-  return (await ifAbsent(client.create(resource, object))) !== undefined;
+  return (await ignoreAlreadyExists(client.create(resource, object))) !== undefined;
 }
 
 /** Returns the updated object, or undefined if it was modified or deleted after it was read. */
@@ -87,7 +87,7 @@ function writeFinalizers<T extends KubeObject>(
 ): Promise<T | undefined> {
   const { name = "", namespace, uid, resourceVersion } = metadata;
   const patch = { metadata: { uid, resourceVersion, finalizers } };
-  return unlessChanged(client.patch(resource, { name, namespace }, patch, { type: "merge" }));
+  return ignoreConflictOrNotFound(client.patch(resource, { name, namespace }, patch, { type: "merge" }));
 }
 
 /** Writes every object even if some writes fail, then throws the first error. */

@@ -10,7 +10,7 @@ import {
   type InformerSet,
 } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { claimsOf, isSurplusMember, ordinalOf, ownersOfClaim } from "./members.ts";
+import { statefulSetPvcsOf, isCondemnedPod, ordinalOf, ownersOfClaim } from "./members.ts";
 
 const { persistentVolumeClaims: claimResource } = resourceReferences;
 
@@ -29,7 +29,7 @@ export class ClaimWriter {
    * Creates the pod's missing PVCs. Returns false while a PVC from an earlier pod with the same name is being deleted.
    */
   async create(statefulSet: StatefulSet, pod: Pod): Promise<boolean> {
-    for (const claim of claimsOf(statefulSet, ordinalOf(statefulSet, pod)!).values()) {
+    for (const claim of statefulSetPvcsOf(statefulSet, ordinalOf(statefulSet, pod)!).values()) {
       const present = this.#claims.get(keyOf(claim));
       if (!present) await this.#createOne(statefulSet, pod, claim);
       else if (!this.#checkUsable(statefulSet, pod, present)) return false;
@@ -72,10 +72,10 @@ export class ClaimWriter {
    * further PVC is handed to a surplus pod, so that evicting that pod does not delete its data.
    */
   async updateOwners(statefulSet: StatefulSet, pod: Pod, isScaleDownBlocked = false): Promise<void> {
-    for (const wanted of claimsOf(statefulSet, ordinalOf(statefulSet, pod)!).values()) {
+    for (const wanted of statefulSetPvcsOf(statefulSet, ordinalOf(statefulSet, pod)!).values()) {
       const claim = this.#claims.get(keyOf(wanted));
       if (!claim) continue;
-      const isSurplus = isSurplusMember(statefulSet, pod) && (!isScaleDownBlocked || isControlledBy(claim, pod));
+      const isSurplus = isCondemnedPod(statefulSet, pod) && (!isScaleDownBlocked || isControlledBy(claim, pod));
       const ownerReferences = ownersOfClaim(statefulSet, claim, pod, isSurplus);
       if (!ownerReferences) continue;
       const { name = "", namespace, uid, resourceVersion } = claim.metadata;

@@ -6,7 +6,7 @@
 import { keyOf } from "#api/index.ts";
 import type { StatefulSet } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl, type PodEventText } from "../shared/pod-control.ts";
@@ -16,7 +16,7 @@ import { podRevisionLabel } from "../shared/revision-plan.ts";
 import { inSlowStartBatches } from "../shared/slow-start.ts";
 import { writeStatus } from "../shared/writes.ts";
 import { ClaimWriter } from "./claim-writer.ts";
-import { identityLabels, isSurplusMember, ordinalOf, usesClaim } from "./members.ts";
+import { identityLabels, isCondemnedPod, ordinalOf, usesClaim } from "./members.ts";
 import { planStatefulSet, type StatefulSetPlan } from "./plan.ts";
 
 const {
@@ -57,12 +57,12 @@ export const statefulSetController = defineController({
     const history = createRevisionHistory({ client, informers, resource: statefulSetResource });
     const claims = new ClaimWriter({ client, recorder, informers });
     // The stored status decides which revision a recreated pod gets.
-    const writtenStatuses = createOwnWrites(statefulSets);
+    const writtenStatuses = createWriteTracker(statefulSets);
 
     /** Adds what an adopted pod may be missing: its name and ordinal labels, and its PVCs. */
     async function completeMember(key: string, statefulSet: StatefulSet, pod: Pod): Promise<void> {
       const { name = "", namespace, labels } = pod.metadata;
-      if (pod.metadata.deletionTimestamp || isSurplusMember(statefulSet, pod)) return;
+      if (pod.metadata.deletionTimestamp || isCondemnedPod(statefulSet, pod)) return;
       const identity = identityLabels(name, ordinalOf(statefulSet, pod)!);
       if (Object.entries(identity).some(([label, value]) => labels?.[label] !== value)) {
         const patch = { metadata: { labels: identity } };

@@ -5,14 +5,14 @@ import type { ControllerRevision, StatefulSet } from "#api/types/apps.v1.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";
 import type { PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { podRevisionLabel, templateOf } from "../shared/revision-plan.ts";
+import { podRevisionLabel, revisionTemplateOf } from "../shared/revision-plan.ts";
 import { podFromTemplate } from "../shared/pod-control.ts";
 
 const podNameLabel = "statefulset.kubernetes.io/pod-name";
 const podIndexLabel = "apps.kubernetes.io/pod-index";
 
 export const replicasOf = ({ spec }: StatefulSet): number => spec?.replicas ?? 1;
-export const startOf = ({ spec }: StatefulSet): number => spec?.ordinals?.start ?? 0;
+export const startOrdinalOf = ({ spec }: StatefulSet): number => spec?.ordinals?.start ?? 0;
 
 /** Returns undefined if the name does not belong to the StatefulSet. */
 export function ordinalOf(statefulSet: StatefulSet, pod: Pod): number | undefined {
@@ -23,8 +23,8 @@ export function ordinalOf(statefulSet: StatefulSet, pod: Pod): number | undefine
 }
 
 /** Reports whether the pod's ordinal is outside the desired range. */
-export function isSurplusMember(statefulSet: StatefulSet, pod: Pod): boolean {
-  const offset = ordinalOf(statefulSet, pod)! - startOf(statefulSet);
+export function isCondemnedPod(statefulSet: StatefulSet, pod: Pod): boolean {
+  const offset = ordinalOf(statefulSet, pod)! - startOrdinalOf(statefulSet);
   return offset < 0 || offset >= replicasOf(statefulSet);
 }
 
@@ -34,10 +34,10 @@ export function usesClaim({ metadata, spec }: StatefulSet, claim: PersistentVolu
   return spec?.volumeClaimTemplates?.some((each) => prefix === `${each.metadata.name}-${metadata.name}-`) ?? false;
 }
 
-export function newMember(statefulSet: StatefulSet, revision: ControllerRevision, ordinal: number): Pod {
-  const pod = podFromTemplate(statefulSet, resourceReferences.statefulSets, templateOf(revision));
+export function newStatefulSetPod(statefulSet: StatefulSet, revision: ControllerRevision, ordinal: number): Pod {
+  const pod = podFromTemplate(statefulSet, resourceReferences.statefulSets, revisionTemplateOf(revision));
   const name = `${statefulSet.metadata.name}-${ordinal}`;
-  const claims = claimsOf(statefulSet, ordinal);
+  const claims = statefulSetPvcsOf(statefulSet, ordinal);
   const claimed = [...claims].map(([volume, claim]): Volume => ({
     name: volume,
     persistentVolumeClaim: { claimName: claim.metadata.name! },
@@ -70,7 +70,10 @@ export function identityLabels(name: string, ordinal: number): Record<string, st
 }
 
 /** Returns the PVCs by volume name. */
-export function claimsOf(statefulSet: StatefulSet, ordinal: number): ReadonlyMap<string, PersistentVolumeClaim> {
+export function statefulSetPvcsOf(
+  statefulSet: StatefulSet,
+  ordinal: number,
+): ReadonlyMap<string, PersistentVolumeClaim> {
   const { metadata, spec } = statefulSet;
   const claims = (spec?.volumeClaimTemplates ?? []).map((template): [string, PersistentVolumeClaim] => {
     const { name, labels, annotations, finalizers, ownerReferences } = template.metadata;

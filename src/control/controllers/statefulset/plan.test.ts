@@ -3,9 +3,9 @@ import { resourceReferences } from "#api/client/index.ts";
 import { defaultPodTemplate } from "#api/index.ts";
 import type { ControllerRevision, StatefulSet, StatefulSetSpec } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { startMs, testPod, type PodFacts } from "../shared/test-objects.ts";
+import { startMs, testPod, type TestPodOptions } from "../shared/test-objects.ts";
 import { planRevision, surplusRevisions } from "../shared/revision-plan.ts";
-import { claimsOf, newMember, ownersOfClaim } from "./members.ts";
+import { statefulSetPvcsOf, newStatefulSetPod, ownersOfClaim } from "./members.ts";
 import { planStatefulSet, type StatefulSetFacts } from "./plan.ts";
 
 const template = (image: string) => ({
@@ -43,7 +43,7 @@ function setOf(spec: Partial<StatefulSetSpec> = {}): StatefulSet {
 
 /** `n`: new and ready, `o`: old and ready, capital: not ready, `x`: terminating, `f`: failed, `-`: missing. */
 function podsOf(text: string): Pod[] {
-  const facts = (state: string): PodFacts => ({
+  const facts = (state: string): TestPodOptions => ({
     labels: { app: "db", "controller-revision-hash": state.toLowerCase() === "o" ? "db-old" : "db-new" },
     ready: state === state.toLowerCase() && state !== "x" && state !== "f",
     deleting: state === "x",
@@ -192,7 +192,7 @@ describe("a StatefulSet pod", () => {
   const volumeClaimTemplates = [{ metadata: { name: "data" }, spec: { accessModes: ["ReadWriteOnce" as const] } }];
 
   test("has a name, a host name, labels and PVCs of its own", () => {
-    const pod = newMember(setOf({ volumeClaimTemplates }), present, 1);
+    const pod = newStatefulSetPod(setOf({ volumeClaimTemplates }), present, 1);
     expect(pod.metadata).toMatchObject({
       name: "db-1",
       labels: {
@@ -212,7 +212,7 @@ describe("a StatefulSet pod", () => {
   test("leaves a PVC alone that another object controls", () => {
     const persistentVolumeClaimRetentionPolicy = { whenDeleted: "Delete", whenScaled: "Delete" };
     const set = setOf({ volumeClaimTemplates, persistentVolumeClaimRetentionPolicy });
-    const claim = claimsOf(set, 1).get("data")!;
+    const claim = statefulSetPvcsOf(set, 1).get("data")!;
     claim.metadata.ownerReferences = [{ apiVersion: "v1", kind: "ConfigMap", name: "c", uid: "c", controller: true }];
     expect(ownersOfClaim(set, claim, testPod("db-1"), true)).toBeUndefined();
   });
@@ -221,7 +221,7 @@ describe("a StatefulSet pod", () => {
     const pod = testPod("db-1");
     const owners = (whenDeleted: string, whenScaled: string, isSurplus: boolean) => {
       const set = setOf({ volumeClaimTemplates, persistentVolumeClaimRetentionPolicy: { whenDeleted, whenScaled } });
-      const claim = claimsOf(set, 1).get("data")!;
+      const claim = statefulSetPvcsOf(set, 1).get("data")!;
       return ownersOfClaim(set, claim, pod, isSurplus)?.map(({ kind }) => kind);
     };
     expect(owners("Retain", "Retain", true)).toBeUndefined();

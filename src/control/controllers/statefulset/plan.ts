@@ -10,7 +10,7 @@ import type { ControllerRevision, StatefulSet, StatefulSetStatus } from "#api/ty
 import type { Pod } from "#api/types/core.v1.ts";
 import { podRevisionLabel } from "../shared/revision-plan.ts";
 import { availableInMs, isPodReady, isPodTerminal } from "../shared/pods.ts";
-import { isSurplusMember, newMember, ordinalOf, replicasOf, startOf } from "./members.ts";
+import { isCondemnedPod, newStatefulSetPod, ordinalOf, replicasOf, startOrdinalOf } from "./members.ts";
 
 export interface StatefulSetFacts {
   readonly statefulSet: StatefulSet;
@@ -62,10 +62,10 @@ function planPods(facts: StatefulSetFacts): PodsPlan {
   const isOrdered = statefulSet.spec?.podManagementPolicy !== "Parallel";
   const create: Pod[] = [];
   const remove: Pod[] = [];
-  const endOrdinal = startOf(statefulSet) + replicasOf(statefulSet);
-  for (let ordinal = startOf(statefulSet); ordinal < endOrdinal && create.length < createMax; ordinal++) {
+  const endOrdinal = startOrdinalOf(statefulSet) + replicasOf(statefulSet);
+  for (let ordinal = startOrdinalOf(statefulSet); ordinal < endOrdinal && create.length < createMax; ordinal++) {
     const pod = wanted.get(ordinal);
-    if (!pod) create.push(newMember(statefulSet, revisionFor(facts, ordinal), ordinal));
+    if (!pod) create.push(newStatefulSetPod(statefulSet, revisionFor(facts, ordinal), ordinal));
     // Replace even a pod that succeeded, because StatefulSet pods are meant to run indefinitely.
     else if (isPodTerminal(pod) && !isTerminating(pod)) remove.push(pod);
     else if (isAvailable(facts, pod)) continue;
@@ -90,7 +90,7 @@ function byOrdinal({ statefulSet, pods }: StatefulSetFacts) {
   const wanted = new Map<number, Pod>();
   const surplus: Pod[] = [];
   for (const pod of pods) {
-    if (isSurplusMember(statefulSet, pod)) surplus.push(pod);
+    if (isCondemnedPod(statefulSet, pod)) surplus.push(pod);
     else wanted.set(ordinalOf(statefulSet, pod)!, pod);
   }
   surplus.sort((a, b) => ordinalOf(statefulSet, b)! - ordinalOf(statefulSet, a)!);
@@ -105,7 +105,7 @@ function revisionFor({ statefulSet, current, update }: StatefulSetFacts, ordinal
   const { type, rollingUpdate } = statefulSet.spec?.updateStrategy ?? {};
   const oldCount =
     type === "RollingUpdate" && !rollingUpdate ? (statefulSet.status?.currentReplicas ?? 0) : partitionOf(statefulSet);
-  return ordinal < startOf(statefulSet) + oldCount ? current : update;
+  return ordinal < startOrdinalOf(statefulSet) + oldCount ? current : update;
 }
 
 function partitionOf({ spec }: StatefulSet): number {
@@ -125,7 +125,7 @@ function planUpdate(facts: StatefulSetFacts, members: ReadonlyMap<number, Pod>):
   let budget = Math.max(1, wished) - (replicasOf(statefulSet) - available);
   const remove: Pod[] = [];
   for (const [ordinal, pod] of [...members].sort(([a], [b]) => b - a)) {
-    if (ordinal < startOf(statefulSet) + partitionOf(statefulSet)) break;
+    if (ordinal < startOrdinalOf(statefulSet) + partitionOf(statefulSet)) break;
     if (isTerminating(pod) || isPodTerminal(pod) || revisionOf(pod) === update.metadata.name) continue;
     if (isAvailable(facts, pod) && --budget < 0) continue;
     remove.push(pod);

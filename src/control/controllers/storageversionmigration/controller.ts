@@ -8,8 +8,8 @@ import { type Client, type DiscoveredResource, discoverResources, resourceRefere
 import { formatTime, isConditionTrue, isReason, type KubeObject, parseTime, setCondition } from "#api/index.ts";
 import type { StorageVersionMigration } from "#api/types/storagemigration.v1.ts";
 import { defineController } from "../controller.ts";
-import { supports } from "../shared/served-kinds.ts";
-import { ifFound, unlessChanged, writeStatus } from "../shared/writes.ts";
+import { supportsVerbs } from "../shared/served-kinds.ts";
+import { ifFound, ignoreConflictOrNotFound, writeStatus } from "../shared/writes.ts";
 
 const { storageVersionMigrations: migrations, customResourceDefinitions: definitions } = resourceReferences;
 const pageSize = 500;
@@ -58,7 +58,7 @@ export const storageVersionMigrator = defineController({
         const kind = resources.find((each) => each.group === (group ?? "") && each.plural === plural);
         const ageMs = world.clock.now() - (parseTime(migration.metadata.creationTimestamp) ?? 0);
         if (!kind && ageMs < definitionWaitMs) return { requeueAfterMs: definitionPollMs };
-        if (!kind || !supports(kind, "list", "patch")) {
+        if (!kind || !supportsVerbs(kind, "list", "patch")) {
           return report(migration, "Failed", "the resource does not exist or does not support list and patch");
         }
         // Writing the condition triggers another reconcile.
@@ -102,5 +102,7 @@ async function migrate(client: Client, kind: DiscoveredResource): Promise<void> 
 /** Sends an empty patch. A conflict can be ignored, because the conflicting write has already rewritten the object. */
 function rewrite(client: Client, kind: DiscoveredResource, { metadata }: KubeObject): Promise<unknown> {
   const { name = "", namespace, resourceVersion } = metadata;
-  return unlessChanged(client.patch(kind, { name, namespace }, { metadata: { resourceVersion } }, { type: "merge" }));
+  return ignoreConflictOrNotFound(
+    client.patch(kind, { name, namespace }, { metadata: { resourceVersion } }, { type: "merge" }),
+  );
 }

@@ -1,7 +1,7 @@
 /** Records a Warning Event on each object that needs a disabled or unsupported feature. See `features.ts`. */
 import { keyOf, parseTime } from "#api/index.ts";
 import { type ControllerDescriptor, eventPermission, watch } from "../controller.ts";
-import { reportOf, unservedFeatures } from "./features.ts";
+import { unservedFeatureEvent, unservedFeatures } from "./features.ts";
 
 /** Time allowed for an external replacement of a disabled component to handle a new object. */
 const graceMs = 3_000;
@@ -34,7 +34,7 @@ export const unservedFeaturesController: ControllerDescriptor = {
         const nowMs = world.clock.now();
         const dueAtMs = last !== undefined && last.uid === uid ? last.atMs + repeatMs : firstAtMs;
         if (dueAtMs > nowMs) return { requeueAfterMs: dueAtMs - nowMs };
-        recorder.event(object, { type: "Warning", ...reportOf(feature) });
+        recorder.event(object, { type: "Warning", ...unservedFeatureEvent(feature) });
         reported.set(key, { uid, atMs: nowMs });
         return { requeueAfterMs: repeatMs };
       },

@@ -1,7 +1,7 @@
 /** The table of features that objects can request but that this cluster may not provide. Pure. */
 import { type ResourceReference, resourceReferences as kinds } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import { ownClassName } from "#api/kubun/index.ts";
+import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Pod, SecurityContext } from "#api/types/core.v1.ts";
 import type { Int64 } from "#lib/base/index.ts";
 
@@ -77,7 +77,8 @@ export const unservedFeatures: readonly UnservedFeature[] = [
     "ingress",
     kinds.ingresses,
     "The Ingress gets no traffic",
-    ({ spec, status }) => (spec?.ingressClassName ?? ownClassName) === ownClassName && !status?.loadBalancer?.ingress,
+    ({ spec, status }) =>
+      (spec?.ingressClassName ?? builtInIngressClassName) === builtInIngressClassName && !status?.loadBalancer?.ingress,
   ),
   missing(kinds.pods, "seLinuxOptions has no effect", (pod) =>
     hasContext(pod, ({ seLinuxOptions }) => seLinuxOptions !== undefined),
@@ -90,7 +91,10 @@ function hasContext({ spec }: Pod, matches: (context: Pick<SecurityContext, "seL
   return spec !== undefined && (has(spec) || spec.containers.some(has) || (spec.initContainers?.some(has) ?? false));
 }
 
-export function reportOf({ part, effect }: UnservedFeature): { readonly reason: string; readonly message: string } {
+export function unservedFeatureEvent({ part, effect }: UnservedFeature): {
+  readonly reason: string;
+  readonly message: string;
+} {
   if (part === undefined) return { reason: "FeatureMissing", message: `${effect}: kubun does not have this feature` };
   const message = `${effect}: the servers run with "--disable ${part}". Remove that flag, or install a program in its place`;
   return { reason: "FeatureDisabled", message };

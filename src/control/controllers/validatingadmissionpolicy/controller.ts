@@ -4,10 +4,10 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/validatingadmissionpolicystatus
  */
-import { groupVersion, typeOf, typeOfKind } from "#api/index.ts";
+import { groupVersion, resolveStructType, typeOfKind } from "#api/index.ts";
 import type { ExpressionWarning, ValidatingAdmissionPolicy } from "#api/types/admissionregistration.v1.ts";
 import { type Client, type DiscoveredResource, discoverResources, resourceReferences } from "#api/client/index.ts";
-import { resourcesOf } from "#api/crd/index.ts";
+import { crdResourcesOf } from "#api/crd/index.ts";
 import { type KindType, typeWarnings } from "#api/policies/index.ts";
 import { defineController } from "../controller.ts";
 import { ifFound, writeStatus } from "../shared/writes.ts";
@@ -50,6 +50,6 @@ async function typeOfResource(client: Client, { group, version, kind, plural }: 
   const builtIn = typeOfKind({ group, version, kind });
   if (builtIn) return builtIn;
   const definition = await ifFound(client.get(definitions, { name: `${plural}.${group}` }));
-  const served = definition && resourcesOf(definition, undefined).find((each) => each.version === version);
-  return served && typeOf(served.type);
+  const served = definition && crdResourcesOf(definition, undefined).find((each) => each.version === version);
+  return served && resolveStructType(served.type);
 }

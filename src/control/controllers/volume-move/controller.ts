@@ -11,8 +11,8 @@ import { errorMessage, pollDelayMs, unreachable } from "#lib/base/index.ts";
 import { defineController, eventPermission } from "../controller.ts";
 import { diskPermissions } from "../local-volumes/node-disks.ts";
 import { addFinalizer, deleteObject, removeFinalizer, writeStatus } from "../shared/writes.ts";
-import { Mover, MoveRefusal } from "./mover.ts";
-import { predecessorOf } from "./plan.ts";
+import { VolumeMover, PermanentMoveError } from "./mover.ts";
+import { precedingMoveOf } from "./plan.ts";
 
 const finalizer = "kubun.dev/volume-move";
 /**
@@ -45,16 +45,17 @@ export const volumeMoveController = defineController({
     const failingSince = new Map<string, number>();
 
     async function advance(move: VolumeMove): Promise<VolumeMoveStatus> {
-      const mover = new Mover(client, move);
+      const mover = new VolumeMover(client, move);
       const { phase = "Pending" } = move.status ?? {};
       if (phase === "Finishing") return mover.finish();
       if (phase === "RollingBack") return mover.rollBack();
-      if (move.metadata.deletionTimestamp) throw new MoveRefusal("the move was cancelled");
+      if (move.metadata.deletionTimestamp) throw new PermanentMoveError("the move was cancelled");
       switch (phase) {
         case "Pending": {
-          const before = predecessorOf(move, (await client.list(volumeMoves, {})).items);
+          const before = precedingMoveOf(move, (await client.list(volumeMoves, {})).items);
           if (before !== undefined) return { phase, message: `waiting for move ${before.metadata.name}` };
-          if (options.chooseNodeForVolumes === undefined) throw new MoveRefusal("this cluster cannot move volumes");
+          if (options.chooseNodeForVolumes === undefined)
+            throw new PermanentMoveError("this cluster cannot move volumes");
           return mover.plan(options.chooseNodeForVolumes);
         }
         case "Copying":
@@ -77,7 +78,8 @@ export const volumeMoveController = defineController({
       const status: VolumeMoveStatus = { phase: "Pending", ...move.status };
       if (status.phase === "RollingBack") return status;
       const failingMs = world.clock.monotonicMs() - failingSince.getOrInsert(name, world.clock.monotonicMs());
-      const givesUp = status.phase !== "Finishing" && (error instanceof MoveRefusal || failingMs >= failingMsMax);
+      const givesUp =
+        status.phase !== "Finishing" && (error instanceof PermanentMoveError || failingMs >= failingMsMax);
       return { ...status, message: errorMessage(error), ...(givesUp && { phase: "RollingBack" }) };
     }
 

@@ -15,22 +15,22 @@
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import {
   claimPatchOf,
-  groupOf,
+  volumeGroupOf,
   isLocalVolume,
   isLocalVolumeUsed,
   isNodeReady,
   isReason,
   keyOf,
-  kubeletOf,
+  kubeletEndpointOf,
   kubeletPortDefault,
-  localAnnotations,
+  localVolumeAnnotations,
   localFolderOf,
-  localNodeOf,
-  type LocalTransfer,
+  localVolumeNodeOf,
+  type VolumeTransferRequest,
   type LocalVolumeLocation,
   locationPatchOf,
   type MovingVolume,
-  newFolderOf,
+  newVolumeDirectoryName,
   storageBytes,
   usesVolume,
   type VolumeMove,
@@ -38,9 +38,9 @@ import {
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { ChooseNodeForVolumes } from "../controller.ts";
-import { allowReader, removeFromNode, transferToNode } from "../local-volumes/node-disks.ts";
+import { grantVolumeRead, removeFromNode, transferToNode } from "../local-volumes/node-disks.ts";
 import { deleteObject, ifFound } from "../shared/writes.ts";
-import { refusalOf } from "./plan.ts";
+import { moveBlockerOf } from "./plan.ts";
 
 const {
   nodes: nodeResource,
@@ -54,12 +54,12 @@ const merge = { type: "merge" } as const;
 const livePasses = 2;
 
 /** A permanent error, which rolls the move back immediately. Other errors are retried for a while. */
-export class MoveRefusal extends Error {
-  override readonly name = "MoveRefusal";
+export class PermanentMoveError extends Error {
+  override readonly name = "PermanentMoveError";
 }
 
 /** Reads from the API server instead of informers, because data safety depends on the order of its reads and writes. */
-export class Mover {
+export class VolumeMover {
   readonly #client: Client;
   readonly #move: VolumeMove;
   readonly #status: VolumeMoveStatus;
@@ -74,21 +74,23 @@ export class Mover {
     const { volumeName, sourceNodeName, targetNodeName } = this.#move.spec;
     const { items: allVolumes } = await this.#client.list(volumeResource, {});
     const volume = allVolumes.find(({ metadata }) => metadata.name === volumeName);
-    if (volume === undefined || !isLocalVolume(volume)) throw new MoveRefusal(`${volumeName} is not a local volume`);
-    if (localNodeOf(volume) !== sourceNodeName || targetNodeName === sourceNodeName)
-      return { phase: "Succeeded", targetNodeName: localNodeOf(volume) };
+    if (volume === undefined || !isLocalVolume(volume))
+      throw new PermanentMoveError(`${volumeName} is not a local volume`);
+    if (localVolumeNodeOf(volume) !== sourceNodeName || targetNodeName === sourceNodeName)
+      return { phase: "Succeeded", targetNodeName: localVolumeNodeOf(volume) };
     if (!isNodeReady(await ifFound(this.#client.get(nodeResource, { name: sourceNodeName })))) {
-      throw new MoveRefusal(`the node ${sourceNodeName} is not ready, so its files cannot be read`);
+      throw new PermanentMoveError(`the node ${sourceNodeName} is not ready, so its files cannot be read`);
     }
-    const group = groupOf(volume, allVolumes, await this.#podsBeside(volume));
-    const refusal = refusalOf(group, this.#move);
-    if (refusal !== undefined) throw new MoveRefusal(refusal);
+    const group = volumeGroupOf(volume, allVolumes, await this.#podsBeside(volume));
+    const refusal = moveBlockerOf(group, this.#move);
+    if (refusal !== undefined) throw new PermanentMoveError(refusal);
     const unused = group.volumes.find((each) => !isLocalVolumeUsed(each));
-    if (unused !== undefined) throw new MoveRefusal(`the node has not reported files of ${unused.metadata.name} yet`);
+    if (unused !== undefined)
+      throw new PermanentMoveError(`the node has not reported files of ${unused.metadata.name} yet`);
     const volumeNames = group.volumes.map(({ metadata }) => metadata.name!);
     const choice = await chooseNode({ volumeNames, pods: group.pods, sourceNodeName, targetNodeName });
     if ("reason" in choice) {
-      throw new MoveRefusal(
+      throw new PermanentMoveError(
         `${targetNodeName === undefined ? "no other node can" : `the node ${targetNodeName} cannot`} take it: ${choice.reason}`,
       );
     }
@@ -96,7 +98,7 @@ export class Mover {
     const volumes = group.volumes.map((each) => ({
       name: each.metadata.name!,
       sourceDirectory: localFolderOf(each),
-      targetDirectory: newFolderOf(each, unique),
+      targetDirectory: newVolumeDirectoryName(each, unique),
     }));
     return { phase: "Copying", targetNodeName: choice.nodeName, volumes, completedPasses: 0 };
   }
@@ -119,15 +121,15 @@ export class Mover {
   async switchOver(): Promise<VolumeMoveStatus> {
     const { targetNodeName, volumes: planned = [] } = this.#status;
     const volumes = await this.#volumes();
-    const annotations = { [localAnnotations.moving]: this.#move.metadata.name! };
+    const annotations = { [localVolumeAnnotations.moving]: this.#move.metadata.name! };
     for (const [index, volume] of volumes.entries()) {
       if (localFolderOf(volume) === planned[index]!.targetDirectory) continue;
       await this.#place(volume, { nodeName: targetNodeName!, folder: planned[index]!.targetDirectory, annotations });
     }
     // Any pod missing from this list will see the updated volumes and will not mount them.
     const pods = await this.#podsOnOldNode(volumes);
-    const refusal = refusalOf({ volumes, pods }, this.#move);
-    if (refusal !== undefined) throw new MoveRefusal(refusal);
+    const refusal = moveBlockerOf({ volumes, pods }, this.#move);
+    if (refusal !== undefined) throw new PermanentMoveError(refusal);
     const blockers = await Promise.all(pods.map((pod) => this.#evict(pod, { isDry: false })));
     if (pods.length > 0)
       return { ...this.#status, message: blockers.find(Boolean) ?? `waiting for pod ${keyOf(pods[0]!)} to stop` };
@@ -139,7 +141,7 @@ export class Mover {
     const moved: PersistentVolume[] = [];
     for (const { name, targetDirectory } of volumes) {
       const volume = await this.#release(name, targetDirectory, { nodeName: targetNodeName!, folder: targetDirectory });
-      if (volume !== undefined && localNodeOf(volume) === targetNodeName) moved.push(volume);
+      if (volume !== undefined && localVolumeNodeOf(volume) === targetNodeName) moved.push(volume);
     }
     // The scheduler may have bound a pod to the old node before it saw the change. Such a pod has never run, so it is
     // safe to delete.
@@ -157,7 +159,7 @@ export class Mover {
         nodeName: this.#move.spec.sourceNodeName,
         folder: sourceDirectory,
       });
-      if (volume === undefined || localNodeOf(volume) === targetNodeName) continue;
+      if (volume === undefined || localVolumeNodeOf(volume) === targetNodeName) continue;
       // These pods were waiting on the new node and never ran. Force-delete them, because that node may be down.
       const waiting = (await this.#podsBeside(volume)).filter(
         (pod) => pod.spec?.nodeName === targetNodeName && usesVolume(pod, volume),
@@ -170,14 +172,14 @@ export class Mover {
   }
 
   /** Returns true once the pass is complete for all volumes. */
-  async #transfer(volumes: readonly PersistentVolume[], pass: LocalTransfer["pass"]): Promise<boolean> {
+  async #transfer(volumes: readonly PersistentVolume[], pass: VolumeTransferRequest["pass"]): Promise<boolean> {
     const { targetNodeName, volumes: planned = [] } = this.#status;
     const sourceNode = await this.#client.get(nodeResource, { name: this.#move.spec.sourceNodeName });
-    const source = kubeletOf(sourceNode, { defaultPort: kubeletPortDefault });
+    const source = kubeletEndpointOf(sourceNode, { defaultPort: kubeletPortDefault });
     if (source === undefined) throw new Error(`the node ${this.#move.spec.sourceNodeName} has no address yet`);
     const transfer = async ({ sourceDirectory, targetDirectory }: MovingVolume, index: number): Promise<boolean> => {
       const kind = "localVolumes";
-      const { isInUse } = await allowReader(
+      const { isInUse } = await grantVolumeRead(
         this.#client,
         { nodeName: source.nodeName, kind, folder: sourceDirectory },
         targetNodeName!,
@@ -194,12 +196,12 @@ export class Mover {
     return (await Promise.all(planned.map(transfer))).every(Boolean);
   }
 
-  /** Throws a MoveRefusal if a volume was deleted or something else changed its directory. */
+  /** Throws a PermanentMoveError if a volume was deleted or something else changed its directory. */
   #volumes(): Promise<readonly PersistentVolume[]> {
     const read = async ({ name, sourceDirectory, targetDirectory }: MovingVolume): Promise<PersistentVolume> => {
       const volume = await ifFound(this.#client.get(volumeResource, { name }));
       if (volume !== undefined && [sourceDirectory, targetDirectory].includes(localFolderOf(volume))) return volume;
-      throw new MoveRefusal(`the volume ${name} was deleted or restored during the move`);
+      throw new PermanentMoveError(`the volume ${name} was deleted or restored during the move`);
     };
     return Promise.all(this.#status.volumes!.map(read));
   }
@@ -246,8 +248,8 @@ export class Mover {
   ): Promise<PersistentVolume | undefined> {
     let volume = await ifFound(this.#client.get(volumeResource, { name }));
     if (volume === undefined) return undefined;
-    if (localFolderOf(volume) === targetDirectory && volume.metadata.annotations?.[localAnnotations.moving]) {
-      volume = await this.#place(volume, { ...place, annotations: { [localAnnotations.moving]: null } });
+    if (localFolderOf(volume) === targetDirectory && volume.metadata.annotations?.[localVolumeAnnotations.moving]) {
+      volume = await this.#place(volume, { ...place, annotations: { [localVolumeAnnotations.moving]: null } });
     }
     const { namespace, name: claim } = volume.spec!.claimRef ?? {};
     if (claim !== undefined && volume.status?.phase === "Bound" && localFolderOf(volume) === place.folder) {
@@ -263,7 +265,7 @@ export class Mover {
    */
   async #removeDirectory(volumeName: string, nodeName: string, folder: string): Promise<void> {
     const volume = await ifFound(this.#client.get(volumeResource, { name: volumeName }));
-    if (volume !== undefined && localNodeOf(volume) === nodeName && localFolderOf(volume) === folder) return;
+    if (volume !== undefined && localVolumeNodeOf(volume) === nodeName && localFolderOf(volume) === folder) return;
     if (!isNodeReady(await ifFound(this.#client.get(nodeResource, { name: nodeName })))) return;
     await removeFromNode(this.#client, { nodeName, kind: "localVolumes", folder });
   }

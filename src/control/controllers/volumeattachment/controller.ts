@@ -16,11 +16,11 @@ import {
   semanticallyEqual,
   uniqueVolumeName,
 } from "#api/index.ts";
-import { createOwnWrites, type InformerSet, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, type InformerSet, resourceReferences } from "#api/client/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { VolumeAttachment } from "#api/types/storage.v1.ts";
 import {
-  catchUpMs,
+  staleCacheRequeueMs,
   type ControllerContext,
   type ControllerDescriptor,
   type ControllerParts,
@@ -31,7 +31,7 @@ import {
 } from "../controller.ts";
 import { byClaim, claimKeysOf } from "../shared/pods.ts";
 import { deleteObject, ifFound } from "../shared/writes.ts";
-import { type DetachFacts, isExclusive, mayDetach, needsVolumes, planAttachments } from "./plan.ts";
+import { type DetachFacts, isMultiAttachForbidden, mayDetach, needsVolumes, planAttachments } from "./plan.ts";
 
 const { volumeAttachments, nodes: nodeResource } = resourceReferences;
 
@@ -137,7 +137,7 @@ class AttachDetach implements ControllerParts {
     const { volumes, attachments, pods, claims, drivers, nodes, namesOf } = (this.#objects = informersOf(
       context.informers,
     ));
-    this.#writes = createOwnWrites(attachments);
+    this.#writes = createWriteTracker(attachments);
     const ofClaim = (key: string) => uniqueNamesOf(volumes.get(claims.get(key)?.spec?.volumeName ?? ""));
     this.watches = [
       watch(pods, (pod) => claimKeysOf(pod).flatMap(ofClaim)),
@@ -158,12 +158,16 @@ class AttachDetach implements ControllerParts {
 
   async reconcile(key: string) {
     // A stale informer could cause an exclusive volume to be attached twice.
-    if (!this.#writes.isCaughtUp(key)) return { requeueAfterMs: catchUpMs };
+    if (!this.#writes.isCaughtUp(key)) return { requeueAfterMs: staleCacheRequeueMs };
     const volumes = this.#objects.volumes.byIndex(byUniqueName, key);
     const users = volumes.flatMap((volume) => this.#usersOf(volume));
     const present = await this.#attachmentsOf(volumes);
     const wanted = [...new Set(users.map(({ pod }) => pod.spec!.nodeName!))];
-    const plan = planAttachments({ wanted, present: [...present.keys()], isExclusive: volumes.some(isExclusive) });
+    const plan = planAttachments({
+      wanted,
+      present: [...present.keys()],
+      isExclusive: volumes.some(isMultiAttachForbidden),
+    });
     for (const attachment of wanted.flatMap((node) => present.get(node) ?? [])) {
       if (isDetaching(attachment) && !attachment.metadata.deletionTimestamp)
         await this.#setDetaching(key, attachment, false);

@@ -37,7 +37,7 @@ export function planAttachments({ wanted, present, isExclusive }: AttachmentFact
 }
 
 /** Reports whether the volume can be attached to only one node at a time. */
-export const isExclusive = ({ spec }: PersistentVolume): boolean =>
+export const isMultiAttachForbidden = ({ spec }: PersistentVolume): boolean =>
   !spec?.accessModes?.some((mode) => mode === "ReadWriteMany" || mode === "ReadOnlyMany");
 
 /** A terminating pod needs its volumes until the kubelet reports that its containers have exited. */

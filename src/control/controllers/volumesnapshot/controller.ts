@@ -27,20 +27,20 @@ import {
   deleteObject,
   ifFound,
   removeFinalizer,
-  unlessChanged,
+  ignoreConflictOrNotFound,
   writeStatus,
 } from "../shared/writes.ts";
 import { withSnapshots } from "./definitions.ts";
 import {
   beingDeletedAnnotation,
-  classOf,
-  contentNameOf,
-  finalizers,
-  isContentOf,
-  newContent,
+  snapshotClassOf,
+  snapshotContentNameOf,
+  snapshotFinalizers,
+  isContentBoundTo,
+  newSnapshotContent,
   restoredSnapshotOf,
-  SnapshotProblem,
-  statusOf,
+  VolumeSnapshotError,
+  snapshotStatusOf,
 } from "./plan.ts";
 
 const { snapshots: snapshotResource, contents: contentResource, classes: classResource } = snapshotResources;
@@ -82,11 +82,11 @@ export const snapshotContentController = withSnapshots(
     for: contentResource,
     concurrency: 2,
     setUp: ({ client, informers }) => ({
-      watches: [watch(informers.informer(snapshotResource), (snapshot) => [contentNameOf(snapshot)])],
+      watches: [watch(informers.informer(snapshotResource), (snapshot) => [snapshotContentNameOf(snapshot)])],
       async reconcile(content) {
         const { metadata, spec } = content;
         if (!metadata.deletionTimestamp) {
-          await addFinalizer(client, contentResource, content, finalizers.content);
+          await addFinalizer(client, contentResource, content, snapshotFinalizers.content);
           return;
         }
         const { namespace, name = "" } = spec.volumeSnapshotRef;
@@ -104,7 +104,7 @@ export const snapshotSourceController = withSnapshots(
     identity,
     permissions,
     for: claimResource,
-    filter: ({ metadata }) => metadata.finalizers?.includes(finalizers.claim) ?? false,
+    filter: ({ metadata }) => metadata.finalizers?.includes(snapshotFinalizers.claim) ?? false,
     concurrency: 2,
     setUp({ client, informers }) {
       const snapshots = informers.informer(snapshotResource);
@@ -114,9 +114,9 @@ export const snapshotSourceController = withSnapshots(
       return {
         watches: [watch(snapshots, sourceKeysOf)],
         async reconcile(claim, key) {
-          const isHeld = claim.metadata.finalizers?.includes(finalizers.claim);
+          const isHeld = claim.metadata.finalizers?.includes(snapshotFinalizers.claim);
           if (isHeld && snapshots.byIndex(bySourceClaim, key).every(isTaken)) {
-            await removeFinalizer(client, claimResource, claim, finalizers.claim);
+            await removeFinalizer(client, claimResource, claim, snapshotFinalizers.claim);
           }
         },
       };
@@ -151,41 +151,43 @@ function setUpSnapshots(
   async function take(snapshot: VolumeSnapshot): Promise<void> {
     const name = JSON.stringify(snapshot.spec.source.persistentVolumeClaimName);
     const claim = claims.get(sourceKeysOf(snapshot)[0] ?? "");
-    if (!claim) throw new SnapshotProblem(`the PersistentVolumeClaim ${name} does not exist`);
-    if (claim.metadata.deletionTimestamp && !claim.metadata.finalizers?.includes(finalizers.claim)) {
-      throw new SnapshotProblem(`the PersistentVolumeClaim ${name} is being deleted`);
+    if (!claim) throw new VolumeSnapshotError(`the PersistentVolumeClaim ${name} does not exist`);
+    if (claim.metadata.deletionTimestamp && !claim.metadata.finalizers?.includes(snapshotFinalizers.claim)) {
+      throw new VolumeSnapshotError(`the PersistentVolumeClaim ${name} is being deleted`);
     }
     const volumeName = claim.status?.phase === "Bound" ? claim.spec!.volumeName! : undefined;
     const volume = volumeName && (await ifFound(client.get(volumeResource, { name: volumeName })));
     if (!volume || !isBoundTo(volume, claim))
-      throw new SnapshotProblem(`the PersistentVolumeClaim ${name} is not bound yet`);
-    if (!volume.spec?.csi) throw new SnapshotProblem("snapshots are supported only for local and CSI volumes");
-    const snapshotClass = classOf(snapshot, volume.spec.csi.driver, (await client.list(classResource)).items);
+      throw new VolumeSnapshotError(`the PersistentVolumeClaim ${name} is not bound yet`);
+    if (!volume.spec?.csi) throw new VolumeSnapshotError("snapshots are supported only for local and CSI volumes");
+    const snapshotClass = snapshotClassOf(snapshot, volume.spec.csi.driver, (await client.list(classResource)).items);
     if (!snapshot.spec.volumeSnapshotClassName) {
       const spec = { ...snapshot.spec, volumeSnapshotClassName: snapshotClass.metadata.name! };
-      await unlessChanged(client.update(snapshotResource, { ...snapshot, spec }));
+      await ignoreConflictOrNotFound(client.update(snapshotResource, { ...snapshot, spec }));
       return;
     }
-    const content = newContent(snapshot, volume, snapshotClass);
-    if (await addFinalizer(client, claimResource, claim, finalizers.claim))
+    const content = newSnapshotContent(snapshot, volume, snapshotClass);
+    if (await addFinalizer(client, claimResource, claim, snapshotFinalizers.claim))
       await createIfAbsent(client, contentResource, content);
   }
 
   async function bind(snapshot: VolumeSnapshot): Promise<void> {
-    const name = contentNameOf(snapshot);
+    const name = snapshotContentNameOf(snapshot);
     const content = contents.get(name);
     const isNew = snapshot.spec.source.persistentVolumeClaimName && !snapshot.status?.boundVolumeSnapshotContentName;
     if (!content && isNew) return take(snapshot);
     // Use the same message for both cases so that it reveals nothing about other tenants' snapshots.
-    if (!content || !isContentOf(content, snapshot)) {
-      throw new SnapshotProblem(`there is no VolumeSnapshotContent ${JSON.stringify(name)} for this snapshot`);
+    if (!content || !isContentBoundTo(content, snapshot)) {
+      throw new VolumeSnapshotError(`there is no VolumeSnapshotContent ${JSON.stringify(name)} for this snapshot`);
     }
     if (!content.spec.volumeSnapshotRef.uid) {
       const volumeSnapshotRef = { ...content.spec.volumeSnapshotRef, uid: snapshot.metadata.uid! };
-      await unlessChanged(client.update(contentResource, { ...content, spec: { ...content.spec, volumeSnapshotRef } }));
+      await ignoreConflictOrNotFound(
+        client.update(contentResource, { ...content, spec: { ...content.spec, volumeSnapshotRef } }),
+      );
       return;
     }
-    const written = await writeStatus(client, snapshotResource, snapshot, statusOf(content));
+    const written = await writeStatus(client, snapshotResource, snapshot, snapshotStatusOf(content));
     if (!written?.status?.readyToUse || snapshot.status?.readyToUse) return;
     recorder.event(snapshot, {
       type: "Normal",
@@ -200,7 +202,7 @@ function setUpSnapshots(
       return recorder.event(snapshot, { type: "Warning", reason: "SnapshotDeletePending", message });
     }
     // The informer may not have seen a newly created content yet.
-    const content = await ifFound(client.get(contentResource, { name: contentNameOf(snapshot) }));
+    const content = await ifFound(client.get(contentResource, { name: snapshotContentNameOf(snapshot) }));
     if (content && content.spec.volumeSnapshotRef.uid === snapshot.metadata.uid) {
       await release(client, content);
       // Keep the snapshot until its data has been deleted.
@@ -209,7 +211,7 @@ function setUpSnapshots(
         return;
       }
     }
-    const finalizer = [finalizers.source, finalizers.snapshot].find((each) =>
+    const finalizer = [snapshotFinalizers.source, snapshotFinalizers.snapshot].find((each) =>
       snapshot.metadata.finalizers?.includes(each),
     );
     if (finalizer) await removeFinalizer(client, snapshotResource, snapshot, finalizer);
@@ -235,12 +237,12 @@ function setUpSnapshots(
         await remove(found);
         return undefined;
       }
-      const snapshot = await addFinalizer(client, snapshotResource, found, finalizers.snapshot);
+      const snapshot = await addFinalizer(client, snapshotResource, found, snapshotFinalizers.snapshot);
       try {
         if (snapshot) await bind(snapshot);
         return undefined;
       } catch (error) {
-        if (!(error instanceof SnapshotProblem)) throw error;
+        if (!(error instanceof VolumeSnapshotError)) throw error;
         await report(snapshot!, error.message);
         return { requeueAfterMs: problemRetryMs };
       }

@@ -2,9 +2,9 @@
  * Creates the VolumeSnapshot CRDs and the `local` snapshot class after the cluster has started, rather than during
  * startup.
  */
-import { isReason, localVolumeDriver, snapshotDefinitions, snapshotGroup, snapshotResources } from "#api/index.ts";
+import { isReason, localVolumeDriver, snapshotCrds, snapshotGroup, snapshotResources } from "#api/index.ts";
 import type { ControllerDescriptor } from "../controller.ts";
-import { keepPlaceholders, placeholderPermission } from "../shared/placeholders.ts";
+import { ensurePlaceholderCrds, placeholderPermission } from "../shared/placeholders.ts";
 import { createIfAbsent } from "../shared/writes.ts";
 import { defaultClassAnnotation } from "./plan.ts";
 
@@ -33,7 +33,7 @@ export const withSnapshots = (descriptor: ControllerDescriptor): ControllerDescr
   },
 });
 
-export const snapshotDefinitionsController = withSnapshots({
+export const snapshotCrdController = withSnapshots({
   name: "snapshot-definitions-controller",
   concurrency: 1,
   permissions: [
@@ -51,7 +51,7 @@ export const snapshotDefinitionsController = withSnapshots({
       },
     ],
     async reconcile() {
-      await keepPlaceholders(client, snapshotDefinitions(), world.log);
+      await ensurePlaceholderCrds(client, snapshotCrds(), world.log);
       try {
         await createIfAbsent(client, snapshotResources.classes, {
           metadata: { name: "local", annotations: { [defaultClassAnnotation]: "true" } },

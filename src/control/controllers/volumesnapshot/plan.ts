@@ -13,7 +13,7 @@ import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1
 
 /** The names match upstream's snapshot controller, because sidecars and backup tools depend on them. */
 const prefix = "snapshot.storage.kubernetes.io";
-export const finalizers = {
+export const snapshotFinalizers = {
   snapshot: `${prefix}/volumesnapshot-bound-protection`,
   /** Only upstream's snapshot controller adds this finalizer. kubun never adds it, but does remove it. */
   source: `${prefix}/volumesnapshot-as-source-protection`,
@@ -25,18 +25,18 @@ export const beingDeletedAnnotation = `${prefix}/volumesnapshot-being-deleted`;
 export const defaultClassAnnotation = `${prefix}/is-default-class`;
 
 /** Something that the user must fix or wait for. Reported in the snapshot's status. */
-export class SnapshotProblem extends Error {
-  override readonly name = "SnapshotProblem";
+export class VolumeSnapshotError extends Error {
+  override readonly name = "VolumeSnapshotError";
 }
 
-export const contentNameOf = ({ metadata, spec }: VolumeSnapshot): string =>
+export const snapshotContentNameOf = ({ metadata, spec }: VolumeSnapshot): string =>
   spec.source.volumeSnapshotContentName ?? `snapcontent-${metadata.uid}`;
 
 /**
  * A VolumeSnapshot can name any VolumeSnapshotContent, so only the content's reference back to the snapshot proves
  * ownership.
  */
-export function isContentOf({ spec }: VolumeSnapshotContent, { metadata }: VolumeSnapshot): boolean {
+export function isContentBoundTo({ spec }: VolumeSnapshotContent, { metadata }: VolumeSnapshot): boolean {
   const { namespace, name, uid } = spec.volumeSnapshotRef;
   return namespace === metadata.namespace && name === metadata.name && (!uid || uid === metadata.uid);
 }
@@ -47,7 +47,7 @@ export function restoredSnapshotOf({ spec, status }: PersistentVolumeClaim): str
   return status?.phase === "Pending" && apiGroup === snapshotGroup && kind === "VolumeSnapshot" ? name : undefined;
 }
 
-export function classOf(
+export function snapshotClassOf(
   { spec }: VolumeSnapshot,
   driver: string,
   classes: readonly VolumeSnapshotClass[],
@@ -56,14 +56,14 @@ export function classOf(
   const own = classes.filter((each) => each.driver === driver);
   const found = name ? own.find(({ metadata }) => metadata.name === name) : defaultClassOf(own, defaultClassAnnotation);
   if (found) return found;
-  throw new SnapshotProblem(
+  throw new VolumeSnapshotError(
     name
       ? `there is no VolumeSnapshotClass ${JSON.stringify(name)} for the driver ${driver}`
       : `the driver ${driver} has no default VolumeSnapshotClass; name one in spec.volumeSnapshotClassName`,
   );
 }
 
-export function newContent(
+export function newSnapshotContent(
   snapshot: VolumeSnapshot,
   { spec }: PersistentVolume,
   of: VolumeSnapshotClass,
@@ -71,8 +71,8 @@ export function newContent(
   const { name, namespace, uid } = snapshot.metadata;
   return {
     metadata: {
-      name: contentNameOf(snapshot),
-      finalizers: [finalizers.content],
+      name: snapshotContentNameOf(snapshot),
+      finalizers: [snapshotFinalizers.content],
       annotations: secretAnnotations(snapshot, of),
     },
     spec: {
@@ -94,11 +94,11 @@ function secretAnnotations(snapshot: VolumeSnapshot, { parameters = {} }: Volume
   const namespace = parameters["csi.storage.k8s.io/snapshotter-secret-namespace"];
   if (name === undefined && namespace === undefined) return {};
   if (!name || !namespace)
-    throw new SnapshotProblem("the VolumeSnapshotClass must specify both the name and the namespace of its Secret");
+    throw new VolumeSnapshotError("the VolumeSnapshotClass must specify both the name and the namespace of its Secret");
   // The Secret's namespace may be templated only from these values. Users choose snapshot names, so allowing the name
   // here would let a user select a Secret in any namespace.
   const trusted = {
-    "volumesnapshotcontent.name": contentNameOf(snapshot),
+    "volumesnapshotcontent.name": snapshotContentNameOf(snapshot),
     "volumesnapshot.namespace": snapshot.metadata.namespace!,
   };
   return {
@@ -110,11 +110,14 @@ function secretAnnotations(snapshot: VolumeSnapshot, { parameters = {} }: Volume
 function fillIn(template: string, values: Readonly<Record<string, string>>): string {
   return template.replace(/\$\{(.*?)\}/g, (whole, key: string) => {
     if (Object.hasOwn(values, key)) return values[key]!;
-    throw new SnapshotProblem(`${whole} cannot be used in ${JSON.stringify(template)} of the VolumeSnapshotClass`);
+    throw new VolumeSnapshotError(`${whole} cannot be used in ${JSON.stringify(template)} of the VolumeSnapshotClass`);
   });
 }
 
-export function statusOf({ metadata, status = {} }: VolumeSnapshotContent): NonNullable<VolumeSnapshot["status"]> {
+export function snapshotStatusOf({
+  metadata,
+  status = {},
+}: VolumeSnapshotContent): NonNullable<VolumeSnapshot["status"]> {
   const { creationTime, restoreSize, readyToUse = false, error } = status;
   return {
     boundVolumeSnapshotContentName: metadata.name!,

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { parseYamlDocuments } from "#api/index.ts";
 import { parseSchedulerConfiguration } from "./configuration.ts";
-import { plan } from "../plain/plan.ts";
+import { planScheduling } from "../plain/plan.ts";
 import { defaultProfile } from "./default-profile.ts";
 import { defaultBackoff } from "../queue/scheduling-queue.ts";
 import { testNode, testState, testPod } from "../test-objects.ts";
@@ -53,7 +53,7 @@ profiles:
     const decide = (profile = defaultProfile) => {
       const { cluster, snapshot, engine } = testState(nodes, [testPod("o", { on: "a", ...asks })], { profile });
       const info = cluster.podInfo(testPod("p", asks));
-      const planned = plan(info, snapshot, { seed: 1 });
+      const planned = planScheduling(info, snapshot, { seed: 1 });
       expect(planned).toMatchObject(engine.decide(info, { seed: 1 }));
       return planned.type === "bind" && planned.nodeName;
     };

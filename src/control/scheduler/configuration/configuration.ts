@@ -5,14 +5,14 @@
 import * as v from "valibot";
 import type { NodeAffinity, TopologySpreadConstraint } from "#api/types/core.v1.ts";
 import { type Backoff, isJsonObject, parseDuration } from "#lib/base/index.ts";
-import { plugins } from "../plugins/index.ts";
-import type { Profile } from "./profile.ts";
+import { schedulerPlugins } from "../plugins/index.ts";
+import type { SchedulerProfile } from "./profile.ts";
 import type { Extender } from "../extenders/extender-clients.ts";
 import { defaultProfile } from "./default-profile.ts";
 import { defaultBackoff } from "../queue/scheduling-queue.ts";
 
 export interface SchedulerConfiguration {
-  readonly profiles: readonly Profile[];
+  readonly profiles: readonly SchedulerProfile[];
   readonly backoff: Backoff;
   readonly extenders: readonly Extender[];
 }
@@ -102,7 +102,7 @@ const typeMeta = v.entriesFromList(["apiVersion", "kind"], v.optional(v.unknown(
 const pluginConfig = <T>(
   name: string,
   args: v.GenericSchema<object | null | undefined, T>,
-  toProfile: (args: T) => Partial<Profile>,
+  toProfile: (args: T) => Partial<SchedulerProfile>,
 ) =>
   v.strictObject(
     { name: v.literal(name), args: v.pipe(args, v.transform(toProfile)) },
@@ -154,7 +154,7 @@ const pluginConfigs = [
   ),
 ];
 
-const pluginNames = plugins.map((each) => each.name);
+const pluginNames = schedulerPlugins.map((each) => each.name);
 const noPlugin = ({ received }: v.BaseIssue<unknown>) => `no plugin ${received}; there are ${pluginNames.join(", ")}`;
 const pluginSetSchema = map({
   enabled: list(map({ name: v.picklist(pluginNames, noPlugin), weight: v.optional(integer(0, 100)) })),
@@ -231,11 +231,11 @@ function formatIssues(issues: readonly v.BaseIssue<unknown>[]): string {
     .join("\n");
 }
 
-function withPercentage(profile: Profile, percentageOfNodesToScore: number | undefined): Profile {
+function withPercentage(profile: SchedulerProfile, percentageOfNodesToScore: number | undefined): SchedulerProfile {
   return percentageOfNodesToScore === undefined ? profile : { ...profile, percentageOfNodesToScore };
 }
 
-function buildProfile(base: Profile, fields: v.InferOutput<typeof profileSchema>): Profile {
+function buildProfile(base: SchedulerProfile, fields: v.InferOutput<typeof profileSchema>): SchedulerProfile {
   const filters = new Set(base.filters);
   const weights = new Map(base.weights);
   for (const point of points) {
@@ -251,7 +251,7 @@ function buildProfile(base: Profile, fields: v.InferOutput<typeof profileSchema>
       if (isScoring && base.weights.has(plugin.name)) weights.set(plugin.name, plugin.weight || 1);
     }
   }
-  let profile: Profile = { ...base, schedulerName: fields.schedulerName, filters, weights };
+  let profile: SchedulerProfile = { ...base, schedulerName: fields.schedulerName, filters, weights };
   for (const { args } of fields.pluginConfig) profile = { ...profile, ...args };
   return withPercentage(profile, fields.percentageOfNodesToScore);
 }

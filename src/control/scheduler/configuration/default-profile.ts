@@ -1,7 +1,7 @@
 /** The default profile: all plugins, with upstream's defaults. */
 import type { TopologySpreadConstraint } from "#api/types/core.v1.ts";
-import { plugins } from "../plugins/index.ts";
-import type { WeightedResource, Profile } from "./profile.ts";
+import { schedulerPlugins } from "../plugins/index.ts";
+import type { WeightedResource, SchedulerProfile } from "./profile.ts";
 
 const cpuAndMemory: readonly WeightedResource[] = [
   { name: "cpu", weight: 1 },
@@ -13,11 +13,11 @@ const systemConstraints: readonly TopologySpreadConstraint[] = [
   { topologyKey: "topology.kubernetes.io/zone", whenUnsatisfiable: "ScheduleAnyway", maxSkew: 5 },
 ];
 
-export const defaultProfile: Profile = {
+export const defaultProfile: SchedulerProfile = {
   schedulerName: "default-scheduler",
   // Score-only plugins never reject a node.
-  filters: new Set(plugins.filter((each) => each.filter || !each.score).map((each) => each.name)),
-  weights: new Map(plugins.filter((each) => each.score).map((each) => [each.name, each.weight ?? 1])),
+  filters: new Set(schedulerPlugins.filter((each) => each.filter || !each.score).map((each) => each.name)),
+  weights: new Map(schedulerPlugins.filter((each) => each.score).map((each) => [each.name, each.weight ?? 1])),
   nodeResourcesFit: {
     ignoredResources: [],
     ignoredResourceGroups: [],

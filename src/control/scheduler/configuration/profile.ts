@@ -22,7 +22,7 @@ export interface ScoringStrategy {
   readonly requestedToCapacityRatio?: { readonly shape: readonly ShapePoint[] };
 }
 
-export interface Profile {
+export interface SchedulerProfile {
   readonly schedulerName: string;
   /**
    * The search stops once this percentage of the nodes is found feasible. If unset, 0 or 100, all nodes are searched.

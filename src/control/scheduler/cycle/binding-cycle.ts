@@ -10,9 +10,9 @@ import type { QueuedPod } from "../queue/scheduling-queue.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import type { VolumePlan } from "../storage/volume-plan.ts";
-import { podName, type SchedulerContext } from "./context.ts";
+import { namespacedPodName, type SchedulerContext } from "./context.ts";
 
-export interface Reservation {
+export interface NodeReservation {
   readonly node: NodeInfo;
   /** Undefined if the pod's PVCs are already bound. */
   readonly volumes: VolumePlan | undefined;
@@ -28,7 +28,7 @@ export class BindingCycle {
   }
 
   /** Assumes the pod on the node, along with its volumes and devices. */
-  reserve(info: PodInfo, node: NodeInfo): Reservation {
+  reserve(info: PodInfo, node: NodeInfo): NodeReservation {
     const { cluster, devices, volumes } = this.#context;
     devices.reserve(info.pod, node);
     const plan = info.claims.length > 0 ? volumes.reserve(info, node) : undefined;
@@ -36,14 +36,14 @@ export class BindingCycle {
     return { node, volumes: plan };
   }
 
-  unreserve({ uid, pod }: PodInfo, reservation: Reservation): void {
+  unreserve({ uid, pod }: PodInfo, reservation: NodeReservation): void {
     const { cluster, loop, devices, volumes } = this.#context;
     cluster.forget(uid);
     if (reservation.volumes) volumes.release(reservation.volumes);
     loop.track(devices.release(pod, { isBound: false }));
   }
 
-  run(next: QueuedPod, { node, volumes }: Reservation): void {
+  run(next: QueuedPod, { node, volumes }: NodeReservation): void {
     // Volume binding can take minutes, so it does not count as an in-flight write.
     if (volumes) void this.#bindWithVolumes(next, node, volumes);
     else this.#context.loop.track(this.#bindWithDevices(next, node));
@@ -101,7 +101,7 @@ export class BindingCycle {
     if (!current || isBound || isReason(error, "NotFound") || isNamespaceTerminating(error)) return;
     counts.errors += 1;
     metrics.attemptEnded("error", next, world.clock.monotonicMs());
-    world.log.warn("failed to bind pod, retrying", { pod: podName(pod), error });
+    world.log.warn("failed to bind pod, retrying", { pod: namespacedPodName(pod), error });
     if (!queue.has(uid)) queue.putFailed({ ...next, info: cluster.podInfo(current) }, world.clock.monotonicMs());
   }
 }

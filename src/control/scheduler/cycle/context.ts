@@ -39,6 +39,6 @@ export interface SchedulerCounts {
   errors: number;
 }
 
-export function podName({ metadata: { namespace, name } }: Pod): string {
+export function namespacedPodName({ metadata: { namespace, name } }: Pod): string {
   return `${namespace}/${name}`;
 }

@@ -2,14 +2,14 @@
  * Handles a pod that fits on no node: requeues it, reports the reason in its status and an Event, and carries out any
  * preemption.
  */
-import type { RefusedPod } from "../decision/decision.ts";
+import type { UnschedulablePod } from "../decision/decision.ts";
 import { schedulerNameOf } from "../engine/profile-engines.ts";
-import { groupKey } from "../gangs/pod-groups.ts";
-import { evict, evicted } from "../preemption/evict.ts";
+import { podGroupKey } from "../gangs/pod-groups.ts";
+import { evict, asEvictedPod } from "../preemption/evict.ts";
 import { awaitsVictims, type Preemption } from "../preemption/preemption.ts";
 import type { QueuedPod } from "../queue/scheduling-queue.ts";
 import type { PodInfo } from "../state/pod-template.ts";
-import { podName, type SchedulerContext } from "./context.ts";
+import { namespacedPodName, type SchedulerContext } from "./context.ts";
 
 type Context = Omit<SchedulerContext, "engines" | "volumes">;
 
@@ -20,7 +20,7 @@ export class FailureHandler {
     this.#context = context;
   }
 
-  handle(next: QueuedPod, refused: RefusedPod): void {
+  handle(next: QueuedPod, refused: UnschedulablePod): void {
     const { world, queue, loop, counts, metrics } = this.#context;
     if (refused.type === "unschedulable") {
       counts.unschedulable += 1;
@@ -30,7 +30,7 @@ export class FailureHandler {
     loop.track(this.#write(next.info, refused));
   }
 
-  async #write(info: PodInfo, { type, message, preemption, idleClaim }: RefusedPod): Promise<void> {
+  async #write(info: PodInfo, { type, message, preemption, idleClaim }: UnschedulablePod): Promise<void> {
     const { devices, reporter } = this.#context;
     const scheduler = schedulerNameOf(info.pod);
     const evictions = preemption ? this.#preempt(info, preemption) : [];
@@ -49,7 +49,7 @@ export class FailureHandler {
    */
   #dropNomination(info: PodInfo): "" | undefined {
     const { cluster, groups, onEvents } = this.#context;
-    const key = groupKey(info.pod);
+    const key = podGroupKey(info.pod);
     const members = key === undefined ? [info] : groups.members(key).map((each) => cluster.podInfo(each));
     if (!cluster.nominatedNode(info.uid) || awaitsVictims(members, cluster)) return undefined;
     onEvents(cluster.unnominate(info.uid));
@@ -75,14 +75,14 @@ export class FailureHandler {
   async #evict(victim: PodInfo, preemptor: PodInfo, nodeName: string): Promise<void> {
     const { client, world, cluster, queue, loop, reporter, counts, currentPod } = this.#context;
     const scheduler = schedulerNameOf(preemptor.pod);
-    const pod = evicted(victim.pod, { scheduler, nowMs: world.clock.now() });
+    const pod = asEvictedPod(victim.pod, { scheduler, nowMs: world.clock.now() });
     cluster.assumeUpdate(pod);
     try {
       await evict(client, pod);
       reporter.preempted(victim.pod, { by: preemptor.pod, nodeName, scheduler });
     } catch (error) {
       counts.errors += 1;
-      world.log.warn("failed to preempt pod", { pod: podName(victim.pod), error });
+      world.log.warn("failed to preempt pod", { pod: namespacedPodName(victim.pod), error });
       const current = currentPod(victim);
       if (current) cluster.assumeUpdate(current);
       queue.add(preemptor);

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { plugins } from "../plugins/index.ts";
+import { schedulerPlugins } from "../plugins/index.ts";
 import { SchedulingQueue } from "../queue/scheduling-queue.ts";
 import { testState, testPod } from "../test-objects.ts";
 import { SchedulingLoop } from "./scheduling-loop.ts";
@@ -9,7 +9,7 @@ import { SchedulingLoop } from "./scheduling-loop.ts";
 function loopOver(pods: number, writesMax: number) {
   const { clock, settle, advance } = createFakeWorld();
   const { cluster } = testState([]);
-  const queue = new SchedulingQueue(plugins);
+  const queue = new SchedulingQueue(schedulerPlugins);
   const loop = new SchedulingLoop({ clock, queue, writesMax });
   const scheduled: string[] = [];
   const ends: (() => void)[] = [];

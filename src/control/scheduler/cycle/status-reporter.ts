@@ -4,7 +4,7 @@ import { findCondition, formatTime, isReason, setCondition } from "#api/index.ts
 import type { Pod, PodCondition } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
 
-export interface RefusalReport {
+export interface UnschedulableReport {
   readonly type: "unschedulable" | "gated";
   readonly message: string;
   readonly scheduler: string;
@@ -14,7 +14,7 @@ export interface RefusalReport {
 
 interface PendingReport {
   /** The report to write after the current one. */
-  next: { readonly pod: Pod; readonly report: RefusalReport } | undefined;
+  next: { readonly pod: Pod; readonly report: UnschedulableReport } | undefined;
   done: Promise<void>;
 }
 
@@ -61,7 +61,7 @@ export class StatusReporter {
    * Reports why the pod is unschedulable, and resolves once the write has succeeded or failed. Reports queued for the
    * same pod are coalesced into the latest.
    */
-  refused(pod: Pod, report: RefusalReport): Promise<void> {
+  refused(pod: Pod, report: UnschedulableReport): Promise<void> {
     const { uid = "" } = pod.metadata;
     const known = this.#pending.get(uid);
     if (known) {
@@ -110,7 +110,7 @@ export class StatusReporter {
     this.#pending.delete(uid);
   }
 
-  async #writeStatus(pod: Pod, { type, message, nominatedNodeName }: RefusalReport): Promise<void> {
+  async #writeStatus(pod: Pod, { type, message, nominatedNodeName }: UnschedulableReport): Promise<void> {
     const reason = type === "gated" ? "SchedulingGated" : "Unschedulable";
     const observedGeneration = pod.metadata.generation;
     const condition: PodCondition = { type: "PodScheduled", status: "False", reason, message, observedGeneration };

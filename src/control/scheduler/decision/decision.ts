@@ -3,9 +3,9 @@ import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import type { PluginName } from "../configuration/profile.ts";
 import type { Preemption } from "../preemption/preemption.ts";
 
-export type Decision = { readonly type: "bind"; readonly nodeName: string } | RefusedPod;
+export type SchedulingDecision = { readonly type: "bind"; readonly nodeName: string } | UnschedulablePod;
 
-export interface RefusedPod {
+export interface UnschedulablePod {
   /** A `gated` pod was held back before any node was considered. */
   readonly type: "unschedulable" | "gated";
   readonly message: string;

@@ -1,20 +1,20 @@
 /** Messages for unschedulable pods, in upstream's wording. Pure. */
 
-export const noNodes = "no nodes available to schedule pods";
-export const notHelpful = "Preemption is not helpful for scheduling";
-export const noVictims = "No preemption victims found for incoming pod";
+export const noNodesMessage = "no nodes available to schedule pods";
+export const preemptionNotHelpfulMessage = "Preemption is not helpful for scheduling";
+export const noVictimsMessage = "No preemption victims found for incoming pod";
 
 /**
  * Returns a text such as `0/3 nodes are available: 1 Insufficient cpu, 2 node(s) were unschedulable.`, with the reasons
  * sorted as text.
  */
-export function unavailable(nodes: number, reasons: ReadonlyMap<string, number>): string {
+export function fitErrorMessage(nodes: number, reasons: ReadonlyMap<string, number>): string {
   const counted = [...reasons].map(([reason, count]) => `${count} ${reason}`).sort();
   return `0/${nodes} nodes are available:${counted.length > 0 ? ` ${counted.join(", ")}.` : ""}`;
 }
 
 /** Returns the message for a reason that applies to all nodes. */
-export function allUnavailable(nodes: number, reason: string): string {
+export function allNodesUnavailableMessage(nodes: number, reason: string): string {
   return `0/${nodes} nodes are available: ${reason}.`;
 }
 
@@ -23,11 +23,11 @@ export function preemptionFailed(why: string): string {
 }
 
 /** `notes` describe what PostFilter plugins tried after the pod was rejected. */
-export function withNotes(message: string, notes: readonly string[]): string {
+export function withPostFilterMessages(message: string, notes: readonly string[]): string {
   return notes.length > 0 ? `${message} ${notes.join(", ")}` : message;
 }
 
-export const insufficient = (resource: string): string => `Insufficient ${resource}`;
+export const insufficientResourceReason = (resource: string): string => `Insufficient ${resource}`;
 
 /** InterPodAffinity's reasons for rejecting a node. */
 export const affinityReasons = {

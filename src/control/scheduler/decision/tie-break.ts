@@ -4,7 +4,7 @@
  */
 
 /** Returns the index of the chosen node, in name order. */
-export function pickEqual(count: number, seed: number): number {
+export function tieBreakIndex(count: number, seed: number): number {
   return seed % count;
 }
 

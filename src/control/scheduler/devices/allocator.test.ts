@@ -12,7 +12,7 @@ import type {
   ResourceSlice,
 } from "#api/types/resource.v1.ts";
 import { testNode } from "../test-objects.ts";
-import { allocate } from "./allocator.ts";
+import { allocateDevices } from "./allocator.ts";
 import { testClaim, testClass, testDevices, testDriver, testRequest, testSlice } from "./test-devices.ts";
 
 const node = testNode("n1", { labels: { zone: "a" } });
@@ -53,7 +53,7 @@ function outcome(
 ): readonly string[] | string {
   const { lister } = testDevices(slices, classes, others);
   const asked = [claims].flat().map((each, at) => testClaim(`c${at}`, each as DeviceClaim));
-  const found = allocate(asked, node, lister);
+  const found = allocateDevices(asked, node, lister);
   if (typeof found === "string") return found;
   return found.flatMap(({ devices }) => devices!.results!.map((each) => `${each.request}: ${each.device}`));
 }
@@ -234,7 +234,7 @@ describe("shared capacity", () => {
 
   test("requests are rounded up to the policy's steps until the capacity is used", () => {
     const { lister } = testDevices([local([nic])], classes, [taken("5Gi")]);
-    const [found] = allocate([testClaim("c", asking(wants("4Gi")))], node, lister);
+    const [found] = allocateDevices([testClaim("c", asking(wants("4Gi")))], node, lister);
     expect(found).toMatchObject({ devices: { results: [{ device: "a", consumedCapacity: { memory: "5Gi" } }] } });
     expect(outcome(asking(wants("4Gi")), [local([nic])], [taken("7Gi")])).toBe(nothing);
   });
@@ -325,7 +325,7 @@ describe("device pools", () => {
   test("the result has a selector for the nodes that reach the devices", () => {
     const selectorOf = (slices: readonly ResourceSlice[], count: number) => {
       const { lister } = testDevices(slices);
-      const found = allocate([testClaim("c", asking(testRequest("r", { count })))], node, lister);
+      const found = allocateDevices([testClaim("c", asking(testRequest("r", { count })))], node, lister);
       return typeof found === "string" ? found : found[0]!.nodeSelector;
     };
     const zone = testSlice("p", gpus("a"), { nodeSelector: inZone("a") });
@@ -344,7 +344,7 @@ test("the result has the configuration of classes, then of the claim", () => {
   );
   const requests = [testRequest("x"), testRequest("y", { deviceClassName: "other" })];
   const config = [opaque("all"), { requests: ["y"], ...opaque("y") }, { requests: ["x", "y"], ...opaque("both") }];
-  const found = allocate([testClaim("c", { requests, config })], node, devices.lister);
+  const found = allocateDevices([testClaim("c", { requests, config })], node, devices.lister);
   expect(typeof found === "string" ? found : found[0]!.devices!.config).toEqual([
     { source: "FromClass", requests: ["x"], ...opaque("class") },
     { source: "FromClaim", ...opaque("all") },

@@ -14,14 +14,14 @@ import type {
   ResourceClaim,
 } from "#api/types/resource.v1.ts";
 import { allocationResult } from "./allocation-result.ts";
-import { consumptionOf, hasCapacityFor, type Consumption } from "./capacity.ts";
-import { isAllowed } from "./constraints.ts";
-import type { Pool, PoolAtNode, PooledDevice } from "./pools.ts";
-import { select } from "./selectors.ts";
-import type { PickedDevice, RequestOption } from "./picked-device.ts";
+import { capacityConsumptionOf, hasCapacityFor, type CapacityConsumption } from "./capacity.ts";
+import { satisfiesDeviceConstraint } from "./constraints.ts";
+import type { DevicePool, NodeDevicePool, PooledDevice } from "./pools.ts";
+import { matchDeviceSelectors } from "./selectors.ts";
+import type { PickedDevice, DeviceRequestOption } from "./picked-device.ts";
 
 export interface DeviceFacts {
-  readonly poolsAt: (node: Node) => readonly PoolAtNode[];
+  readonly poolsAt: (node: Node) => readonly NodeDevicePool[];
   readonly deviceClass: (name: string) => DeviceClass | undefined;
   readonly usageOf: (device: string) => DeviceUsage | undefined;
 }
@@ -30,10 +30,10 @@ export interface DeviceUsage {
   /** The device is allocated exclusively to one claim. */
   readonly isTaken: boolean;
   /** The capacity consumed by each claim that shares the device. */
-  readonly shares: readonly Consumption[];
+  readonly shares: readonly CapacityConsumption[];
 }
 
-export const nothingFound = "cannot allocate all claims";
+export const cannotAllocateReason = "cannot allocate all claims";
 
 /** Upstream's limit on devices per claim. */
 const resultsMax = 32;
@@ -46,7 +46,7 @@ class AllocationError extends Error {
 }
 
 /** Returns one result per claim, in order, or the reason that the claims cannot be allocated on this node. */
-export function allocate(
+export function allocateDevices(
   claims: readonly ResourceClaim[],
   node: Node,
   facts: DeviceFacts,
@@ -67,7 +67,7 @@ export function allocate(
     });
   }
   const hasInvalid = pools.some(({ pool }) => pool.problem === "invalid");
-  return hasInvalid ? "invalid resource pools were encountered" : nothingFound;
+  return hasInvalid ? "invalid resource pools were encountered" : cannotAllocateReason;
 }
 
 const isShared = ({ device }: PooledDevice): boolean => device.allowMultipleAllocations ?? false;
@@ -75,9 +75,9 @@ const isShared = ({ device }: PooledDevice): boolean => device.allowMultipleAllo
 /** Returns the options of each request, in order of preference. */
 function optionsOf(
   { metadata: { namespace, name }, spec }: ResourceClaim,
-  pools: readonly PoolAtNode[],
+  pools: readonly NodeDevicePool[],
   facts: DeviceFacts,
-): readonly (readonly RequestOption[])[] {
+): readonly (readonly DeviceRequestOption[])[] {
   const claimName = `claim ${namespace}/${name}`;
   const requests = (spec?.devices?.requests ?? []).map(({ name: request, exactly, firstAvailable = [] }) => {
     const where = (own: string) => `${claimName}, request ${own}`;
@@ -100,23 +100,23 @@ function prepareOption(
   ask: ExactDeviceRequest | DeviceSubRequest,
   names: readonly string[],
   where: string,
-  pools: readonly PoolAtNode[],
+  pools: readonly NodeDevicePool[],
   facts: DeviceFacts,
-): RequestOption {
+): DeviceRequestOption {
   const className = ask.deviceClassName;
   const deviceClass = facts.deviceClass(className);
   if (!deviceClass) throw new AllocationError(`${where}: device class ${className} does not exist`);
-  const known = new Map<PooledDevice, Consumption | undefined>();
+  const known = new Map<PooledDevice, CapacityConsumption | undefined>();
   const suits = (device: PooledDevice) => {
     if (!known.has(device)) known.set(device, look(device));
     return known.get(device);
   };
   const look = (device: PooledDevice) => {
-    const byClass = select(deviceClass.spec?.selectors, device);
+    const byClass = matchDeviceSelectors(deviceClass.spec?.selectors, device);
     if (typeof byClass === "string") throw new AllocationError(`${where}: class ${className}: ${byClass}`);
-    const byRequest = byClass && select(ask.selectors, device);
+    const byRequest = byClass && matchDeviceSelectors(ask.selectors, device);
     if (typeof byRequest === "string") throw new AllocationError(`${where}: ${byRequest}`);
-    return byRequest ? consumptionOf(device.device, ask.capacity) : undefined;
+    return byRequest ? capacityConsumptionOf(device.device, ask.capacity) : undefined;
   };
   const takesAll = ask.allocationMode === "All";
   const option = { name: names[0]!, names, ask, deviceClass, takesAll, suits };
@@ -138,16 +138,16 @@ function prepareOption(
 
 class Search {
   readonly #claims: readonly ResourceClaim[];
-  readonly #requests: readonly (readonly (readonly RequestOption[])[])[];
+  readonly #requests: readonly (readonly (readonly DeviceRequestOption[])[])[];
   readonly #facts: DeviceFacts;
   readonly #picked: PickedDevice[] = [];
   /** Each pool's counters that remain after existing allocations. */
-  readonly #counters = new Map<Pool, Map<string, bigint>>();
+  readonly #counters = new Map<DevicePool, Map<string, bigint>>();
   #steps = 0;
 
   constructor(
     claims: readonly ResourceClaim[],
-    requests: readonly (readonly (readonly RequestOption[])[])[],
+    requests: readonly (readonly (readonly DeviceRequestOption[])[])[],
     facts: DeviceFacts,
   ) {
     this.#claims = claims;
@@ -173,7 +173,7 @@ class Search {
 
   /** Picks the missing devices of an option, from index `first` on, and then allocates the requests after it. */
   #pickFrom(
-    option: RequestOption,
+    option: DeviceRequestOption,
     first: number,
     at: { readonly claim: number; readonly request: number; readonly missing: number },
   ): boolean {
@@ -201,7 +201,7 @@ class Search {
   }
 
   /** Admin access may use devices that are in use, but one claim never gets the same device twice. */
-  #isTaken(device: PooledDevice, { ask }: RequestOption, claim: number): boolean {
+  #isTaken(device: PooledDevice, { ask }: DeviceRequestOption, claim: number): boolean {
     const same = isShared(device) ? [] : this.#picked.filter((each) => each.device === device);
     if (ask.adminAccess) return same.some((each) => each.claim === claim);
     return same.length > 0 || (this.#facts.usageOf(device.id)?.isTaken ?? false);
@@ -214,7 +214,7 @@ class Search {
     const { constraints = [] } = spec?.devices ?? {};
     if (constraints.length === 0) return true;
     const others = this.#picked.filter((each) => each.claim === claim).map(forConstraint);
-    if (constraints.every((each) => isAllowed(each, others, forConstraint(next)))) return true;
+    if (constraints.every((each) => satisfiesDeviceConstraint(each, others, forConstraint(next)))) return true;
     if (!option.takesAll) return false;
     const where = `claim ${metadata.namespace}/${metadata.name}, request ${option.name}`;
     throw new AllocationError(

@@ -11,10 +11,13 @@ import type { CapacityRequestPolicy, CapacityRequirements, Device, DeviceCapacit
 import { getKey } from "#lib/base/index.ts";
 
 /** Consumed amounts, by capacity name. */
-export type Consumption = ReadonlyMap<string, Quantity>;
+export type CapacityConsumption = ReadonlyMap<string, Quantity>;
 
 /** Returns undefined if the device has too little capacity, or its policy does not permit the amount. */
-export function consumptionOf(device: Device, { requests = {} }: CapacityRequirements = {}): Consumption | undefined {
+export function capacityConsumptionOf(
+  device: Device,
+  { requests = {} }: CapacityRequirements = {},
+): CapacityConsumption | undefined {
   const { capacity = {} } = device;
   if (Object.keys(requests).some((name) => !Object.hasOwn(capacity, name))) return undefined;
   const consumption = new Map<string, Quantity>();
@@ -28,18 +31,22 @@ export function consumptionOf(device: Device, { requests = {} }: CapacityRequire
 }
 
 /** Reports whether the device has capacity for `more` in addition to `taken`. */
-export function hasCapacityFor({ capacity = {} }: Device, taken: readonly Consumption[], more: Consumption): boolean {
+export function hasCapacityFor(
+  { capacity = {} }: Device,
+  taken: readonly CapacityConsumption[],
+  more: CapacityConsumption,
+): boolean {
   return [...more].every(([name, { nanos }]) => {
     const total = taken.reduce((sum, each) => sum + (each.get(name)?.nanos ?? 0n), nanos);
     return total <= parseQuantity(capacity[name]!.value).nanos;
   });
 }
 
-export function formatConsumption(consumption: Consumption): Record<string, string> {
+export function formatConsumption(consumption: CapacityConsumption): Record<string, string> {
   return Object.fromEntries([...consumption].map(([name, amount]) => [name, formatQuantity(amount)]));
 }
 
-export function parseConsumption(amounts: Readonly<Record<string, string>> = {}): Consumption {
+export function parseConsumption(amounts: Readonly<Record<string, string>> = {}): CapacityConsumption {
   return new Map(Object.entries(amounts).map(([name, text]) => [name, parseQuantity(text)]));
 }
 

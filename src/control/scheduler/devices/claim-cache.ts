@@ -7,7 +7,7 @@ import { semanticallyEqual } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { AllocationResult, ResourceClaim, ResourceClaimConsumerReference } from "#api/types/resource.v1.ts";
 import type { DeviceUsage } from "./allocator.ts";
-import { parseConsumption, type Consumption } from "./capacity.ts";
+import { parseConsumption, type CapacityConsumption } from "./capacity.ts";
 
 interface PendingAllocation {
   readonly consumer: ResourceClaimConsumerReference;
@@ -17,7 +17,7 @@ interface PendingAllocation {
 interface DeviceUser {
   readonly claim: string;
   /** Undefined if the claim uses the whole device. */
-  readonly share: Consumption | undefined;
+  readonly share: CapacityConsumption | undefined;
 }
 
 /** Claims are keyed by `namespace/name`. */

@@ -1,8 +1,14 @@
 /** Checks whether a pod may use its ResourceClaims, and on which nodes. Pure. */
-import { isClaimToBeMade, isControlledBy, isReservedFor, nodeTestFromSelector, resourceClaimKeys } from "#api/index.ts";
+import {
+  needsClaimFromTemplate,
+  isControlledBy,
+  isReservedFor,
+  nodePredicateFromSelector,
+  resourceClaimKeys,
+} from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { AllocationResult, DeviceRequest, ResourceClaim } from "#api/types/resource.v1.ts";
-import { allocate, type DeviceFacts } from "./allocator.ts";
+import { allocateDevices, type DeviceFacts } from "./allocator.ts";
 import type { DeviceChanges } from "./pools.ts";
 
 /** Upstream's limit on pods per claim. */
@@ -16,18 +22,18 @@ export interface DeviceLister extends DeviceFacts {
 }
 
 /** Returns whether the ResourceClaim controller has created all claims from templates. */
-export function areClaimsMade(pod: Pod): boolean {
-  return !pod.spec?.resourceClaims?.some((each) => isClaimToBeMade(pod, each));
+export function areResourceClaimsCreated(pod: Pod): boolean {
+  return !pod.spec?.resourceClaims?.some((each) => needsClaimFromTemplate(pod, each));
 }
 
-export function claimsOf(pod: Pod, devices: DeviceLister): readonly ResourceClaim[] {
+export function resourceClaimsOf(pod: Pod, devices: DeviceLister): readonly ResourceClaim[] {
   return resourceClaimKeys(pod).flatMap((key) => devices.resourceClaim(key) ?? []);
 }
 
 /** Returns the reason that the pod's claims rule out every node, if any. */
-export function whyResourceClaimsBlock(pod: Pod, devices: DeviceLister): string | undefined {
+export function resourceClaimBlockReason(pod: Pod, devices: DeviceLister): string | undefined {
   const { namespace, name: podName } = pod.metadata;
-  if (!areClaimsMade(pod)) return `pod "${namespace}/${podName}": ResourceClaim not created yet`;
+  if (!areResourceClaimsCreated(pod)) return `pod "${namespace}/${podName}": ResourceClaim not created yet`;
   for (const key of resourceClaimKeys(pod)) {
     const claim = devices.resourceClaim(key);
     const name = JSON.stringify(key.slice(key.indexOf("/") + 1));
@@ -60,25 +66,25 @@ function missingClass(requests: readonly DeviceRequest[], { deviceClass }: Devic
   return undefined;
 }
 
-export const elsewhere = "resourceclaim not available on the node";
+export const claimNotOnNodeReason = "resourceclaim not available on the node";
 
 /**
  * Returns each claim's allocation on a node, or the reason that the node does not fit. Already allocated claims keep
  * their allocation.
  */
-export type OnNode = (node: Node) => readonly AllocationResult[] | string;
+export type NodeAllocator = (node: Node) => readonly AllocationResult[] | string;
 
 /** Returns a function that can be called for many nodes. */
-export function allocationsOn(claims: readonly ResourceClaim[], devices: DeviceLister): OnNode {
+export function createNodeAllocator(claims: readonly ResourceClaim[], devices: DeviceLister): NodeAllocator {
   const waiting = claims.filter(({ status }) => !status?.allocation);
   const selectors = claims.flatMap(({ status }) => {
     const selector = status?.allocation?.nodeSelector;
-    return selector ? [nodeTestFromSelector(selector)] : [];
+    return selector ? [nodePredicateFromSelector(selector)] : [];
   });
   return (node) => {
-    const found = waiting.length > 0 ? allocate(waiting, node, devices) : [];
+    const found = waiting.length > 0 ? allocateDevices(waiting, node, devices) : [];
     if (typeof found === "string") return found;
-    if (!selectors.every((isReachable) => isReachable(node))) return elsewhere;
+    if (!selectors.every((isReachable) => isReachable(node))) return claimNotOnNodeReason;
     const next = found[Symbol.iterator]();
     return claims.map(({ status }) => status?.allocation ?? next.next().value!);
   };

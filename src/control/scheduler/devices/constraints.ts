@@ -10,7 +10,7 @@ export interface ConstrainedDevice {
 }
 
 /** Reports whether the constraint allows adding the device `next` to `others`. */
-export function isAllowed(
+export function satisfiesDeviceConstraint(
   constraint: DeviceConstraint,
   others: readonly ConstrainedDevice[],
   next: ConstrainedDevice,

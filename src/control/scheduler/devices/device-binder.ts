@@ -1,6 +1,12 @@
 /** Allocates devices to the ResourceClaims of a pod once its node is chosen, and waits until the devices are ready. */
 import type { Client, InformerSet } from "#api/client/index.ts";
-import { classOfResource, deviceResources, hasResourceClaims, isReservedFor, resourceClaimKeys } from "#api/index.ts";
+import {
+  deviceClassForResource,
+  deviceResources,
+  hasResourceClaims,
+  isReservedFor,
+  resourceClaimKeys,
+} from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { AllocationResult, ResourceClaim } from "#api/types/resource.v1.ts";
 import type { World } from "#lib/base/index.ts";
@@ -9,7 +15,7 @@ import type { NodeInfo } from "../state/node-info.ts";
 import { areDevicesReady } from "./binding-conditions.ts";
 import { claimKey } from "./claim-cache.ts";
 import { ClaimWriter } from "./claim-writer.ts";
-import { allocationsOn, areClaimsMade, claimsOf, type DeviceLister } from "./claims.ts";
+import { createNodeAllocator, areResourceClaimsCreated, resourceClaimsOf, type DeviceLister } from "./claims.ts";
 import { DeviceState, type DeviceHandlers } from "./device-state.ts";
 
 /** Upstream's bindingTimeout. */
@@ -48,20 +54,20 @@ export class DeviceBinder {
    */
   isAwaitingClaims(pod: Pod): boolean {
     const classes = [...this.#state.classes.list()];
-    const isOfClass = (name: string) => classOfResource(name, classes) && !this.#isCounted(name);
+    const isOfClass = (name: string) => deviceClassForResource(name, classes) && !this.#isCounted(name);
     if (classes.length > 0 && deviceResources(pod).some(isOfClass)) return true;
     if (!hasResourceClaims(pod)) return false;
     const { resourceClaimStatuses = [], extendedResourceClaimStatus: extended } = pod.status ?? {};
     const created = [...resourceClaimStatuses, ...(extended ? [extended] : [])];
     const isMissing = (name = "") => name !== "" && !this.#state.cache.stored(`${pod.metadata.namespace}/${name}`);
-    return !areClaimsMade(pod) || created.some(({ resourceClaimName }) => isMissing(resourceClaimName));
+    return !areResourceClaimsCreated(pod) || created.some(({ resourceClaimName }) => isMissing(resourceClaimName));
   }
 
   /** Chooses the devices and marks them as allocated. Call this right after the scheduling decision. */
   reserve(pod: Pod, { node }: NodeInfo): void {
     if (!hasResourceClaims(pod)) return;
     const { lister, cache } = this.#state;
-    const allocations = allocationsOn(claimsOf(pod, lister), lister)(node!);
+    const allocations = createNodeAllocator(resourceClaimsOf(pod, lister), lister)(node!);
     // `bind` will report the failure.
     if (typeof allocations === "string") return;
     for (const [at, key] of resourceClaimKeys(pod).entries()) {

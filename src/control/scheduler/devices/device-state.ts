@@ -4,7 +4,7 @@ import { selectsDevice, semanticallyEqual } from "#api/index.ts";
 import type { DeviceClass, DeviceTaintRule, ResourceClaim, ResourceSlice } from "#api/types/resource.v1.ts";
 import { ClaimCache, claimKey } from "./claim-cache.ts";
 import type { DeviceLister } from "./claims.ts";
-import { Pools } from "./pools.ts";
+import { DevicePools } from "./pools.ts";
 
 export interface DeviceHandlers {
   /** Called when devices, classes or allocations change in a way that may let more pods fit. */
@@ -14,7 +14,7 @@ export interface DeviceHandlers {
 }
 
 export class DeviceState {
-  readonly #pools = new Pools();
+  readonly #pools = new DevicePools();
   readonly #handlers: DeviceHandlers;
   readonly cache = new ClaimCache((device) => this.#pools.touch(device));
   readonly claims: Informer<ResourceClaim>;

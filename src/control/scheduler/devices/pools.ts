@@ -2,25 +2,25 @@
  * Device pools, built from drivers' ResourceSlices. Only a pool's newest generation is used, and only once all its
  * slices exist. Pure.
  */
-import { nodeTestFromSelector, parseQuantity, type NodeTest } from "#api/index.ts";
+import { nodePredicateFromSelector, parseQuantity, type NodePredicate } from "#api/index.ts";
 import type { Node, NodeSelector } from "#api/types/core.v1.ts";
 import type { Counter, Device, ResourceSlice } from "#api/types/resource.v1.ts";
 import { compareNumbers } from "#lib/base/index.ts";
 
 /** Counter values in nano-units, by `set/name`. */
-export type Amounts = ReadonlyMap<string, bigint>;
+export type CounterAmounts = ReadonlyMap<string, bigint>;
 
 export interface PooledDevice {
   /** `driver/pool/device`. */
   readonly id: string;
   readonly driver: string;
-  readonly pool: Pool;
+  readonly pool: DevicePool;
   readonly device: Device;
   readonly location: DeviceLocation;
   /** Position within the pool. */
   readonly index: number;
   /** The pool counters that this device consumes. */
-  readonly consumes: Amounts;
+  readonly consumes: CounterAmounts;
 }
 
 /** The nodes that can access a device. If no field is set, no node can. */
@@ -31,25 +31,25 @@ export interface DeviceLocation {
 }
 
 /** A pool's devices that one node can access. */
-export interface PoolAtNode {
-  readonly pool: Pool;
+export interface NodeDevicePool {
+  readonly pool: DevicePool;
   readonly devices: readonly PooledDevice[];
 }
 
-export class Pool {
+export class DevicePool {
   /** `driver/pool`. */
   readonly id: string;
   /** Set if none of the pool's devices can be allocated. */
   readonly problem: "updating" | "invalid" | undefined;
   readonly devices: readonly PooledDevice[];
-  readonly counters: Amounts;
+  readonly counters: CounterAmounts;
   /** Some devices must be prepared before a pod can be bound (KEP-5007). */
   readonly isRemote: boolean;
   /** The pool has counters and is missing slices, which could contain devices for any node. */
   readonly isIncomplete: boolean;
   /** Node-local devices, by node name. */
   readonly #local = new Map<string, PooledDevice[]>();
-  readonly #shared: { readonly device: PooledDevice; readonly isReachable: NodeTest }[] = [];
+  readonly #shared: { readonly device: PooledDevice; readonly isReachable: NodePredicate }[] = [];
 
   constructor(id: string, slices: readonly ResourceSlice[]) {
     this.id = id;
@@ -114,7 +114,7 @@ export class Pool {
       if (there) there.push(device);
       else this.#local.set(nodeName, [device]);
     } else if (allNodes) this.#shared.push({ device, isReachable: () => true });
-    else if (selector) this.#shared.push({ device, isReachable: nodeTestFromSelector(selector) });
+    else if (selector) this.#shared.push({ device, isReachable: nodePredicateFromSelector(selector) });
   }
 }
 
@@ -134,9 +134,9 @@ export interface DeviceChanges {
 }
 
 /** All pools, updated incrementally from slices. */
-export class Pools {
+export class DevicePools {
   readonly #slices = new Map<string, Map<string, ResourceSlice>>();
-  readonly #pools = new Map<string, Pool>();
+  readonly #pools = new Map<string, DevicePool>();
   readonly #byNode = new Map<string, Set<string>>();
   readonly #shared = new Set<string>();
   /** Pools to rebuild because their slices changed. */
@@ -161,7 +161,7 @@ export class Pools {
   }
 
   /** Returns the pools that this node can access, in a stable order. Pools whose devices need preparation come last. */
-  at(node: Node): readonly PoolAtNode[] {
+  at(node: Node): readonly NodeDevicePool[] {
     this.#refresh();
     const ids = (this.#byNode.get(node.metadata.name!) ?? none).union(this.#shared);
     const pools = [...ids].sort().map((id) => {
@@ -190,7 +190,7 @@ export class Pools {
     this.#changed = [];
   }
 
-  #note(pool: Pool | undefined): void {
+  #note(pool: DevicePool | undefined): void {
     if (pool?.isShared || this.#changed.length > changesMax) this.touchAll();
     else for (const name of pool?.nodeNames ?? []) this.#changed.push(name);
   }
@@ -208,12 +208,12 @@ export class Pools {
       this.#shared.delete(id);
       this.#pools.delete(id);
       const slices = this.#slices.get(id);
-      if (slices) this.#add(new Pool(id, inOrder(slices)));
+      if (slices) this.#add(new DevicePool(id, inOrder(slices)));
     }
     this.#stale.clear();
   }
 
-  #add(pool: Pool): void {
+  #add(pool: DevicePool): void {
     this.#pools.set(pool.id, pool);
     this.#note(pool);
     if (pool.isShared) this.#shared.add(pool.id);
@@ -224,7 +224,7 @@ export class Pools {
   }
 }
 
-const isRemote = ({ pool, devices }: PoolAtNode): boolean =>
+const isRemote = ({ pool, devices }: NodeDevicePool): boolean =>
   pool.isRemote && devices.some(({ device }) => device.bindingConditions);
 
 const poolOf = ({ spec }: ResourceSlice): string => `${spec.driver}/${spec.pool.name}`;

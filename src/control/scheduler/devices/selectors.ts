@@ -1,6 +1,13 @@
 /** Evaluates device selectors, which are CEL expressions such as `device.driver == "gpu.example.com"`. Pure. */
 import type { DeviceSelector } from "#api/types/resource.v1.ts";
-import { Budget, compile, deviceEnvironment, deviceValue, evaluate, type StructValue } from "#api/cel/index.ts";
+import {
+  CostBudget,
+  compileCel,
+  deviceEnvironment,
+  deviceValue,
+  evaluateCel,
+  type StructValue,
+} from "#api/cel/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type { PooledDevice } from "./pools.ts";
@@ -8,7 +15,7 @@ import type { PooledDevice } from "./pools.ts";
 /** Limits one evaluation to about 0.1 s. Admission has already rejected selectors that could cost more. */
 const stepsMax = 1_000_000;
 
-const programs = new Cache<string, ReturnType<typeof compile>>({
+const programs = new Cache<string, ReturnType<typeof compileCel>>({
   name: "device-selectors",
   bytesMax: 4 * 1024 * 1024,
   ageMs: 10 * 60_000,
@@ -24,7 +31,7 @@ const results = new WeakMap<
 type SelectorResult = boolean | string;
 
 /** Returns whether all selectors match the device, or an error message that identifies the failing selector. */
-export function select(selectors: readonly DeviceSelector[] = [], device: PooledDevice): SelectorResult {
+export function matchDeviceSelectors(selectors: readonly DeviceSelector[] = [], device: PooledDevice): SelectorResult {
   for (const [index, { cel }] of selectors.entries()) {
     const result = resultOn(cel?.expression ?? "", device);
     if (result === false) return false;
@@ -33,7 +40,7 @@ export function select(selectors: readonly DeviceSelector[] = [], device: Pooled
   return true;
 }
 
-/** Reports whether a filter reason is an error message from `select`. */
+/** Reports whether a filter reason is an error message from `matchDeviceSelectors`. */
 export const isSelectorFailure = (reason: string): boolean => reason.includes(": selector #");
 
 function resultOn(expression: string, device: PooledDevice): SelectorResult {
@@ -50,10 +57,10 @@ function resultOn(expression: string, device: PooledDevice): SelectorResult {
 }
 
 function evaluateOn(expression: string, device: StructValue): SelectorResult {
-  const { program, text } = programs.getOrCreate(expression, () => compile(expression, deviceEnvironment));
+  const { program, text } = programs.getOrCreate(expression, () => compileCel(expression, deviceEnvironment));
   if (!program) return `CEL compile error: ${text}`;
   try {
-    const value = evaluate(program, { device }, new Budget(stepsMax));
+    const value = evaluateCel(program, { device }, new CostBudget(stepsMax));
     return typeof value === "boolean" ? value : "CEL result is not a bool";
   } catch (error) {
     return `CEL runtime error: ${errorMessage(error)}`;

@@ -11,7 +11,7 @@ import type {
 } from "#api/types/resource.v1.ts";
 import { ClaimCache } from "./claim-cache.ts";
 import type { DeviceLister } from "./claims.ts";
-import { Pools } from "./pools.ts";
+import { DevicePools } from "./pools.ts";
 
 export const testDriver = "gpu.example.com";
 
@@ -41,7 +41,7 @@ export function testClaim(name: string, devices: DeviceClaim = { requests: [test
 export interface TestDevices {
   readonly lister: DeviceLister;
   readonly cache: ClaimCache;
-  readonly pools: Pools;
+  readonly pools: DevicePools;
 }
 
 export function testDevices(
@@ -49,7 +49,7 @@ export function testDevices(
   classes: readonly DeviceClass[] = [testClass("gpu")],
   claims: readonly ResourceClaim[] = [],
 ): TestDevices {
-  const pools = new Pools();
+  const pools = new DevicePools();
   const cache = new ClaimCache((device) => pools.touch(device));
   for (const each of slices) pools.put(each);
   for (const each of claims) cache.put(each);

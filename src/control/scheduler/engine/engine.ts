@@ -3,23 +3,28 @@
  * computes whatever pods and decisions share only once and updates it incrementally. A decision then takes a pass or
  * two over typed arrays. Pure.
  */
-import type { Decision, ScoredNode } from "../decision/decision.ts";
-import { allUnavailable, noNodes, unavailable, withNotes } from "../decision/messages.ts";
+import type { SchedulingDecision, ScoredNode } from "../decision/decision.ts";
+import {
+  allNodesUnavailableMessage,
+  noNodesMessage,
+  fitErrorMessage,
+  withPostFilterMessages,
+} from "../decision/messages.ts";
 import { findIdleClaim } from "../devices/idle-claims.ts";
 import { activePlugins, type Plugin, type Snapshot } from "../plugins/plugin.ts";
 import type { PluginName } from "../configuration/profile.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo, PodTemplate } from "../state/pod-template.ts";
-import { checkedRequests, isExtended } from "../state/resources.ts";
+import { checkedRequests, isExtendedResourceName } from "../state/resources.ts";
 import { DeviceFit, deviceFitKey } from "./filter/device-fit.ts";
-import { DomainRules, keepPassing } from "./filter/domain-checks.ts";
+import { DomainRules, filterByDomain } from "./filter/domain-checks.ts";
 import { FeasibleNodes } from "./filter/feasible-nodes.ts";
-import { FilterStatuses, noNode, passes, type PluginStatus } from "./filter/filter-statuses.ts";
+import { FilterStatuses, emptySlotStatus, fitsStatus, type PluginStatus } from "./filter/filter-statuses.ts";
 import { NodeFit } from "./filter/node-fit.ts";
 import { PreparedFilters, type NamedFilter } from "./filter/prepared-filters.ts";
 import { ResourceFit } from "./filter/resource-fit.ts";
 import type { ClusterIndex } from "./index/cluster-index.ts";
-import { NameOrder } from "./index/name-order.ts";
+import { NodeNameOrder } from "./index/name-order.ts";
 import { Preemptor, type PreemptorOptions } from "./preempt/preemptor.ts";
 import { NodeScorer } from "./score/node-scorer.ts";
 import { tableCache } from "./table-cache.ts";
@@ -40,7 +45,7 @@ interface NarrowedNodes {
   readonly by: readonly PluginName[];
 }
 
-export class Engine {
+export class SchedulingEngine {
   readonly #snapshot: Snapshot;
   readonly #index: ClusterIndex;
   readonly #active: readonly Plugin[];
@@ -60,7 +65,7 @@ export class Engine {
   readonly #nodeOnly: ReadonlySet<PluginName>;
   readonly #statuses = new FilterStatuses();
   readonly #rules: DomainRules;
-  readonly #order: NameOrder;
+  readonly #order: NodeNameOrder;
   readonly #scorer: NodeScorer;
   readonly #preemptor: Preemptor;
   readonly #nodeFits = tableCache<string, NodeFit>({
@@ -87,7 +92,7 @@ export class Engine {
   /** The slot where `#findEnough` starts its next search. */
   #searchFrom = 0;
   /** The latest rejection per template. It applies to all of the template's pods until the cluster changes. */
-  readonly #refusals = new WeakMap<PodTemplate, { readonly version: number; readonly refusal: Decision }>();
+  readonly #refusals = new WeakMap<PodTemplate, { readonly version: number; readonly refusal: SchedulingDecision }>();
 
   constructor(snapshot: Snapshot, index: ClusterIndex) {
     this.#snapshot = snapshot;
@@ -103,7 +108,7 @@ export class Engine {
     this.#others = active.filter((each) => !each.engine?.filter && (each.filter ?? each.refuseAll ?? each.narrow));
     this.#nodeOnly = new Set(active.filter((each) => each.dependsOnNodeOnly).map((each) => each.name));
     this.#rules = new DomainRules(index, snapshot, this.#statuses);
-    this.#order = new NameOrder(snapshot.cluster, index.slots);
+    this.#order = new NodeNameOrder(snapshot.cluster, index.slots);
     this.#scorer = new NodeScorer(snapshot, index, { rules: this.#rules, order: this.#order });
     this.#preemptor = new Preemptor(snapshot, index, this.#statuses, (pod, node) => this.statusAt(pod, node));
     const reasons = ["node(s) didn't have free ports for the requested pod ports"];
@@ -112,14 +117,18 @@ export class Engine {
   }
 
   /** Picks a node for the pod, or explains why there is none. `seed` is 32 random bits for breaking ties. */
-  decide(pod: PodInfo, { seed }: { readonly seed: number }): Decision {
+  decide(pod: PodInfo, { seed }: { readonly seed: number }): SchedulingDecision {
     for (const { name, gate } of this.#gating) {
       const message = gate?.(pod);
       if (message !== undefined) return { type: "gated", message, refusedBy: new Set([name]) };
     }
     const { cluster } = this.#snapshot;
     if (cluster.nodes.length === 0) {
-      return { type: "unschedulable", message: noNodes, refusedBy: new Set(this.#active.map((each) => each.name)) };
+      return {
+        type: "unschedulable",
+        message: noNodesMessage,
+        refusedBy: new Set(this.#active.map((each) => each.name)),
+      };
     }
     const isLikeTemplate = !pod.hasOwnNeeds && this.#others.length === 0 && !cluster.nominatedNode(pod.uid);
     const known = isLikeTemplate ? this.#refusals.get(pod.template) : undefined;
@@ -131,7 +140,7 @@ export class Engine {
     return decision;
   }
 
-  #decideAmongNodes(pod: PodInfo, nominated: NodeInfo | undefined, seed: number): Decision {
+  #decideAmongNodes(pod: PodInfo, nominated: NodeInfo | undefined, seed: number): SchedulingDecision {
     const { slots } = this.#index;
     this.#order.refresh();
     for (const { name, refuseAll } of this.#refusingAll) {
@@ -190,7 +199,7 @@ export class Engine {
     const status = this.#snapshot.cluster.withoutNomination(pod, () => this.statusAt(pod, node));
     // If a different plugin rejects the pod now, for example because a new node has a taint, retry the pod anyway. The
     // failed attempt records that plugin, so that its events also trigger later retries.
-    if (status === passes || !refusedBy.has(this.#statuses.get(status).plugin)) return true;
+    if (status === fitsStatus || !refusedBy.has(this.#statuses.get(status).plugin)) return true;
     for (const { template } of node.pods) if (template.priority < pod.template.priority) return true;
     return false;
   }
@@ -201,7 +210,7 @@ export class Engine {
   }
 
   fits(pod: PodInfo, node: NodeInfo): boolean {
-    return this.statusAt(pod, node) === passes;
+    return this.statusAt(pod, node) === fitsStatus;
   }
 
   /** Returns the filter status of one node. The pod must fit both with and without the node's nominated pods. */
@@ -211,7 +220,7 @@ export class Engine {
     const slot = this.#index.slots.slotOf(node);
     const ask = () => this.#prepare(pod).statusAt(slot);
     const hasNominated = cluster.hasNominations && cluster.nominatedBefore(priority, node).length > 0;
-    return (hasNominated ? cluster.afterNominated(priority, node, ask) : passes) || ask();
+    return (hasNominated ? cluster.afterNominated(priority, node, ask) : fitsStatus) || ask();
   }
 
   /** `few` lists the only slots that the caller will check, if known. */
@@ -301,7 +310,7 @@ export class Engine {
     if (template.extendedResources.length === 0 || !profile.filters.has("NodeResourcesFit")) return undefined;
     let fewest: ReadonlySet<NodeInfo> | undefined;
     for (const [name] of checkedRequests(template.requests, profile.nodeResourcesFit)) {
-      const nodes = isExtended(name) ? cluster.nodesWithResource(name) : undefined;
+      const nodes = isExtendedResourceName(name) ? cluster.nodesWithResource(name) : undefined;
       if (nodes && (!fewest || nodes.size < fewest.size)) fewest = nodes;
     }
     // If the resource is common, scanning the table of all nodes is faster.
@@ -319,7 +328,7 @@ export class Engine {
     feasible.reset(capacity);
     if (few || withNominated) {
       for (const slot of few ?? this.#order.slots) {
-        if ((withNominated?.get(slot) ?? filters.statusAt(slot)) === passes) feasible.add(slot);
+        if ((withNominated?.get(slot) ?? filters.statusAt(slot)) === fitsStatus) feasible.add(slot);
       }
       return feasible;
     }
@@ -336,15 +345,15 @@ export class Engine {
     let count = 0;
     for (let at = 0; at < ordered.length; at++) {
       const slot = ordered[at]!;
-      if (nodeStatuses[slot] !== passes || resourceStatuses[slot] !== passes) continue;
+      if (nodeStatuses[slot] !== fitsStatus || resourceStatuses[slot] !== fitsStatus) continue;
       if (hasPorts && filters.arePortsTaken(slot)) continue;
-      if (!hasVolumes || filters.statusBy(volumeFilters, slot) === passes) slots[count++] = slot;
+      if (!hasVolumes || filters.statusBy(volumeFilters, slot) === fitsStatus) slots[count++] = slot;
     }
     feasible.count = count;
-    for (const check of domainChecks) keepPassing(feasible, check);
-    if (deviceFit) feasible.keep((slot) => deviceFit.statuses[slot] === passes);
-    else if (deviceFilters.length > 0) feasible.keep((slot) => filters.statusBy(deviceFilters, slot) === passes);
-    if (otherFilters.length > 0) feasible.keep((slot) => filters.statusBy(otherFilters, slot) === passes);
+    for (const check of domainChecks) filterByDomain(feasible, check);
+    if (deviceFit) feasible.keep((slot) => deviceFit.statuses[slot] === fitsStatus);
+    else if (deviceFilters.length > 0) feasible.keep((slot) => filters.statusBy(deviceFilters, slot) === fitsStatus);
+    if (otherFilters.length > 0) feasible.keep((slot) => filters.statusBy(otherFilters, slot) === fitsStatus);
     return feasible;
   }
 
@@ -355,7 +364,7 @@ export class Engine {
     let asked = 0;
     for (; asked < end && feasible.count < enough; asked++) {
       const slot = (this.#searchFrom + asked) % end;
-      if (filters.statusAt(slot) === passes) feasible.add(slot);
+      if (filters.statusAt(slot) === fitsStatus) feasible.add(slot);
     }
     this.#searchFrom = (this.#searchFrom + asked) % end;
     return feasible;
@@ -384,9 +393,9 @@ export class Engine {
   #refuseEverywhere(
     pod: PodInfo,
     options: Pick<PreemptorOptions, "nominated" | "seed"> & { readonly plugin: PluginName; readonly reason: string },
-  ): Decision {
+  ): SchedulingDecision {
     const { plugin, reason, nominated, seed } = options;
-    const message = allUnavailable(this.#snapshot.cluster.nodes.length, reason);
+    const message = allNodesUnavailableMessage(this.#snapshot.cluster.nodes.length, reason);
     const refused = { message, refusedBy: new Set([plugin]) };
     return this.#preempt(pod, refused, { statuses: this.#noStatuses(), nominated, seed });
   }
@@ -400,7 +409,7 @@ export class Engine {
       readonly nominated: NodeInfo | undefined;
       readonly seed: number;
     },
-  ): Decision {
+  ): SchedulingDecision {
     const { withNominated, narrowed } = options;
     const { nodes } = this.#snapshot.cluster;
     const statuses = this.#noStatuses();
@@ -411,7 +420,7 @@ export class Engine {
     if (narrowed) narrowed.slots.forEach(ask);
     else for (let slot = 0; slot < end; slot++) ask(slot);
     const counts = new Int32Array(this.#statuses.size);
-    for (let slot = 0; slot < end; slot++) if (statuses[slot] !== noNode) counts[statuses[slot]!]! += 1;
+    for (let slot = 0; slot < end; slot++) if (statuses[slot] !== emptySlotStatus) counts[statuses[slot]!]! += 1;
     const reasons = new Map<string, number>();
     const refusedBy = new Set<PluginName>();
     for (const [code, count] of counts.entries()) {
@@ -424,16 +433,16 @@ export class Engine {
       reasons.set(`node(s) didn't satisfy plugin(s) [${narrowed.by.join(" ")}]`, nodes.length - narrowed.slots.length);
       for (const plugin of narrowed.by) refusedBy.add(plugin);
     }
-    const refused = { message: unavailable(nodes.length, reasons), refusedBy };
+    const refused = { message: fitErrorMessage(nodes.length, reasons), refusedBy };
     const isAboutResources = filters.areAboutNodeAndResources && !withNominated;
     return this.#preempt(filters.pod, refused, { ...options, statuses, filters, isAboutResources });
   }
 
-  /** Returns an array by slot, filled with `noNode`. It is valid until the next call. */
+  /** Returns an array by slot, filled with `emptySlotStatus`. It is valid until the next call. */
   #noStatuses(): Int32Array {
     const { capacity } = this.#index.slots;
     if (this.#statusBySlot.length < capacity) this.#statusBySlot = new Int32Array(capacity);
-    return this.#statusBySlot.fill(noNode);
+    return this.#statusBySlot.fill(emptySlotStatus);
   }
 
   /** Runs the PostFilter steps, claim deallocation and preemption, for a pod that fits on no node. */
@@ -441,12 +450,12 @@ export class Engine {
     pod: PodInfo,
     refused: { readonly message: string; readonly refusedBy: ReadonlySet<PluginName> },
     options: PreemptorOptions,
-  ): Decision {
+  ): SchedulingDecision {
     const { notes, ...claim } = findIdleClaim(pod, refused.refusedBy, this.#snapshot);
     const canPreempt = this.#snapshot.profile.filters.has("DefaultPreemption");
     const result = canPreempt ? this.#preemptor.preempt(pod, options) : undefined;
     if (typeof result === "object") return { type: "unschedulable", ...refused, ...claim, preemption: result };
-    const message = withNotes(refused.message, result === undefined ? notes : [...notes, result]);
+    const message = withPostFilterMessages(refused.message, result === undefined ? notes : [...notes, result]);
     return { type: "unschedulable", ...refused, ...claim, message };
   }
 }

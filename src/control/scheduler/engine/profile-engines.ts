@@ -1,22 +1,22 @@
 /** One engine for each profile; pods choose theirs by `spec.schedulerName`. */
 import { defaultProfile } from "../configuration/default-profile.ts";
-import type { Profile, PluginName } from "../configuration/profile.ts";
-import type { Decision } from "../decision/decision.ts";
+import type { SchedulerProfile, PluginName } from "../configuration/profile.ts";
+import type { SchedulingDecision } from "../decision/decision.ts";
 import type { Snapshot } from "../plugins/plugin.ts";
 import type { ClusterEvent } from "../state/cluster-state.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { Engine } from "./engine.ts";
+import { SchedulingEngine } from "./engine.ts";
 import type { ClusterIndex } from "./index/cluster-index.ts";
 
 export class ProfileEngines {
-  readonly #byName: ReadonlyMap<string, { readonly engine: Engine; readonly snapshot: Snapshot }>;
+  readonly #byName: ReadonlyMap<string, { readonly engine: SchedulingEngine; readonly snapshot: Snapshot }>;
 
-  constructor(profiles: readonly Profile[], context: Omit<Snapshot, "profile">, index: ClusterIndex) {
+  constructor(profiles: readonly SchedulerProfile[], context: Omit<Snapshot, "profile">, index: ClusterIndex) {
     this.#byName = new Map(
       profiles.map((profile) => {
         const snapshot = { ...context, profile };
-        return [profile.schedulerName, { engine: new Engine(snapshot, index), snapshot }];
+        return [profile.schedulerName, { engine: new SchedulingEngine(snapshot, index), snapshot }];
       }),
     );
   }
@@ -30,7 +30,7 @@ export class ProfileEngines {
     return this.#byName.has(schedulerNameOf(pod)) && !pod.metadata.deletionTimestamp;
   }
 
-  engineOf(pod: Pod): Engine {
+  engineOf(pod: Pod): SchedulingEngine {
     return this.#byName.get(schedulerNameOf(pod))!.engine;
   }
 
@@ -38,7 +38,7 @@ export class ProfileEngines {
     return this.#byName.get(schedulerNameOf(pod))!.snapshot;
   }
 
-  decide(info: PodInfo, options: { readonly seed: number }): Decision {
+  decide(info: PodInfo, options: { readonly seed: number }): SchedulingDecision {
     return this.engineOf(info.pod).decide(info, options);
   }
 

@@ -11,13 +11,13 @@ import {
 } from "#api/index.ts";
 import type { NodeSelectorTerm, Pod } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
-import { affinityReasons, insufficient } from "../decision/messages.ts";
+import { affinityReasons, insufficientResourceReason } from "../decision/messages.ts";
 import { isPortTaken, type NodeInfo } from "../state/node-info.ts";
 import type { Snapshot } from "../plugins/plugin.ts";
 import type { PluginName } from "../configuration/profile.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import { termMatches, type PodTerm } from "../state/pod-terms.ts";
-import { countsPod, spreadConstraints } from "../plugins/spread-constraints.ts";
+import { countsTowardSpread, spreadConstraints } from "../plugins/spread-constraints.ts";
 
 interface Refused {
   readonly info: PodInfo;
@@ -26,13 +26,13 @@ interface Refused {
   readonly snapshot: Snapshot;
 }
 
-export function detailOf(plugin: PluginName, refused: Refused): string | undefined {
+export function filterFailureDetail(plugin: PluginName, refused: Refused): string | undefined {
   return details[plugin]?.(refused) || undefined;
 }
 
 const details: Readonly<Partial<Record<PluginName, (refused: Refused) => string | undefined>>> = {
   NodeResourcesFit({ info: { template }, node, reason }) {
-    const [name, wanted] = [...template.requests].find(([each]) => reason === insufficient(each)) ?? [];
+    const [name, wanted] = [...template.requests].find(([each]) => reason === insufficientResourceReason(each)) ?? [];
     if (name === undefined || wanted === undefined)
       return `${node.podCount} pods, of ${node.allocatable.get("pods") ?? 0}`;
     const free = (node.allocatable.get(name) ?? 0) - (node.requested.get(name) ?? 0);
@@ -89,7 +89,9 @@ const details: Readonly<Partial<Record<PluginName, (refused: Refused) => string 
         for (const each of cluster.nodes) {
           const value = getKey(each.labels, topologyKey);
           if (value === undefined || !includes(each.node!)) continue;
-          const pods = [...each.pods].filter((other) => countsPod(selector, template.namespace, other.template));
+          const pods = [...each.pods].filter((other) =>
+            countsTowardSpread(selector, template.namespace, other.template),
+          );
           counts.set(value, (counts.get(value) ?? 0) + pods.length);
         }
         const value = getKey(node.labels, topologyKey)!;
@@ -120,7 +122,7 @@ function podsWhere({ cluster }: Snapshot, test: (pod: PodInfo, node: NodeInfo) =
 const shownMax = 2;
 
 function someOf(pods: readonly PodInfo[]): string {
-  const names = [...new Set(pods.map((each) => nameOf(each.pod)))].sort();
+  const names = [...new Set(pods.map((each) => podDisplayName(each.pod)))].sort();
   const more = names.length > shownMax ? ` and ${names.length - shownMax} more` : "";
   return names.length > 0 ? `because of ${names.slice(0, shownMax).join(", ")}${more}` : "";
 }
@@ -132,6 +134,6 @@ function amountOf(name: string, amount: number): string {
   );
 }
 
-export function nameOf({ metadata: { namespace, name } }: Pod): string {
+export function podDisplayName({ metadata: { namespace, name } }: Pod): string {
   return `${namespace}/${name}`;
 }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { explainPod, planPods } from "./explain.ts";
-import { withStorage } from "./planned-storage.ts";
-import { testNode, testState, testPod, type PodFacts } from "../test-objects.ts";
+import { withPlannedStorage } from "./planned-storage.ts";
+import { testNode, testState, testPod, type SchedulerTestPodOptions } from "../test-objects.ts";
 
 const taints = [{ key: "dedicated", value: "db", effect: "NoSchedule" as const }];
 const nodes = [
@@ -75,7 +75,7 @@ describe("details", () => {
   const disk = (value: string) => ({ key: "disk", operator: "In" as const, values: [value] });
   const exotic = { key: "exotic", operator: "Exists" as const };
   const terms = [{ matchExpressions: [disk("slow"), exotic] }, { matchExpressions: [disk("slow")] }];
-  const misses: readonly (readonly [string, PodFacts, string])[] = [
+  const misses: readonly (readonly [string, SchedulerTestPodOptions, string])[] = [
     [
       "of node affinity",
       { spec: { affinity: { nodeAffinity: { [required]: { nodeSelectorTerms: terms } } } } },
@@ -120,7 +120,7 @@ test("claims and volumes of the manifest count", () => {
   const claim = { metadata: { name: "data", namespace: "default" }, spec: { storageClassName: "" } };
   const planned = planPods(
     { pods: [using("data"), using("other")] },
-    withStorage(snapshot, { claims: [claim], volumes: [] }),
+    withPlannedStorage(snapshot, { claims: [claim], volumes: [] }),
   );
   expect(planned.map((each) => each.node ?? each.reason)).toEqual([
     expect.stringMatching(/^(full|large)$/),

@@ -4,9 +4,9 @@
  */
 import type { Selector } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { detailOf, nameOf } from "./details.ts";
+import { filterFailureDetail, podDisplayName } from "./details.ts";
 import type { NodeInfo } from "../state/node-info.ts";
-import { plan, type SchedulingPlan } from "../plain/plan.ts";
+import { planScheduling, type SchedulingPlan } from "../plain/plan.ts";
 import { activePlugins, type Snapshot } from "../plugins/plugin.ts";
 import type { PluginName } from "../configuration/profile.ts";
 import type { PodInfo } from "../state/pod-template.ts";
@@ -53,7 +53,7 @@ export function explainPod(pod: Pod, snapshot: Snapshot): PodExplanation {
   const { cluster } = snapshot;
   cluster.deletePod(pod.metadata.uid ?? "");
   const info = cluster.podInfo(withoutNode(pod));
-  const planned = plan(info, snapshot, { seed });
+  const planned = planScheduling(info, snapshot, { seed });
   const scores = new Map(
     planned.type === "bind" ? planned.candidates.map((each) => [each.nodeName, each.score] as const) : [],
   );
@@ -65,7 +65,7 @@ export function explainPod(pod: Pod, snapshot: Snapshot): PodExplanation {
   });
   const order = (a: NodeExplanation, b: NodeExplanation) =>
     (b.score ?? -1) - (a.score ?? -1) || a.failures.length - b.failures.length || (a.node < b.node ? -1 : 1);
-  return { pod: nameOf(pod), outcome: plannedPod(planned), nodes: nodes.sort(order) };
+  return { pod: podDisplayName(pod), outcome: plannedPod(planned), nodes: nodes.sort(order) };
 }
 
 export interface PlannedPods {
@@ -83,14 +83,14 @@ export function planPods(
   const context = selector ? { ...snapshot, spreadSelector: () => selector } : snapshot;
   return pods.map((pod) => {
     const info = cluster.podInfo(pod);
-    const planned = plan(info, context, { seed });
+    const planned = planScheduling(info, context, { seed });
     const node = planned.type === "bind" ? planned.nodeName : undefined;
     if (planned.type === "unschedulable" && planned.preemption) {
       for (const { uid } of planned.preemption.victims) cluster.deletePod(uid);
       cluster.assume(info, planned.preemption.nodeName);
     }
     if (node) cluster.assume(info, node);
-    return { pod: nameOf(pod), ...plannedPod(planned) };
+    return { pod: podDisplayName(pod), ...plannedPod(planned) };
   });
 }
 
@@ -101,7 +101,7 @@ function plannedPod(planned: SchedulingPlan): PlannedPod {
   const { reason, preemption } = planned;
   if (!preemption) return { message, reason };
   const { nodeName, victims } = preemption;
-  return { message, reason, preempts: victims.map((each) => nameOf(each.pod)), preemptsOn: nodeName };
+  return { message, reason, preempts: victims.map((each) => podDisplayName(each.pod)), preemptsOn: nodeName };
 }
 
 function failuresAt(info: PodInfo, node: NodeInfo, snapshot: Snapshot): readonly FilterFailure[] {
@@ -110,7 +110,7 @@ function failuresAt(info: PodInfo, node: NodeInfo, snapshot: Snapshot): readonly
     if ((gate?.(info) ?? refuseAll?.(info, snapshot)) !== undefined) return [];
     const reasons = filter?.(info, snapshot)?.(node)?.reasons ?? [];
     return reasons.map((reason): FilterFailure => {
-      const detail = detailOf(plugin, { info, node, reason, snapshot });
+      const detail = filterFailureDetail(plugin, { info, node, reason, snapshot });
       return detail === undefined ? { plugin, reason } : { plugin, reason, detail };
     });
   });

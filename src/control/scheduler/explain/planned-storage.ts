@@ -1,19 +1,19 @@
 /** Adds the claims and volumes of a manifest to a snapshot. Pure. */
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import type { Snapshot } from "../plugins/plugin.ts";
-import { bindCompleted, waitsForNode, type StorageLister } from "../storage/claims.ts";
+import { annBindCompleted, waitsForFirstConsumer, type StorageLister } from "../storage/claims.ts";
 
 export interface PlannedStorage {
   readonly claims: readonly PersistentVolumeClaim[];
   readonly volumes: readonly PersistentVolume[];
 }
 
-export function withStorage(snapshot: Snapshot, { claims, volumes }: PlannedStorage): Snapshot {
+export function withPlannedStorage(snapshot: Snapshot, { claims, volumes }: PlannedStorage): Snapshot {
   const { storage } = snapshot;
   const planned = new Map(
     claims.map((claim) => {
       const key = `${claim.metadata.namespace}/${claim.metadata.name}`;
-      return [key, waitsForNode(claim, storage) ? claim : withVolume(claim)] as const;
+      return [key, waitsForFirstConsumer(claim, storage) ? claim : withVolume(claim)] as const;
     }),
   );
   const isFree = ({ spec }: PersistentVolume, storageClass: string) =>
@@ -40,7 +40,7 @@ const placeholders = new Map([[unprovisioned.metadata.name!, unprovisioned]]);
 
 /** Returns the claim as it would be once its volume is provisioned. */
 function withVolume(claim: PersistentVolumeClaim): PersistentVolumeClaim {
-  const annotations = { ...claim.metadata.annotations, [bindCompleted]: "yes" };
+  const annotations = { ...claim.metadata.annotations, [annBindCompleted]: "yes" };
   const volumeName = claim.spec?.volumeName || unprovisioned.metadata.name!;
   return { ...claim, metadata: { ...claim.metadata, annotations }, spec: { ...claim.spec, volumeName } };
 }

@@ -9,12 +9,12 @@ import { planPods } from "./explain.ts";
  */
 export function placeReplacements(pods: readonly Pod[], snapshot: Snapshot): ReadonlyMap<Pod, string | undefined> {
   for (const { metadata } of pods) snapshot.cluster.deletePod(metadata.uid!);
-  const planned = planPods({ pods: pods.map(successorOf) }, snapshot);
+  const planned = planPods({ pods: pods.map(replacementPodOf) }, snapshot);
   return new Map(planned.map(({ node, preemptsOn }, index) => [pods[index]!, node ?? preemptsOn]));
 }
 
 /** Ephemeral volumes are left out, because a replacement gets new ones. */
-export function successorOf({ metadata, spec }: Pod): Pod {
+export function replacementPodOf({ metadata, spec }: Pod): Pod {
   const { nodeName: _, ...unbound } = spec!;
   return {
     metadata: { ...metadata, uid: `successor of ${metadata.uid}` },

@@ -3,7 +3,7 @@ import { affinityToNode } from "#api/index.ts";
 import type { NodeSelector, Pod } from "#api/types/core.v1.ts";
 import type { Snapshot } from "../plugins/plugin.ts";
 import { planPods } from "./explain.ts";
-import { successorOf } from "./replacements.ts";
+import { replacementPodOf } from "./replacements.ts";
 
 export interface PlannedMove {
   readonly volumeNames: readonly string[];
@@ -37,7 +37,7 @@ export function planVolumeMove(
         ? { ...found, spec: { ...found.spec, nodeAffinity: { required } } }
         : found;
     };
-    const successor = pod === undefined ? podThatNeeds(required) : successorOf(pod);
+    const successor = pod === undefined ? podThatNeeds(required) : replacementPodOf(pod);
     const [planned] = planPods({ pods: [successor] }, { ...snapshot, storage: { ...snapshot.storage, volume } });
     if (planned?.node === undefined) return { reason: planned?.reason ?? planned?.message ?? "no node is ready" };
     nodeName = planned.node;

@@ -1,30 +1,30 @@
 /** Simulates placements on a copy of the cluster using the scheduler engine, for the node autoscaler. Pure. */
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { defaultProfile } from "../configuration/default-profile.ts";
-import type { Profile } from "../configuration/profile.ts";
-import { Engine } from "../engine/engine.ts";
+import type { SchedulerProfile } from "../configuration/profile.ts";
+import { SchedulingEngine } from "../engine/engine.ts";
 import { ClusterIndex } from "../engine/index/cluster-index.ts";
-import { plugins } from "../plugins/index.ts";
+import { schedulerPlugins } from "../plugins/index.ts";
 import { activePlugins, type Listers, type Snapshot } from "../plugins/plugin.ts";
 import { ClusterState } from "../state/cluster-state.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 
-export interface WhatIfOptions {
+export interface SchedulingSimulatorOptions {
   readonly listers: Listers;
   readonly nodes: Iterable<Node>;
   /** Scheduled pods consume their node's resources. */
   readonly pods: Iterable<Pod>;
   /** Defaults to the default profile. */
-  readonly profiles?: readonly Profile[] | undefined;
+  readonly profiles?: readonly SchedulerProfile[] | undefined;
 }
 
 /** Placements never preempt. Pods of other schedulers fit nowhere. */
-export class WhatIf {
+export class SchedulingSimulator {
   readonly #cluster = new ClusterState();
-  readonly #engines: ReadonlyMap<string, { readonly engine: Engine; readonly snapshot: Snapshot }>;
+  readonly #engines: ReadonlyMap<string, { readonly engine: SchedulingEngine; readonly snapshot: Snapshot }>;
   readonly #infos = new WeakMap<Pod, PodInfo>();
 
-  constructor({ listers, nodes, pods, profiles = [defaultProfile] }: WhatIfOptions) {
+  constructor({ listers, nodes, pods, profiles = [defaultProfile] }: SchedulingSimulatorOptions) {
     const index = new ClusterIndex();
     this.#cluster.observe(index);
     for (const node of nodes) this.#cluster.putNode(node);
@@ -32,8 +32,8 @@ export class WhatIf {
     this.#engines = new Map(
       profiles.map((each) => {
         const profile = { ...each, filters: each.filters.difference(new Set(["DefaultPreemption"])) };
-        const snapshot = { ...listers, cluster: this.#cluster, plugins, profile };
-        return [profile.schedulerName, { engine: new Engine(snapshot, index), snapshot }];
+        const snapshot = { ...listers, cluster: this.#cluster, plugins: schedulerPlugins, profile };
+        return [profile.schedulerName, { engine: new SchedulingEngine(snapshot, index), snapshot }];
       }),
     );
   }

@@ -4,12 +4,12 @@
  */
 import type { Pod } from "#api/types/core.v1.ts";
 import type { BindingCycle } from "../cycle/binding-cycle.ts";
-import { podName, type SchedulerContext } from "../cycle/context.ts";
+import { namespacedPodName, type SchedulerContext } from "../cycle/context.ts";
 import type { FailureHandler } from "../cycle/failure-handler.ts";
-import type { Decision, RefusedPod } from "../decision/decision.ts";
-import { preemptionFailed, unavailable } from "../decision/messages.ts";
+import type { SchedulingDecision, UnschedulablePod } from "../decision/decision.ts";
+import { preemptionFailed, fitErrorMessage } from "../decision/messages.ts";
 import { preemptionsFor } from "../plain/preempt.ts";
-import { leastHarm } from "../preemption/preemption.ts";
+import { pickBestPreemption } from "../preemption/preemption.ts";
 import type { QueuedPod } from "../queue/scheduling-queue.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
@@ -38,13 +38,13 @@ export class ExtenderCycle {
     return this.#pending.has(uid);
   }
 
-  isNeeded(info: PodInfo, decision: Decision): boolean {
+  isNeeded(info: PodInfo, decision: SchedulingDecision): boolean {
     const { clients } = this.#context;
     if (decision.type === "bind") return clients.isInterestedIn(info);
     return decision.preemption !== undefined && clients.choosePreemptionsFor(info);
   }
 
-  run(next: QueuedPod, decision: Decision): void {
+  run(next: QueuedPod, decision: SchedulingDecision): void {
     const cycle = decision.type === "bind" ? this.#chooseNode(next) : this.#choosePreemption(next, decision);
     this.#context.loop.track(cycle);
   }
@@ -60,7 +60,7 @@ export class ExtenderCycle {
     if (!choice) return queue.putFailed(next, world.clock.monotonicMs());
     const { nodeName, reasons } = choice;
     if (nodeName === undefined) {
-      const message = unavailable(cluster.nodes.length, reasons);
+      const message = fitErrorMessage(cluster.nodes.length, reasons);
       const refusedBy = new Set(engines.snapshotOf(info.pod).plugins.map((each) => each.name));
       return failures.handle(next, { type: "unschedulable", message, refusedBy });
     }
@@ -71,7 +71,7 @@ export class ExtenderCycle {
     else queue.add(latest);
   }
 
-  async #choosePreemption(next: QueuedPod, refused: RefusedPod): Promise<void> {
+  async #choosePreemption(next: QueuedPod, refused: UnschedulablePod): Promise<void> {
     const { world, cluster, queue, engines, clients, failures } = this.#context;
     const { info } = next;
     const findVictim: FindVictim = (nodeName, uid) => cluster.node(nodeName)?.pods.find((each) => each.uid === uid);
@@ -79,7 +79,7 @@ export class ExtenderCycle {
     const remaining = await this.#ask(info, () => clients.filterPreemptions(info, preemptions, findVictim));
     const pending = this.#stillPending(info);
     if (!pending) return;
-    const preemption = leastHarm(remaining ?? [], 0);
+    const preemption = pickBestPreemption(remaining ?? [], 0);
     const isOutdated = preemption?.victims.some((each) => !findVictim(preemption.nodeName, each.uid));
     if (!remaining || isOutdated) {
       return queue.putFailed({ ...next, info: cluster.podInfo(pending) }, world.clock.monotonicMs());
@@ -99,7 +99,7 @@ export class ExtenderCycle {
       return await ask();
     } catch (error) {
       counts.errors += 1;
-      world.log.warn("failed to call scheduler extenders", { pod: podName(pod), error });
+      world.log.warn("failed to call scheduler extenders", { pod: namespacedPodName(pod), error });
       return undefined;
     } finally {
       this.#pending.delete(uid);

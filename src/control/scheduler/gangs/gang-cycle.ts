@@ -1,20 +1,20 @@
 /** Schedules a gang's pending members together: either enough of them get a node, or none does. */
-import type { BindingCycle, Reservation } from "../cycle/binding-cycle.ts";
+import type { BindingCycle, NodeReservation } from "../cycle/binding-cycle.ts";
 import type { SchedulerContext } from "../cycle/context.ts";
 import type { FailureHandler } from "../cycle/failure-handler.ts";
-import type { Decision, RefusedPod } from "../decision/decision.ts";
+import type { SchedulingDecision, UnschedulablePod } from "../decision/decision.ts";
 import { awaitsVictims, type Preemption } from "../preemption/preemption.ts";
 import type { QueuedPod } from "../queue/scheduling-queue.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import { preemptForGang } from "./gang-preemption.ts";
-import { gangRefusal, groupKey, tooFewPlaced, type Gang } from "./pod-groups.ts";
+import { gangUnschedulablePlugins, podGroupKey, gangIncompleteMessage, type Gang } from "./pod-groups.ts";
 
 type Context = Pick<SchedulerContext, "world" | "cluster" | "queue" | "groups"> & {
   readonly binding: BindingCycle;
   readonly failures: FailureHandler;
 };
 
-type Decide = (pod: PodInfo) => Decision | undefined;
+type Decide = (pod: PodInfo) => SchedulingDecision | undefined;
 
 export class GangCycle {
   readonly #context: Context;
@@ -29,8 +29,9 @@ export class GangCycle {
     const others = waiting.flatMap(({ metadata: { uid } }) =>
       uid === first.info.uid ? [] : (queue.take(uid!, first.attemptAtMs) ?? []),
     );
-    const reserved: { readonly next: QueuedPod; readonly reservation: Reservation; readonly nominated?: string }[] = [];
-    const refused: { readonly next: QueuedPod; readonly decision: RefusedPod }[] = [];
+    const reserved: { readonly next: QueuedPod; readonly reservation: NodeReservation; readonly nominated?: string }[] =
+      [];
+    const refused: { readonly next: QueuedPod; readonly decision: UnschedulablePod }[] = [];
     for (const next of [first, ...others]) {
       const nominated = cluster.nominatedNode(next.info.uid)?.name;
       const decision = decide(next.info);
@@ -48,14 +49,17 @@ export class GangCycle {
       }
       binding.unreserve(next.info, reservation);
       if (nominated !== undefined) cluster.nominate(next.info, nominated);
-      refused.push({ next, decision: { type: "unschedulable", message: tooFewPlaced, refusedBy: gangRefusal } });
+      refused.push({
+        next,
+        decision: { type: "unschedulable", message: gangIncompleteMessage, refusedBy: gangUnschedulablePlugins },
+      });
     }
     const members = refused.map((each) => each.next.info);
     const preemptions = isEnough ? undefined : this.#preempt(members, minCount - placed, decide);
     for (const { next, decision } of refused) {
       const { preemption: _, ...alone } = decision;
       const preemption = preemptions?.get(next.info.uid);
-      const refusedBy = new Set([...decision.refusedBy, ...gangRefusal]);
+      const refusedBy = new Set([...decision.refusedBy, ...gangUnschedulablePlugins]);
       failures.handle(next, { ...alone, refusedBy, ...(preemption ? { preemption } : {}) });
     }
   }
@@ -64,7 +68,7 @@ export class GangCycle {
     const { cluster, groups, binding } = this.#context;
     if (awaitsVictims(members, cluster)) return undefined;
     const disruptedWith = (victim: PodInfo): readonly PodInfo[] => {
-      const key = groupKey(victim.pod);
+      const key = podGroupKey(victim.pod);
       const isTogether = key !== undefined && groups.group(key)?.spec.disruptionMode?.all !== undefined;
       return isTogether ? groups.members(key).map((each) => cluster.podInfo(each)) : [victim];
     };

@@ -3,7 +3,7 @@
  * preemption, in a cluster from which the earlier members' victims have been removed. If enough members get a node,
  * those preemptions are the result. Otherwise no pod is preempted. The cluster state is restored afterward. Pure.
  */
-import type { Decision } from "../decision/decision.ts";
+import type { SchedulingDecision } from "../decision/decision.ts";
 import { preemptionOf, type Preemption } from "../preemption/preemption.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import type { PodInfo } from "../state/pod-template.ts";
@@ -21,7 +21,7 @@ export function preemptForGang(
   },
   context: {
     readonly cluster: ClusterState;
-    readonly decide: (member: PodInfo) => Decision | undefined;
+    readonly decide: (member: PodInfo) => SchedulingDecision | undefined;
     /** Places the member with its volumes and devices; returns a function that undoes it. */
     readonly reserve: (member: PodInfo, nodeName: string) => () => void;
     /** Returns the victim and any pods that must be evicted with it. */

@@ -19,23 +19,23 @@ export interface Gang {
   readonly waiting: readonly Pod[];
 }
 
-export const gangRefusal: ReadonlySet<PluginName> = new Set(["GangScheduling"]);
+export const gangUnschedulablePlugins: ReadonlySet<PluginName> = new Set(["GangScheduling"]);
 
 /**
  * The message for gang members that found a node but were rolled back, because too few of the other members found a
  * node.
  */
-export const tooFewPlaced = "waiting for minCount pods from a gang to be scheduled";
+export const gangIncompleteMessage = "waiting for minCount pods from a gang to be scheduled";
 
 /** Returns the `namespace/name` of the group that a pod belongs to. */
-export function groupKey({ metadata, spec }: Pod): string | undefined {
+export function podGroupKey({ metadata, spec }: Pod): string | undefined {
   const name = spec?.schedulingGroup?.podGroupName;
   return name ? `${metadata.namespace}/${name}` : undefined;
 }
 
 /** Returns the keys of the groups that a pod counts for; terminating pods count for none. */
-export function membershipOf(pod: Pod): readonly string[] {
-  const key = pod.metadata.deletionTimestamp ? undefined : groupKey(pod);
+export function podGroupKeysOf(pod: Pod): readonly string[] {
+  const key = pod.metadata.deletionTimestamp ? undefined : podGroupKey(pod);
   return key === undefined ? [] : [key];
 }
 
@@ -44,7 +44,7 @@ export function membershipOf(pod: Pod): readonly string[] {
  * individually, because it has no gang or its gang already has enough placed pods.
  */
 export function gangOf(pod: Pod, lister: PodGroupLister): Gang | string | undefined {
-  const key = groupKey(pod);
+  const key = podGroupKey(pod);
   if (key === undefined) return undefined;
   const group = lister.group(key);
   if (!group) {

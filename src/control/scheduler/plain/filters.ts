@@ -4,7 +4,7 @@ import type { PluginName } from "../configuration/profile.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 
-export interface Refusal extends FilterStatus {
+export interface FilterRejection extends FilterStatus {
   readonly nodeName: string;
   readonly plugin: PluginName;
 }
@@ -15,12 +15,12 @@ interface PreparedFilter {
 }
 
 /** Caches nothing, so callers may change the cluster between calls. */
-export function refusalAt(pod: PodInfo, snapshot: Snapshot, node: NodeInfo): Refusal | undefined {
-  return refusalsBy(pod, snapshot)(node);
+export function runFilterPlugins(pod: PodInfo, snapshot: Snapshot, node: NodeInfo): FilterRejection | undefined {
+  return createFilterRunner(pod, snapshot)(node);
 }
 
 /** Returns a function for checking many nodes. The cluster must not change between its calls. */
-export function refusalsBy(pod: PodInfo, snapshot: Snapshot): (node: NodeInfo) => Refusal | undefined {
+export function createFilterRunner(pod: PodInfo, snapshot: Snapshot): (node: NodeInfo) => FilterRejection | undefined {
   const { cluster } = snapshot;
   const { priority } = pod.template;
   const filters = prepareFilters(pod, snapshot);
@@ -39,7 +39,7 @@ function prepareFilters(pod: PodInfo, snapshot: Snapshot): readonly PreparedFilt
   });
 }
 
-function refusalBy(filters: readonly PreparedFilter[], node: NodeInfo): Refusal | undefined {
+function refusalBy(filters: readonly PreparedFilter[], node: NodeInfo): FilterRejection | undefined {
   for (const { plugin, filter } of filters) {
     const status = filter(node);
     if (status) return { nodeName: node.name, plugin, ...status };

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "bun:test";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { testNode as node, testState, testPod as pod, type TestState } from "../test-objects.ts";
-import { plan, type SchedulingPlan } from "./plan.ts";
+import { planScheduling, type SchedulingPlan } from "./plan.ts";
 
 /** The plain plan; the engine must decide the same. */
 function decide({ cluster, snapshot, engine }: TestState, wanted: Pod, seed = 1): SchedulingPlan {
   const info = cluster.podInfo(wanted);
-  const planned = plan(info, snapshot, { seed });
+  const planned = planScheduling(info, snapshot, { seed });
   const decision = engine.decide(info, { seed });
   expect(planned).toMatchObject(decision);
   return planned;

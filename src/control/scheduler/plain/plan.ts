@@ -4,15 +4,20 @@
  */
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import type { ScoredNode } from "../decision/decision.ts";
-import { allUnavailable, noNodes, unavailable, withNotes } from "../decision/messages.ts";
-import { pickEqual } from "../decision/tie-break.ts";
+import {
+  allNodesUnavailableMessage,
+  noNodesMessage,
+  fitErrorMessage,
+  withPostFilterMessages,
+} from "../decision/messages.ts";
+import { tieBreakIndex } from "../decision/tie-break.ts";
 import { findIdleClaim } from "../devices/idle-claims.ts";
 import { activePlugins, type Snapshot } from "../plugins/plugin.ts";
 import type { PluginName } from "../configuration/profile.ts";
 import type { Preemption } from "../preemption/preemption.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
-import { refusalsBy, type Refusal } from "./filters.ts";
+import { createFilterRunner, type FilterRejection } from "./filters.ts";
 import { preempt } from "./preempt.ts";
 
 /** A `Decision` along with the results that led to it. */
@@ -22,7 +27,7 @@ export type SchedulingPlan =
       readonly nodeName: string;
       /** Feasible nodes and their scores, in name order. */
       readonly candidates: readonly ScoredNode[];
-      readonly refusals: readonly Refusal[];
+      readonly refusals: readonly FilterRejection[];
     }
   | {
       readonly type: "unschedulable";
@@ -30,18 +35,18 @@ export type SchedulingPlan =
       /** The message without the notes about preemption and claims. */
       readonly reason: string;
       readonly refusedBy: ReadonlySet<PluginName>;
-      readonly refusals: readonly Refusal[];
+      readonly refusals: readonly FilterRejection[];
       readonly preemption?: Preemption;
       readonly idleClaim?: ResourceClaim;
     }
   | { readonly type: "gated"; readonly message: string; readonly refusedBy: ReadonlySet<PluginName> };
 
-export interface PlanOptions {
+export interface SchedulingPlanOptions {
   /** 32 random bits for breaking ties. */
   readonly seed: number;
 }
 
-export function plan(pod: PodInfo, snapshot: Snapshot, options: PlanOptions): SchedulingPlan {
+export function planScheduling(pod: PodInfo, snapshot: Snapshot, options: SchedulingPlanOptions): SchedulingPlan {
   const active = activePlugins(snapshot);
   for (const { name, gate } of active) {
     const message = gate?.(pod);
@@ -50,12 +55,17 @@ export function plan(pod: PodInfo, snapshot: Snapshot, options: PlanOptions): Sc
   const { nodes } = snapshot.cluster;
   if (nodes.length === 0) {
     const refusedBy = new Set(active.map((each) => each.name));
-    return { type: "unschedulable", message: noNodes, reason: noNodes, refusedBy, refusals: [] };
+    return { type: "unschedulable", message: noNodesMessage, reason: noNodesMessage, refusedBy, refusals: [] };
   }
   return snapshot.cluster.withoutNomination(pod, (nominated) => {
     const refuseEverywhere = (plugin: PluginName, reason: string) => {
       const refusals = nodes.map(({ name }) => ({ nodeName: name, plugin, reasons: [reason], isResolvable: false }));
-      return refuse(pod, snapshot, { ...options, nominated, refusals, message: allUnavailable(nodes.length, reason) });
+      return refuse(pod, snapshot, {
+        ...options,
+        nominated,
+        refusals,
+        message: allNodesUnavailableMessage(nodes.length, reason),
+      });
     };
     for (const { name, refuseAll } of active) {
       const reason = refuseAll?.(pod, snapshot);
@@ -65,7 +75,7 @@ export function plan(pod: PodInfo, snapshot: Snapshot, options: PlanOptions): Sc
     const error = refusals.find(({ isError }) => isError);
     if (error) return refuseEverywhere(error.plugin, error.reasons[0]!);
     if (feasible.length === 0) {
-      const message = unavailable(nodes.length, countReasons(refusals));
+      const message = fitErrorMessage(nodes.length, countReasons(refusals));
       return refuse(pod, snapshot, { ...options, nominated, refusals, message });
     }
     const candidates = scoreNodes(pod, snapshot, feasible);
@@ -76,9 +86,9 @@ export function plan(pod: PodInfo, snapshot: Snapshot, options: PlanOptions): Sc
 function refuse(
   pod: PodInfo,
   snapshot: Snapshot,
-  options: PlanOptions & {
+  options: SchedulingPlanOptions & {
     readonly nominated: NodeInfo | undefined;
-    readonly refusals: readonly Refusal[];
+    readonly refusals: readonly FilterRejection[];
     readonly message: string;
   },
 ): SchedulingPlan {
@@ -88,16 +98,16 @@ function refuse(
   const refused = { type: "unschedulable", reason: message, refusedBy, refusals, ...claim } as const;
   const result = snapshot.profile.filters.has("DefaultPreemption") ? preempt(pod, snapshot, options) : undefined;
   if (typeof result === "object") return { ...refused, message, preemption: result };
-  return { ...refused, message: withNotes(message, result === undefined ? notes : [...notes, result]) };
+  return { ...refused, message: withPostFilterMessages(message, result === undefined ? notes : [...notes, result]) };
 }
 
 function filterNodes(pod: PodInfo, snapshot: Snapshot, nominated: NodeInfo | undefined) {
-  const refusalBy = refusalsBy(pod, snapshot);
+  const refusalBy = createFilterRunner(pod, snapshot);
   const narrowing = activePlugins(snapshot).flatMap(({ name, narrow }) => {
     const names = narrow?.(pod, snapshot);
     return names ? [{ plugin: name, names }] : [];
   });
-  const refusalOf = (node: NodeInfo): Refusal | undefined => {
+  const refusalOf = (node: NodeInfo): FilterRejection | undefined => {
     const outside = narrowing.filter((each) => !each.names.has(node.name)).map((each) => each.plugin);
     if (outside.length === 0) return refusalBy(node);
     const reasons = [`node(s) didn't satisfy plugin(s) [${outside.join(" ")}]`];
@@ -106,7 +116,7 @@ function filterNodes(pod: PodInfo, snapshot: Snapshot, nominated: NodeInfo | und
   // A pod that preempted others goes to its nominated node if it fits, regardless of scores.
   if (nominated?.node && !refusalOf(nominated)) return { feasible: [nominated], refusals: [] };
   const feasible: NodeInfo[] = [];
-  const refusals: Refusal[] = [];
+  const refusals: FilterRejection[] = [];
   for (const node of snapshot.cluster.nodes) {
     const refusal = refusalOf(node);
     if (refusal) refusals.push(refusal);
@@ -133,10 +143,10 @@ function scoreNodes(pod: PodInfo, snapshot: Snapshot, feasible: readonly NodeInf
 function choose(candidates: readonly ScoredNode[], seed: number): string {
   const highest = candidates.reduce((most, { score }) => Math.max(most, score), Number.NEGATIVE_INFINITY);
   const best = candidates.filter(({ score }) => score === highest);
-  return best[pickEqual(best.length, seed)]!.nodeName;
+  return best[tieBreakIndex(best.length, seed)]!.nodeName;
 }
 
-function countReasons(refusals: readonly Refusal[]): ReadonlyMap<string, number> {
+function countReasons(refusals: readonly FilterRejection[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   for (const reason of refusals.flatMap((each) => each.reasons)) counts.set(reason, (counts.get(reason) ?? 0) + 1);
   return counts;

@@ -2,10 +2,17 @@
 import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
-import { testNode, testState, testPod, type PodFacts, type TestState, type TestStateOptions } from "../test-objects.ts";
-import { plan } from "./plan.ts";
+import {
+  testNode,
+  testState,
+  testPod,
+  type SchedulerTestPodOptions,
+  type TestState,
+  type TestStateOptions,
+} from "../test-objects.ts";
+import { planScheduling } from "./plan.ts";
 
-interface Placed extends PodFacts {
+interface Placed extends SchedulerTestPodOptions {
   readonly priority?: number;
   readonly startTime?: string;
 }
@@ -31,7 +38,7 @@ function stateWith(pods: readonly Pod[], options: TestStateOptions = {}): TestSt
 /** `node: victims`, or the message's part about preemption. */
 function outcome({ cluster, snapshot, engine }: TestState, wanted: Pod): string {
   const info = cluster.podInfo(wanted);
-  const planned = plan(info, snapshot, { seed: 7 });
+  const planned = planScheduling(info, snapshot, { seed: 7 });
   expect(planned).toMatchObject(engine.decide(info, { seed: 7 }));
   if (planned.type !== "unschedulable") return planned.type;
   const { preemption, message } = planned;

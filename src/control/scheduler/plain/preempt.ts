@@ -1,20 +1,25 @@
 /** The reference implementation of DefaultPreemption, which computes the victims on every node. Pure. */
-import { noVictims, notHelpful, preemptionFailed, unavailable } from "../decision/messages.ts";
+import {
+  noVictimsMessage,
+  preemptionNotHelpfulMessage,
+  preemptionFailed,
+  fitErrorMessage,
+} from "../decision/messages.ts";
 import type { Snapshot } from "../plugins/plugin.ts";
 import {
   chooseVictims,
-  compareHarm,
-  leastHarm,
+  comparePreemptions,
+  pickBestPreemption,
   potentialVictims,
-  whyNotEligible,
+  preemptionIneligibleReason,
   type Preemption,
 } from "../preemption/preemption.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
-import { refusalAt, type Refusal } from "./filters.ts";
+import { runFilterPlugins, type FilterRejection } from "./filters.ts";
 
 export interface PreemptOptions {
-  readonly refusals: readonly Refusal[];
+  readonly refusals: readonly FilterRejection[];
   /** The pod's nominated node. */
   readonly nominated: NodeInfo | undefined;
   readonly seed: number;
@@ -24,16 +29,18 @@ export interface PreemptOptions {
 export function preempt(pod: PodInfo, snapshot: Snapshot, options: PreemptOptions): Preemption | string {
   const { refusals, nominated, seed } = options;
   const isResolvable = refusals.find((each) => each.nodeName === nominated?.name)?.isResolvable;
-  const reason = whyNotEligible(pod, isResolvable ? nominated : undefined);
+  const reason = preemptionIneligibleReason(pod, isResolvable ? nominated : undefined);
   if (reason !== undefined) return preemptionFailed(reason);
   const candidates: Preemption[] = [];
   const reasons = new Map<string, number>();
   for (const { nodeName, isResolvable } of refusals) {
-    const result = isResolvable ? preemptOn(snapshot.cluster.node(nodeName)!, pod, snapshot) : [notHelpful];
+    const result = isResolvable
+      ? preemptOn(snapshot.cluster.node(nodeName)!, pod, snapshot)
+      : [preemptionNotHelpfulMessage];
     if ("victims" in result) candidates.push(result);
     else for (const text of result) reasons.set(text, (reasons.get(text) ?? 0) + 1);
   }
-  return leastHarm(candidates, seed) ?? preemptionFailed(unavailable(refusals.length, reasons));
+  return pickBestPreemption(candidates, seed) ?? preemptionFailed(fitErrorMessage(refusals.length, reasons));
 }
 
 /** Returns one preemption for each node where it helps, the least harmful first. Extenders choose from them. */
@@ -41,19 +48,19 @@ export function preemptionsFor(pod: PodInfo, snapshot: Snapshot): readonly Preem
   const { cluster } = snapshot;
   return cluster.withoutNomination(pod, () => {
     const found = cluster.nodes.flatMap((node) => {
-      if (!refusalAt(pod, snapshot, node)?.isResolvable) return [];
+      if (!runFilterPlugins(pod, snapshot, node)?.isResolvable) return [];
       const result = preemptOn(node, pod, snapshot);
       return "victims" in result ? [result] : [];
     });
-    return found.sort((a, b) => compareHarm(a, b, 0));
+    return found.sort((a, b) => comparePreemptions(a, b, 0));
   });
 }
 
 function preemptOn(node: NodeInfo, pod: PodInfo, snapshot: Snapshot): Preemption | readonly string[] {
   const potential = potentialVictims(pod, node);
-  if (potential.length === 0) return [noVictims];
+  if (potential.length === 0) return [noVictimsMessage];
   const refusalWithout = (victims: readonly PodInfo[]) =>
-    snapshot.cluster.without(node, victims, () => refusalAt(pod, snapshot, node));
+    snapshot.cluster.without(node, victims, () => runFilterPlugins(pod, snapshot, node));
   const refusal = refusalWithout(potential);
   if (refusal) return refusal.reasons;
   return chooseVictims(node, potential, (victims) => !refusalWithout(victims), snapshot.budgets);

@@ -1,8 +1,8 @@
 import { hasResourceClaims } from "#api/index.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
-import { allocationsOn, claimsOf, whyResourceClaimsBlock } from "../devices/claims.ts";
+import { createNodeAllocator, resourceClaimsOf, resourceClaimBlockReason } from "../devices/claims.ts";
 import { isSelectorFailure } from "../devices/selectors.ts";
-import { proportional, type Plugin } from "./plugin.ts";
+import { normalizeScores, type Plugin } from "./plugin.ts";
 
 /** Maximum alternatives per request. The first scores this many points, and each later one scores a point less. */
 const alternativesMax = 8;
@@ -16,10 +16,10 @@ export const dynamicResources: Plugin = {
   events: ["nodeAdded", "nodeLabels", "nodeAllocatable", "devices"],
   weight: 2,
   engine: { filter: "devices", score: "computed" },
-  refuseAll: ({ pod }, { devices }) => (hasResourceClaims(pod) ? whyResourceClaimsBlock(pod, devices) : undefined),
+  refuseAll: ({ pod }, { devices }) => (hasResourceClaims(pod) ? resourceClaimBlockReason(pod, devices) : undefined),
   filter: ({ pod }, { devices }) => {
     if (!hasResourceClaims(pod)) return undefined;
-    const allocations = allocationsOn(claimsOf(pod, devices), devices);
+    const allocations = createNodeAllocator(resourceClaimsOf(pod, devices), devices);
     return ({ node }) => {
       const found = allocations(node!);
       if (typeof found !== "string") return undefined;
@@ -29,10 +29,10 @@ export const dynamicResources: Plugin = {
   // Prefer nodes that satisfy a request's earlier alternatives.
   score: ({ pod }, { devices }) => {
     if (!hasResourceClaims(pod)) return undefined;
-    const claims = claimsOf(pod, devices);
+    const claims = resourceClaimsOf(pod, devices);
     const points = claims.map(pointsOf);
     if (points.every(({ size }) => size === 0)) return undefined;
-    const allocations = allocationsOn(claims, devices);
+    const allocations = createNodeAllocator(claims, devices);
     return {
       of: ({ node }) => {
         const found = allocations(node!);
@@ -40,7 +40,7 @@ export const dynamicResources: Plugin = {
         const chosen = found.map(({ devices: given }) => new Set((given?.results ?? []).map(({ request }) => request)));
         return chosen.flatMap((names, at) => [...names].map((name) => points[at]!.get(name) ?? 0)).reduce(sum, 0);
       },
-      normalize: proportional,
+      normalize: normalizeScores,
     };
   },
 };

@@ -1,4 +1,4 @@
-import { scoreMax, type Plugin } from "./plugin.ts";
+import { nodeScoreMax, type Plugin } from "./plugin.ts";
 
 const mebibyte = 1024 * 1024;
 /** Total sizes below the minimum score 0, sizes above the maximum score 100. */
@@ -29,5 +29,5 @@ export const imageLocality: Plugin = {
 export function imageScore(size: number, containers: number): number {
   const sizeMax = sizeMaxPerContainer * containers;
   const clamped = Math.min(sizeMax, Math.max(sizeMin, size));
-  return Math.floor((scoreMax * (clamped - sizeMin)) / (sizeMax - sizeMin));
+  return Math.floor((nodeScoreMax * (clamped - sizeMin)) / (sizeMax - sizeMin));
 }

@@ -5,8 +5,8 @@ import { gangScheduling } from "./gang-scheduling.ts";
 import { imageLocality } from "./image-locality.ts";
 import { interPodAffinity } from "./inter-pod-affinity.ts";
 import { nodeAffinity } from "./node-affinity.ts";
-import { nodeName } from "./node-name.ts";
-import { nodePorts } from "./node-ports.ts";
+import { nodeNamePlugin } from "./node-name.ts";
+import { nodePortsPlugin } from "./node-ports.ts";
 import { nodeResourcesBalancedAllocation } from "./node-resources-balanced-allocation.ts";
 import { nodeResourcesFit } from "./node-resources-fit.ts";
 import { nodeUnschedulable } from "./node-unschedulable.ts";
@@ -23,10 +23,10 @@ const list: readonly Plugin[] = [
   schedulingGates,
   gangScheduling,
   nodeUnschedulable,
-  nodeName,
+  nodeNamePlugin,
   taintToleration,
   nodeAffinity,
-  nodePorts,
+  nodePortsPlugin,
   nodeResourcesFit,
   volumeRestrictions,
   nodeVolumeLimits,
@@ -44,7 +44,7 @@ const list: readonly Plugin[] = [
  * Filters run in this order. Those that the engine must run on every node come last, because they are the most
  * expensive.
  */
-export const plugins: readonly Plugin[] = [
+export const schedulerPlugins: readonly Plugin[] = [
   ...list.filter((each) => each.engine?.filter || !each.filter),
   ...list.filter((each) => !each.engine?.filter && each.filter),
 ];

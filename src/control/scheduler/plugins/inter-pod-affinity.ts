@@ -3,7 +3,7 @@ import { affinityReasons } from "../decision/messages.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import { termMatches, type PodTerm } from "../state/pod-terms.ts";
-import { scoreMax, type Filter, type Plugin, type Score, type Snapshot } from "./plugin.ts";
+import { nodeScoreMax, type Filter, type Plugin, type Score, type Snapshot } from "./plugin.ts";
 
 /** Checks inter-pod affinity and anti-affinity, using the terms of both the new pod and the placed pods. */
 export const interPodAffinity: Plugin = {
@@ -73,7 +73,7 @@ function prepareScore({ template }: PodInfo, { cluster, namespaceLabels, profile
     normalize(scores) {
       const least = Math.min(...scores);
       const most = Math.max(...scores);
-      return scores.map((each) => (most === least ? 0 : Math.trunc(scoreMax * ((each - least) / (most - least)))));
+      return scores.map((each) => (most === least ? 0 : Math.trunc(nodeScoreMax * ((each - least) / (most - least)))));
     },
   };
 }

@@ -1,6 +1,6 @@
-import { nodeTestFromSelector, nodeTestFromTerm, nodeTestFromPod } from "#api/index.ts";
+import { nodePredicateFromSelector, nodePredicateFromTerm, nodePredicateFromPod } from "#api/index.ts";
 import type { PodSpec } from "#api/types/core.v1.ts";
-import { proportional, type Plugin } from "./plugin.ts";
+import { normalizeScores, type Plugin } from "./plugin.ts";
 
 /** Checks nodeSelector, required and preferred node affinity, and the profile's added affinity. */
 export const nodeAffinity: Plugin = {
@@ -13,8 +13,8 @@ export const nodeAffinity: Plugin = {
   narrow: ({ pod }) => namedNodes(pod.spec),
   filter: ({ pod }, { profile }) => {
     const added = profile.nodeAffinity.addedAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
-    const isAllowed = added && nodeTestFromSelector(added);
-    const isWanted = nodeTestFromPod(pod);
+    const isAllowed = added && nodePredicateFromSelector(added);
+    const isWanted = nodePredicateFromPod(pod);
     if (!isWanted && !isAllowed) return undefined;
     const refuse = (reason: string) => ({ reasons: [reason], isResolvable: false });
     return ({ node }) => {
@@ -28,11 +28,14 @@ export const nodeAffinity: Plugin = {
       (each) => each?.preferredDuringSchedulingIgnoredDuringExecution ?? [],
     );
     if (terms.length === 0) return undefined;
-    const preferred = terms.map(({ preference = {}, weight }) => ({ matches: nodeTestFromTerm(preference), weight }));
+    const preferred = terms.map(({ preference = {}, weight }) => ({
+      matches: nodePredicateFromTerm(preference),
+      weight,
+    }));
     return {
       of: ({ node }) =>
         preferred.reduce((total, { matches, weight }) => total + (node && matches(node) ? weight : 0), 0),
-      normalize: (scores) => proportional(scores),
+      normalize: (scores) => normalizeScores(scores),
     };
   },
 };

@@ -1,6 +1,6 @@
 import type { Plugin } from "./plugin.ts";
 
-export const nodeName: Plugin = {
+export const nodeNamePlugin: Plugin = {
   name: "NodeName",
   events: ["nodeAdded"],
   dependsOnNodeOnly: true,

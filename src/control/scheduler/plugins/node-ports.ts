@@ -1,7 +1,7 @@
 import type { Plugin } from "./plugin.ts";
 
 /** Prevents two pods on a node from using the same host port. */
-export const nodePorts: Plugin = {
+export const nodePortsPlugin: Plugin = {
   name: "NodePorts",
   events: ["nodeAdded", "assignedPodDeleted"],
   dependsOnNodeOnly: true,

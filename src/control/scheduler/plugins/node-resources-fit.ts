@@ -1,4 +1,4 @@
-import { insufficient } from "../decision/messages.ts";
+import { insufficientResourceReason } from "../decision/messages.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import { allocationScore } from "./resource-scores.ts";
 import { checkedRequests } from "../state/resources.ts";
@@ -20,7 +20,7 @@ export const nodeResourcesFit: Plugin = {
       if (node.podCount + 1 > (node.allocatable.get("pods") ?? 0)) reasons.push("Too many pods");
       for (const [name, amount] of requests) {
         if (amount <= free(node, name)) continue;
-        reasons.push(insufficient(name));
+        reasons.push(insufficientResourceReason(name));
         if (amount > (node.allocatable.get(name) ?? 0)) isResolvable = false;
       }
       return reasons.length > 0 ? { reasons, isResolvable } : undefined;

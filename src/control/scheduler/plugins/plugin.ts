@@ -3,8 +3,8 @@
  * does not fit. They have no side effects.
  */
 import type { DeviceLister } from "../devices/claims.ts";
-import type { Budgets } from "../preemption/preemption.ts";
-import type { Profile, PluginName } from "../configuration/profile.ts";
+import type { PdbLister } from "../preemption/preemption.ts";
+import type { SchedulerProfile, PluginName } from "../configuration/profile.ts";
 import type { ClusterEventType, ClusterState } from "../state/cluster-state.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
@@ -16,7 +16,7 @@ import type { SpreadSelector } from "./spread-constraints.ts";
 export interface Listers {
   readonly namespaceLabels: NamespaceLabels;
   readonly spreadSelector: SpreadSelector;
-  readonly budgets: Budgets;
+  readonly budgets: PdbLister;
   readonly storage: StorageLister;
   readonly devices: DeviceLister;
 }
@@ -26,7 +26,7 @@ export interface Snapshot extends Listers {
   /** All plugins, in filter order. */
   readonly plugins: readonly Plugin[];
   /** Determines which plugins are enabled. */
-  readonly profile: Profile;
+  readonly profile: SchedulerProfile;
 }
 
 /** Returns the plugins that may reject pods or nodes in this profile. */
@@ -101,14 +101,14 @@ export interface Score {
   readonly normalize?: (scores: readonly number[]) => readonly number[];
 }
 
-export const scoreMax = 100;
+export const nodeScoreMax = 100;
 
 /** Scales the scores so that the highest becomes 100. With `reverse`, the highest becomes 0. */
-export function proportional(scores: readonly number[], reverse = false): readonly number[] {
+export function normalizeScores(scores: readonly number[], reverse = false): readonly number[] {
   const highest = Math.max(0, ...scores);
-  if (highest === 0) return scores.map(() => (reverse ? scoreMax : 0));
+  if (highest === 0) return scores.map(() => (reverse ? nodeScoreMax : 0));
   return scores.map((each) => {
-    const share = Math.floor((scoreMax * each) / highest);
-    return reverse ? scoreMax - share : share;
+    const share = Math.floor((nodeScoreMax * each) / highest);
+    return reverse ? nodeScoreMax - share : share;
   });
 }

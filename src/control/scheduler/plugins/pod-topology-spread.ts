@@ -1,8 +1,8 @@
 import { getKey } from "#lib/base/index.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
-import { countsPod, hostnameLabel, spreadConstraints, type SpreadConstraint } from "./spread-constraints.ts";
-import { scoreMax, type Filter, type Plugin, type Score, type Snapshot } from "./plugin.ts";
+import { countsTowardSpread, hostnameLabel, spreadConstraints, type SpreadConstraint } from "./spread-constraints.ts";
+import { nodeScoreMax, type Filter, type Plugin, type Score, type Snapshot } from "./plugin.ts";
 
 const mismatch = "node(s) didn't match pod topology spread constraints";
 
@@ -84,7 +84,7 @@ function prepareScore({ template }: PodInfo, snapshot: Snapshot, feasible: reado
       const most = Math.max(...known);
       return scores.map((each) => {
         if (each < 0) return 0;
-        return most === 0 ? scoreMax : Math.floor((scoreMax * (most + least - each)) / most);
+        return most === 0 ? nodeScoreMax : Math.floor((nodeScoreMax * (most + least - each)) / most);
       });
     },
   };
@@ -96,6 +96,6 @@ function hasAllKeys({ labels }: NodeInfo, constraints: readonly SpreadConstraint
 
 function countMatching(node: NodeInfo, { selector }: SpreadConstraint, namespace: string): number {
   let count = 0;
-  for (const { template } of node.pods) if (countsPod(selector, namespace, template)) count += 1;
+  for (const { template } of node.pods) if (countsTowardSpread(selector, namespace, template)) count += 1;
   return count;
 }

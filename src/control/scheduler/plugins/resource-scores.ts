@@ -37,13 +37,13 @@ function scoreOf({ type, requestedToCapacityRatio }: ScoringStrategy, used: numb
       return Math.floor((Math.min(used, capacity) * hundred) / capacity);
     case "RequestedToCapacityRatio": {
       const utilization = used > capacity ? hundred : Math.floor((used * hundred) / capacity);
-      return onShape(requestedToCapacityRatio?.shape ?? [], utilization);
+      return interpolateShape(requestedToCapacityRatio?.shape ?? [], utilization);
     }
   }
 }
 
 /** Interpolates linearly between the points, and is constant outside them. */
-export function onShape(shape: readonly ShapePoint[], utilization: number): number {
+export function interpolateShape(shape: readonly ShapePoint[], utilization: number): number {
   const score = (point: ShapePoint) => (point.score * hundred) / shapeScoreMax;
   const next = shape.findIndex((each) => utilization <= each.utilization);
   if (next <= 0) return shape.length === 0 ? 0 : score(shape.at(next)!);

@@ -1,16 +1,16 @@
 /** Topology spread constraints of a pod, or the default ones of its profile, prepared for many nodes. Pure. */
 import {
   hasUntoleratedTaint,
-  nodeTestFromPod,
+  nodePredicateFromPod,
   selectorFromLabelSelector,
   selectorMatches,
-  type NodeTest,
+  type NodePredicate,
   type Selector,
 } from "#api/index.ts";
 import type { Node, TopologySpreadConstraint } from "#api/types/core.v1.ts";
 import type { PodTemplate } from "../state/pod-template.ts";
-import { ownValues } from "../state/pod-terms.ts";
-import type { Profile } from "../configuration/profile.ts";
+import { labelKeyRequirements } from "../state/pod-terms.ts";
+import type { SchedulerProfile } from "../configuration/profile.ts";
 
 /** Selects the pods of the pod's Services and workload; undefined if it has none. */
 export type SpreadSelector = (template: PodTemplate) => Selector | undefined;
@@ -24,7 +24,7 @@ export interface SpreadConstraint {
   readonly selectorKey: string;
   readonly matchesSelf: boolean;
   /** Reports whether a node's pods and domain are counted (`nodeAffinityPolicy`, `nodeTaintsPolicy`). */
-  readonly includes: NodeTest;
+  readonly includes: NodePredicate;
   /** Equal for constraints with the same `includes`. */
   readonly includesKey: string;
 }
@@ -35,14 +35,14 @@ export interface SpreadConstraints {
   readonly needsAllKeys: boolean;
 }
 
-export const unconstrained: SpreadConstraints = { constraints: [], needsAllKeys: false };
+export const noSpreadConstraints: SpreadConstraints = { constraints: [], needsAllKeys: false };
 
 export const hostnameLabel = "kubernetes.io/hostname";
 
 export function spreadConstraints(
   template: PodTemplate,
   whenUnsatisfiable: TopologySpreadConstraint["whenUnsatisfiable"],
-  { podTopologySpread }: Profile,
+  { podTopologySpread }: SchedulerProfile,
   spreadSelector: SpreadSelector,
 ): SpreadConstraints {
   const own = template.pod.spec?.topologySpreadConstraints ?? [];
@@ -51,7 +51,7 @@ export function spreadConstraints(
     const constraints = own.filter(isOfKind).map((each) => {
       const selector = [
         ...selectorFromLabelSelector(each.labelSelector),
-        ...ownValues(each.matchLabelKeys, template.pod, "in"),
+        ...labelKeyRequirements(each.matchLabelKeys, template.pod, "in"),
       ];
       return spreadConstraint(each, selector, template);
     });
@@ -59,7 +59,7 @@ export function spreadConstraints(
   }
   const { defaultConstraints, defaultingType } = podTopologySpread;
   const selector = defaultConstraints.some(isOfKind) ? spreadSelector(template) : undefined;
-  if (!selector) return unconstrained;
+  if (!selector) return noSpreadConstraints;
   return {
     constraints: defaultConstraints.filter(isOfKind).map((each) => spreadConstraint(each, selector, template)),
     needsAllKeys: defaultingType !== "System",
@@ -71,7 +71,7 @@ function spreadConstraint(
   selector: Selector,
   template: PodTemplate,
 ): SpreadConstraint {
-  const isWanted = nodeAffinityPolicy === "Ignore" ? undefined : nodeTestFromPod(template.pod);
+  const isWanted = nodeAffinityPolicy === "Ignore" ? undefined : nodePredicateFromPod(template.pod);
   const honorsTaints = nodeTaintsPolicy === "Honor";
   const includes = (node: Node) =>
     (!isWanted || isWanted(node)) && (!honorsTaints || !hasUntoleratedTaint(node, template.tolerations));
@@ -88,7 +88,7 @@ function spreadConstraint(
 }
 
 /** As upstream, an empty selector counts no pod here, although it selects everything elsewhere. */
-export function countsPod(selector: Selector, namespace: string, other: PodTemplate): boolean {
+export function countsTowardSpread(selector: Selector, namespace: string, other: PodTemplate): boolean {
   return (
     selector.length > 0 &&
     other.namespace === namespace &&

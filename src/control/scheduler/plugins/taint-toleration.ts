@@ -1,6 +1,6 @@
 import { hasUntoleratedTaint, isTolerated } from "#api/index.ts";
 import type { Node, Toleration } from "#api/types/core.v1.ts";
-import { proportional, type Plugin } from "./plugin.ts";
+import { normalizeScores, type Plugin } from "./plugin.ts";
 
 /** Rejects nodes with untolerated taints, and prefers nodes with fewer untolerated PreferNoSchedule taints. */
 export const taintToleration: Plugin = {
@@ -20,7 +20,7 @@ export const taintToleration: Plugin = {
       const soft = (node?.spec?.taints ?? []).filter((taint) => taint.effect === "PreferNoSchedule");
       return soft.filter((taint) => !isTolerated(tolerations, taint)).length;
     },
-    normalize: (scores) => proportional(scores, true),
+    normalize: (scores) => normalizeScores(scores, true),
   }),
 };
 

@@ -1,7 +1,7 @@
-import { isBound, type StorageLister, whyClaimsBlock } from "../storage/claims.ts";
+import { isBound, type StorageLister, pvcBlockReason } from "../storage/claims.ts";
 import { volumePlanner } from "../storage/volume-plan.ts";
 import type { Plugin } from "./plugin.ts";
-import { onShape } from "./resource-scores.ts";
+import { interpolateShape } from "./resource-scores.ts";
 
 /**
  * Requires that the node can access the volumes of bound PVCs, and that the other PVCs can be bound or provisioned.
@@ -11,7 +11,7 @@ export const volumeBinding: Plugin = {
   name: "VolumeBinding",
   events: ["nodeAdded", "nodeLabels", "storage"],
   engine: { filter: "volumes", score: "volumes" },
-  refuseAll: ({ pod, claims }, { storage }) => (claims.length > 0 ? whyClaimsBlock(pod, storage) : undefined),
+  refuseAll: ({ pod, claims }, { storage }) => (claims.length > 0 ? pvcBlockReason(pod, storage) : undefined),
   filter: ({ claims }, { storage }) => {
     const planFor = claims.length > 0 ? volumePlanner(claimsOf(claims, storage), storage) : undefined;
     if (!planFor) return undefined;
@@ -28,7 +28,7 @@ export const volumeBinding: Plugin = {
       of: ({ node }) => {
         const planned = planFor(node!);
         const utilizations = "bindings" in planned ? planned.utilizations() : [];
-        const total = utilizations.reduce((sum, each) => sum + onShape(profile.volumeBinding.shape, each), 0);
+        const total = utilizations.reduce((sum, each) => sum + interpolateShape(profile.volumeBinding.shape, each), 0);
         return total === 0 ? 0 : Math.round(total / utilizations.length);
       },
     };

@@ -6,7 +6,7 @@ import type { Pod, PodCondition } from "#api/types/core.v1.ts";
 const { pods } = resourceReferences;
 
 /** Returns the victim as the API will show it after `evict`. */
-export function evicted(
+export function asEvictedPod(
   victim: Pod,
   { scheduler, nowMs }: { readonly scheduler: string; readonly nowMs: number },
 ): Pod {
@@ -25,7 +25,7 @@ export function evicted(
   };
 }
 
-/** `pod` comes from `evicted`. Resolves when the pod is terminating or gone. */
+/** `pod` comes from `asEvictedPod`. Resolves when the pod is terminating or gone. */
 export async function evict(client: Client, pod: Pod): Promise<void> {
   const { name, namespace, uid } = pod.metadata;
   const target = { name: name!, namespace };

@@ -26,12 +26,15 @@ export interface Preemption {
  */
 type Harm = readonly number[];
 
-export const harmParts = 5;
+export const preemptionCriteriaCount = 5;
 
-export type Budgets = (namespace: string) => Iterable<PodDisruptionBudget>;
+export type PdbLister = (namespace: string) => Iterable<PodDisruptionBudget>;
 
 /** Returns the reason that the pod may not preempt, in upstream's wording, or undefined if it may. */
-export function whyNotEligible({ pod, template }: PodInfo, nominated: NodeInfo | undefined): string | undefined {
+export function preemptionIneligibleReason(
+  { pod, template }: PodInfo,
+  nominated: NodeInfo | undefined,
+): string | undefined {
   if (pod.spec?.preemptionPolicy === "Never") return "not eligible due to preemptionPolicy=Never.";
   for (const other of nominated?.pods ?? []) {
     if (other.template.priority < template.priority && isBeingPreempted(other)) {
@@ -53,7 +56,7 @@ function isBeingPreempted({ pod, template }: PodInfo): boolean {
 export function awaitsVictims(pods: readonly PodInfo[], cluster: ClusterState): boolean {
   return pods.some((each) => {
     const nominated = cluster.nominatedNode(each.uid);
-    return nominated !== undefined && whyNotEligible(each, nominated) !== undefined;
+    return nominated !== undefined && preemptionIneligibleReason(each, nominated) !== undefined;
   });
 }
 
@@ -71,7 +74,7 @@ export function chooseVictims(
   { name }: NodeInfo,
   potential: readonly PodInfo[],
   fitsWithout: (victims: readonly PodInfo[]) => boolean,
-  budgets: Budgets,
+  budgets: PdbLister,
 ): Preemption {
   const [violating, others] = splitByBudgets(potential, budgets);
   let victims = new Set(potential);
@@ -90,14 +93,17 @@ export function preemptionOf(nodeName: string, victims: readonly PodInfo[], viol
   return { nodeName, nodeHash: hashName(nodeName), victims, harm: harmOf(victims, violations) };
 }
 
-function splitByBudgets(pods: readonly PodInfo[], budgets: Budgets): readonly [readonly PodInfo[], readonly PodInfo[]] {
+function splitByBudgets(
+  pods: readonly PodInfo[],
+  budgets: PdbLister,
+): readonly [readonly PodInfo[], readonly PodInfo[]] {
   const left = new Map<PodDisruptionBudget, number>();
   const violating: PodInfo[] = [];
   const others: PodInfo[] = [];
   for (const info of pods) {
     let isViolated = false;
     for (const budget of budgets(info.template.namespace)) {
-      if (!covers(budget, info)) continue;
+      if (!pdbCoversPod(budget, info)) continue;
       const allowed = (left.get(budget) ?? budget.status?.disruptionsAllowed ?? 0) - 1;
       left.set(budget, allowed);
       if (allowed < 0) isViolated = true;
@@ -112,7 +118,7 @@ function splitByBudgets(pods: readonly PodInfo[], budgets: Budgets): readonly [r
  * covers no pod here. Pods in `disruptedPods` are not covered either, because the budget has already been charged for
  * them.
  */
-export function covers({ spec, status }: PodDisruptionBudget, { pod, template }: PodInfo): boolean {
+export function pdbCoversPod({ spec, status }: PodDisruptionBudget, { pod, template }: PodInfo): boolean {
   const selector = selectorFromLabelSelector(spec?.selector);
   if (selector.length === 0 || Object.keys(template.labels ?? {}).length === 0) return false;
   return (
@@ -121,9 +127,9 @@ export function covers({ spec, status }: PodDisruptionBudget, { pod, template }:
 }
 
 /** Returns the preemption that does least harm; the seed chooses among equals. */
-export function leastHarm(candidates: Iterable<Preemption>, seed: number): Preemption | undefined {
+export function pickBestPreemption(candidates: Iterable<Preemption>, seed: number): Preemption | undefined {
   let best: Preemption | undefined;
-  for (const each of candidates) if (!best || compareHarm(each, best, seed) < 0) best = each;
+  for (const each of candidates) if (!best || comparePreemptions(each, best, seed) < 0) best = each;
   return best;
 }
 
@@ -136,8 +142,8 @@ function harmOf(victims: readonly PodInfo[], violations: number): Harm {
   return [violations, first?.template.priority ?? 0, sum, victims.length, first ? -startedMs(first) : 0];
 }
 
-export function compareHarm(a: Preemption, b: Preemption, seed: number): number {
-  for (let part = 0; part < harmParts; part++) {
+export function comparePreemptions(a: Preemption, b: Preemption, seed: number): number {
+  for (let part = 0; part < preemptionCriteriaCount; part++) {
     const difference = a.harm[part]! - b.harm[part]!;
     if (difference !== 0) return difference;
   }

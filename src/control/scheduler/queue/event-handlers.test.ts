@@ -4,7 +4,7 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { defaultProfile } from "../configuration/default-profile.ts";
 import { SchedulingLoop } from "../cycle/scheduling-loop.ts";
 import { ProfileEngines } from "../engine/profile-engines.ts";
-import { plugins } from "../plugins/index.ts";
+import { schedulerPlugins } from "../plugins/index.ts";
 import type { ClusterEvent } from "../state/cluster-state.ts";
 import { testNode, testPod, testState } from "../test-objects.ts";
 import { EventHandlers } from "./event-handlers.ts";
@@ -12,7 +12,7 @@ import { SchedulingQueue } from "./scheduling-queue.ts";
 
 function handlersOf(withExtenders: readonly string[] = []) {
   const { cluster, snapshot, index } = testState([testNode("n1")]);
-  const queue = new SchedulingQueue(plugins);
+  const queue = new SchedulingQueue(schedulerPlugins);
   const events: string[] = [];
   const handlers = new EventHandlers({
     cluster,

@@ -1,5 +1,5 @@
 /** Applies node and pod informer events to the cluster state and the queue. */
-import { groupKey } from "../gangs/pod-groups.ts";
+import { podGroupKey } from "../gangs/pod-groups.ts";
 import { semanticallyEqual } from "#api/index.ts";
 import type { InformerChange } from "#api/client/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
@@ -65,7 +65,7 @@ export class EventHandlers {
     if (!old || mayFitAfterUpdate(old, pod) || !queue.has(uid)) queue.add(info);
     else queue.refresh(info);
     // Other group members may have been waiting for this pod.
-    if (!old && groupKey(pod) !== undefined) onEvents([{ type: "podGroup" }]);
+    if (!old && podGroupKey(pod) !== undefined) onEvents([{ type: "podGroup" }]);
     loop.wake();
   }
 }

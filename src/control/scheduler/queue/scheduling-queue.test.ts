@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import type { PluginName } from "../configuration/profile.ts";
 import fc from "fast-check";
 import type { ClusterEventType } from "../state/cluster-state.ts";
-import { plugins } from "../plugins/index.ts";
+import { schedulerPlugins } from "../plugins/index.ts";
 import { PodTemplates } from "../state/pod-template.ts";
 import { defaultBackoff, SchedulingQueue, unschedulableMaxMs, type QueuedPod } from "./scheduling-queue.ts";
 
@@ -27,7 +27,7 @@ function pop(queue: SchedulingQueue, nowMs = 0): QueuedPod {
 
 describe("SchedulingQueue", () => {
   test("orders pods by priority, then by arrival", () => {
-    const queue = new SchedulingQueue(plugins);
+    const queue = new SchedulingQueue(schedulerPlugins);
     for (const [name, priority] of [
       ["a", 0],
       ["b", 5],
@@ -39,7 +39,7 @@ describe("SchedulingQueue", () => {
   });
 
   test("a refused pod waits for an event of the plugin that refused it", () => {
-    const queue = new SchedulingQueue(plugins);
+    const queue = new SchedulingQueue(schedulerPlugins);
     queue.add(info("a"));
     queue.putUnschedulable(pop(queue), fit, 0);
     queue.onEvent(event("nodeLabels"), 10);
@@ -49,7 +49,7 @@ describe("SchedulingQueue", () => {
   });
 
   test("while other pods are active, a woken pod backs off first", () => {
-    const queue = new SchedulingQueue(plugins);
+    const queue = new SchedulingQueue(schedulerPlugins);
     queue.add(info("a", 9));
     queue.putUnschedulable(pop(queue), fit, 0);
     queue.add(info("b"));
@@ -60,7 +60,7 @@ describe("SchedulingQueue", () => {
   });
 
   test("after errors the backoff is always honored, and doubles", () => {
-    const queue = new SchedulingQueue(plugins);
+    const queue = new SchedulingQueue(schedulerPlugins);
     queue.add(info("a"));
     queue.putFailed(pop(queue), 0);
     expect([drain(queue, initialMs - 1), queue.nextDueMs]).toEqual([[], initialMs]);
@@ -70,7 +70,7 @@ describe("SchedulingQueue", () => {
   });
 
   test("without any event a pod is retried after five minutes", () => {
-    const queue = new SchedulingQueue(plugins);
+    const queue = new SchedulingQueue(schedulerPlugins);
     queue.add(info("a"));
     queue.putUnschedulable(pop(queue), new Set(), 0);
     expect(queue.nextDueMs).toBe(unschedulableMaxMs);
@@ -78,7 +78,7 @@ describe("SchedulingQueue", () => {
   });
 
   test("an updated pod keeps its place and is active at once; a deleted pod is not tried", () => {
-    const queue = new SchedulingQueue(plugins);
+    const queue = new SchedulingQueue(schedulerPlugins);
     for (const name of ["a", "b", "c"]) queue.add(info(name));
     queue.putUnschedulable(pop(queue), fit, 0);
     queue.add(info("a"));
@@ -94,7 +94,7 @@ describe("SchedulingQueue", () => {
     });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-        const queue = new SchedulingQueue(plugins);
+        const queue = new SchedulingQueue(schedulerPlugins);
         const model = new Set<string>();
         let nowMs = 0;
         for (const { type, name } of steps) {

@@ -5,7 +5,7 @@
  */
 import { semanticallyEqual } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { Table } from "#lib/base/index.ts";
+import { CompactHashMap } from "#lib/base/index.ts";
 import { NodeInfo } from "./node-info.ts";
 import { PodTemplates, type PodInfo } from "./pod-template.ts";
 
@@ -72,7 +72,7 @@ class NodesByName {
 export class ClusterState {
   readonly templates = new PodTemplates();
   readonly #nodes = new Map<string, NodeInfo>();
-  readonly #placed = new Table<PlacedPod>((pod, uid) => pod.uid === uid);
+  readonly #placed = new CompactHashMap<PlacedPod>((pod, uid) => pod.uid === uid);
   readonly #nominations = new Map<string, { readonly info: PodInfo; readonly node: NodeInfo }>();
   readonly #nominatedOn = new Map<NodeInfo, readonly PodInfo[]>();
   readonly #byImage = new NodesByName();

@@ -7,7 +7,7 @@ import { getKey } from "#lib/base/index.ts";
 import type { Listers } from "../plugins/plugin.ts";
 import { WorkloadSelectors } from "./workload-selectors.ts";
 
-export function followListers(
+export function createListers(
   informers: InformerSet,
   handlers: {
     /** Called when a namespace's labels change. */

@@ -1,7 +1,13 @@
 /** A node, its pods, and the sums of their requests. */
 import type { Node } from "#api/types/core.v1.ts";
 import type { HostPort, PodInfo } from "./pod-template.ts";
-import { add, isExtended, parseResources, type PodRequests, type Resources } from "./resources.ts";
+import {
+  addResourceAmounts,
+  isExtendedResourceName,
+  parseResources,
+  type PodRequests,
+  type Resources,
+} from "./resources.ts";
 
 export class NodeInfo {
   readonly name: string;
@@ -56,7 +62,9 @@ export class NodeInfo {
     return this.#imageSizes;
   }
   get extendedResources(): readonly string[] {
-    return [...this.#allocatable].flatMap(([name, amount]) => (isExtended(name) && amount > 0 ? [name] : []));
+    return [...this.#allocatable].flatMap(([name, amount]) =>
+      isExtendedResourceName(name) && amount > 0 ? [name] : [],
+    );
   }
   get isEmpty(): boolean {
     return this.#node === undefined && this.#pods.length === 0;
@@ -95,8 +103,8 @@ export class NodeInfo {
   }
 
   #sum({ requests, scored }: PodRequests, sign: 1 | -1): void {
-    if (!add(this.#requested, requests, sign)) this.#isRounded = true;
-    if (!add(this.#scored, scored, sign)) this.#isRounded = true;
+    if (!addResourceAmounts(this.#requested, requests, sign)) this.#isRounded = true;
+    if (!addResourceAmounts(this.#scored, scored, sign)) this.#isRounded = true;
   }
 
   #sumAgain(): void {

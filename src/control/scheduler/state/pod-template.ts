@@ -7,9 +7,9 @@ import { controllerOf, findCondition, hasResourceClaims, isSidecar, type Labels 
 import type { Container, ContainerStatus, Pod, Toleration } from "#api/types/core.v1.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";
 import { Cache } from "#lib/cache/index.ts";
-import { termsOf, type PodTerms } from "./pod-terms.ts";
-import { claimKeys, hasDisks } from "../storage/claims.ts";
-import { isExtended, podRequests, type PodRequests, type Resources } from "./resources.ts";
+import { affinityTermsOf, type PodTerms } from "./pod-terms.ts";
+import { claimKeys, hasInlineDisks } from "../storage/claims.ts";
+import { isExtendedResourceName, podRequests, type PodRequests, type Resources } from "./resources.ts";
 
 export interface HostPort {
   /** Empty means all addresses. */
@@ -81,7 +81,7 @@ export class PodTemplates {
 
   podInfo(pod: Pod): PodInfo {
     const claims = claimKeys(pod);
-    const hasOwnNeeds = claims.length > 0 || hasDisks(pod) || hasResourceClaims(pod);
+    const hasOwnNeeds = claims.length > 0 || hasInlineDisks(pod) || hasResourceClaims(pod);
     return { pod, uid: pod.metadata.uid ?? "", template: this.templateOf(pod), claims, hasOwnNeeds };
   }
 
@@ -171,10 +171,12 @@ function podTemplate(pod: Pod): PodTemplate {
     scored,
     hostPorts: hostPortsOf(pod),
     tolerations: spec?.tolerations ?? [],
-    terms: termsOf(pod),
+    terms: affinityTermsOf(pod),
     images,
     imagesKey: images.join(),
-    extendedResources: [...requests].flatMap(([name, amount]) => (isExtended(name) && amount > 0 ? [name] : [])),
+    extendedResources: [...requests].flatMap(([name, amount]) =>
+      isExtendedResourceName(name) && amount > 0 ? [name] : [],
+    ),
     requestsKey: `${priority};${amountsKey(requests)};${amountsKey(scored)}`,
     nodesKey: JSON.stringify([spec?.nodeSelector, spec?.affinity?.nodeAffinity, spec?.tolerations]),
   };

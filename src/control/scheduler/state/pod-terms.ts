@@ -34,7 +34,7 @@ export interface PodTerms {
   readonly preferredAntiAffinity: readonly PodTerm[];
 }
 
-export function termsOf(pod: Pod): PodTerms {
+export function affinityTermsOf(pod: Pod): PodTerms {
   const { podAffinity, podAntiAffinity } = pod.spec?.affinity ?? {};
   const required = (terms: readonly PodAffinityTerm[] = []) => terms.map((each) => podTerm(each, pod, 1));
   const preferred = (terms: readonly WeightedPodAffinityTerm[] = []) =>
@@ -54,8 +54,8 @@ function podTerm(term: PodAffinityTerm, owner: Pod, weight: number): PodTerm {
   const ofNamespaces = namespaceSelector && selectorFromLabelSelector(namespaceSelector);
   const selector = [
     ...selectorFromLabelSelector(term.labelSelector),
-    ...ownValues(term.matchLabelKeys, owner, "in"),
-    ...ownValues(term.mismatchLabelKeys, owner, "notin"),
+    ...labelKeyRequirements(term.matchLabelKeys, owner, "in"),
+    ...labelKeyRequirements(term.mismatchLabelKeys, owner, "notin"),
   ];
   return {
     key: JSON.stringify([topologyKey, names, ofNamespaces, selector]),
@@ -68,7 +68,7 @@ function podTerm(term: PodAffinityTerm, owner: Pod, weight: number): PodTerm {
 }
 
 /** Returns requirements whose values are the pod's own labels, such as the hash of its Deployment's revision. */
-export function ownValues(
+export function labelKeyRequirements(
   keys: readonly string[] | undefined,
   { metadata: { labels } }: Pod,
   operator: "in" | "notin",

@@ -6,7 +6,7 @@ import {
   quantityMilliValue,
   quantityValue,
   type Quantity,
-  withHeldResources,
+  withEffectiveResources,
 } from "#api/index.ts";
 import type { Container, Pod, PodSpec } from "#api/types/core.v1.ts";
 
@@ -54,7 +54,7 @@ function withoutClaimed({ status }: Pod, total: Map<string, number>): Resources 
 function totalRequests(spec: PodSpec): Map<string, number> {
   const total = amountsOf(aggregateRequests(spec));
   for (const [name, amount] of parseResources(spec.resources?.requests)) total.set(name, amount);
-  add(total, parseResources(spec.overhead));
+  addResourceAmounts(total, parseResources(spec.overhead));
   return total;
 }
 
@@ -66,14 +66,16 @@ function withAssumptions(container: Container): Container {
 /** A resize that the kubelet reports as infeasible consumes no capacity. */
 function withAllocated(pod: Pod): PodSpec {
   const pending = findCondition(pod.status?.conditions, "PodResizePending");
-  return withHeldResources(pod, { isWantedIgnored: pending?.status === "True" && pending.reason === "Infeasible" });
+  return withEffectiveResources(pod, {
+    isWantedIgnored: pending?.status === "True" && pending.reason === "Infeasible",
+  });
 }
 
 /**
  * Returns false if a sum is large enough to lose precision. Subtracting the same amounts later would then not restore
  * the original value.
  */
-export function add(to: Map<string, number>, amounts: Resources, sign: 1 | -1 = 1): boolean {
+export function addResourceAmounts(to: Map<string, number>, amounts: Resources, sign: 1 | -1 = 1): boolean {
   let isExact = true;
   for (const [name, amount] of amounts) {
     const sum = (to.get(name) ?? 0) + sign * amount;
@@ -84,7 +86,7 @@ export function add(to: Map<string, number>, amounts: Resources, sign: 1 | -1 = 
 }
 
 /** Extended resources have a name with a domain other than kubernetes.io, such as `nvidia.com/gpu`. */
-export function isExtended(name: string): boolean {
+export function isExtendedResourceName(name: string): boolean {
   return name.includes("/") && !name.includes("kubernetes.io/");
 }
 
@@ -94,7 +96,7 @@ export function checkedRequests(
   ignored: { readonly ignoredResources: readonly string[]; readonly ignoredResourceGroups: readonly string[] },
 ): readonly (readonly [name: string, amount: number])[] {
   const isIgnored = (name: string) =>
-    isExtended(name) &&
+    isExtendedResourceName(name) &&
     (ignored.ignoredResources.includes(name) || ignored.ignoredResourceGroups.includes(name.split("/")[0]!));
   return [...requests].filter(([name, amount]) => amount > 0 && !isIgnored(name));
 }

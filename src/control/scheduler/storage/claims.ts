@@ -18,8 +18,8 @@ export interface StorageLister {
   readonly capacities: (storageClass: string) => Iterable<CSIStorageCapacity>;
 }
 
-export const selectedNode = "volume.kubernetes.io/selected-node";
-export const bindCompleted = "pv.kubernetes.io/bind-completed";
+export const annSelectedNode = "volume.kubernetes.io/selected-node";
+export const annBindCompleted = "pv.kubernetes.io/bind-completed";
 
 const none: readonly string[] = [];
 
@@ -35,14 +35,14 @@ export function claimKeys({ metadata, spec }: Pod): readonly string[] {
 }
 
 /** Returns whether the pod names disks directly, without a claim. */
-export function hasDisks({ spec }: Pod): boolean {
+export function hasInlineDisks({ spec }: Pod): boolean {
   return (spec?.volumes ?? []).some(
     (each) => each.gcePersistentDisk ?? each.awsElasticBlockStore ?? each.iscsi ?? each.rbd,
   );
 }
 
 /** Returns the reason that the pod's PVCs rule out every node, if any. */
-export function whyClaimsBlock(pod: Pod, storage: StorageLister): string | undefined {
+export function pvcBlockReason(pod: Pod, storage: StorageLister): string | undefined {
   for (const volume of pod.spec?.volumes ?? []) {
     const [key] = claimKeys({ ...pod, spec: { containers: [], volumes: [volume] } });
     if (key === undefined) continue;
@@ -61,16 +61,16 @@ export function whyClaimsBlock(pod: Pod, storage: StorageLister): string | undef
     }
   }
   const claims = claimKeys(pod).flatMap((key) => storage.claim(key) ?? []);
-  const waits = claims.some((claim) => !isBound(claim) && !waitsForNode(claim, storage));
+  const waits = claims.some((claim) => !isBound(claim) && !waitsForFirstConsumer(claim, storage));
   return waits ? "pod has unbound immediate PersistentVolumeClaims" : undefined;
 }
 
 export function isBound({ spec, metadata }: PersistentVolumeClaim): boolean {
-  return Boolean(spec?.volumeName) && metadata.annotations?.[bindCompleted] !== undefined;
+  return Boolean(spec?.volumeName) && metadata.annotations?.[annBindCompleted] !== undefined;
 }
 
 /** Returns whether the claim gets its volume only after a node is chosen for the pod. */
-export function waitsForNode({ spec }: PersistentVolumeClaim, storage: StorageLister): boolean {
+export function waitsForFirstConsumer({ spec }: PersistentVolumeClaim, storage: StorageLister): boolean {
   const storageClass = storage.storageClass(spec?.storageClassName ?? "");
   return storageClass?.volumeBindingMode === "WaitForFirstConsumer" && !spec?.volumeName;
 }

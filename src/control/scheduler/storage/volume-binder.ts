@@ -16,8 +16,8 @@ import type { World } from "#lib/base/index.ts";
 import { InformerWaits } from "../state/informer-waits.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
-import { isBound, selectedNode, type StorageLister } from "./claims.ts";
-import { reachOf, volumePlanner, type VolumePlan } from "./volume-plan.ts";
+import { isBound, annSelectedNode, type StorageLister } from "./claims.ts";
+import { volumeNodeMatcher, volumePlanner, type VolumePlan } from "./volume-plan.ts";
 
 /** Upstream's bindTimeoutSeconds. */
 const bindTimeoutMs = 600_000;
@@ -77,7 +77,7 @@ export class VolumeBinder {
       const name = this.#claims.get(keyOf(claim))?.spec?.volumeName ?? "";
       const volume =
         this.lister.volume(name) ?? (await this.#client.get(resourceReferences.persistentVolumes, { name }));
-      if (reachOf(volume)?.(node.node!) === false) {
+      if (volumeNodeMatcher(volume)?.(node.node!) === false) {
         throw new Error(`pv ${JSON.stringify(name)} node affinity doesn't match node ${JSON.stringify(node.name)}`);
       }
     }
@@ -143,7 +143,7 @@ function storageLister(
 /** A provisioner that lacks capacity on the selected node removes the annotation, so that another node is chosen. */
 function isRefused(written: PersistentVolumeClaim, current: PersistentVolumeClaim): boolean {
   const isNewer = compareResourceVersions(current.metadata.resourceVersion!, written.metadata.resourceVersion!) > 0;
-  return isNewer && !current.spec?.volumeName && current.metadata.annotations?.[selectedNode] === undefined;
+  return isNewer && !current.spec?.volumeName && current.metadata.annotations?.[annSelectedNode] === undefined;
 }
 
 /** Returns the PVCs whose volumes need provisioning. */
@@ -161,7 +161,7 @@ async function writePlan(
     return client.patch(resourceReferences.persistentVolumes, { name: volume.metadata.name! }, patch, how);
   });
   const selected = provisions.map(({ metadata: { namespace, name, uid } }) => {
-    const patch = { metadata: { uid, annotations: { [selectedNode]: nodeName } } };
+    const patch = { metadata: { uid, annotations: { [annSelectedNode]: nodeName } } };
     return client.patch(resourceReferences.persistentVolumeClaims, { namespace, name: name! }, patch, how);
   });
   const [claims] = await Promise.all([Promise.all(selected), ...bound]);
@@ -179,7 +179,7 @@ function leastAttachable(driver: string, csiNodes: Iterable<CSINode>): number {
 }
 
 function withSelectedNode(claim: PersistentVolumeClaim, nodeName: string): PersistentVolumeClaim {
-  const annotations = { ...claim.metadata.annotations, [selectedNode]: nodeName };
+  const annotations = { ...claim.metadata.annotations, [annSelectedNode]: nodeName };
   return { ...claim, metadata: { ...claim.metadata, annotations } };
 }
 

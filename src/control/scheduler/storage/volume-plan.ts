@@ -1,17 +1,17 @@
 /** Finds volumes for the claims of a pod on one node. Pure. */
 import {
   compareQuantities,
-  nodeTestFromSelector,
+  nodePredicateFromSelector,
   parseQuantity,
   selectorFromLabelSelector,
   selectorMatches,
-  type NodeTest,
+  type NodePredicate,
   type Quantity,
 } from "#api/index.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import type { CSIStorageCapacity, StorageClass } from "#api/types/storage.v1.ts";
 import { hostnameLabel } from "../plugins/spread-constraints.ts";
-import { isBound, selectedNode, type StorageLister } from "./claims.ts";
+import { isBound, annSelectedNode, type StorageLister } from "./claims.ts";
 
 /** The writes needed before the pod can start on the node. */
 export interface VolumePlan {
@@ -45,7 +45,7 @@ export function volumePlanner(
 ): ((node: Node) => VolumePlan | readonly string[]) | undefined {
   const bound = claims.filter(isBound).map((claim) => storage.volume(claim.spec!.volumeName!));
   const isMissing = bound.includes(undefined);
-  const tests = bound.flatMap((volume) => (volume && reachOf(volume)) ?? []);
+  const tests = bound.flatMap((volume) => (volume && volumeNodeMatcher(volume)) ?? []);
   // Match the smallest PVC first, so that it gets the smallest volume.
   const unbound = claims
     .filter((each) => !isBound(each))
@@ -117,7 +117,7 @@ class UnboundClaim {
   constructor(claim: PersistentVolumeClaim, storage: StorageLister) {
     this.claim = claim;
     this.size = parseQuantity(claim.spec?.resources?.requests?.storage ?? "0");
-    this.#selectedNode = claim.metadata.annotations?.[selectedNode];
+    this.#selectedNode = claim.metadata.annotations?.[annSelectedNode];
     const name = claim.spec?.storageClassName ?? "";
     this.#storageClass = storage.storageClass(name);
     const driver = storage.csiDriver(this.#storageClass?.provisioner ?? "");
@@ -150,7 +150,7 @@ class UnboundClaim {
   }
 
   volumeFor(node: Node, taken: ReadonlySet<PersistentVolume>): PersistentVolume | undefined {
-    const isFit = ({ volume }: SizedVolume) => !taken.has(volume) && (reachOf(volume)?.(node) ?? true);
+    const isFit = ({ volume }: SizedVolume) => !taken.has(volume) && (volumeNodeMatcher(volume)?.(node) ?? true);
     const local = this.#local.get(node.metadata.labels?.[hostnameLabel] ?? "")?.find(isFit);
     const other = this.#others.find(isFit);
     return (local && other ? (compareCandidates(local, other) < 0 ? local : other) : (local ?? other))?.volume;
@@ -183,14 +183,14 @@ function compareCandidates(a: SizedVolume, b: SizedVolume): number {
   return compareQuantities(a.size, b.size) || (a.volume.metadata.name! < b.volume.metadata.name! ? -1 : 1);
 }
 
-const reaches = new WeakMap<PersistentVolume, { readonly test: NodeTest | undefined }>();
+const reaches = new WeakMap<PersistentVolume, { readonly test: NodePredicate | undefined }>();
 
 /** Returns a test for whether a node can access the volume, or undefined if all nodes can. */
-export function reachOf(volume: PersistentVolume): NodeTest | undefined {
+export function volumeNodeMatcher(volume: PersistentVolume): NodePredicate | undefined {
   let known = reaches.get(volume);
   if (!known) {
     const required = volume.spec?.nodeAffinity?.required;
-    reaches.set(volume, (known = { test: required && nodeTestFromSelector(required) }));
+    reaches.set(volume, (known = { test: required && nodePredicateFromSelector(required) }));
   }
   return known.test;
 }

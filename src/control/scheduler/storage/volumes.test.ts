@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
 import type { CSINode, CSIStorageCapacity, StorageClass } from "#api/types/storage.v1.ts";
-import { selectedNode, type StorageLister } from "./claims.ts";
+import { annSelectedNode, type StorageLister } from "./claims.ts";
 import { noStorage, testNode, testState, testPod } from "../test-objects.ts";
-import { plan } from "../plain/plan.ts";
+import { planScheduling } from "../plain/plan.ts";
 
 const zone = "topology.kubernetes.io/zone";
 const nodes = ["a", "b"].map((name) => testNode(name, { labels: { [zone]: `z-${name}` } }));
@@ -95,7 +95,7 @@ const claimed = (...names: readonly string[]): Volume[] =>
 function outcome(storage: Storage, wanted: Pod, others: readonly Pod[] = []): string {
   const { cluster, snapshot, engine } = testState(nodes, others, { listers: { storage: lister(storage) } });
   const info = cluster.podInfo(wanted);
-  const planned = plan(info, snapshot, { seed: 3 });
+  const planned = planScheduling(info, snapshot, { seed: 3 });
   expect(planned).toMatchObject(engine.decide(info, { seed: 3 }));
   return planned.type === "bind" ? planned.nodeName : planned.message.split(" no new claims")[0]!;
 }
@@ -133,7 +133,7 @@ test("an unbound PVC gets a free volume, or one is provisioned", () => {
     "0/2 nodes are available: 2 node(s) didn't find available persistent volumes to bind.",
   );
   expect(outcome({ claims: [claim("data", "only-b")] }, using("p", claimed("data")))).toBe("b");
-  const heading = claim("data", "late", {}, { [selectedNode]: "a" });
+  const heading = claim("data", "late", {}, { [annSelectedNode]: "a" });
   expect(outcome({ claims: [heading] }, using("p", claimed("data")))).toBe("a");
 });
 

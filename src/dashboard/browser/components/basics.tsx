@@ -4,16 +4,16 @@ import { useEffect, useId, useState } from "preact/hooks";
 import { parseTime } from "#api/index.ts";
 import { roughDuration } from "../../model/format.ts";
 import type { Tone } from "../../model/summaries.ts";
-import { pageRefOfReference, type Reference } from "../state/discovery.ts";
-import { adjust, hrefOf, route, shownMs } from "../state/navigation.ts";
+import { pageRefOfReference, type ObjectLinkTarget } from "../state/discovery.ts";
+import { replaceRoute, hrefOf, route, viewedTimeMs } from "../state/navigation.ts";
 import { describeError, language, t } from "../state/preferences.ts";
 import { Icon, type IconName, toneIcons } from "./icon.tsx";
 
-export interface Parent {
+export interface ChildrenProps {
   readonly children?: ComponentChildren;
 }
 
-export interface PageProps extends Parent {
+export interface PageProps extends ChildrenProps {
   readonly title: string;
   readonly above?: ComponentChildren;
   readonly beside?: ComponentChildren;
@@ -45,7 +45,7 @@ export function Card({
   title,
   aside,
   children,
-}: Parent & { readonly title: string; readonly aside?: ComponentChildren }) {
+}: ChildrenProps & { readonly title: string; readonly aside?: ComponentChildren }) {
   return (
     <section class="card">
       <div class="card-head">
@@ -57,7 +57,7 @@ export function Card({
   );
 }
 
-export interface ButtonProps extends Parent {
+export interface ButtonProps extends ChildrenProps {
   readonly icon?: IconName;
   /** Accessible name of an icon-only button. */
   readonly label?: string;
@@ -91,12 +91,12 @@ export function Button({ icon, label, look, href, onClick, isPressed, isDisabled
   );
 }
 
-export function Status({ tone, children }: Parent & { readonly tone: Tone }) {
+export function StatusBadge({ tone, children }: ChildrenProps & { readonly tone: Tone }) {
   return <span class={`status ${tone}`}>{children}</span>;
 }
 
 /** Shows a bar for a fraction between 0 and 1, next to its text. */
-export function Meter({ share, children }: Parent & { readonly share: number }) {
+export function Meter({ share, children }: ChildrenProps & { readonly share: number }) {
   const percent = Number.isFinite(share) ? Math.min(100, share * 100) : 0;
   return (
     <span class="meter">
@@ -108,7 +108,7 @@ export function Meter({ share, children }: Parent & { readonly share: number }) 
   );
 }
 
-export const formatMoment = (ms: number): string =>
+export const formatDateTime = (ms: number): string =>
   new Date(ms).toLocaleString(language.peek(), { dateStyle: "medium", timeStyle: "medium", hourCycle: "h23" });
 
 /** Shows the time elapsed since `time`, which is RFC 3339 or milliseconds. `as` adds text around the duration. */
@@ -121,10 +121,10 @@ export function Age({
 }) {
   const ms = typeof time === "number" ? time : parseTime(time);
   if (ms === undefined) return null;
-  const [count, unit] = roughDuration(shownMs() - ms);
+  const [count, unit] = roughDuration(viewedTimeMs() - ms);
   const age = `${count}${t.units[unit]}`;
   // Format the tooltip on hover, because date formatting is slow and lists have many dates.
-  const addTitle = ({ currentTarget }: Event) => ((currentTarget as HTMLElement).title = formatMoment(ms));
+  const addTitle = ({ currentTarget }: Event) => ((currentTarget as HTMLElement).title = formatDateTime(ms));
   return (
     <time dateTime={new Date(ms).toISOString()} onPointerEnter={addTitle}>
       {as ? as(age) : age}
@@ -132,16 +132,23 @@ export function Age({
   );
 }
 
-export function ObjectLink({ to, children = to.name }: Parent & { readonly to: Reference }) {
+export function ObjectLink({ to, children = to.name }: ChildrenProps & { readonly to: ObjectLinkTarget }) {
   const pageRef = pageRefOfReference(to);
   return pageRef ? <a href={hrefOf(pageRef)}>{children}</a> : <span>{children}</span>;
 }
 
-export type Fact = readonly [name: string, value: ComponentChildren];
+export type DescriptionItem = readonly [name: string, value: ComponentChildren];
 
 /** A description list. Entries without a value are omitted. */
-export function Facts({ facts, isRow }: { readonly facts: readonly Fact[]; readonly isRow?: boolean }) {
-  const hasValue = ([, value]: Fact) => (Array.isArray(value) ? value.length > 0 : Boolean(value) || value === 0);
+export function DescriptionList({
+  facts,
+  isRow,
+}: {
+  readonly facts: readonly DescriptionItem[];
+  readonly isRow?: boolean;
+}) {
+  const hasValue = ([, value]: DescriptionItem) =>
+    Array.isArray(value) ? value.length > 0 : Boolean(value) || value === 0;
   return (
     <dl class={isRow ? "facts in-row" : "facts"}>
       {facts.filter(hasValue).map(([name, value]) => (
@@ -156,7 +163,7 @@ export function Facts({ facts, isRow }: { readonly facts: readonly Fact[]; reado
 
 export const chips = (texts: readonly string[]) => texts.map((text) => <span class="chip">{text}</span>);
 
-export function Notice({ tone, children }: Parent & { readonly tone: Tone }) {
+export function Notice({ tone, children }: ChildrenProps & { readonly tone: Tone }) {
   return (
     <div class={`notice ${tone}`} role={tone === "bad" ? "alert" : "status"}>
       <Icon name={toneIcons[tone]} />
@@ -165,11 +172,11 @@ export function Notice({ tone, children }: Parent & { readonly tone: Tone }) {
   );
 }
 
-export function Failure({ error }: { readonly error: unknown }) {
+export function ErrorNotice({ error }: { readonly error: unknown }) {
   return error ? <Notice tone="bad">{describeError(error)}</Notice> : null;
 }
 
-export function Empty({ children }: Parent) {
+export function EmptyState({ children }: ChildrenProps) {
   return <div class="empty">{children}</div>;
 }
 
@@ -182,7 +189,7 @@ export function Loading() {
 }
 
 /** The filter input. Its text is stored in the URL, and the `/` key focuses it. */
-export function Filter({ label = t.filter }: { readonly label?: string }) {
+export function FilterInput({ label = t.filter }: { readonly label?: string }) {
   return (
     <label class="filter">
       <Icon name="search" />
@@ -194,7 +201,7 @@ export function Filter({ label = t.filter }: { readonly label?: string }) {
         title={t.filterHint}
         spellcheck={false}
         value={route.value.filter}
-        onInput={({ currentTarget }) => adjust({ filter: currentTarget.value })}
+        onInput={({ currentTarget }) => replaceRoute({ filter: currentTarget.value })}
       />
     </label>
   );
@@ -231,7 +238,7 @@ interface FieldProps {
   readonly children: (attributes: { readonly id: string; readonly "aria-describedby"?: string }) => ComponentChildren;
 }
 
-export function Field({ label, hint, children }: FieldProps) {
+export function FormField({ label, hint, children }: FieldProps) {
   const id = useId();
   return (
     <div class="field">
@@ -242,7 +249,7 @@ export function Field({ label, hint, children }: FieldProps) {
   );
 }
 
-export function Command({ text }: { readonly text: string }) {
+export function CopyableCommand({ text }: { readonly text: string }) {
   const [isCopied, setCopied] = useState(false);
   const copy = () => navigator.clipboard.writeText(text).then(() => setCopied(true));
   return (

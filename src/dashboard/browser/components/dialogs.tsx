@@ -2,12 +2,12 @@
 import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { dismiss, messages, tell } from "../state/messages.ts";
+import { dismissToast, toastMessages, showToast } from "../state/messages.ts";
 import { describeError, t } from "../state/preferences.ts";
-import { Button, Failure, Field, type Parent } from "./basics.tsx";
+import { Button, ErrorNotice, FormField, type ChildrenProps } from "./basics.tsx";
 import { Icon, toneIcons } from "./icon.tsx";
 
-interface ModalProps extends Parent {
+interface ModalProps extends ChildrenProps {
   readonly label: string;
   readonly look?: "palette";
   readonly onClose: () => void;
@@ -43,11 +43,11 @@ export interface Confirmation {
 
 const confirmation = signal<Confirmation | undefined>(undefined);
 
-export const ask = (next: Confirmation): void => {
+export const showConfirmation = (next: Confirmation): void => {
   confirmation.value = next;
 };
 
-export function Confirmations() {
+export function ConfirmationHost() {
   return confirmation.value ? <ConfirmationDialog {...confirmation.value} /> : null;
 }
 
@@ -55,7 +55,7 @@ function ConfirmationDialog({ title, text, fields = [], verb, isDangerous, act }
   const close = () => (confirmation.value = undefined);
   const { submit, isBusy, error } = useSubmit(async (values) => {
     const message = await act(values);
-    if (message) tell(message);
+    if (message) showToast(message);
     close();
   });
   return (
@@ -64,7 +64,7 @@ function ConfirmationDialog({ title, text, fields = [], verb, isDangerous, act }
         <h2>{title}</h2>
         {text && <div class="muted">{text}</div>}
         {fields.map(({ name, label, value }) => (
-          <Field key={name} label={label}>
+          <FormField key={name} label={label}>
             {(ids) =>
               typeof value === "number" ? (
                 <input {...ids} name={name} defaultValue={value} required type="number" min={0} />
@@ -72,9 +72,9 @@ function ConfirmationDialog({ title, text, fields = [], verb, isDangerous, act }
                 <input {...ids} name={name} defaultValue={value} required spellcheck={false} />
               )
             }
-          </Field>
+          </FormField>
         ))}
-        <Failure error={error} />
+        <ErrorNotice error={error} />
         <div class="actions end">
           <Button onClick={close}>{t.cancel}</Button>
           <Button look={isDangerous ? "danger" : "primary"} isDisabled={isBusy}>
@@ -87,7 +87,7 @@ function ConfirmationDialog({ title, text, fields = [], verb, isDangerous, act }
 }
 
 /** Runs one async action at a time, and tracks its error. */
-export function useWork() {
+export function useAsyncAction() {
   const [state, setState] = useState<{ readonly isBusy: boolean; readonly error?: unknown }>({ isBusy: false });
   const run = (work: () => Promise<unknown>) => {
     if (state.isBusy) return;
@@ -102,7 +102,7 @@ export function useWork() {
 
 /** `act` receives the form's field values by name. */
 export function useSubmit(act: (values: Readonly<Record<string, string>>) => Promise<unknown>) {
-  const { run, ...state } = useWork();
+  const { run, ...state } = useAsyncAction();
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
     const values = Object.fromEntries(new FormData(event.currentTarget as HTMLFormElement));
@@ -112,23 +112,23 @@ export function useSubmit(act: (values: Readonly<Record<string, string>>) => Pro
 }
 
 /** Shows a toast with the message that `work` returns, or with its error. */
-export async function attempt(work: Promise<string | void> | void): Promise<void> {
+export async function runWithToast(work: Promise<string | void> | void): Promise<void> {
   try {
     const message = await work;
-    if (message) tell(message);
+    if (message) showToast(message);
   } catch (error) {
-    tell(describeError(error), "bad");
+    showToast(describeError(error), "bad");
   }
 }
 
-export function Messages() {
+export function ToastList() {
   return (
     <div class="toasts" role="status">
-      {messages.value.map((message) => (
+      {toastMessages.value.map((message) => (
         <div key={message} class={`toast ${message.tone}`}>
           <Icon name={toneIcons[message.tone]} />
           <span>{message.text}</span>
-          <Button look="quiet" icon="close" label={t.close} onClick={() => dismiss(message)} />
+          <Button look="quiet" icon="close" label={t.close} onClick={() => dismissToast(message)} />
         </div>
       ))}
     </div>

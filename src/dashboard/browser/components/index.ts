@@ -4,21 +4,21 @@ export {
   Age,
   Button,
   Card,
-  Command,
-  Empty,
-  Facts,
-  Failure,
-  Field,
-  Filter,
-  formatMoment,
+  CopyableCommand,
+  EmptyState,
+  DescriptionList,
+  ErrorNotice,
+  FormField,
+  FilterInput,
+  formatDateTime,
   lazy,
   Loading,
   Notice,
   ObjectLink,
   Page,
-  Status,
+  StatusBadge,
 } from "./basics.tsx";
-export { ask, attempt, useWork } from "./dialogs.tsx";
+export { showConfirmation, runWithToast, useAsyncAction } from "./dialogs.tsx";
 export { Icon, toneIcons } from "./icon.tsx";
 export { useFiltered } from "./object-tables.tsx";
 export { ProblemList } from "./problems.tsx";

@@ -3,29 +3,29 @@ import { useMemo } from "preact/hooks";
 import { keyOf, type KubeObject } from "#api/index.ts";
 import type { Event, Pod } from "#api/types/core.v1.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
-import { matcherOf, perObject, sortedBy } from "../../model/filter.ts";
+import { filterMatcherOf, memoizeByIdentity, sortedBy } from "../../model/filter.ts";
 import { formatCores } from "../../model/format.ts";
 import type { ListState } from "../../model/live-list.ts";
-import { known } from "../../model/resources.ts";
+import { wellKnownResources } from "../../model/resources.ts";
 import { lastSeenMs, podState } from "../../model/summaries.ts";
-import type { Amounts } from "../../model/usage.ts";
+import type { CpuAndMemory } from "../../model/usage.ts";
 import { pageRefOfReference } from "../state/discovery.ts";
-import type { Measurements } from "../state/measurements.ts";
-import { hrefOf, isPast, pageRefOf, route } from "../state/navigation.ts";
+import type { UsageSamples } from "../state/measurements.ts";
+import { hrefOf, isViewingHistory, pageRefOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { Age, Status } from "./basics.tsx";
+import { Age, StatusBadge } from "./basics.tsx";
 import { type Column, Table, type TableProps } from "./table.tsx";
 
 /** Returns the rows that match the page's filter. `textOf` must return lowercase. */
 export function useFiltered<T>(rows: readonly T[], textOf: (row: T) => string): readonly T[] {
   const { filter } = route.value;
   return useMemo(() => {
-    const matches = matcherOf(filter);
+    const matches = filterMatcherOf(filter);
     return filter === "" ? rows : rows.filter((row) => matches(textOf(row)));
   }, [rows, filter]);
 }
 
-export function Count({ shown, all }: { readonly shown: number; readonly all: number }) {
+export function RowCount({ shown, all }: { readonly shown: number; readonly all: number }) {
   return <span class="count">{shown === all ? all.toLocaleString() : t.someOf(shown, all)}</span>;
 }
 
@@ -50,7 +50,7 @@ export const ageColumn = (): Column<KubeObject> => ({
   cell: ({ metadata }) => <Age time={metadata.creationTimestamp} />,
 });
 
-function usageColumn(field: keyof Amounts, measurements: Measurements): Column<Pod> {
+function usageColumn(field: keyof CpuAndMemory, measurements: UsageSamples): Column<Pod> {
   const [title, format, width] = field === "cores" ? [t.cpu, formatCores, 76] : [t.memory, formatBinaryBytes, 96];
   const value = (pod: Pod) => measurements.get(keyOf(pod))?.[field];
   return {
@@ -65,7 +65,7 @@ function usageColumn(field: keyof Amounts, measurements: Measurements): Column<P
 interface PodTableProps {
   readonly list: ListState<Pod>;
   readonly rows?: readonly Pod[];
-  readonly measurements: Measurements;
+  readonly measurements: UsageSamples;
   readonly actionsOf?: TableProps<Pod>["actionsOf"];
   readonly without?: "namespace" | "node" | undefined;
 }
@@ -80,15 +80,15 @@ export function PodTable({ list, rows = list.items, measurements, actionsOf, wit
         width: 164,
         isEssential: true,
         value: (pod) => podState(pod).status,
-        cell: (pod) => <Status tone={podState(pod).tone}>{podState(pod).status}</Status>,
+        cell: (pod) => <StatusBadge tone={podState(pod).tone}>{podState(pod).status}</StatusBadge>,
       },
       { title: t.ready, width: 72, value: (pod) => podState(pod).ready },
       { title: t.restarts, width: 88, isDescending: true, value: (pod) => podState(pod).restarts },
-      ...(isPast.value ? [] : [usageColumn("cores", measurements), usageColumn("bytes", measurements)]),
+      ...(isViewingHistory.value ? [] : [usageColumn("cores", measurements), usageColumn("bytes", measurements)]),
       ...(without === "node" ? [] : [{ title: t.node, width: 1.2, value: (pod: Pod) => pod.spec?.nodeName }]),
       ageColumn(),
     ],
-    [measurements, without, isPast.value],
+    [measurements, without, isViewingHistory.value],
   );
   return (
     <Table
@@ -98,13 +98,14 @@ export function PodTable({ list, rows = list.items, measurements, actionsOf, wit
       keyOf={keyOf}
       actionsOf={actionsOf}
       state={list}
-      hrefOf={({ metadata }) => hrefOf(pageRefOf(known.pods, metadata))}
+      hrefOf={({ metadata }) => hrefOf(pageRefOf(wellKnownResources.pods, metadata))}
     />
   );
 }
 
-export const eventText = perObject(({ metadata, type, reason, message, involvedObject: { kind, name } }: Event) =>
-  `${metadata.namespace} ${type} ${reason} ${kind}/${name} ${message}`.toLowerCase(),
+export const eventText = memoizeByIdentity(
+  ({ metadata, type, reason, message, involvedObject: { kind, name } }: Event) =>
+    `${metadata.namespace} ${type} ${reason} ${kind}/${name} ${message}`.toLowerCase(),
 );
 
 export function EventTable({
@@ -142,7 +143,7 @@ export function EventTable({
     [],
   );
   const hrefOfEvent = ({ involvedObject, metadata }: Event) =>
-    hrefOf(pageRefOfReference(involvedObject) ?? pageRefOf(known.events, metadata));
+    hrefOf(pageRefOfReference(involvedObject) ?? pageRefOf(wellKnownResources.events, metadata));
   return (
     <Table
       label={t.events}
@@ -183,9 +184,9 @@ const timesOf = ({ series, count }: Event) => series?.count ?? count ?? 1;
 
 function EventReason({ event: { type, reason } }: { readonly event: Event }) {
   return (
-    <Status tone={type === "Warning" ? "busy" : "idle"}>
+    <StatusBadge tone={type === "Warning" ? "busy" : "idle"}>
       {type === "Warning" && <span class="hidden">{t.severities.warning} </span>}
       {reason}
-    </Status>
+    </StatusBadge>
   );
 }

@@ -1,6 +1,6 @@
 import { errorMessage } from "#lib/base/index.ts";
 import { type Language, languageNames } from "../../languages/index.ts";
-import { tell } from "../state/messages.ts";
+import { showToast } from "../state/messages.ts";
 import { chooseLanguage, isDark, language, switchTheme, t } from "../state/preferences.ts";
 import { Button, Select } from "./basics.tsx";
 
@@ -8,7 +8,7 @@ export function Preferences() {
   const options = Object.entries(languageNames).map(([code, name]) => [code as Language, name] as const);
   // A language's texts are downloaded on demand, which can fail.
   const choose = (chosen: Language) => {
-    chooseLanguage(chosen).catch((error: unknown) => tell(errorMessage(error), "bad"));
+    chooseLanguage(chosen).catch((error: unknown) => showToast(errorMessage(error), "bad"));
   };
   return (
     <>

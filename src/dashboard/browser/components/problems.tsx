@@ -2,10 +2,10 @@
 import { useState } from "preact/hooks";
 import type { Problem, RootProblem } from "#api/problems/index.ts";
 import { pageRefOfReference } from "../state/discovery.ts";
-import { host } from "../state/host.ts";
-import { hrefOf, isPast } from "../state/navigation.ts";
+import { dashboardHost } from "../state/host.ts";
+import { hrefOf, isViewingHistory } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { Age, Button, Command, ObjectLink } from "./basics.tsx";
+import { Age, Button, CopyableCommand, ObjectLink } from "./basics.tsx";
 import { Icon } from "./icon.tsx";
 import { RemedyButton } from "./remedy.tsx";
 import { composition } from "../state/composition.ts";
@@ -71,7 +71,7 @@ function ProblemItem({ problem }: { readonly problem: RootProblem }) {
             {english}
           </p>
         )}
-        {!isPast.value && (
+        {!isViewingHistory.value && (
           <div class="actions">
             {pod && explainedByLogs.includes(code) && (
               <Button icon="logs" href={hrefOf({ ...pod, tab: "logs" })}>
@@ -84,7 +84,7 @@ function ProblemItem({ problem }: { readonly problem: RootProblem }) {
               </Button>
             )}
             <RemedyButton problem={problem} />
-            {command && <Command text={command} />}
+            {command && <CopyableCommand text={command} />}
           </div>
         )}
         {consequences.length > 0 && (
@@ -94,7 +94,7 @@ function ProblemItem({ problem }: { readonly problem: RootProblem }) {
             ))}
           </ul>
         )}
-        {consequences.length > shownAtFirst && <Command text="agent status -o yaml" />}
+        {consequences.length > shownAtFirst && <CopyableCommand text="agent status -o yaml" />}
       </div>
     </li>
   );
@@ -102,8 +102,8 @@ function ProblemItem({ problem }: { readonly problem: RootProblem }) {
 
 /** Links to the problem's entry in the reference. */
 function ProblemCodeLink({ code }: { readonly code: string }) {
-  if (host.documentationUrl === undefined) return null;
-  const href = `${host.documentationUrl}reference/problems/#${code.toLowerCase()}`;
+  if (dashboardHost.documentationUrl === undefined) return null;
+  const href = `${dashboardHost.documentationUrl}reference/problems/#${code.toLowerCase()}`;
   return (
     <a class="problem-code" href={href} target="_blank" rel="noopener" title={t.documentation} lang="en">
       {code}

@@ -4,13 +4,13 @@ import type { Problem } from "#api/problems/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { outOfServicePatch, remedyOf } from "../../model/remedies.ts";
-import { known } from "../../model/resources.ts";
-import { askUndo } from "../object/rollback.ts";
+import { wellKnownResources } from "../../model/resources.ts";
+import { confirmRolloutUndo } from "../object/rollback.ts";
 import { patch, requestJson } from "../state/api.ts";
 import { hrefOf } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { Button } from "./basics.tsx";
-import { ask, attempt } from "./dialogs.tsx";
+import { showConfirmation, runWithToast } from "./dialogs.tsx";
 
 export function RemedyButton({ problem: { command = "", object } }: { readonly problem: Problem }) {
   const remedy = remedyOf(command);
@@ -24,11 +24,11 @@ export function RemedyButton({ problem: { command = "", object } }: { readonly p
         </Button>
       );
     case "rollBack": {
-      const resource = known.deployments;
+      const resource = wellKnownResources.deployments;
       const run = async () =>
-        askUndo({ resource, object: await requestJson<Deployment>(objectPath(resource, object)) });
+        confirmRolloutUndo({ resource, object: await requestJson<Deployment>(objectPath(resource, object)) });
       return (
-        <Button icon="rollback" onClick={() => attempt(run())}>
+        <Button icon="rollback" onClick={() => runWithToast(run())}>
           {t.rollBack}
         </Button>
       );
@@ -43,11 +43,11 @@ export function RemedyButton({ problem: { command = "", object } }: { readonly p
 }
 
 function askOutOfService(name: string, isOut: boolean): void {
-  const path = objectPath(known.nodes, { name });
+  const path = objectPath(wellKnownResources.nodes, { name });
   const act = async () => {
     await patch(path, outOfServicePatch(await requestJson<Node>(path), isOut));
     return t.changed(name);
   };
   const verb = isOut ? t.markOutOfService : t.markInService;
-  ask({ title: `${verb}: ${name}`, text: isOut && t.outOfServiceWarning, verb, isDangerous: isOut, act });
+  showConfirmation({ title: `${verb}: ${name}`, text: isOut && t.outOfServiceWarning, verb, isDangerous: isOut, act });
 }

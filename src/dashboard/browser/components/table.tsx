@@ -4,9 +4,9 @@ import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { sortedBy, type SortValue } from "../../model/filter.ts";
 import type { ListState } from "../../model/live-list.ts";
 import { t } from "../state/preferences.ts";
-import { Empty, Failure, Loading } from "./basics.tsx";
+import { EmptyState, ErrorNotice, Loading } from "./basics.tsx";
 import { Icon } from "./icon.tsx";
-import { useWindow } from "./window.ts";
+import { useVirtualScroll } from "./window.ts";
 
 export interface Column<T> {
   readonly title: string;
@@ -49,7 +49,7 @@ export function Table<T>({ label, columns, rows, keyOf, hrefOf, actionsOf, sortB
     () => (sorting?.value ? sortedBy(rows, sorting.value, isDescending) : rows),
     [rows, sorting, isDescending],
   );
-  const { scroller, first, end } = useWindow(sorted.length, rowHeight);
+  const { scroller, first, end } = useVirtualScroll(sorted.length, rowHeight);
   const keys = useRowKeys(scroller, sorted.length);
   const active = keys.active >= first && keys.active < end ? keys.active : first;
   const sortOn = (title: string) => setOrder({ title, isReversed: title === sorting?.title && !order.isReversed });
@@ -97,11 +97,11 @@ export function Table<T>({ label, columns, rows, keyOf, hrefOf, actionsOf, sortB
       </div>
       {sorted.length === 0 &&
         (state?.error ? (
-          <Failure error={state.error} />
+          <ErrorNotice error={state.error} />
         ) : state?.isComplete === false ? (
           <Loading />
         ) : (
-          <Empty>{empty ?? t.nothingHere}</Empty>
+          <EmptyState>{empty ?? t.nothingHere}</EmptyState>
         ))}
     </div>
   );

@@ -2,25 +2,25 @@
 import { useMemo, useState } from "preact/hooks";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import { formatCores } from "../../model/format.ts";
-import type { Amounts, Point } from "../../model/usage.ts";
-import { type Measurements, type Subject, useUsage } from "../state/measurements.ts";
-import { isPast, shownMs } from "../state/navigation.ts";
+import type { CpuAndMemory, UsageDataPoint } from "../../model/usage.ts";
+import { type UsageSamples, type UsageScope, useUsage } from "../state/measurements.ts";
+import { isViewingHistory, viewedTimeMs } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { Card, Empty, formatMoment, lazy } from "./basics.tsx";
+import { Card, EmptyState, formatDateTime, lazy } from "./basics.tsx";
 
 const Chart = lazy(async () => (await import("./chart.tsx")).Chart);
 
 interface UsageProps {
-  readonly subject: Subject;
-  readonly measurements: Measurements;
+  readonly subject: UsageScope;
+  readonly measurements: UsageSamples;
   /** What the usage is compared with, such as the capacity. */
-  readonly bound?: Amounts;
+  readonly bound?: CpuAndMemory;
   readonly describeBound?: (amount: string) => string;
 }
 
 export function UsageCharts({ subject, measurements, bound, describeBound = t.ofCapacity }: UsageProps) {
   const all = useUsage(subject, measurements);
-  const untilMs = isPast.value ? shownMs() : Infinity;
+  const untilMs = isViewingHistory.value ? viewedTimeMs() : Infinity;
   const points = useMemo(() => all.filter(([timeMs]) => timeMs <= untilMs), [all, untilMs]);
   return (
     <div class="pair">
@@ -43,7 +43,7 @@ export function UsageCharts({ subject, measurements, bound, describeBound = t.of
 interface CourseProps {
   readonly title: string;
   readonly color: "cpu" | "memory";
-  readonly points: readonly Point[];
+  readonly points: readonly UsageDataPoint[];
   readonly note: string;
 }
 
@@ -56,7 +56,7 @@ function Course({ title, color, points, note }: CourseProps) {
     return (
       <Card title={title}>
         <div class="chart">
-          <Empty>{t.notMeasured}</Empty>
+          <EmptyState>{t.notMeasured}</EmptyState>
         </div>
       </Card>
     );
@@ -64,11 +64,11 @@ function Course({ title, color, points, note }: CourseProps) {
     title,
     now: format(values.at(-1)!),
     most: format(Math.max(...values)),
-    since: formatMoment(timesMs[0]!),
+    since: formatDateTime(timesMs[0]!),
   });
   const figure = (
     <span class="muted">
-      <strong>{format(shown[field])}</strong> {pointed === undefined ? note : formatMoment(shown[0])}
+      <strong>{format(shown[field])}</strong> {pointed === undefined ? note : formatDateTime(shown[0])}
     </span>
   );
   return (

@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 /** The window moves in steps of this many rows, so most scroll events cause no render. */
 const step = 4;
 
-export function useWindow(count: number, rowHeight: number) {
+export function useVirtualScroll(count: number, rowHeight: number) {
   const scroller = useRef<HTMLDivElement>(null);
   const [top, setTop] = useState(0);
   const [height, setHeight] = useState(() => Math.ceil(innerHeight / rowHeight));

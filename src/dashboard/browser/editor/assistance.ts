@@ -11,12 +11,19 @@ import { groupVersion } from "#api/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 import { parseManifests } from "../../model/manifests.ts";
 import type { KindName } from "../../model/resources.ts";
-import { type Cursor, cursorAt, type SchemaViolation, KindSchema, type Schemas, typeAt } from "../../model/schema.ts";
+import {
+  type YamlCursor,
+  yamlCursorAt,
+  type SchemaViolation,
+  KindSchema,
+  type Schemas,
+  typeMetaAt,
+} from "../../model/schema.ts";
 import { requestJson } from "../state/api.ts";
 import { listableResources } from "../state/discovery.ts";
 import { t } from "../state/preferences.ts";
 
-export const assistance = () => [
+export const schemaEditorExtensions = () => [
   autocompletion({ override: [complete], icons: false }),
   linter(check, { delay: 300 }),
   hoverTooltip(help),
@@ -43,15 +50,15 @@ async function schemaOf({ apiVersion = "", kind = "" }: KindName): Promise<KindS
 
 async function complete({ state, pos, explicit }: CompletionContext): Promise<CompletionResult | null> {
   const text = state.doc.toString();
-  const cursor = cursorAt(text.slice(0, pos));
+  const cursor = yamlCursorAt(text.slice(0, pos));
   if (cursor === undefined || (cursor.word === "" && !explicit)) return null;
-  const type = typeAt(text, pos);
+  const type = typeMetaAt(text, pos);
   const options = typeOptions(cursor, type) ?? schemaOptions(cursor, await schemaOf(type));
   return { from: pos - cursor.word.length, options, validFor: /^[\w./-]*$/ };
 }
 
 /** Returns completions for `kind` and `apiVersion`, which must be known before a schema applies. */
-function typeOptions({ path, field }: Cursor, { kind, apiVersion }: KindName): Completion[] | undefined {
+function typeOptions({ path, field }: YamlCursor, { kind, apiVersion }: KindName): Completion[] | undefined {
   if (path.length > 0) return undefined;
   const resources = listableResources();
   const labelled = (labels: readonly string[]) => [...new Set(labels)].map((label) => ({ label }));
@@ -64,7 +71,7 @@ function typeOptions({ path, field }: Cursor, { kind, apiVersion }: KindName): C
   return kind && apiVersion ? undefined : ["apiVersion", "kind"].map((label) => ({ label, apply: `${label}: ` }));
 }
 
-function schemaOptions({ path, field }: Cursor, schema: KindSchema): Completion[] {
+function schemaOptions({ path, field }: YamlCursor, schema: KindSchema): Completion[] {
   if (field !== undefined) {
     const own = schema.at([...path, field]);
     return (own?.enum ?? (own?.type === "boolean" ? [true, false] : [])).map((value) => ({ label: String(value) }));
@@ -105,8 +112,8 @@ function describeViolation(violation: SchemaViolation): string {
 async function help({ state }: EditorView, pos: number): Promise<Tooltip | null> {
   const text = state.doc.toString();
   const word = state.wordAt(pos);
-  const cursor = word && text[word.to] === ":" ? cursorAt(text.slice(0, word.to)) : undefined;
-  const textContent = cursor && (await schemaOf(typeAt(text, pos))).at([...cursor.path, cursor.word])?.description;
+  const cursor = word && text[word.to] === ":" ? yamlCursorAt(text.slice(0, word.to)) : undefined;
+  const textContent = cursor && (await schemaOf(typeMetaAt(text, pos))).at([...cursor.path, cursor.word])?.description;
   if (!word || !textContent) return null;
   return {
     pos: word.from,

@@ -6,14 +6,14 @@ import type { Resource } from "../../model/resources.ts";
 import { Page } from "../components/basics.tsx";
 import { pathOfObject } from "../object/shared.tsx";
 import { create, patch, requestJson, type WriteOptions } from "../state/api.ts";
-import { discover, resourceFor, resourceNamed } from "../state/discovery.ts";
-import { tell } from "../state/messages.ts";
-import { go, hrefOf, namespace, pageRefOf, route } from "../state/navigation.ts";
+import { discover, resourceForKind, resourceNamed } from "../state/discovery.ts";
+import { showToast } from "../state/messages.ts";
+import { navigateTo, hrefOf, namespace, pageRefOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { type Plan, Workbench } from "./workbench.tsx";
+import { type ManifestChangePlan, ManifestEditor } from "./workbench.tsx";
 
 /** The URL's filter parameter may name a resource to prefill. */
-export function Create() {
+export function CreateObjectPage() {
   const [typed, setTyped] = useState<string | undefined>(undefined);
   const resource = resourceNamed(route.value.filter);
   const skeleton = resource
@@ -22,7 +22,7 @@ export function Create() {
   useEffect(() => void discover(), []);
   return (
     <Page title={t.createFromYaml} isFull>
-      <Workbench text={typed ?? skeleton} isChanged={Boolean(typed)} onChange={setTyped} plan={plan} />
+      <ManifestEditor text={typed ?? skeleton} isChanged={Boolean(typed)} onChange={setTyped} plan={plan} />
     </Page>
   );
 }
@@ -32,7 +32,7 @@ interface Target {
   readonly object: KubeObject;
 }
 
-async function plan(objects: readonly KubeObject[]): Promise<Plan> {
+async function plan(objects: readonly KubeObject[]): Promise<ManifestChangePlan> {
   const targets = objects.map(targetOf);
   const present = await Promise.all(targets.map(read));
   const isNew = (name: string | undefined) =>
@@ -47,8 +47,8 @@ async function plan(objects: readonly KubeObject[]): Promise<Plan> {
   const apply = async () => {
     const written: KubeObject[] = [];
     for (const target of targets) written.push(await write(target, {}));
-    tell(t.applied(written.length));
-    go(hrefOf(pageRefOf(targets.at(-1)!.resource, written.at(-1)!.metadata)));
+    showToast(t.applied(written.length));
+    navigateTo(hrefOf(pageRefOf(targets.at(-1)!.resource, written.at(-1)!.metadata)));
   };
   return {
     before: present.filter((each) => each !== undefined),
@@ -59,7 +59,7 @@ async function plan(objects: readonly KubeObject[]): Promise<Plan> {
 }
 
 function targetOf(object: KubeObject): Target {
-  const resource = resourceFor(object);
+  const resource = resourceForKind(object);
   if (resource === undefined || groupVersion(resource) !== object.apiVersion)
     throw new Error(t.noSuchKind(`${object.kind} (${object.apiVersion})`));
   const own = resource.namespaced ? object.metadata.namespace || namespace.value || "default" : undefined;

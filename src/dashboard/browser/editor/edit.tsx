@@ -1,30 +1,30 @@
 /** The YAML editor for an object. As with `kubectl edit`, only the fields that the user changed are sent. */
 import { useMemo, useState } from "preact/hooks";
 import { type KubeObject, twoWayMerge } from "#api/index.ts";
-import { type Patch, withoutBookkeeping } from "../../model/changes.ts";
+import { type Patch, withoutServerMetadata } from "../../model/changes.ts";
 import { toYaml } from "../../model/manifests.ts";
 import { Button } from "../components/basics.tsx";
 import { pathOfObject } from "../object/shared.tsx";
-import type { ViewProps } from "../object/view.ts";
+import type { KindViewProps } from "../object/view.ts";
 import { patch, requestJson } from "../state/api.ts";
-import { tell } from "../state/messages.ts";
-import { isPast } from "../state/navigation.ts";
+import { showToast } from "../state/messages.ts";
+import { isViewingHistory } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { comparable, type Plan, Workbench } from "./workbench.tsx";
+import { toDiffableYaml, type ManifestChangePlan, ManifestEditor } from "./workbench.tsx";
 
-export function Edit({ resource, object }: ViewProps) {
+export function EditObjectTab({ resource, object }: KindViewProps) {
   // The text tracks the live object until the user edits it.
   const [typed, setDraft] = useState<{ readonly original: KubeObject; readonly text: string } | undefined>(undefined);
-  const draft = isPast.value ? undefined : typed;
+  const draft = isViewingHistory.value ? undefined : typed;
   const original = draft?.original ?? object;
-  const originalText = useMemo(() => toYaml(withoutBookkeeping(original, "with status")), [original]);
+  const originalText = useMemo(() => toYaml(withoutServerMetadata(original, "with status")), [original]);
   const path = pathOfObject(resource, object);
 
-  async function plan([edited, ...more]: readonly KubeObject[]): Promise<Plan> {
+  async function plan([edited, ...more]: readonly KubeObject[]): Promise<ManifestChangePlan> {
     if (more.length > 0) throw new Error(t.onlyOneObject);
     const difference = twoWayMerge(
-      withoutBookkeeping(original, "without status"),
-      withoutBookkeeping(edited!, "without status"),
+      withoutServerMetadata(original, "without status"),
+      withoutServerMetadata(edited!, "without status"),
     );
     const body: Patch = { type: "merge", body: difference.patch };
     const [present, result] = await Promise.all([
@@ -35,23 +35,23 @@ export function Edit({ resource, object }: ViewProps) {
       // A merge patch replaces whole lists and could overwrite a concurrent change. So check that the object has not
       // changed since the user reviewed the diff, except for its status.
       const newest = await requestJson<KubeObject>(path);
-      if (comparable([newest]) !== comparable([present])) throw new Error(t.changedSinceReview);
+      if (toDiffableYaml([newest]) !== toDiffableYaml([present])) throw new Error(t.changedSinceReview);
       await patch(path, body);
       setDraft(undefined);
-      tell(t.changed(object.metadata.name!));
+      showToast(t.changed(object.metadata.name!));
     };
-    const note = comparable([present]) === comparable([original]) ? undefined : t.changedMeanwhile;
+    const note = toDiffableYaml([present]) === toDiffableYaml([original]) ? undefined : t.changedMeanwhile;
     return { before: [present], after: [result], note, apply };
   }
 
   return (
-    <Workbench
+    <ManifestEditor
       text={draft?.text ?? originalText}
       isChanged={draft !== undefined}
       plan={plan}
       onChange={(text) => setDraft(text === originalText ? undefined : { original, text })}
     >
       {draft && <Button onClick={() => setDraft(undefined)}>{t.discard}</Button>}
-    </Workbench>
+    </ManifestEditor>
   );
 }

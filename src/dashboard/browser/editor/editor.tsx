@@ -11,7 +11,7 @@ import { EditorView, highlightActiveLine, keymap, lineNumbers } from "@codemirro
 import { classHighlighter } from "@lezer/highlight";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { t } from "../state/preferences.ts";
-import { assistance } from "./assistance.ts";
+import { schemaEditorExtensions } from "./assistance.ts";
 
 interface EditorProps {
   readonly text: string;
@@ -46,7 +46,7 @@ export function Editor(props: EditorProps) {
       // Tab does not indent, so that keyboard users can leave the editor. Ctrl+] indents.
       keymap.of([...own, ...defaultKeymap, ...historyKeymap, ...searchKeymap, ...lintKeymap]),
       plainName ? [] : yaml(),
-      isWritable && !plainName ? [assistance(), lintGutter()] : [],
+      isWritable && !plainName ? [schemaEditorExtensions(), lintGutter()] : [],
       EditorView.updateListener.of(({ docChanged, state }) => {
         if (docChanged && state.doc.toString() !== latest.current.text) latest.current.onChange?.(state.doc.toString());
       }),
@@ -69,7 +69,7 @@ function smallestChange(before: string, after: string) {
   return { from: start, to: before.length - end, insert: after.slice(start, after.length - end) };
 }
 
-export function Difference({ before, after }: { readonly before: string; readonly after: string }) {
+export function DiffView({ before, after }: { readonly before: string; readonly after: string }) {
   const { holder } = useView(after, t.differences, [before, after], () => [
     yaml(),
     EditorState.readOnly.of(true),

@@ -1,2 +1,2 @@
 /** The editor is large, so import this file dynamically. */
-export { Difference } from "./editor.tsx";
+export { DiffView } from "./editor.tsx";

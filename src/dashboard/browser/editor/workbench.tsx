@@ -3,15 +3,15 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { KubeObject } from "#api/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
-import { withoutBookkeeping } from "../../model/changes.ts";
+import { withoutServerMetadata } from "../../model/changes.ts";
 import { parseManifests, toYaml } from "../../model/manifests.ts";
-import { Button, Failure, Notice } from "../components/basics.tsx";
-import { useWork } from "../components/dialogs.tsx";
-import { isPast, mayLeave } from "../state/navigation.ts";
+import { Button, ErrorNotice, Notice } from "../components/basics.tsx";
+import { useAsyncAction } from "../components/dialogs.tsx";
+import { isViewingHistory, navigationGuard } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { Difference, Editor } from "./editor.tsx";
+import { DiffView, Editor } from "./editor.tsx";
 
-export interface Plan {
+export interface ManifestChangePlan {
   /** The current objects. New objects are omitted. */
   readonly before: readonly KubeObject[];
   readonly after: readonly KubeObject[];
@@ -23,34 +23,34 @@ interface WorkbenchProps {
   readonly text: string;
   readonly isChanged: boolean;
   readonly onChange: (text: string) => void;
-  readonly plan: (objects: readonly KubeObject[]) => Promise<Plan>;
+  readonly plan: (objects: readonly KubeObject[]) => Promise<ManifestChangePlan>;
   /** Additional controls shown while editing. */
   readonly children?: ComponentChildren;
 }
 
-export const comparable = (objects: readonly KubeObject[]): string =>
-  objects.map((object) => toYaml(withoutBookkeeping(object, "without status"))).join("---\n");
+export const toDiffableYaml = (objects: readonly KubeObject[]): string =>
+  objects.map((object) => toYaml(withoutServerMetadata(object, "without status"))).join("---\n");
 
-export function Workbench({ text, isChanged, onChange, plan, children }: WorkbenchProps) {
-  const [planned, setPlanned] = useState<Plan | undefined>(undefined);
-  const { run, isBusy, error } = useWork();
+export function ManifestEditor({ text, isChanged, onChange, plan, children }: WorkbenchProps) {
+  const [planned, setPlanned] = useState<ManifestChangePlan | undefined>(undefined);
+  const { run, isBusy, error } = useAsyncAction();
   const bar = useRef<HTMLDivElement>(null);
   useEffect(() => {
-    mayLeave.value = isChanged ? () => confirm(t.discardQuestion) : undefined;
+    navigationGuard.value = isChanged ? () => confirm(t.discardQuestion) : undefined;
     return () => {
-      mayLeave.value = undefined;
+      navigationGuard.value = undefined;
     };
   }, [isChanged]);
   useLayoutEffect(() => {
     if (planned) bar.current!.querySelector<HTMLElement>(".primary")?.focus();
   }, [planned]);
-  const review = () => !isPast.value && run(async () => setPlanned(await plan(objectsIn(text))));
+  const review = () => !isViewingHistory.value && run(async () => setPlanned(await plan(objectsIn(text))));
   const apply = () => run(() => planned!.apply().then(() => setPlanned(undefined)));
-  const before = comparable(planned?.before ?? []);
-  const after = comparable(planned?.after ?? []);
+  const before = toDiffableYaml(planned?.before ?? []);
+  const after = toDiffableYaml(planned?.after ?? []);
   return (
     <>
-      <div class="actions" ref={bar} hidden={isPast.value}>
+      <div class="actions" ref={bar} hidden={isViewingHistory.value}>
         <Button look="primary" icon="check" isDisabled={!planned && !isChanged} onClick={planned ? apply : review}>
           {planned ? t.apply : t.review}
         </Button>
@@ -59,12 +59,12 @@ export function Workbench({ text, isChanged, onChange, plan, children }: Workben
           {isBusy ? t.loading : planned ? (before === after ? t.noDifference : t.dryRunPassed) : t.editorHint}
         </span>
       </div>
-      <Failure error={error} />
+      <ErrorNotice error={error} />
       {planned?.note && <Notice tone="idle">{planned.note}</Notice>}
-      {planned && <Difference before={before} after={after} />}
+      {planned && <DiffView before={before} after={after} />}
       {/* Stays mounted, to keep its cursor and undo history. */}
       <div class="filling" hidden={planned !== undefined}>
-        <Editor text={text} onChange={isPast.value ? undefined : onChange} onSubmit={review} />
+        <Editor text={text} onChange={isViewingHistory.value ? undefined : onChange} onSubmit={review} />
       </div>
     </>
   );

@@ -2,21 +2,21 @@
 import { objectPath } from "#api/client/index.ts";
 import type { TabName } from "../../model/routes.ts";
 import { Button } from "../components/basics.tsx";
-import { ask, attempt } from "../components/dialogs.tsx";
+import { showConfirmation, runWithToast } from "../components/dialogs.tsx";
 import type { IconName } from "../components/icon.tsx";
 import { request } from "../state/api.ts";
-import { go, hrefOf, isPast, listOf, pageRefOf, route } from "../state/navigation.ts";
+import { navigateTo, hrefOf, isViewingHistory, listPageRefOf, pageRefOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import type { Action, ViewProps } from "./view.ts";
-import { tabsOf, viewOf } from "./views.ts";
+import type { ObjectAction, KindViewProps } from "./view.ts";
+import { tabsOf, kindViewOf } from "./views.ts";
 
-export function Actions(props: ViewProps) {
+export function ObjectActions(props: KindViewProps) {
   return (
     <>
-      {viewOf(props.resource)
+      {kindViewOf(props.resource)
         .actionsOf?.(props)
         .map((action) => (
-          <Button icon={action.icon} isDisabled={action.isDisabled} onClick={() => attempt(action.run())}>
+          <Button icon={action.icon} isDisabled={action.isDisabled} onClick={() => runWithToast(action.run())}>
             {action.label}
           </Button>
         ))}
@@ -28,10 +28,10 @@ export function Actions(props: ViewProps) {
 const tabIcons: Partial<Record<TabName, IconName>> = { logs: "logs", terminal: "terminal", yaml: "yaml" };
 
 /** With `isPartial`, only the object's metadata is available, so kind-specific actions are omitted. */
-export function RowActions({ isPartial, ...props }: ViewProps & { readonly isPartial?: boolean }) {
-  if (isPast.value) return null;
+export function RowActions({ isPartial, ...props }: KindViewProps & { readonly isPartial?: boolean }) {
+  if (isViewingHistory.value) return null;
   const pageRef = pageRefOf(props.resource, props.object.metadata);
-  const own = isPartial ? [] : (viewOf(props.resource).actionsOf?.(props) ?? []);
+  const own = isPartial ? [] : (kindViewOf(props.resource).actionsOf?.(props) ?? []);
   return (
     <>
       {tabsOf(props.resource).map(
@@ -41,26 +41,26 @@ export function RowActions({ isPartial, ...props }: ViewProps & { readonly isPar
           ),
       )}
       {[...own, deletion(props)].map(({ icon, label, isDisabled, run }) => (
-        <Button look="quiet" icon={icon} label={label} isDisabled={isDisabled} onClick={() => attempt(run())} />
+        <Button look="quiet" icon={icon} label={label} isDisabled={isDisabled} onClick={() => runWithToast(run())} />
       ))}
     </>
   );
 }
 
-function deletion({ resource, object: { metadata } }: ViewProps): Action {
+function deletion({ resource, object: { metadata } }: KindViewProps): ObjectAction {
   const { name = "", namespace, uid } = metadata;
   const act = async () => {
     // The precondition protects a newer object with the same name.
     const body = { preconditions: { uid }, propagationPolicy: "Background" };
     await request(objectPath(resource, { name, namespace }), { method: "DELETE", body });
     const { pageRef } = route.peek();
-    if (pageRef?.page === "object" && pageRef.name === name) go(hrefOf(listOf(resource)));
+    if (pageRef?.page === "object" && pageRef.name === name) navigateTo(hrefOf(listPageRefOf(resource)));
     return t.deleted(name);
   };
   const title = t.deleteQuestion(resource.kind, name);
   return {
     icon: "delete",
     label: t.delete,
-    run: () => ask({ title, text: t.deleteWarning, verb: t.delete, isDangerous: true, act }),
+    run: () => showConfirmation({ title, text: t.deleteWarning, verb: t.delete, isDangerous: true, act }),
   };
 }

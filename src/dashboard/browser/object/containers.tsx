@@ -3,12 +3,12 @@ import { useState } from "preact/hooks";
 import { objectPath } from "#api/client/index.ts";
 import { type PodSource, variableSourcesOf } from "#api/index.ts";
 import type { ConfigMap, Container, PodSpec } from "#api/types/core.v1.ts";
-import { mountsOf, type Variable, variableOf } from "../../model/containers.ts";
-import { Button, Card, chips, Facts, ObjectLink } from "../components/basics.tsx";
+import { mountsOf, type EnvVarSummary, envVarSummaryOf } from "../../model/containers.ts";
+import { Button, Card, chips, DescriptionList, ObjectLink } from "../components/basics.tsx";
 import { requestJson, withQuery } from "../state/api.ts";
-import { resourceFor } from "../state/discovery.ts";
-import { useLoaded } from "../state/lists.ts";
-import { at } from "../state/navigation.ts";
+import { resourceForKind } from "../state/discovery.ts";
+import { useAsyncResult } from "../state/lists.ts";
+import { selectedTime } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 
 interface ContainersProps {
@@ -31,7 +31,7 @@ export function Containers({ spec, namespace }: ContainersProps) {
 function ContainerCard({ container, spec, namespace }: ContainersProps & { readonly container: Container }) {
   const { name, image, ports = [], env = [] } = container;
   const [isRevealed, setRevealed] = useState(false);
-  const variables = [...useImportedVariables(container, namespace), ...env.map(variableOf)];
+  const variables = [...useImportedVariables(container, namespace), ...env.map(envVarSummaryOf)];
   const link = (source: PodSource) => (
     <ObjectLink to={{ ...source, namespace }}>
       {source.kind} {source.name}
@@ -64,7 +64,7 @@ function ContainerCard({ container, spec, namespace }: ContainersProps & { reado
   );
   return (
     <Card title={t.containerNamed(name)} aside={reveal}>
-      <Facts
+      <DescriptionList
         facts={[
           [t.image, image],
           [t.ports, chips(portTexts)],
@@ -77,17 +77,17 @@ function ContainerCard({ container, spec, namespace }: ContainersProps & { reado
 }
 
 /** Returns the variables from `envFrom`, without their values. An object that cannot be read is shown as `*`. */
-function useImportedVariables(container: Container, namespace: string | undefined): readonly Variable[] {
+function useImportedVariables(container: Container, namespace: string | undefined): readonly EnvVarSummary[] {
   const sources = variableSourcesOf(container);
   const paths = sources.map((source) =>
-    withQuery(objectPath(resourceFor(source)!, { namespace, name: source.name }), { at: at.value }),
+    withQuery(objectPath(resourceForKind(source)!, { namespace, name: source.name }), { at: selectedTime.value }),
   );
   const keysAt = (path: string, signal: AbortSignal) =>
     requestJson<ConfigMap>(path, { signal }).then(
       ({ data = {} }) => Object.keys(data),
       () => undefined,
     );
-  const keys = useLoaded(paths.join(), (signal) => Promise.all(paths.map((path) => keysAt(path, signal)))).value;
+  const keys = useAsyncResult(paths.join(), (signal) => Promise.all(paths.map((path) => keysAt(path, signal)))).value;
   return sources.flatMap((source, index) =>
     (keys?.[index] ?? ["*"]).map((key) => ({ name: source.prefix + key, source })),
   );

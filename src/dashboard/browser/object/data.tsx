@@ -2,11 +2,11 @@ import { useState } from "preact/hooks";
 import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import { Button, Card } from "../components/basics.tsx";
-import { attempt } from "../components/dialogs.tsx";
+import { runWithToast } from "../components/dialogs.tsx";
 import { t } from "../state/preferences.ts";
-import type { View } from "./view.ts";
+import type { KindView } from "./view.ts";
 
-export const configMapView: View<ConfigMap> = {
+export const configMapView: KindView<ConfigMap> = {
   Summary: ({ object: { data = {}, binaryData = {} } }) => (
     <>
       {Object.entries(data).map(([key, text]) => (
@@ -19,7 +19,7 @@ export const configMapView: View<ConfigMap> = {
   ),
 };
 
-export const secretView: View<Secret> = {
+export const secretView: KindView<Secret> = {
   Summary: ({ object: { data = {} } }) => (
     <>
       {Object.entries(data).map(([key, encoded]) => (
@@ -62,7 +62,7 @@ function Entry({
       <Button
         icon="copy"
         label={t.copy}
-        onClick={() => attempt(navigator.clipboard.writeText(text).then(() => t.copied))}
+        onClick={() => runWithToast(navigator.clipboard.writeText(text).then(() => t.copied))}
       />
     </div>
   );

@@ -2,9 +2,9 @@
 import { lazy } from "../components/basics.tsx";
 
 export { UsageCharts } from "../components/usage.tsx";
-export { askUndo } from "./rollback.ts";
-export { HostLink, outerAddresses } from "./service.tsx";
-export { change, OwnProblems } from "./shared.tsx";
-export type { Action, View, ViewProps } from "./view.ts";
+export { confirmRolloutUndo } from "./rollback.ts";
+export { HostLink, loadBalancerAddressesOf } from "./service.tsx";
+export { patchViewedObject, ObjectProblems } from "./shared.tsx";
+export type { ObjectAction, KindView, KindViewProps } from "./view.ts";
 
 export const Logs = lazy(async () => (await import("./logs.tsx")).Logs);

@@ -2,7 +2,7 @@
 import { ApiError } from "#api/index.ts";
 import { sleep } from "#lib/base/index.ts";
 import { type LogLine, LogReader, type LogSource } from "../../model/log-lines.ts";
-import { known } from "../../model/resources.ts";
+import { wellKnownResources } from "../../model/resources.ts";
 import { request, runSocket, withQuery } from "../state/api.ts";
 import { clock } from "../state/clock.ts";
 import { pathOfObject } from "./shared.tsx";
@@ -51,7 +51,11 @@ export class LogStreams {
     const { signal } = stream.end;
     this.#streams.set(id, stream);
     const reader = new LogReader(`${pod.metadata.name}/${container}`);
-    const path = withQuery(pathOfObject(known.pods, pod, "log"), { container, timestamps: "true", tailLines });
+    const path = withQuery(pathOfObject(wellKnownResources.pods, pod, "log"), {
+      container,
+      timestamps: "true",
+      tailLines,
+    });
     const url = (query: Record<string, string>) => withQuery(path, { sinceTime: reader.resume(), ...query });
     for (let readState = ""; !signal.aborted; await sleep(clock, 1_000)) {
       const { state, isRunning } = stream.source;

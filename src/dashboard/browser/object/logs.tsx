@@ -1,11 +1,11 @@
 /** A live, merged log view of all containers in a set of pods. */
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type { Pod } from "#api/types/core.v1.ts";
-import { matcherOf } from "../../model/filter.ts";
+import { filterMatcherOf } from "../../model/filter.ts";
 import type { ListState } from "../../model/live-list.ts";
-import { highlighted, type LogLine, type LogSource, logSources, withLines } from "../../model/log-lines.ts";
-import { Button, Empty, Failure, Filter, Loading, Notice, Select } from "../components/basics.tsx";
-import { useWindow } from "../components/window.ts";
+import { splitByMatches, type LogLine, type LogSource, logSources, mergeLogLines } from "../../model/log-lines.ts";
+import { Button, EmptyState, ErrorNotice, FilterInput, Loading, Notice, Select } from "../components/basics.tsx";
+import { useVirtualScroll } from "../components/window.ts";
 import { saveFile } from "../state/save-file.ts";
 import { route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
@@ -24,14 +24,14 @@ export function Logs({ name, pods }: { readonly name: string; readonly pods: Lis
   const { lines, error } = useLines(sources.slice(0, streamsMax), `${container} ${isPrevious}`);
   const { filter } = route.value;
   const shown = useMemo(() => {
-    const matches = matcherOf(filter);
+    const matches = filterMatcherOf(filter);
     return filter === "" ? lines : lines.filter(({ source, text }) => matches(`${source} ${text}`.toLowerCase()));
   }, [lines, filter]);
   const containers = [...new Set(all.map((each) => each.container))];
   return (
     <>
       <div class="actions">
-        <Filter label={t.searchLogs} />
+        <FilterInput label={t.searchLogs} />
         {containers.length > 1 && (
           <Select
             label={t.container}
@@ -46,7 +46,7 @@ export function Logs({ name, pods }: { readonly name: string; readonly pods: Lis
         <Button icon="download" label={t.download} onClick={() => download(`${name}.log`, shown)} />
         <span class="muted">{t.lineCount(shown.length)}</span>
       </div>
-      <Failure error={pods.error ?? error} />
+      <ErrorNotice error={pods.error ?? error} />
       {sources.length > streamsMax && <Notice tone="idle">{t.someStreams(streamsMax, sources.length)}</Notice>}
       {pods.isComplete ? <LogView lines={shown} filter={filter} hasContainers={containers.length > 1} /> : <Loading />}
     </>
@@ -62,7 +62,7 @@ function useLines(sources: readonly LogSource[], view: string) {
     setLines([]);
     const timer = setInterval(() => {
       const added = streams.take();
-      if (added.length > 0) setLines((old) => withLines(old, added));
+      if (added.length > 0) setLines((old) => mergeLogLines(old, added));
       setError(streams.error);
     }, 150);
     return () => {
@@ -85,7 +85,7 @@ function LogView({ lines: newest, filter, hasContainers }: LogViewProps) {
   const [held, setHeld] = useState<readonly LogLine[] | undefined>(undefined);
   useEffect(() => setHeld(undefined), [filter, newest.length === 0]);
   const lines = held ?? newest;
-  const { scroller, first, end } = useWindow(lines.length, lineHeight);
+  const { scroller, first, end } = useVirtualScroll(lines.length, lineHeight);
   useLayoutEffect(() => {
     if (!held) scroller.current!.scrollTop = lines.length * lineHeight;
   }, [lines, held]);
@@ -96,7 +96,7 @@ function LogView({ lines: newest, filter, hasContainers }: LogViewProps) {
   return (
     <div class="logs">
       <div ref={scroller} role="log" aria-live="off" aria-label={t.tabs.logs} tabIndex={0} onScroll={onScroll}>
-        {lines.length === 0 && <Empty>{filter === "" ? t.noLines : t.nothingFound}</Empty>}
+        {lines.length === 0 && <EmptyState>{filter === "" ? t.noLines : t.nothingFound}</EmptyState>}
         <div style={{ height: `${lines.length * lineHeight}px`, paddingTop: `${first * lineHeight}px` }}>
           {lines.slice(first, end).map((line) => (
             <Line line={line} filter={filter} hasContainers={hasContainers} />
@@ -128,7 +128,7 @@ function Line({
         {pod.split("-").at(-1)}
         {hasContainers && `/${container}`}{" "}
       </span>
-      {highlighted(text, filter).map((piece, at) => (at % 2 === 1 ? <mark>{piece}</mark> : piece))}
+      {splitByMatches(text, filter).map((piece, at) => (at % 2 === 1 ? <mark>{piece}</mark> : piece))}
     </div>
   );
 }

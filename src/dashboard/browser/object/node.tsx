@@ -5,44 +5,48 @@ import type { Node, Pod } from "#api/types/core.v1.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import { drainPlan, specPatch } from "../../model/changes.ts";
 import { formatCores } from "../../model/format.ts";
-import { known } from "../../model/resources.ts";
-import { hasEnded, nodeState } from "../../model/summaries.ts";
-import { allocatableOf, requestsOf, sumOf } from "../../model/usage.ts";
-import { Card, chips, Facts, Meter, Status } from "../components/basics.tsx";
-import { ask } from "../components/dialogs.tsx";
+import { wellKnownResources } from "../../model/resources.ts";
+import { isPodCompleted, nodeState } from "../../model/summaries.ts";
+import { allocatableOf, requestsOf, sumCpuAndMemory } from "../../model/usage.ts";
+import { Card, chips, DescriptionList, Meter, StatusBadge } from "../components/basics.tsx";
+import { showConfirmation } from "../components/dialogs.tsx";
 import { PodTable } from "../components/object-tables.tsx";
 import { UsageCharts } from "../components/usage.tsx";
 import { request, requestJson } from "../state/api.ts";
-import { pathOf, useObjects } from "../state/lists.ts";
-import { useMeasurements } from "../state/measurements.ts";
+import { resourceListPath, useObjects } from "../state/lists.ts";
+import { useUsageSamples } from "../state/measurements.ts";
 import { t } from "../state/preferences.ts";
-import { change, OwnProblems, pathOfObject } from "./shared.tsx";
-import type { Action, View, ViewProps } from "./view.ts";
+import { patchViewedObject, ObjectProblems, pathOfObject } from "./shared.tsx";
+import type { ObjectAction, KindView, KindViewProps } from "./view.ts";
 
-export const nodeView: View<Node> = {
-  Status: ({ object }) => <Status tone={nodeState(object).tone}>{t.nodeStates[nodeState(object).state]}</Status>,
+export const nodeView: KindView<Node> = {
+  Status: ({ object }) => (
+    <StatusBadge tone={nodeState(object).tone}>{t.nodeStates[nodeState(object).state]}</StatusBadge>
+  ),
   actionsOf,
   Summary,
 };
 
 const podsOn = (node: Node) => ({ namespace: "", fieldSelector: `spec.nodeName=${keyOf(node)}` });
 
-function actionsOf(props: ViewProps<Node>): readonly Action[] {
+function actionsOf(props: KindViewProps<Node>): readonly ObjectAction[] {
   const name = keyOf(props.object);
   const isCordoned = props.object.spec?.unschedulable ?? false;
-  const toggle = () => change(props, specPatch({ unschedulable: !isCordoned })).then(() => t.changed(name));
+  const toggle = () => patchViewedObject(props, specPatch({ unschedulable: !isCordoned })).then(() => t.changed(name));
   return [
     isCordoned ? { icon: "resume", label: t.uncordon, run: toggle } : { icon: "cordon", label: t.cordon, run: toggle },
     { icon: "signOut", label: t.drain, run: () => askDrain(props) },
   ];
 }
 
-async function askDrain(props: ViewProps<Node>): Promise<void> {
+async function askDrain(props: KindViewProps<Node>): Promise<void> {
   const name = keyOf(props.object);
   const plan = async () =>
-    drainPlan((await requestJson<KubeList<Pod>>(pathOf(known.pods, podsOn(props.object)))).items);
+    drainPlan(
+      (await requestJson<KubeList<Pod>>(resourceListPath(wellKnownResources.pods, podsOn(props.object)))).items,
+    );
   const { evicted, lost } = await plan();
-  ask({
+  showConfirmation({
     title: t.drainQuestion(name),
     verb: t.drain,
     isDangerous: true,
@@ -55,7 +59,7 @@ async function askDrain(props: ViewProps<Node>): Promise<void> {
       ),
     ],
     async act() {
-      await change(props, specPatch({ unschedulable: true }));
+      await patchViewedObject(props, specPatch({ unschedulable: true }));
       // Plan again, because pods may have been added since the dialog opened.
       const kept = (await Promise.all((await plan()).evicted.map(evict))).flat();
       if (kept.length > 0) throw new Error(t.drainIncomplete(kept.join(", ")));
@@ -74,7 +78,7 @@ async function evict(pod: Pod): Promise<readonly string[]> {
     deleteOptions: { preconditions: { uid } },
   };
   try {
-    await request(pathOfObject(known.pods, pod, "eviction"), { method: "POST", body });
+    await request(pathOfObject(wellKnownResources.pods, pod, "eviction"), { method: "POST", body });
     return [];
   } catch (error) {
     // 404 and 409 mean that the pod is already gone.
@@ -83,24 +87,24 @@ async function evict(pod: Pod): Promise<readonly string[]> {
   }
 }
 
-function Summary({ object: node }: ViewProps<Node>) {
-  const pods = useObjects(known.pods, podsOn(node));
-  const running = useMemo(() => pods.items.filter((pod) => !hasEnded(pod)), [pods]);
-  const requested = sumOf(running.map(requestsOf));
+function Summary({ object: node }: KindViewProps<Node>) {
+  const pods = useObjects(wellKnownResources.pods, podsOn(node));
+  const running = useMemo(() => pods.items.filter((pod) => !isPodCompleted(pod)), [pods]);
+  const requested = sumCpuAndMemory(running.map(requestsOf));
   const all = allocatableOf(node);
   const podsMax = Number(node.status?.allocatable?.["pods"]);
   const { osImage, kernelVersion, architecture, kubeletVersion, containerRuntimeVersion } = node.status?.nodeInfo ?? {};
   return (
     <>
-      <OwnProblems state={{ nodes: [node], pods: running }} namespace={undefined} only="Node" />
+      <ObjectProblems state={{ nodes: [node], pods: running }} namespace={undefined} only="Node" />
       <UsageCharts
         subject={{ nodes: [keyOf(node)] }}
-        measurements={useMeasurements("nodes", { fieldSelector: `metadata.name=${keyOf(node)}` })}
+        measurements={useUsageSamples("nodes", { fieldSelector: `metadata.name=${keyOf(node)}` })}
         bound={all}
       />
       <div class="pair">
         <Card title={t.requestedByPods}>
-          <Facts
+          <DescriptionList
             facts={[
               [
                 t.cpu,
@@ -132,7 +136,7 @@ function Summary({ object: node }: ViewProps<Node>) {
           />
         </Card>
         <Card title={t.machine}>
-          <Facts
+          <DescriptionList
             facts={[
               [t.address, node.status?.addresses?.map(({ address }) => address).join(", ")],
               [t.system, [osImage, kernelVersion, architecture].filter(Boolean).join(" · ")],
@@ -144,7 +148,7 @@ function Summary({ object: node }: ViewProps<Node>) {
       <ServerPaths node={node} />
       <PodPaths node={node} />
       <Card title={t.pods}>
-        <PodTable list={pods} measurements={useMeasurements("pods", { namespace: "" })} without="node" />
+        <PodTable list={pods} measurements={useUsageSamples("pods", { namespace: "" })} without="node" />
       </Card>
     </>
   );
@@ -155,7 +159,7 @@ function ServerPaths({ node }: { readonly node: Node }) {
   if (paths.length === 0) return null;
   return (
     <Card title={t.serverPaths}>
-      <Facts
+      <DescriptionList
         facts={paths.map(({ server, address, observedAddress, direct }) => [
           server,
           `${observedAddress} → ${address} · ${direct ? t.reachedDirectly : t.reachedByTunnel}`,
@@ -170,7 +174,7 @@ function PodPaths({ node }: { readonly node: Node }) {
   if (paths.length === 0) return null;
   return (
     <Card title={t.podNetwork}>
-      <Facts
+      <DescriptionList
         facts={paths.map(({ nodes, truncated, encapsulation, relay, mtu, unencrypted }) => [
           nodes.join(", ") + (truncated ? ", …" : ""),
           [

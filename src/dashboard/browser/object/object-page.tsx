@@ -2,46 +2,57 @@
 import { useRef } from "preact/hooks";
 import { type ConditionLike, groupVersion, type KubeObject, labelPairs } from "#api/index.ts";
 import { shownAnnotations } from "../../model/changes.ts";
-import { fieldsOf } from "../../model/fields.ts";
-import { known, type Resource } from "../../model/resources.ts";
+import { flattenObjectFields } from "../../model/fields.ts";
+import { wellKnownResources, type Resource } from "../../model/resources.ts";
 import { formatRoute, type ObjectPageRef, type TabName } from "../../model/routes.ts";
-import { Age, Card, chips, Empty, Facts, Failure, lazy, Loading, ObjectLink, Page } from "../components/basics.tsx";
+import {
+  Age,
+  Card,
+  chips,
+  EmptyState,
+  DescriptionList,
+  ErrorNotice,
+  lazy,
+  Loading,
+  ObjectLink,
+  Page,
+} from "../components/basics.tsx";
 import { Icon } from "../components/icon.tsx";
 import { EventList } from "../components/object-tables.tsx";
-import { host } from "../state/host.ts";
-import { type Selection, useObjects } from "../state/lists.ts";
-import { hrefOf, isPast, listOf, route } from "../state/navigation.ts";
+import { dashboardHost } from "../state/host.ts";
+import { type ListSelector, useObjects } from "../state/lists.ts";
+import { hrefOf, isViewingHistory, listPageRefOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { Actions } from "./actions.tsx";
-import type { ViewProps } from "./view.ts";
-import { tabsOf, viewOf } from "./views.ts";
+import { ObjectActions } from "./actions.tsx";
+import type { KindViewProps } from "./view.ts";
+import { tabsOf, kindViewOf } from "./views.ts";
 import { Logs } from "./index.ts";
 
-const Terminal = lazy(() => host.loadTerminal());
-const Edit = lazy(async () => (await import("../editor/edit.tsx")).Edit);
-const History = lazy(async () => (await import("../editor/history.tsx")).History);
+const Terminal = lazy(() => dashboardHost.loadTerminal());
+const Edit = lazy(async () => (await import("../editor/edit.tsx")).EditObjectTab);
+const History = lazy(async () => (await import("../editor/history.tsx")).HistoryTab);
 
 export function ObjectPage({ resource, pageRef }: { readonly resource: Resource; readonly pageRef: ObjectPageRef }) {
   const { name, namespace = "" } = pageRef;
   const list = useObjects(resource, { namespace, fieldSelector: `metadata.name=${name.replace(/[\\,=]/g, "\\$&")}` });
   // List items have no apiVersion or kind.
   const object = useTyped(resource, list.items[0]);
-  const { Status } = viewOf(resource);
-  const tabs = tabsOf(resource).filter((each) => !isPast.value || (each !== "logs" && each !== "terminal"));
+  const { Status } = kindViewOf(resource);
+  const tabs = tabsOf(resource).filter((each) => !isViewingHistory.value || (each !== "logs" && each !== "terminal"));
   const tab = tabs.find((each) => each === pageRef.tab) ?? "summary";
   const above = [
-    <a href={hrefOf(listOf(resource))}>{resource.kind}</a>,
+    <a href={hrefOf(listPageRefOf(resource))}>{resource.kind}</a>,
     namespace && [
       <Icon name="next" />,
       <a href={formatRoute({ ...route.value, namespace, pageRef: { page: "overview" }, filter: "" })}>{namespace}</a>,
     ],
   ];
   const props = object && { resource, object };
-  const actions = props && !isPast.value && <Actions {...props} />;
+  const actions = props && !isViewingHistory.value && <ObjectActions {...props} />;
   const absence = list.error ? (
-    <Failure error={list.error} />
+    <ErrorNotice error={list.error} />
   ) : list.isComplete ? (
-    <Empty>{isPast.value ? t.didNotExist : t.doesNotExist}</Empty>
+    <EmptyState>{isViewingHistory.value ? t.didNotExist : t.doesNotExist}</EmptyState>
   ) : (
     <Loading />
   );
@@ -78,8 +89,8 @@ function useTyped(resource: Resource, item: KubeObject | undefined): KubeObject 
   return typed.current[1];
 }
 
-function Tab({ tab, ...props }: ViewProps & { readonly tab: TabName }) {
-  const { Summary = Fields, podsOf } = viewOf(props.resource);
+function Tab({ tab, ...props }: KindViewProps & { readonly tab: TabName }) {
+  const { Summary = Fields, podsOf } = kindViewOf(props.resource);
   if (tab === "yaml") return <Edit {...props} />;
   if (tab === "summary")
     return (
@@ -90,7 +101,7 @@ function Tab({ tab, ...props }: ViewProps & { readonly tab: TabName }) {
       </>
     );
   const selection = podsOf?.(props.object);
-  if (selection === undefined) return <Empty>{t.noPods}</Empty>;
+  if (selection === undefined) return <EmptyState>{t.noPods}</EmptyState>;
   return tab === "logs" ? (
     <SelectedLogs name={props.object.metadata.name!} selection={selection} />
   ) : (
@@ -98,29 +109,29 @@ function Tab({ tab, ...props }: ViewProps & { readonly tab: TabName }) {
   );
 }
 
-function SelectedLogs({ name, selection }: { readonly name: string; readonly selection: Selection }) {
-  return <Logs name={name} pods={useObjects(known.pods, selection)} />;
+function SelectedLogs({ name, selection }: { readonly name: string; readonly selection: ListSelector }) {
+  return <Logs name={name} pods={useObjects(wellKnownResources.pods, selection)} />;
 }
 
 const fieldsMax = 40;
 
 /** The fallback summary for kinds without their own view. */
-function Fields({ object }: ViewProps) {
-  const fields = fieldsOf(object, fieldsMax + 1);
+function Fields({ object }: KindViewProps) {
+  const fields = flattenObjectFields(object, fieldsMax + 1);
   if (fields.length === 0) return null;
   return (
     <div class="fields">
       <Card title={t.fields} aside={fields.length > fieldsMax && <span class="muted">{t.moreInYaml}</span>}>
-        <Facts facts={fields.slice(0, fieldsMax)} />
+        <DescriptionList facts={fields.slice(0, fieldsMax)} />
       </Card>
     </div>
   );
 }
 
-function ObjectEvents({ resource: { kind }, object: { metadata } }: ViewProps) {
+function ObjectEvents({ resource: { kind }, object: { metadata } }: KindViewProps) {
   // Select by name, because kubelets put their node name in the UID field.
   const fieldSelector = `involvedObject.kind=${kind},involvedObject.name=${metadata.name!.replace(/[\\,=]/g, "\\$&")}`;
-  const list = useObjects(known.events, { namespace: metadata.namespace ?? "", fieldSelector });
+  const list = useObjects(wellKnownResources.events, { namespace: metadata.namespace ?? "", fieldSelector });
   return list.items.length > 0 ? (
     <Card title={t.events}>
       <EventList events={list.items} />
@@ -128,7 +139,7 @@ function ObjectEvents({ resource: { kind }, object: { metadata } }: ViewProps) {
   ) : null;
 }
 
-function Common({ object }: ViewProps) {
+function Common({ object }: KindViewProps) {
   const {
     labels,
     ownerReferences = [],
@@ -141,7 +152,7 @@ function Common({ object }: ViewProps) {
   return (
     <div class="pair">
       <Card title={t.metadata}>
-        <Facts
+        <DescriptionList
           facts={[
             [t.created, <Age time={creationTimestamp} as={t.ago} />],
             [t.deletion, deletionTimestamp],

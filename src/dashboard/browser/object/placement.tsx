@@ -2,24 +2,24 @@
 import { useState } from "preact/hooks";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { NodeExplanation } from "#control/scheduler/index.ts";
-import { Button, Card, Failure, Loading, ObjectLink, Status } from "../components/basics.tsx";
-import { host } from "../state/host.ts";
-import { useLoaded } from "../state/lists.ts";
+import { Button, Card, ErrorNotice, Loading, ObjectLink, StatusBadge } from "../components/basics.tsx";
+import { dashboardHost } from "../state/host.ts";
+import { useAsyncResult } from "../state/lists.ts";
 import { t } from "../state/preferences.ts";
 
 const nodesMax = 100;
 
-export function Placement({ pod }: { readonly pod: Pod }) {
+export function SchedulingExplanation({ pod }: { readonly pod: Pod }) {
   const [round, setRound] = useState(0);
-  const { value, error } = useLoaded(`${pod.metadata.resourceVersion} ${round}`, (ended) =>
-    host.explainPod(pod, ended),
+  const { value, error } = useAsyncResult(`${pod.metadata.resourceVersion} ${round}`, (ended) =>
+    dashboardHost.explainPod(pod, ended),
   );
   return (
     <Card
       title={t.nodeByNode}
       aside={<Button look="quiet" icon="restart" label={t.checkAgain} onClick={() => setRound(round + 1)} />}
     >
-      <Failure error={error} />
+      <ErrorNotice error={error} />
       {value ? (
         <ul class="entries">
           {value.nodes.slice(0, nodesMax).map((each) => (
@@ -38,9 +38,9 @@ export function Placement({ pod }: { readonly pod: Pod }) {
 function NodeEntry({ node, failures }: NodeExplanation) {
   return (
     <li class="labelled">
-      <Status tone={failures.length === 0 ? "good" : "bad"}>
+      <StatusBadge tone={failures.length === 0 ? "good" : "bad"}>
         <ObjectLink to={{ kind: "Node", name: node }} />
-      </Status>
+      </StatusBadge>
       <div>
         {failures.length === 0 && t.fits}
         {failures.map(({ reason, detail }) => (

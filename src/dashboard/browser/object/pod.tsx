@@ -1,17 +1,17 @@
 import type { Container, ContainerStatus, Pod } from "#api/types/core.v1.ts";
 import { podState, type Tone, workloadOfPod } from "../../model/summaries.ts";
 import { requestsOf } from "../../model/usage.ts";
-import { Age, Card, chips, Facts, ObjectLink, Status } from "../components/basics.tsx";
+import { Age, Card, chips, DescriptionList, ObjectLink, StatusBadge } from "../components/basics.tsx";
 import { UsageCharts } from "../components/usage.tsx";
-import { subjectOf, useMeasurements } from "../state/measurements.ts";
-import { isPast } from "../state/navigation.ts";
+import { usageScopeOf, useUsageSamples } from "../state/measurements.ts";
+import { isViewingHistory } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { Placement } from "./placement.tsx";
-import { OwnProblems } from "./shared.tsx";
-import type { View, ViewProps } from "./view.ts";
+import { SchedulingExplanation } from "./placement.tsx";
+import { ObjectProblems } from "./shared.tsx";
+import type { KindView, KindViewProps } from "./view.ts";
 
-export const podView: View<Pod> = {
-  Status: ({ object }) => <Status tone={podState(object).tone}>{podState(object).status}</Status>,
+export const podView: KindView<Pod> = {
+  Status: ({ object }) => <StatusBadge tone={podState(object).tone}>{podState(object).status}</StatusBadge>,
   Summary,
   podsOf: selectionOf,
 };
@@ -20,7 +20,7 @@ function selectionOf({ metadata: { namespace, name } }: Pod) {
   return { namespace, fieldSelector: `metadata.name=${name}` };
 }
 
-function Summary({ object: pod }: ViewProps<Pod>) {
+function Summary({ object: pod }: KindViewProps<Pod>) {
   const {
     metadata: { namespace },
     spec,
@@ -30,10 +30,10 @@ function Summary({ object: pod }: ViewProps<Pod>) {
   const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   return (
     <>
-      <OwnProblems state={{ pods: [pod] }} namespace={namespace} />
-      {!spec?.nodeName && !isPast.value && <Placement pod={pod} />}
+      <ObjectProblems state={{ pods: [pod] }} namespace={namespace} />
+      {!spec?.nodeName && !isViewingHistory.value && <SchedulingExplanation pod={pod} />}
       <div class="card">
-        <Facts
+        <DescriptionList
           facts={[
             [t.workload, workload.kind !== "Pod" && <ObjectLink to={{ ...workload, namespace }} />],
             [t.node, spec?.nodeName && <ObjectLink to={{ kind: "Node", name: spec.nodeName }} />],
@@ -62,8 +62,8 @@ function Summary({ object: pod }: ViewProps<Pod>) {
 function Usage({ pod }: { readonly pod: Pod }) {
   return (
     <UsageCharts
-      subject={subjectOf([pod])}
-      measurements={useMeasurements("pods", selectionOf(pod))}
+      subject={usageScopeOf([pod])}
+      measurements={useUsageSamples("pods", selectionOf(pod))}
       bound={requestsOf(pod)}
       describeBound={t.ofRequested}
     />
@@ -82,8 +82,8 @@ function ContainerCard({
   const last = status?.lastState?.terminated;
   const amounts = (list: object = {}) => chips(Object.entries(list).map((entry) => entry.join(" ")));
   return (
-    <Card title={t.containerNamed(name)} aside={state && <Status tone={tone}>{state}</Status>}>
-      <Facts
+    <Card title={t.containerNamed(name)} aside={state && <StatusBadge tone={tone}>{state}</StatusBadge>}>
+      <DescriptionList
         facts={[
           [t.image, image],
           [t.command, command.length + args.length > 0 && <code>{[...command, ...args].join(" ")}</code>],

@@ -4,47 +4,52 @@ import { findDeletedSources, formatLabelSelector, type KubeList, type PodSource 
 import type { ControllerRevision, Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import { previousVersionOf, type Revision, revisionsOf } from "../../model/changes.ts";
-import { known, type Resource } from "../../model/resources.ts";
+import { wellKnownResources, type Resource } from "../../model/resources.ts";
 import { imagesOf } from "../../model/summaries.ts";
-import { ask } from "../components/dialogs.tsx";
+import { showConfirmation } from "../components/dialogs.tsx";
 import { patch, request, requestJson } from "../state/api.ts";
-import { resourceFor } from "../state/discovery.ts";
-import { pathOf } from "../state/lists.ts";
+import { resourceForKind } from "../state/discovery.ts";
+import { resourceListPath } from "../state/lists.ts";
 import { t } from "../state/preferences.ts";
-import type { ViewProps } from "./view.ts";
+import type { KindViewProps } from "./view.ts";
 
 /** For each kind with rollouts, the resource that stores its revisions. */
-export const revisionHolders = lookupTable<Resource<ReplicaSet | ControllerRevision>>({
-  Deployment: known.replicaSets,
-  StatefulSet: known.controllerRevisions,
-  DaemonSet: known.controllerRevisions,
+export const revisionResources = lookupTable<Resource<ReplicaSet | ControllerRevision>>({
+  Deployment: wellKnownResources.replicaSets,
+  StatefulSet: wellKnownResources.controllerRevisions,
+  DaemonSet: wellKnownResources.controllerRevisions,
 });
 
-export function selectionOf({ metadata: { namespace }, spec }: Deployment) {
+export function workloadSelectorOf({ metadata: { namespace }, spec }: Deployment) {
   return { namespace, labelSelector: formatLabelSelector(spec?.selector) };
 }
 
 /** Offers to roll back to the previous version. Rejects if there is none. */
-export async function askUndo(props: ViewProps<Deployment>): Promise<void> {
+export async function confirmRolloutUndo(props: KindViewProps<Deployment>): Promise<void> {
   const { resource, object } = props;
   const { items } = await requestJson<KubeList<ReplicaSet>>(
-    pathOf(revisionHolders[resource.kind]!, selectionOf(object)),
+    resourceListPath(revisionResources[resource.kind]!, workloadSelectorOf(object)),
   );
   const previous = previousVersionOf(revisionsOf(object, items));
   if (previous === undefined) throw new Error(t.noEarlierRevision(object.metadata.name!));
-  askRollback(props, previous);
+  confirmRollback(props, previous);
 }
 
-export function askRollback({ resource, object }: ViewProps, { number, template, rollback }: Revision): void {
+export function confirmRollback({ resource, object }: KindViewProps, { number, template, rollback }: Revision): void {
   const { name = "", namespace } = object.metadata;
   const accept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
   const get = (source: PodSource) =>
-    request(objectPath(resourceFor({ kind: source.kind })!, { name: source.name, namespace }), { accept });
+    request(objectPath(resourceForKind({ kind: source.kind })!, { name: source.name, namespace }), { accept });
   const act = async () => {
     const missing = template?.spec ? await findDeletedSources(template.spec, get) : [];
     if (missing.length > 0) throw new Error(t.revisionLacks(missing.join(", ")));
     await patch(objectPath(resource, { name, namespace }), rollback);
     return t.rolloutStarted(name);
   };
-  ask({ title: t.rollbackQuestion(name, number), text: imagesOf(template).join(", "), verb: t.rollBack, act });
+  showConfirmation({
+    title: t.rollbackQuestion(name, number),
+    text: imagesOf(template).join(", "),
+    verb: t.rollBack,
+    act,
+  });
 }

@@ -1,24 +1,24 @@
 import { formatSelector, labelPairs, selectorFromLabels } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
-import { known } from "../../model/resources.ts";
-import { Card, chips, Facts, ObjectLink } from "../components/basics.tsx";
+import { wellKnownResources } from "../../model/resources.ts";
+import { Card, chips, DescriptionList, ObjectLink } from "../components/basics.tsx";
 import { Icon } from "../components/icon.tsx";
 import { PodTable } from "../components/object-tables.tsx";
-import { pathOf, type Selection, useList, useObjects } from "../state/lists.ts";
-import { useMeasurements } from "../state/measurements.ts";
+import { resourceListPath, type ListSelector, useList, useObjects } from "../state/lists.ts";
+import { useUsageSamples } from "../state/measurements.ts";
 import { t } from "../state/preferences.ts";
-import { OwnProblems } from "./shared.tsx";
-import type { View, ViewProps } from "./view.ts";
+import { ObjectProblems } from "./shared.tsx";
+import type { KindView, KindViewProps } from "./view.ts";
 
-export const serviceView: View<Service> = { Summary: ServiceSummary, podsOf: selectionOf };
+export const serviceView: KindView<Service> = { Summary: ServiceSummary, podsOf: selectionOf };
 
-function selectionOf({ metadata: { namespace }, spec }: Service): Selection | undefined {
+function selectionOf({ metadata: { namespace }, spec }: Service): ListSelector | undefined {
   const labelSelector = formatSelector(selectorFromLabels(spec?.selector));
   return labelSelector === "" ? undefined : { namespace, labelSelector };
 }
 
-export const outerAddresses = ({ status }: Service | Ingress) =>
+export const loadBalancerAddressesOf = ({ status }: Service | Ingress) =>
   status?.loadBalancer?.ingress?.map(({ ip, hostname }) => ip ?? hostname).join(", ");
 
 /**
@@ -28,14 +28,16 @@ export const outerAddresses = ({ status }: Service | Ingress) =>
 const poolAddresses = ({ status }: Service): readonly string[] =>
   (status?.loadBalancer?.ingress ?? []).flatMap(({ ip, ports }) => (ip && !ports ? [ip] : []));
 
-function ServiceSummary({ object: service }: ViewProps<Service>) {
+function ServiceSummary({ object: service }: KindViewProps<Service>) {
   const {
     metadata: { name, namespace },
     spec = {},
   } = service;
   const selection = selectionOf(service);
   const own = poolAddresses(service);
-  const all = useList<Service>(own.length > 0 ? pathOf(known.services, { namespace: "" }) : undefined);
+  const all = useList<Service>(
+    own.length > 0 ? resourceListPath(wellKnownResources.services, { namespace: "" }) : undefined,
+  );
   const sharers = all.items
     .filter((each) => each.metadata.uid !== service.metadata.uid && poolAddresses(each).some((ip) => own.includes(ip)))
     .map(({ metadata }, at) => [at > 0 && ", ", <ObjectLink to={{ kind: "Service", ...metadata }} />]);
@@ -46,13 +48,13 @@ function ServiceSummary({ object: service }: ViewProps<Service>) {
   return (
     <>
       <div class="card">
-        <Facts
+        <DescriptionList
           isRow
           facts={[
             [t.type, spec.type],
             [t.dnsName, `${name}.${namespace}.svc`],
             [t.address, spec.externalName ?? spec.clusterIPs?.join(", ")],
-            [t.outerAddress, outerAddresses(service)],
+            [t.outerAddress, loadBalancerAddressesOf(service)],
             [t.sharedWith, sharers.length > 0 ? sharers : undefined],
             [t.ports, chips(ports)],
             [t.selector, chips(labelPairs(spec.selector))],
@@ -64,15 +66,15 @@ function ServiceSummary({ object: service }: ViewProps<Service>) {
   );
 }
 
-function Backends({ service, selection }: { readonly service: Service; readonly selection: Selection }) {
-  const pods = useObjects(known.pods, selection);
+function Backends({ service, selection }: { readonly service: Service; readonly selection: ListSelector }) {
+  const pods = useObjects(wellKnownResources.pods, selection);
   return (
     <>
       {pods.isComplete && (
-        <OwnProblems state={{ services: [service], pods: pods.items }} namespace={selection.namespace} />
+        <ObjectProblems state={{ services: [service], pods: pods.items }} namespace={selection.namespace} />
       )}
       <Card title={t.pods}>
-        <PodTable list={pods} measurements={useMeasurements("pods", selection)} without="namespace" />
+        <PodTable list={pods} measurements={useUsageSamples("pods", selection)} without="namespace" />
       </Card>
     </>
   );

@@ -4,12 +4,12 @@ import { objectPath } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import type { CoreState } from "#api/problems/index.ts";
 import type { Patch } from "../../model/changes.ts";
-import { known, type Resource } from "../../model/resources.ts";
+import { wellKnownResources, type Resource } from "../../model/resources.ts";
 import { ProblemList } from "../components/problems.tsx";
 import { patch } from "../state/api.ts";
 import { useObjects } from "../state/lists.ts";
-import { shownMs } from "../state/navigation.ts";
-import type { ViewProps } from "./view.ts";
+import { viewedTimeMs } from "../state/navigation.ts";
+import type { KindViewProps } from "./view.ts";
 import { composition } from "../state/composition.ts";
 
 export function pathOfObject(
@@ -20,8 +20,11 @@ export function pathOfObject(
   return objectPath(resource, { name, namespace }, subresource);
 }
 
-export const change = ({ resource, object }: ViewProps, body: Patch, subresource?: string): Promise<unknown> =>
-  patch(pathOfObject(resource, object, subresource), body);
+export const patchViewedObject = (
+  { resource, object }: KindViewProps,
+  body: Patch,
+  subresource?: string,
+): Promise<unknown> => patch(pathOfObject(resource, object, subresource), body);
 
 interface OwnProblemsProps {
   readonly state: CoreState;
@@ -31,9 +34,12 @@ interface OwnProblemsProps {
 }
 
 /** Shows the problems derived from the objects on one page. */
-export function OwnProblems({ state, namespace, only }: OwnProblemsProps) {
-  const events = useObjects(known.events, { namespace: namespace ?? "default", fieldSelector: "type=Warning" }).items;
-  const nowMs = shownMs();
+export function ObjectProblems({ state, namespace, only }: OwnProblemsProps) {
+  const events = useObjects(wellKnownResources.events, {
+    namespace: namespace ?? "default",
+    fieldSelector: "type=Warning",
+  }).items;
+  const nowMs = viewedTimeMs();
   const problems = useMemo(
     () => composition.problemCatalog.find({ ...state, events }, { nowMs }),
     [Math.floor(nowMs / 1000), events, state.pods?.length],

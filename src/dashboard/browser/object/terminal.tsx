@@ -6,10 +6,10 @@ import type { SelfSubjectAccessReview } from "#api/types/authorization.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { logSources } from "../../model/log-lines.ts";
-import { known } from "../../model/resources.ts";
-import { Button, Empty, Failure, Loading, Notice, Select } from "../components/basics.tsx";
+import { wellKnownResources } from "../../model/resources.ts";
+import { Button, EmptyState, ErrorNotice, Loading, Notice, Select } from "../components/basics.tsx";
 import { create, runSocket } from "../state/api.ts";
-import { type Selection, useObjects, useTask } from "../state/lists.ts";
+import { type ListSelector, useObjects, useAbortableEffect } from "../state/lists.ts";
 import { styleToken, t } from "../state/preferences.ts";
 import { pathOfObject } from "./shared.tsx";
 
@@ -17,8 +17,8 @@ import { pathOfObject } from "./shared.tsx";
 const channel = { stdin: 0, stdout: 1, status: 3, resize: 4 } as const;
 const shell = ["sh", "-c", "export TERM=xterm-256color; command -v bash >/dev/null && exec bash; exec sh"];
 
-export function Terminal({ selection }: { readonly selection: Selection }) {
-  const pods = useObjects(known.pods, selection);
+export function Terminal({ selection }: { readonly selection: ListSelector }) {
+  const pods = useObjects(wellKnownResources.pods, selection);
   const running = logSources(pods.items, false).filter(({ isRunning }) => isRunning);
   // Keep the selection as pods come and go, so that a command never goes to another container unnoticed.
   const [picked, setPicked] = useState<(typeof running)[number] | undefined>(undefined);
@@ -26,9 +26,9 @@ export function Terminal({ selection }: { readonly selection: Selection }) {
   if (picked === undefined && running[0] !== undefined) setPicked(running[0]);
   if (picked === undefined)
     return pods.error ? (
-      <Failure error={pods.error} />
+      <ErrorNotice error={pods.error} />
     ) : pods.isComplete ? (
-      <Empty>{t.nothingRunning}</Empty>
+      <EmptyState>{t.nothingRunning}</EmptyState>
     ) : (
       <Loading />
     );
@@ -56,7 +56,7 @@ export function Terminal({ selection }: { readonly selection: Selection }) {
 function Shell({ pod, container }: { readonly pod: Pod; readonly container: string }) {
   const holder = useRef<HTMLDivElement>(null);
   const [end, setEnd] = useState<string | undefined>(undefined);
-  useTask(async (ended) => {
+  useAbortableEffect(async (ended) => {
     const terminal = openTerminal(holder.current!, ended);
     const message = await connect(terminal, { pod, container }, ended).catch(() => whyRefused(pod));
     if (!ended.aborted) setEnd(message);
@@ -105,7 +105,7 @@ async function connect(
   const query = new URLSearchParams({ container, stdin: "true", stdout: "true", tty: "true" });
   for (const word of shell) query.append("command", word);
   let status: Status | undefined;
-  await runSocket(`${pathOfObject(known.pods, pod, "exec")}?${query}`, {
+  await runSocket(`${pathOfObject(wellKnownResources.pods, pod, "exec")}?${query}`, {
     protocol: "v4.channel.k8s.io",
     signal: ended,
     onOpen(send) {

@@ -2,14 +2,14 @@ import type { ComponentType } from "preact";
 import type { KubeObject } from "#api/index.ts";
 import type { Resource } from "../../model/resources.ts";
 import type { IconName } from "../components/icon.tsx";
-import type { Selection } from "../state/lists.ts";
+import type { ListSelector } from "../state/lists.ts";
 
-export interface ViewProps<T extends KubeObject = KubeObject> {
+export interface KindViewProps<T extends KubeObject = KubeObject> {
   readonly resource: Resource;
   readonly object: T;
 }
 
-export interface Action {
+export interface ObjectAction {
   readonly icon: IconName;
   readonly label: string;
   readonly isDisabled?: boolean;
@@ -18,11 +18,11 @@ export interface Action {
 }
 
 /** The kind-specific parts of an object's detail page. */
-export interface View<T extends KubeObject> {
+export interface KindView<T extends KubeObject> {
   /** Shown next to the name. */
-  readonly Status?: ComponentType<ViewProps<T>>;
-  readonly actionsOf?: (props: ViewProps<T>) => readonly Action[];
-  readonly Summary?: ComponentType<ViewProps<T>>;
+  readonly Status?: ComponentType<KindViewProps<T>>;
+  readonly actionsOf?: (props: KindViewProps<T>) => readonly ObjectAction[];
+  readonly Summary?: ComponentType<KindViewProps<T>>;
   /** Selects the pods for the Logs and Terminal tabs. Returns undefined if the object has none. */
-  readonly podsOf?: (object: T) => Selection | undefined;
+  readonly podsOf?: (object: T) => ListSelector | undefined;
 }

@@ -6,7 +6,7 @@ import { configMapView, secretView } from "./data.tsx";
 import { nodeView } from "./node.tsx";
 import { podView } from "./pod.tsx";
 import { serviceView } from "./service.tsx";
-import type { View } from "./view.ts";
+import type { KindView } from "./view.ts";
 import { cronJobView, workloadView } from "./workload.tsx";
 import { composition } from "../state/composition.ts";
 
@@ -24,11 +24,11 @@ const views = new Map<string, unknown>([
   ["cronjobs.batch", cronJobView],
 ]);
 
-export function viewOf(resource: Resource): View<KubeObject> {
+export function kindViewOf(resource: Resource): KindView<KubeObject> {
   const name = resourceName(resource);
-  return (views.get(name) ?? composition.views.get(name) ?? {}) as View<KubeObject>;
+  return (views.get(name) ?? composition.views.get(name) ?? {}) as KindView<KubeObject>;
 }
 
 export function tabsOf(resource: Resource): readonly TabName[] {
-  return tabNames.filter((tab) => viewOf(resource).podsOf || (tab !== "logs" && tab !== "terminal"));
+  return tabNames.filter((tab) => kindViewOf(resource).podsOf || (tab !== "logs" && tab !== "terminal"));
 }

@@ -5,56 +5,66 @@ import type { CronJob } from "#api/types/batch.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import { revisionsOf } from "../../model/changes.ts";
 import { sortedBy } from "../../model/filter.ts";
-import { known } from "../../model/resources.ts";
-import { imagesOf, templateOf, type Workload, workloadSummary } from "../../model/summaries.ts";
-import { routesOf } from "../../model/topology.ts";
-import { requestsOf, sumOf } from "../../model/usage.ts";
-import { Age, Button, Card, chips, Empty, Facts, lazy, ObjectLink, Status } from "../components/basics.tsx";
+import { wellKnownResources } from "../../model/resources.ts";
+import { imagesOf, workloadPodTemplate, type Workload, workloadSummary } from "../../model/summaries.ts";
+import { ingressRoutesOf } from "../../model/topology.ts";
+import { requestsOf, sumCpuAndMemory } from "../../model/usage.ts";
+import {
+  Age,
+  Button,
+  Card,
+  chips,
+  EmptyState,
+  DescriptionList,
+  lazy,
+  ObjectLink,
+  StatusBadge,
+} from "../components/basics.tsx";
 import { PodTable } from "../components/object-tables.tsx";
 import { UsageCharts } from "../components/usage.tsx";
 import { useObjects } from "../state/lists.ts";
-import { subjectOf, useMeasurements } from "../state/measurements.ts";
-import { isPast } from "../state/navigation.ts";
+import { usageScopeOf, useUsageSamples } from "../state/measurements.ts";
+import { isViewingHistory } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { HostLink } from "./service.tsx";
-import { OwnProblems } from "./shared.tsx";
-import type { View, ViewProps } from "./view.ts";
-import { askRollback, revisionHolders, selectionOf } from "./rollback.ts";
+import { ObjectProblems } from "./shared.tsx";
+import type { KindView, KindViewProps } from "./view.ts";
+import { confirmRollback, revisionResources, workloadSelectorOf } from "./rollback.ts";
 import { cronJobActions, workloadActions } from "./workload-actions.ts";
 
 const Containers = lazy(async () => (await import("./containers.tsx")).Containers);
 
 /** Shared by Deployments, StatefulSets, DaemonSets, ReplicaSets and Jobs, which all have the fields used here. */
-export const workloadView: View<Deployment> = {
+export const workloadView: KindView<Deployment> = {
   Status: WorkloadStatus,
   actionsOf: workloadActions,
   Summary,
-  podsOf: selectionOf,
+  podsOf: workloadSelectorOf,
 };
 
-export const cronJobView: View<CronJob> = {
+export const cronJobView: KindView<CronJob> = {
   Status: WorkloadStatus,
   actionsOf: cronJobActions,
   Summary: CronJobSummary,
 };
 
-function WorkloadStatus({ resource: { kind }, object }: ViewProps<Workload>) {
+function WorkloadStatus({ resource: { kind }, object }: KindViewProps<Workload>) {
   const { state, tone, pods } = workloadSummary(kind, object);
   return (
-    <Status tone={tone}>
+    <StatusBadge tone={tone}>
       {t.workloadStates[state]} {pods?.join(" / ")}
-    </Status>
+    </StatusBadge>
   );
 }
 
-function Summary(props: ViewProps<Deployment>) {
+function Summary(props: KindViewProps<Deployment>) {
   const { object } = props;
   const { kind } = props.resource;
   const { spec } = object;
   const { namespace } = object.metadata;
-  const pods = useObjects(known.pods, selectionOf(object));
-  const measurements = useMeasurements("pods", selectionOf(object));
-  const requested = useMemo(() => sumOf(pods.items.map(requestsOf)), [pods]);
+  const pods = useObjects(wellKnownResources.pods, workloadSelectorOf(object));
+  const measurements = useUsageSamples("pods", workloadSelectorOf(object));
+  const requested = useMemo(() => sumCpuAndMemory(pods.items.map(requestsOf)), [pods]);
   const key = getKey(
     { Deployment: "deployments", StatefulSet: "statefulSets", DaemonSet: "daemonSets", Job: "jobs" },
     kind,
@@ -62,9 +72,9 @@ function Summary(props: ViewProps<Deployment>) {
   const { services, hosts } = useAddresses(object);
   return (
     <>
-      <OwnProblems state={{ pods: pods.items, ...(key ? { [key]: [object] } : {}) }} namespace={namespace} />
+      <ObjectProblems state={{ pods: pods.items, ...(key ? { [key]: [object] } : {}) }} namespace={namespace} />
       <div class="card">
-        <Facts
+        <DescriptionList
           isRow
           facts={[
             [t.image, imagesOf(spec?.template).join(", ")],
@@ -81,33 +91,33 @@ function Summary(props: ViewProps<Deployment>) {
       {spec?.template.spec && <Containers spec={spec.template.spec} namespace={namespace} />}
       {pods.items.length > 0 && (
         <UsageCharts
-          subject={subjectOf(pods.items)}
+          subject={usageScopeOf(pods.items)}
           measurements={measurements}
           bound={requested}
           describeBound={t.ofRequested}
         />
       )}
-      {revisionHolders[kind] && <Revisions {...props} />}
+      {revisionResources[kind] && <Revisions {...props} />}
     </>
   );
 }
 
 /** Returns the Services that select a workload's pods, and the hosts that route to them. */
 function useAddresses({ metadata: { namespace }, spec }: Deployment) {
-  const services = useObjects(known.services, { namespace }).items.filter((service) => {
+  const services = useObjects(wellKnownResources.services, { namespace }).items.filter((service) => {
     const selector = selectorFromLabels(service.spec?.selector);
     return selector.length > 0 && selectorMatches(selector, spec?.template.metadata?.labels);
   });
-  const routes = useObjects(known.ingresses, { namespace }).items.flatMap(routesOf);
+  const routes = useObjects(wellKnownResources.ingresses, { namespace }).items.flatMap(ingressRoutesOf);
   const own = routes.filter(({ service }) => services.some(({ metadata }) => metadata.name === service));
   return { services, hosts: [...new Set(own.map(({ host }) => host))] };
 }
 
-function Revisions(props: ViewProps<Deployment>) {
+function Revisions(props: KindViewProps<Deployment>) {
   const { object } = props;
   const { kind } = props.resource;
-  const holder = revisionHolders[kind]!;
-  const revisions = revisionsOf(object, useObjects(holder, selectionOf(object)).items);
+  const holder = revisionResources[kind]!;
+  const revisions = revisionsOf(object, useObjects(holder, workloadSelectorOf(object)).items);
   if (revisions.length === 0) return null;
   return (
     <Card title={t.revisions}>
@@ -129,11 +139,11 @@ function Revisions(props: ViewProps<Deployment>) {
                 {at === 0 ? (
                   <span class="chip">{t.current}</span>
                 ) : (
-                  !isPast.value && (
+                  !isViewingHistory.value && (
                     <Button
                       icon="rollback"
                       isDisabled={object.spec?.paused}
-                      onClick={() => askRollback(props, revision)}
+                      onClick={() => confirmRollback(props, revision)}
                     >
                       {t.rollBack}
                       <span class="hidden"> #{number}</span>
@@ -149,15 +159,15 @@ function Revisions(props: ViewProps<Deployment>) {
   );
 }
 
-function CronJobSummary({ object }: ViewProps<CronJob>) {
+function CronJobSummary({ object }: KindViewProps<CronJob>) {
   const { spec, status } = object;
   const { namespace } = object.metadata;
-  const podSpec = templateOf(object)?.spec;
-  const jobs = useObjects(known.jobs, { namespace }).items.filter((job) => isControlledBy(job, object));
+  const podSpec = workloadPodTemplate(object)?.spec;
+  const jobs = useObjects(wellKnownResources.jobs, { namespace }).items.filter((job) => isControlledBy(job, object));
   return (
     <>
       <div class="card">
-        <Facts
+        <DescriptionList
           isRow
           facts={[
             [
@@ -166,7 +176,7 @@ function CronJobSummary({ object }: ViewProps<CronJob>) {
                 {spec?.schedule} {spec?.timeZone}
               </code>,
             ],
-            [t.image, imagesOf(templateOf(object)).join(", ")],
+            [t.image, imagesOf(workloadPodTemplate(object)).join(", ")],
             [t.lastRun, status?.lastScheduleTime && <Age time={status.lastScheduleTime} as={t.ago} />],
             [t.lastSuccess, status?.lastSuccessfulTime && <Age time={status.lastSuccessfulTime} as={t.ago} />],
           ]}
@@ -175,7 +185,7 @@ function CronJobSummary({ object }: ViewProps<CronJob>) {
       {podSpec && <Containers spec={podSpec} namespace={namespace} />}
       <Card title={t.jobs}>
         {jobs.length === 0 ? (
-          <Empty>{t.nothingHere}</Empty>
+          <EmptyState>{t.nothingHere}</EmptyState>
         ) : (
           <ul class="entries">
             {sortedBy(jobs, ({ metadata }) => metadata.creationTimestamp, true).map((job) => (
@@ -183,7 +193,7 @@ function CronJobSummary({ object }: ViewProps<CronJob>) {
                 <div>
                   <ObjectLink to={{ kind: "Job", ...job.metadata }} />
                 </div>
-                <WorkloadStatus resource={known.jobs} object={job} />
+                <WorkloadStatus resource={wellKnownResources.jobs} object={job} />
                 <span class="muted">
                   <Age time={job.metadata.creationTimestamp} as={t.ago} />
                 </span>

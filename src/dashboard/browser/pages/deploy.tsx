@@ -1,27 +1,27 @@
 /** The form that deploys an image under a host name. It creates the same objects as `agent deploy`. */
 import { useState } from "preact/hooks";
-import { manifestsOf } from "#api/application/index.ts";
+import { applicationManifestsOf } from "#api/application/index.ts";
 import { collectionPath } from "#api/client/index.ts";
-import { applicationOf, nameOfImage } from "../../model/deploy-form.ts";
-import { known } from "../../model/resources.ts";
+import { applicationFromForm, appNameFromImage } from "../../model/deploy-form.ts";
+import { wellKnownResources } from "../../model/resources.ts";
 import { formatRoute } from "../../model/routes.ts";
-import { Button, Failure, Field, Page } from "../components/basics.tsx";
+import { Button, ErrorNotice, FormField, Page } from "../components/basics.tsx";
 import { useSubmit } from "../components/dialogs.tsx";
 import { create } from "../state/api.ts";
-import { resourceFor } from "../state/discovery.ts";
-import { tell } from "../state/messages.ts";
-import { go, namespace, pageRefOf, route } from "../state/navigation.ts";
+import { resourceForKind } from "../state/discovery.ts";
+import { showToast } from "../state/messages.ts";
+import { navigateTo, namespace, pageRefOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 
-export function Deploy() {
+export function DeployPage() {
   const [[image, typedName], setTyped] = useState(["", ""]);
-  const name = typedName || nameOfImage(image) || "shop";
+  const name = typedName || appNameFromImage(image) || "shop";
   const { submit, isBusy, error } = useSubmit(deploy);
   const plain = { spellcheck: false, autocapitalize: "off", autocomplete: "off" } as const;
   return (
     <Page title={t.deployImage}>
       <form class="card form narrow" onSubmit={submit}>
-        <Field label={t.image} hint={t.imageHint}>
+        <FormField label={t.image} hint={t.imageHint}>
           {(ids) => (
             <input
               {...ids}
@@ -32,17 +32,17 @@ export function Deploy() {
               onInput={({ currentTarget }) => setTyped([currentTarget.value, typedName])}
             />
           )}
-        </Field>
+        </FormField>
         <div class="pair">
-          <Field label={t.port} hint={t.portHint}>
+          <FormField label={t.port} hint={t.portHint}>
             {(ids) => <input {...ids} name="port" type="number" min={1} max={65_535} />}
-          </Field>
-          <Field label={t.host} hint={t.hostHint}>
+          </FormField>
+          <FormField label={t.host} hint={t.hostHint}>
             {(ids) => <input {...ids} {...plain} name="host" placeholder={`${name}.localhost`} />}
-          </Field>
+          </FormField>
         </div>
         <div class="pair divided">
-          <Field label={t.name}>
+          <FormField label={t.name}>
             {(ids) => (
               <input
                 {...ids}
@@ -54,23 +54,23 @@ export function Deploy() {
                 onInput={({ currentTarget }) => setTyped([image, currentTarget.value])}
               />
             )}
-          </Field>
-          <Field label={t.namespace}>
+          </FormField>
+          <FormField label={t.namespace}>
             {(ids) => (
               <input {...ids} {...plain} name="namespace" required defaultValue={namespace.value || "default"} />
             )}
-          </Field>
-          <Field label={t.replicas}>
+          </FormField>
+          <FormField label={t.replicas}>
             {(ids) => <input {...ids} name="replicas" type="number" min={0} required defaultValue={1} />}
-          </Field>
-          <Field label={t.volumePath} hint={t.volumeHint}>
+          </FormField>
+          <FormField label={t.volumePath} hint={t.volumeHint}>
             {(ids) => <input {...ids} {...plain} name="volume" placeholder="/data" pattern="/[^:]+" />}
-          </Field>
+          </FormField>
         </div>
-        <Field label={t.variables} hint={t.variablesHint}>
+        <FormField label={t.variables} hint={t.variablesHint}>
           {(ids) => <textarea {...ids} {...plain} name="variables" rows={3} />}
-        </Field>
-        <Failure error={error} />
+        </FormField>
+        <ErrorNotice error={error} />
         <div class="actions end">
           <Button look="primary" icon="deploy" isDisabled={isBusy}>
             {t.deploy}
@@ -82,21 +82,22 @@ export function Deploy() {
 }
 
 async function deploy(fields: Readonly<Record<string, string>>): Promise<void> {
-  const application = applicationOf(fields);
+  const application = applicationFromForm(fields);
   if ("error" in application) throw new Error(t.formErrors[application.error]);
   const own = fields["namespace"]!.trim();
-  const manifests = manifestsOf(application);
+  const manifests = applicationManifestsOf(application);
   // Dry-run first, so that nothing is created unless the server accepts everything.
   for (const isDryRun of [true, false]) {
-    for (const manifest of manifests) await create(collectionPath(resourceFor(manifest)!, own), manifest, { isDryRun });
+    for (const manifest of manifests)
+      await create(collectionPath(resourceForKind(manifest)!, own), manifest, { isDryRun });
   }
-  tell(t.deployed(application.name));
-  go(
+  showToast(t.deployed(application.name));
+  navigateTo(
     formatRoute({
       ...route.value,
       at: "",
       filter: "",
-      pageRef: pageRefOf(known.deployments, { namespace: own, name: application.name }),
+      pageRef: pageRefOf(wellKnownResources.deployments, { namespace: own, name: application.name }),
     }),
   );
 }

@@ -1,7 +1,7 @@
 /** The page that lists the cluster's custom DNS entries. */
 import { useMemo } from "preact/hooks";
 import type { DNSConfig } from "#api/index.ts";
-import { Card, Command, ObjectLink, Page } from "../components/basics.tsx";
+import { Card, CopyableCommand, ObjectLink, Page } from "../components/basics.tsx";
 import { type Column, Table } from "../components/table.tsx";
 import { useList } from "../state/lists.ts";
 import { t } from "../state/preferences.ts";
@@ -24,7 +24,7 @@ const columnsOfEntries = (): readonly Column<Entry>[] => [
   { title: t.dnsTarget, width: 3, isEssential: true, value: ({ targets }) => targets.join(", ") },
 ];
 
-export function Dns() {
+export function DnsPage() {
   const configs = useList<DNSConfig>("/apis/kubun.dev/v1alpha1/dnsconfigs");
   const columns = useMemo(columnsOfEntries, []);
   const rows = useMemo(() => configs.items.flatMap(entriesOf), [configs]);
@@ -42,7 +42,7 @@ export function Dns() {
           state={configs}
           empty={
             <>
-              {t.noDnsEntries} <Command text="kubectl explain dnsconfig.spec" />
+              {t.noDnsEntries} <CopyableCommand text="kubectl explain dnsconfig.spec" />
             </>
           }
         />

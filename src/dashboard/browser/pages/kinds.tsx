@@ -4,24 +4,24 @@ import type { DiscoveredResource } from "#api/client/index.ts";
 import { groupVersion, keyOf, type KubeObject } from "#api/index.ts";
 import type { ListMeta } from "#api/types/meta.v1.ts";
 import { sleep } from "#lib/base/index.ts";
-import { isRefusal, type ListState, loadingList } from "../../model/live-list.ts";
+import { isNonRetryableError, type ListState, loadingList } from "../../model/live-list.ts";
 import { type Resource, resourceName } from "../../model/resources.ts";
 import { searchText } from "../../model/summaries.ts";
-import { Button, Filter, Page } from "../components/basics.tsx";
-import { ageColumn, Count, nameColumn, namespaceColumn, useFiltered } from "../components/object-tables.tsx";
+import { Button, FilterInput, Page } from "../components/basics.tsx";
+import { ageColumn, RowCount, nameColumn, namespaceColumn, useFiltered } from "../components/object-tables.tsx";
 import { type Column, Table } from "../components/table.tsx";
 import { RowActions } from "../object/actions.tsx";
-import { menuDestinations } from "../shell/destinations.ts";
+import { navigationItems } from "../shell/destinations.ts";
 import { requestJson, withQuery } from "../state/api.ts";
 import { clock } from "../state/clock.ts";
-import { discover, discovered, listableResources } from "../state/discovery.ts";
-import { pathOf, useTask, watch } from "../state/lists.ts";
-import { at, hrefOf, listOf, namespace, pageRefOf } from "../state/navigation.ts";
+import { discover, discoveredResources, listableResources } from "../state/discovery.ts";
+import { resourceListPath, useAbortableEffect, watch } from "../state/lists.ts";
+import { selectedTime, hrefOf, listPageRefOf, namespace, pageRefOf } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 
-export function Kinds() {
+export function KindsPage() {
   useEffect(() => void discover(), []);
-  const all = useMemo(listableResources, [discovered.value]);
+  const all = useMemo(listableResources, [discoveredResources.value]);
   const rows = useFiltered(all, (each) =>
     `${each.kind} ${resourceName(each)} ${each.shortNames.join(" ")}`.toLowerCase(),
   );
@@ -35,14 +35,19 @@ export function Kinds() {
     [],
   );
   return (
-    <Page title={t.allKinds} isFull beside={<Count shown={rows.length} all={all.length} />} actions={<Filter />}>
+    <Page
+      title={t.allKinds}
+      isFull
+      beside={<RowCount shown={rows.length} all={all.length} />}
+      actions={<FilterInput />}
+    >
       <Table
         label={t.allKinds}
         columns={columns}
         rows={rows}
         keyOf={resourceName}
-        hrefOf={(each) => hrefOf(listOf(each))}
-        state={{ isComplete: discovered.value !== undefined }}
+        hrefOf={(each) => hrefOf(listPageRefOf(each))}
+        state={{ isComplete: discoveredResources.value !== undefined }}
       />
     </Page>
   );
@@ -59,7 +64,7 @@ interface Row extends KubeObject {
 }
 
 export function GenericList({ resource }: { readonly resource: Resource }) {
-  const { definitions, ...list } = useServerTable(pathOf(resource));
+  const { definitions, ...list } = useServerTable(resourceListPath(resource));
   const rows = useFiltered(list.items, (row) => searchText(row, ...row.cells));
   const hasNamespace = resource.namespaced && namespace.value === "";
   const columns = useMemo(
@@ -72,7 +77,7 @@ export function GenericList({ resource }: { readonly resource: Resource }) {
     [definitions, hasNamespace],
   );
   const title =
-    menuDestinations().find(({ pageRef }) => "resource" in pageRef && pageRef.resource === resourceName(resource))
+    navigationItems().find(({ pageRef }) => "resource" in pageRef && pageRef.resource === resourceName(resource))
       ?.title ?? resource.kind;
   const create = (
     <Button icon="create" href={hrefOf({ page: "create" }, resourceName(resource))}>
@@ -83,8 +88,8 @@ export function GenericList({ resource }: { readonly resource: Resource }) {
     <Page
       title={title}
       isFull
-      beside={<Count shown={rows.length} all={list.items.length} />}
-      actions={[create, <Filter />]}
+      beside={<RowCount shown={rows.length} all={list.items.length} />}
+      actions={[create, <FilterInput />]}
     >
       <Table
         label={title}
@@ -117,8 +122,8 @@ type TableState = ListState<Row> & { readonly definitions: ServerTable["columnDe
 /** A WebSocket watch cannot request a Table, so the watch only signals a change and the table is then refetched. */
 function useServerTable(path: string): TableState {
   const [state, setState] = useState<TableState>({ ...loadingList, definitions: [] });
-  const time = at.value;
-  useTask(
+  const time = selectedTime.value;
+  useAbortableEffect(
     async (ended) => {
       while (!ended.aborted) {
         const startMs = clock.monotonicMs();
@@ -135,7 +140,7 @@ function useServerTable(path: string): TableState {
           ]);
         } catch (error) {
           if (!ended.aborted) setState({ ...loadingList, definitions: [], error });
-          await sleep(clock, isRefusal(error) ? 60_000 : 3_000);
+          await sleep(clock, isNonRetryableError(error) ? 60_000 : 3_000);
         }
       }
     },

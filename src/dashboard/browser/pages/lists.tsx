@@ -4,13 +4,13 @@ import { keyOf } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import { formatCores } from "../../model/format.ts";
-import { known } from "../../model/resources.ts";
+import { wellKnownResources } from "../../model/resources.ts";
 import { nodeState, podState, searchText } from "../../model/summaries.ts";
-import { allocatableOf, type Amounts } from "../../model/usage.ts";
-import { Button, Filter, Meter, Page, Status } from "../components/basics.tsx";
+import { allocatableOf, type CpuAndMemory } from "../../model/usage.ts";
+import { Button, FilterInput, Meter, Page, StatusBadge } from "../components/basics.tsx";
 import {
   ageColumn,
-  Count,
+  RowCount,
   EventTable,
   eventText,
   nameColumn,
@@ -20,29 +20,34 @@ import {
 import { type Column, Table } from "../components/table.tsx";
 import { RowActions } from "../object/actions.tsx";
 import { useObjects } from "../state/lists.ts";
-import { type Measurements, useMeasurements } from "../state/measurements.ts";
+import { type UsageSamples, useUsageSamples } from "../state/measurements.ts";
 import { hrefOf, namespace, pageRefOf } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 
-export function Pods() {
-  const list = useObjects(known.pods);
+export function PodsPage() {
+  const list = useObjects(wellKnownResources.pods);
   const rows = useFiltered(list.items, (pod) => podState(pod).text);
   return (
-    <Page title={t.pods} isFull beside={<Count shown={rows.length} all={list.items.length} />} actions={<Filter />}>
+    <Page
+      title={t.pods}
+      isFull
+      beside={<RowCount shown={rows.length} all={list.items.length} />}
+      actions={<FilterInput />}
+    >
       <PodTable
         list={list}
         rows={rows}
-        measurements={useMeasurements("pods")}
-        actionsOf={(pod) => <RowActions resource={known.pods} object={pod} />}
+        measurements={useUsageSamples("pods")}
+        actionsOf={(pod) => <RowActions resource={wellKnownResources.pods} object={pod} />}
         without={namespace.value ? "namespace" : undefined}
       />
     </Page>
   );
 }
 
-export function Events() {
+export function EventsPage() {
   const [isWarningsOnly, setWarningsOnly] = useState(false);
-  const list = useObjects(known.events, isWarningsOnly ? { fieldSelector: "type=Warning" } : {});
+  const list = useObjects(wellKnownResources.events, isWarningsOnly ? { fieldSelector: "type=Warning" } : {});
   const rows = useFiltered(list.items, eventText);
   const toggle = (
     <Button icon="warning" isPressed={isWarningsOnly} onClick={() => setWarningsOnly(!isWarningsOnly)}>
@@ -53,17 +58,17 @@ export function Events() {
     <Page
       title={t.events}
       isFull
-      beside={<Count shown={rows.length} all={list.items.length} />}
-      actions={[toggle, <Filter />]}
+      beside={<RowCount shown={rows.length} all={list.items.length} />}
+      actions={[toggle, <FilterInput />]}
     >
       <EventTable list={list} rows={rows} />
     </Page>
   );
 }
 
-export function Nodes() {
-  const list = useObjects(known.nodes);
-  const measurements = useMeasurements("nodes");
+export function NodesPage() {
+  const list = useObjects(wellKnownResources.nodes);
+  const measurements = useUsageSamples("nodes");
   const rows = useFiltered(list.items, (node) =>
     searchText(node, t.nodeStates[nodeState(node).state], addressOf(node)),
   );
@@ -75,7 +80,7 @@ export function Nodes() {
         width: 130,
         isEssential: true,
         value: (node) => nodeState(node).state,
-        cell: (node) => <Status tone={nodeState(node).tone}>{t.nodeStates[nodeState(node).state]}</Status>,
+        cell: (node) => <StatusBadge tone={nodeState(node).tone}>{t.nodeStates[nodeState(node).state]}</StatusBadge>,
       },
       usageColumn("cores", measurements),
       usageColumn("bytes", measurements),
@@ -86,15 +91,20 @@ export function Nodes() {
     [measurements],
   );
   return (
-    <Page title={t.nodes} isFull beside={<Count shown={rows.length} all={list.items.length} />} actions={<Filter />}>
+    <Page
+      title={t.nodes}
+      isFull
+      beside={<RowCount shown={rows.length} all={list.items.length} />}
+      actions={<FilterInput />}
+    >
       <Table
         label={t.nodes}
-        actionsOf={(node) => <RowActions resource={known.nodes} object={node} />}
+        actionsOf={(node) => <RowActions resource={wellKnownResources.nodes} object={node} />}
         columns={columns}
         rows={rows}
         keyOf={keyOf}
         state={list}
-        hrefOf={({ metadata }) => hrefOf(pageRefOf(known.nodes, metadata))}
+        hrefOf={({ metadata }) => hrefOf(pageRefOf(wellKnownResources.nodes, metadata))}
       />
     </Page>
   );
@@ -102,7 +112,7 @@ export function Nodes() {
 
 const addressOf = ({ status }: Node) => status?.addresses?.[0]?.address;
 
-function usageColumn(field: keyof Amounts, measurements: Measurements): Column<Node> {
+function usageColumn(field: keyof CpuAndMemory, measurements: UsageSamples): Column<Node> {
   const [title, format] = field === "cores" ? [t.cpu, formatCores] : [t.memory, formatBinaryBytes];
   const used = (node: Node) => measurements.get(keyOf(node))?.[field];
   const share = (node: Node) => (used(node) === undefined ? undefined : used(node)! / allocatableOf(node)[field]);

@@ -1,10 +1,10 @@
 /** The Raft members page, which shows the same information as `agent member list`. */
 import type { StoreMember } from "#api/problems/index.ts";
 import type { Tone } from "../../model/summaries.ts";
-import { Facts, Failure, Loading, Notice, ObjectLink, Page, Status } from "../components/basics.tsx";
+import { DescriptionList, ErrorNotice, Loading, Notice, ObjectLink, Page, StatusBadge } from "../components/basics.tsx";
 import { requestJson } from "../state/api.ts";
-import { useLoaded } from "../state/lists.ts";
-import { isPast } from "../state/navigation.ts";
+import { useAsyncResult } from "../state/lists.ts";
+import { isViewingHistory } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 
 interface Member extends StoreMember {
@@ -15,8 +15,8 @@ interface Member extends StoreMember {
   readonly behind?: number;
 }
 
-export function Members() {
-  const { value, error } = useLoaded(
+export function MembersPage() {
+  const { value, error } = useAsyncResult(
     "members",
     (signal) => requestJson<readonly Member[]>("/kubun/v1/members", { signal }),
     2_000,
@@ -24,8 +24,8 @@ export function Members() {
   const members = value?.filter(({ role }) => role !== "worker");
   return (
     <Page title={t.members}>
-      {isPast.value && <Notice tone="idle">{t.onlyPresent}</Notice>}
-      <Failure error={error} />
+      {isViewingHistory.value && <Notice tone="idle">{t.onlyPresent}</Notice>}
+      <ErrorNotice error={error} />
       {members ? <Quorum members={members} /> : !error && <Loading />}
       <div class="tiles">
         {members?.map((member) => (
@@ -59,9 +59,9 @@ function MemberCard({ name, role, id, address, apiAddress, zone, behind, isActiv
         <h2>
           <ObjectLink to={{ kind: "Node", name }} />
         </h2>
-        <Status tone={tone}>{isActive === false ? t.silent : t.roles[role]}</Status>
+        <StatusBadge tone={tone}>{isActive === false ? t.silent : t.roles[role]}</StatusBadge>
       </div>
-      <Facts
+      <DescriptionList
         facts={[
           [t.role, t.roles[role]],
           [t.address, address],

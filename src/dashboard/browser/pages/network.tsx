@@ -1,37 +1,53 @@
 /** The network page: how external requests are routed, and which pods may reach each other. */
 import { useMemo, useState } from "preact/hooks";
 import { keyOf } from "#api/index.ts";
-import { matcherOf } from "../../model/filter.ts";
-import { type PolicyContext, type Reach, reachOf } from "../../model/reachability.ts";
-import { known } from "../../model/resources.ts";
-import { arrange, boxesOf, type PlacedBox, type PodGroup, podGroups } from "../../model/topology.ts";
-import { Card, Empty, Failure, Filter, Loading, ObjectLink, Page, Status } from "../components/basics.tsx";
+import { filterMatcherOf } from "../../model/filter.ts";
+import { type PolicyContext, type PodReachability, podReachabilityOf } from "../../model/reachability.ts";
+import { wellKnownResources } from "../../model/resources.ts";
+import {
+  layOutTopology,
+  topologyNodesOf,
+  type PlacedTopologyNode,
+  type PodGroup,
+  podGroups,
+} from "../../model/topology.ts";
+import {
+  Card,
+  EmptyState,
+  ErrorNotice,
+  FilterInput,
+  Loading,
+  ObjectLink,
+  Page,
+  StatusBadge,
+} from "../components/basics.tsx";
 import { Icon } from "../components/icon.tsx";
 import { pageRefOfReference } from "../state/discovery.ts";
 import { useObjects } from "../state/lists.ts";
 import { hrefOf, namespace, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 
-export function Network() {
-  const pods = useObjects(known.pods);
-  const services = useObjects(known.services);
-  const ingresses = useObjects(known.ingresses);
+export function NetworkPage() {
+  const pods = useObjects(wellKnownResources.pods);
+  const services = useObjects(wellKnownResources.services);
+  const ingresses = useObjects(wellKnownResources.ingresses);
   const { filter } = route.value;
   const matches = ({ namespace: own, name }: { namespace: string; name: string }, more = "") =>
-    matcherOf(filter)(`${own}/${name} ${more}`);
+    filterMatcherOf(filter)(`${own}/${name} ${more}`);
   const groups = useMemo(() => podGroups(pods.items), [pods]);
   const boxes = useMemo(
     () =>
-      arrange(boxesOf({ ingresses: ingresses.items, services: services.items, groups }), ({ object, title }) =>
-        matches(object, title),
+      layOutTopology(
+        topologyNodesOf({ ingresses: ingresses.items, services: services.items, groups }),
+        ({ object, title }) => matches(object, title),
       ),
     [groups, services, ingresses, filter],
   );
   const error = pods.error ?? services.error ?? ingresses.error;
   const isComplete = pods.isComplete && services.isComplete && ingresses.isComplete;
   return (
-    <Page title={t.network} actions={<Filter />}>
-      <Failure error={error} />
+    <Page title={t.network} actions={<FilterInput />}>
+      <ErrorNotice error={error} />
       {isComplete
         ? [<Picture boxes={boxes} />, <Matrix groups={groups.filter((group) => matches(group))} />]
         : !error && <Loading />}
@@ -46,7 +62,7 @@ const rowHeight = 64;
 const boxWidth = 26;
 const columnStep = 37;
 
-function Picture({ boxes: all }: { readonly boxes: readonly PlacedBox[] }) {
+function Picture({ boxes: all }: { readonly boxes: readonly PlacedTopologyNode[] }) {
   const [pointed, setPointed] = useState<string | undefined>(undefined);
   const boxes = new Map(all.filter(({ row }) => row < rowsMax).map((box) => [box.id, box]));
   const height = (Math.max(0, ...[...boxes.values()].map(({ row }) => row)) + 1) * rowHeight;
@@ -56,7 +72,7 @@ function Picture({ boxes: all }: { readonly boxes: readonly PlacedBox[] }) {
   if (boxes.size === 0)
     return (
       <Card title={t.requestPaths}>
-        <Empty>{t.nothingHere}</Empty>
+        <EmptyState>{t.nothingHere}</EmptyState>
       </Card>
     );
   return (
@@ -87,7 +103,7 @@ function Picture({ boxes: all }: { readonly boxes: readonly PlacedBox[] }) {
               onPointerLeave={() => setPointed(undefined)}
             >
               <span class="hidden">{box.object.kind} </span>
-              <Status tone={box.tone}>{box.title}</Status>
+              <StatusBadge tone={box.tone}>{box.title}</StatusBadge>
               <span class="muted">
                 {[namespace.value === "" && box.object.namespace, box.note ?? t.missing].filter(Boolean).join(" · ")}
               </span>
@@ -102,7 +118,7 @@ function Picture({ boxes: all }: { readonly boxes: readonly PlacedBox[] }) {
   );
 }
 
-function curve(from: PlacedBox, to: PlacedBox): string {
+function curve(from: PlacedTopologyNode, to: PlacedTopologyNode): string {
   const startX = from.column * columnStep + boxWidth;
   const endX = to.column * columnStep;
   const [startY, endY] = [from, to].map(({ row }) => row * rowHeight + 26);
@@ -114,18 +130,20 @@ const groupsMax = 24;
 
 /** The reachability matrix. Each workload is represented by its first pod. */
 function Matrix({ groups: all }: { readonly groups: readonly PodGroup[] }) {
-  const policies = useObjects(known.networkPolicies);
-  const namespaces = useObjects(known.namespaces);
+  const policies = useObjects(wellKnownResources.networkPolicies);
+  const namespaces = useObjects(wellKnownResources.namespaces);
   const [chosen, setChosen] = useState<readonly [from: string, to: string] | undefined>(undefined);
   // NetworkPolicies do not apply to host network pods.
   const governed = all.filter(({ pods }) => !pods[0]!.spec?.hostNetwork);
   const groups = governed.slice(0, groupsMax);
   if (policies.error || !policies.isComplete)
-    return <Card title={t.whoReachesWhom}>{policies.error ? <Failure error={policies.error} /> : <Loading />}</Card>;
+    return (
+      <Card title={t.whoReachesWhom}>{policies.error ? <ErrorNotice error={policies.error} /> : <Loading />}</Card>
+    );
   if (policies.items.length === 0)
     return (
       <Card title={t.whoReachesWhom}>
-        <Empty>{t.noPolicies}</Empty>
+        <EmptyState>{t.noPolicies}</EmptyState>
       </Card>
     );
   const labels = new Map(namespaces.items.map((each) => [keyOf(each), each.metadata.labels]));
@@ -133,7 +151,7 @@ function Matrix({ groups: all }: { readonly groups: readonly PodGroup[] }) {
     policies: policies.items,
     labelsOfNamespace: (name) => labels.get(name) ?? { "kubernetes.io/metadata.name": name },
   };
-  const reach = (from: PodGroup, to: PodGroup) => reachOf({ from: from.pods[0]!, to: to.pods[0]! }, context);
+  const reach = (from: PodGroup, to: PodGroup) => podReachabilityOf({ from: from.pods[0]!, to: to.pods[0]! }, context);
   const [from, to] = (chosen ?? []).map((id) => groups.find((group) => group.id === id));
   const heading = (group: PodGroup) => [group.name, namespace.value === "" && <small> {group.namespace}</small>];
   return (
@@ -173,10 +191,14 @@ function Matrix({ groups: all }: { readonly groups: readonly PodGroup[] }) {
   );
 }
 
-const describePorts = (ports: Reach["ports"]) =>
+const describePorts = (ports: PodReachability["ports"]) =>
   ports === "all" ? t.allPorts : ports.length === 0 ? t.blocked : ports.join(", ");
 
-function Cell({ ports, isChosen, onChoose }: Reach & { readonly isChosen: boolean; readonly onChoose: () => void }) {
+function Cell({
+  ports,
+  isChosen,
+  onChoose,
+}: PodReachability & { readonly isChosen: boolean; readonly onChoose: () => void }) {
   const [tone, icon] =
     ports === "all"
       ? (["good", "check"] as const)
@@ -190,7 +212,7 @@ function Cell({ ports, isChosen, onChoose }: Reach & { readonly isChosen: boolea
   );
 }
 
-function Explanation({ title, ports, policies }: Reach & { readonly title: string }) {
+function Explanation({ title, ports, policies }: PodReachability & { readonly title: string }) {
   const links = policies.map(({ metadata }, at) => [
     at > 0 && ", ",
     <ObjectLink to={{ kind: "NetworkPolicy", ...metadata }} />,

@@ -3,16 +3,16 @@ import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
 import { keyOf } from "#api/index.ts";
 import type { CoreState } from "#api/problems/index.ts";
-import { known } from "../../model/resources.ts";
+import { wellKnownResources } from "../../model/resources.ts";
 import type { PageRef } from "../../model/routes.ts";
-import { hasEnded, nodeState, podState, type Tone, workloadSummary } from "../../model/summaries.ts";
-import { allocatableOf, sumOf } from "../../model/usage.ts";
-import { Button, Card, Empty, Failure, Loading, Notice, Page } from "../components/basics.tsx";
+import { isPodCompleted, nodeState, podState, type Tone, workloadSummary } from "../../model/summaries.ts";
+import { allocatableOf, sumCpuAndMemory } from "../../model/usage.ts";
+import { Button, Card, EmptyState, ErrorNotice, Loading, Notice, Page } from "../components/basics.tsx";
 import { EventTable } from "../components/object-tables.tsx";
 import { ProblemList } from "../components/problems.tsx";
 import { UsageCharts } from "../components/usage.tsx";
-import { subjectOf, useMeasurements } from "../state/measurements.ts";
-import { hrefOf, isPast, listOf, namespace } from "../state/navigation.ts";
+import { usageScopeOf, useUsageSamples } from "../state/measurements.ts";
+import { hrefOf, isViewingHistory, listPageRefOf, namespace } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { type ProblemsState, useProblems } from "../state/problems.ts";
 
@@ -31,12 +31,12 @@ export function Overview() {
       <Tiles state={state} />
       {state.pods?.length === 0 && (
         <div class="card">
-          <Empty>
+          <EmptyState>
             {t.nothingRuns}
             <Button look="primary" icon="deploy" href={hrefOf({ page: "deploy" })}>
               {t.deployImage}
             </Button>
-          </Empty>
+          </EmptyState>
         </div>
       )}
       {namespace.value === ""
@@ -54,7 +54,7 @@ export function Overview() {
 /** Reports "no problems" only for the resources that the user may read. */
 function HealthNotice({ problems, isComplete, refused, error }: ProblemsState) {
   // In the live view, the connection notice already shows the error.
-  if (error) return isPast.value ? <Failure error={error} /> : null;
+  if (error) return isViewingHistory.value ? <ErrorNotice error={error} /> : null;
   if (refused.includes("pods"))
     return <Notice tone="idle">{namespace.value === "" ? t.chooseNamespace : t.mayNotReadPods}</Notice>;
   if (!isComplete) return problems.length === 0 ? <Loading /> : null;
@@ -71,7 +71,7 @@ function HealthNotice({ problems, isComplete, refused, error }: ProblemsState) {
 
 function Tiles({ state }: { readonly state: CoreState }) {
   const { nodes, pods, deployments, statefulSets, daemonSets } = state;
-  const podTones = useMemo(() => pods?.filter((pod) => !hasEnded(pod)).map((pod) => podState(pod).tone), [pods]);
+  const podTones = useMemo(() => pods?.filter((pod) => !isPodCompleted(pod)).map((pod) => podState(pod).tone), [pods]);
   const workloadTones = Object.entries({
     Deployment: deployments,
     StatefulSet: statefulSets,
@@ -80,7 +80,7 @@ function Tiles({ state }: { readonly state: CoreState }) {
   return (
     <div class="tiles">
       {nodes && (
-        <Tile pageRef={listOf(known.nodes)} tones={nodes.map((node) => nodeState(node).tone)}>
+        <Tile pageRef={listPageRefOf(wellKnownResources.nodes)} tones={nodes.map((node) => nodeState(node).tone)}>
           {t.nodes}
         </Tile>
       )}
@@ -90,7 +90,7 @@ function Tiles({ state }: { readonly state: CoreState }) {
         </Tile>
       )}
       {podTones && (
-        <Tile pageRef={listOf(known.pods)} tones={podTones}>
+        <Tile pageRef={listPageRefOf(wellKnownResources.pods)} tones={podTones}>
           {t.pods}
         </Tile>
       )}
@@ -125,12 +125,12 @@ function ClusterUsage({ state: { nodes = [] } }: { readonly state: CoreState }) 
   return (
     <UsageCharts
       subject={{ nodes: nodes.map(keyOf) }}
-      measurements={useMeasurements("nodes")}
-      bound={sumOf(nodes.map(allocatableOf))}
+      measurements={useUsageSamples("nodes")}
+      bound={sumCpuAndMemory(nodes.map(allocatableOf))}
     />
   );
 }
 
 function NamespaceUsage({ state: { pods = [] } }: { readonly state: CoreState }) {
-  return <UsageCharts subject={subjectOf(pods)} measurements={useMeasurements("pods")} />;
+  return <UsageCharts subject={usageScopeOf(pods)} measurements={useUsageSamples("pods")} />;
 }

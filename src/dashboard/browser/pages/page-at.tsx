@@ -3,35 +3,35 @@ import type { ComponentType } from "preact";
 import { lookupTable } from "#lib/base/index.ts";
 import type { Resource } from "../../model/resources.ts";
 import type { PageName, PageRef } from "../../model/routes.ts";
-import { Empty, lazy, Loading, Page } from "../components/basics.tsx";
+import { EmptyState, lazy, Loading, Page } from "../components/basics.tsx";
 import { ObjectPage } from "../object/object-page.tsx";
-import { discovered, resourceNamed } from "../state/discovery.ts";
+import { discoveredResources, resourceNamed } from "../state/discovery.ts";
 import { t } from "../state/preferences.ts";
-import { GenericList, Kinds } from "./kinds.tsx";
-import { Events, Nodes, Pods } from "./lists.tsx";
+import { GenericList, KindsPage } from "./kinds.tsx";
+import { EventsPage, NodesPage, PodsPage } from "./lists.tsx";
 import { Overview } from "./overview.tsx";
-import { Workloads } from "./workloads.tsx";
+import { WorkloadsPage } from "./workloads.tsx";
 import { composition } from "../state/composition.ts";
 
 const pages: Readonly<Record<PageName, ComponentType>> = {
   overview: Overview,
-  workloads: Workloads,
-  network: lazy(async () => (await import("./network.tsx")).Network),
-  dns: lazy(async () => (await import("./dns.tsx")).Dns),
-  members: lazy(async () => (await import("./members.tsx")).Members),
-  kinds: Kinds,
-  deploy: lazy(async () => (await import("./deploy.tsx")).Deploy),
-  create: lazy(async () => (await import("../editor/create.tsx")).Create),
+  workloads: WorkloadsPage,
+  network: lazy(async () => (await import("./network.tsx")).NetworkPage),
+  dns: lazy(async () => (await import("./dns.tsx")).DnsPage),
+  members: lazy(async () => (await import("./members.tsx")).MembersPage),
+  kinds: KindsPage,
+  deploy: lazy(async () => (await import("./deploy.tsx")).DeployPage),
+  create: lazy(async () => (await import("../editor/create.tsx")).CreateObjectPage),
 };
 
 /** Custom lists by resource name. All other resources use the server-side table. */
 const lists = lookupTable<ComponentType<{ readonly resource: Resource }>>({
-  pods: Pods,
-  nodes: Nodes,
-  events: Events,
+  pods: PodsPage,
+  nodes: NodesPage,
+  events: EventsPage,
 });
 
-export function PageAt({ pageRef }: { readonly pageRef: PageRef | undefined }) {
+export function PageRouter({ pageRef }: { readonly pageRef: PageRef | undefined }) {
   if (pageRef === undefined) return <NoSuchPage />;
   if (pageRef.page === "feature") {
     const page = composition.pages.find(
@@ -46,9 +46,9 @@ export function PageAt({ pageRef }: { readonly pageRef: PageRef | undefined }) {
   }
   const resource = resourceNamed(pageRef.resource);
   if (resource === undefined) {
-    return discovered.value ? (
+    return discoveredResources.value ? (
       <Page title={t.notFound}>
-        <Empty>{t.noSuchKind(pageRef.resource)}</Empty>
+        <EmptyState>{t.noSuchKind(pageRef.resource)}</EmptyState>
       </Page>
     ) : (
       <Loading />
@@ -62,7 +62,7 @@ export function PageAt({ pageRef }: { readonly pageRef: PageRef | undefined }) {
 function NoSuchPage() {
   return (
     <Page title={t.notFound}>
-      <Empty>{t.noSuchPage}</Empty>
+      <EmptyState>{t.noSuchPage}</EmptyState>
     </Page>
   );
 }

@@ -1,9 +1,9 @@
-import { Button, Command, Field, Notice } from "../components/basics.tsx";
+import { Button, CopyableCommand, FormField, Notice } from "../components/basics.tsx";
 import { useSubmit } from "../components/dialogs.tsx";
 import { Logo } from "../components/icon.tsx";
 import { Preferences } from "../components/preferences.tsx";
 import { t } from "../state/preferences.ts";
-import { isLocal, signIn, type SignOutReason } from "../state/session.ts";
+import { isLocalDashboard, signIn, type SignOutReason } from "../state/session.ts";
 
 export function SignIn({ reason }: { readonly reason: SignOutReason | undefined }) {
   const { submit, isBusy } = useSubmit(({ token = "" }) => signIn(token.trim()));
@@ -15,16 +15,16 @@ export function SignIn({ reason }: { readonly reason: SignOutReason | undefined 
           {t.signInTitle}
         </h1>
         {reason && <Notice tone="bad">{t.signOutReasons[reason]}</Notice>}
-        {isLocal ? (
+        {isLocalDashboard ? (
           <p>{t.signInByLink}</p>
         ) : (
           <>
             <p>{t.signInByCommand}</p>
-            <Command text="agent dashboard" />
+            <CopyableCommand text="agent dashboard" />
             <form class="form divided" onSubmit={submit}>
-              <Field label={t.token} hint={t.tokenHint}>
+              <FormField label={t.token} hint={t.tokenHint}>
                 {(ids) => <input {...ids} name="token" type="password" autocomplete="off" required />}
-              </Field>
+              </FormField>
               <Button look="primary" isDisabled={isBusy}>
                 {t.signIn}
               </Button>

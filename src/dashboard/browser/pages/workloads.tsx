@@ -2,17 +2,17 @@
 import { useMemo } from "preact/hooks";
 import { controllerOf, type KubeObject } from "#api/index.ts";
 import type { CronJob } from "#api/types/batch.v1.ts";
-import { known, type Resource } from "../../model/resources.ts";
+import { wellKnownResources, type Resource } from "../../model/resources.ts";
 import {
   imagesOf,
   searchText,
-  templateOf,
+  workloadPodTemplate,
   type Workload,
   type WorkloadSummary,
   workloadSummary,
 } from "../../model/summaries.ts";
-import { Button, Filter, Page, Status } from "../components/basics.tsx";
-import { ageColumn, Count, nameColumn, namespaceColumn, useFiltered } from "../components/object-tables.tsx";
+import { Button, FilterInput, Page, StatusBadge } from "../components/basics.tsx";
+import { ageColumn, RowCount, nameColumn, namespaceColumn, useFiltered } from "../components/object-tables.tsx";
 import { type Column, Table } from "../components/table.tsx";
 import { RowActions } from "../object/actions.tsx";
 import { useObjects } from "../state/lists.ts";
@@ -27,14 +27,14 @@ interface Row extends KubeObject, WorkloadSummary {
 }
 
 const resources: readonly Resource<Workload>[] = [
-  known.deployments,
-  known.statefulSets,
-  known.daemonSets,
-  known.cronJobs,
-  known.jobs,
+  wellKnownResources.deployments,
+  wellKnownResources.statefulSets,
+  wellKnownResources.daemonSets,
+  wellKnownResources.cronJobs,
+  wellKnownResources.jobs,
 ];
 
-export function Workloads() {
+export function WorkloadsPage() {
   const lists = resources.map((resource) => useObjects(resource));
   // A CronJob's Jobs are shown on its own page.
   const all = useMemo(
@@ -60,7 +60,12 @@ export function Workloads() {
           </Button>,
         ];
   return (
-    <Page title={t.workloads} isFull beside={<Count shown={rows.length} all={all.length} />} actions={<Filter />}>
+    <Page
+      title={t.workloads}
+      isFull
+      beside={<RowCount shown={rows.length} all={all.length} />}
+      actions={<FilterInput />}
+    >
       <Table
         label={t.workloads}
         actionsOf={({ resource, workload }) => <RowActions resource={resource} object={workload} />}
@@ -76,7 +81,7 @@ export function Workloads() {
 }
 
 function rowOf(resource: Resource, workload: Workload): Row {
-  const images = imagesOf(templateOf(workload)).join(", ");
+  const images = imagesOf(workloadPodTemplate(workload)).join(", ");
   const schedule = (workload as CronJob).spec?.schedule;
   return {
     resource,
@@ -98,7 +103,7 @@ function columnsOf(hasNamespace: boolean): readonly Column<Row>[] {
       width: 136,
       isEssential: true,
       value: ({ state }) => t.workloadStates[state],
-      cell: ({ tone, state }) => <Status tone={tone}>{t.workloadStates[state]}</Status>,
+      cell: ({ tone, state }) => <StatusBadge tone={tone}>{t.workloadStates[state]}</StatusBadge>,
     },
     {
       title: t.pods,

@@ -1,13 +1,13 @@
 /** The pages listed in the menu and the search. */
-import { known } from "../../model/resources.ts";
+import { wellKnownResources } from "../../model/resources.ts";
 import type { PageRef } from "../../model/routes.ts";
 import type { IconName } from "../components/icon.tsx";
-import { listOf } from "../state/navigation.ts";
+import { listPageRefOf } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import type { FeaturePage } from "./feature-page.ts";
 import { composition } from "../state/composition.ts";
 
-export interface Destination {
+export interface NavigationItem {
   readonly title: string;
   readonly icon: IconName;
   readonly pageRef: PageRef;
@@ -18,39 +18,39 @@ export interface MenuSection {
   readonly heading?: string;
   /** Collapsed unless it contains the current page. */
   readonly isFolded?: boolean;
-  readonly destinations: readonly Destination[];
+  readonly destinations: readonly NavigationItem[];
 }
 
-export const menu = (): readonly MenuSection[] => [
+export const menuSections = (): readonly MenuSection[] => [
   {
     destinations: [
       { title: t.overview, icon: "overview", pageRef: { page: "overview" } },
       ...ofFeatures("applications"),
       { title: t.workloads, icon: "workloads", pageRef: { page: "workloads" } },
-      { title: t.pods, icon: "pods", pageRef: listOf(known.pods) },
+      { title: t.pods, icon: "pods", pageRef: listPageRefOf(wellKnownResources.pods) },
     ],
   },
   {
     heading: t.menuHeadings.traffic,
     destinations: [
       { title: t.network, icon: "network", pageRef: { page: "network" } },
-      { title: t.services, icon: "services", pageRef: listOf(known.services) },
-      { title: t.ingresses, icon: "ingresses", pageRef: listOf(known.ingresses) },
+      { title: t.services, icon: "services", pageRef: listPageRefOf(wellKnownResources.services) },
+      { title: t.ingresses, icon: "ingresses", pageRef: listPageRefOf(wellKnownResources.ingresses) },
     ],
   },
   {
     heading: t.menuHeadings.data,
     destinations: [
-      { title: t.configMaps, icon: "configMaps", pageRef: listOf(known.configMaps) },
-      { title: t.secrets, icon: "secrets", pageRef: listOf(known.secrets) },
+      { title: t.configMaps, icon: "configMaps", pageRef: listPageRefOf(wellKnownResources.configMaps) },
+      { title: t.secrets, icon: "secrets", pageRef: listPageRefOf(wellKnownResources.secrets) },
       ...ofFeatures("storage"),
     ],
   },
   {
     heading: t.cluster,
     destinations: [
-      { title: t.nodes, icon: "nodes", pageRef: listOf(known.nodes) },
-      { title: t.events, icon: "events", pageRef: listOf(known.events) },
+      { title: t.nodes, icon: "nodes", pageRef: listPageRefOf(wellKnownResources.nodes) },
+      { title: t.events, icon: "events", pageRef: listPageRefOf(wellKnownResources.events) },
       ...ofFeatures("cluster"),
     ],
   },
@@ -58,7 +58,7 @@ export const menu = (): readonly MenuSection[] => [
     heading: t.menuHeadings.advanced,
     isFolded: true,
     destinations: [
-      { title: t.claims, icon: "storage", pageRef: listOf(known.persistentVolumeClaims) },
+      { title: t.claims, icon: "storage", pageRef: listPageRefOf(wellKnownResources.persistentVolumeClaims) },
       ...ofFeatures("advanced"),
       { title: "DNS", icon: "search", pageRef: { page: "dns" } },
       { title: t.members, icon: "members", pageRef: { page: "members" } },
@@ -67,15 +67,16 @@ export const menu = (): readonly MenuSection[] => [
   },
 ];
 
-export const menuDestinations = (): readonly Destination[] => menu().flatMap(({ destinations }) => destinations);
+export const navigationItems = (): readonly NavigationItem[] =>
+  menuSections().flatMap(({ destinations }) => destinations);
 
-export const creations = (): readonly Destination[] => [
+export const createMenuItems = (): readonly NavigationItem[] => [
   { title: t.deployImage, icon: "deploy", pageRef: { page: "deploy" } },
   ...ofFeatures("create"),
   { title: t.createFromYaml, icon: "create", pageRef: { page: "create" } },
 ];
 
-const ofFeatures = (section: FeaturePage["section"]): readonly Destination[] =>
+const ofFeatures = (section: FeaturePage["section"]): readonly NavigationItem[] =>
   composition.pages
     .filter((each) => each.section === section)
     .map(({ title, icon, pageRef }) => ({ title: title(), icon, pageRef }));

@@ -1,17 +1,17 @@
 /** The command palette, which searches pages, kinds, namespaces and objects. */
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
-import { known, type Resource } from "../../model/resources.ts";
+import { wellKnownResources, type Resource } from "../../model/resources.ts";
 import { formatRoute, type PageRef, type TabName } from "../../model/routes.ts";
-import { bestMatches, parseCommand, type Searchable } from "../../model/search.ts";
-import { Empty } from "../components/basics.tsx";
+import { bestMatches, parsePaletteQuery, type Searchable } from "../../model/search.ts";
+import { EmptyState } from "../components/basics.tsx";
 import { Modal } from "../components/dialogs.tsx";
 import { Icon, type IconName } from "../components/icon.tsx";
 import { tabsOf } from "../object/views.ts";
 import { listableResources } from "../state/discovery.ts";
 import { useObjects } from "../state/lists.ts";
-import { go, hrefOf, listOf, mayLeave, pageRefOf, route } from "../state/navigation.ts";
+import { navigateTo, hrefOf, listPageRefOf, navigationGuard, pageRefOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { creations, menuDestinations } from "./destinations.ts";
+import { createMenuItems, navigationItems } from "./destinations.ts";
 
 interface Entry extends Searchable {
   readonly icon: IconName;
@@ -21,23 +21,27 @@ interface Entry extends Searchable {
 
 /** Secrets are omitted, so that a search does not download them. */
 const searched: readonly (readonly [Resource, IconName])[] = [
-  ...[known.deployments, known.statefulSets, known.daemonSets, known.cronJobs, known.jobs].map(
-    (each) => [each, "workloads"] as const,
-  ),
-  [known.services, "services"],
-  [known.ingresses, "ingresses"],
-  [known.nodes, "nodes"],
-  [known.configMaps, "configMaps"],
-  [known.persistentVolumeClaims, "storage"],
-  [known.pods, "pods"],
+  ...[
+    wellKnownResources.deployments,
+    wellKnownResources.statefulSets,
+    wellKnownResources.daemonSets,
+    wellKnownResources.cronJobs,
+    wellKnownResources.jobs,
+  ].map((each) => [each, "workloads"] as const),
+  [wellKnownResources.services, "services"],
+  [wellKnownResources.ingresses, "ingresses"],
+  [wellKnownResources.nodes, "nodes"],
+  [wellKnownResources.configMaps, "configMaps"],
+  [wellKnownResources.persistentVolumeClaims, "storage"],
+  [wellKnownResources.pods, "pods"],
 ];
 
 const resultsMax = 30;
 
-export function Palette({ onClose }: { readonly onClose: () => void }) {
+export function CommandPalette({ onClose }: { readonly onClose: () => void }) {
   const [text, setText] = useState("");
   const [chosen, setChosen] = useState(0);
-  const { query, tab } = parseCommand(text);
+  const { query, tab } = parsePaletteQuery(text);
   const entries = useEntries(tab);
   const results = useMemo(() => bestMatches(entries, query, resultsMax), [entries, query]);
   const index = Math.min(chosen, results.length - 1);
@@ -45,7 +49,7 @@ export function Palette({ onClose }: { readonly onClose: () => void }) {
   const open = (entry: Entry | undefined) => {
     if (entry === undefined) return;
     onClose();
-    if (mayLeave.peek()?.() !== false) go(entry.href());
+    if (navigationGuard.peek()?.() !== false) navigateTo(entry.href());
   };
   const onKeyDown = (event: KeyboardEvent) => {
     const move = { ArrowDown: 1, ArrowUp: -1, Enter: 0 }[event.key];
@@ -91,7 +95,7 @@ export function Palette({ onClose }: { readonly onClose: () => void }) {
           </div>
         ))}
       </div>
-      {results.length === 0 && <Empty>{t.nothingFound}</Empty>}
+      {results.length === 0 && <EmptyState>{t.nothingFound}</EmptyState>}
       <p class="palette-foot">
         {t.searchVerbs}{" "}
         {["logs", "exec", "edit", "history"].map((verb) => (
@@ -105,7 +109,7 @@ export function Palette({ onClose }: { readonly onClose: () => void }) {
 /** If `tab` is given, returns only the objects that have that tab. */
 function useEntries(tab: TabName | undefined): readonly Entry[] {
   const lists = searched.map(([resource]) => useObjects(resource).items);
-  const namespaces = useObjects(known.namespaces).items;
+  const namespaces = useObjects(wellKnownResources.namespaces).items;
   const kinds = listableResources();
   return useMemo(() => {
     const objects = searched.flatMap(([resource, icon], at) =>
@@ -125,7 +129,7 @@ function useEntries(tab: TabName | undefined): readonly Entry[] {
     if (tab) return objects;
     const to = (pageRef: PageRef) => () => hrefOf(pageRef);
     return [
-      ...[...menuDestinations(), ...creations()].map(({ title, icon, pageRef }) => ({
+      ...[...navigationItems(), ...createMenuItems()].map(({ title, icon, pageRef }) => ({
         title,
         icon,
         note: "",
@@ -145,7 +149,7 @@ function useEntries(tab: TabName | undefined): readonly Entry[] {
         icon: "kinds",
         note: each.group,
         keywords: each.shortNames.join(" "),
-        href: to(listOf(each)),
+        href: to(listPageRefOf(each)),
       })),
     ];
   }, [tab, kinds.length, namespaces, ...lists]);

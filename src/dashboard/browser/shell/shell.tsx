@@ -1,18 +1,18 @@
 /** The layout around every page: the menu, the top bar and the global keyboard shortcuts. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { known } from "../../model/resources.ts";
+import { wellKnownResources } from "../../model/resources.ts";
 import { formatRoute, isNamespace, type PageRef } from "../../model/routes.ts";
-import { Button, Failure, Notice, type Parent, Select } from "../components/basics.tsx";
-import { Messages, Confirmations } from "../components/dialogs.tsx";
+import { Button, ErrorNotice, Notice, type ChildrenProps, Select } from "../components/basics.tsx";
+import { ToastList, ConfirmationHost } from "../components/dialogs.tsx";
 import { Icon, Logo } from "../components/icon.tsx";
-import { PageAt } from "../pages/page-at.tsx";
+import { PageRouter } from "../pages/page-at.tsx";
 import { discover } from "../state/discovery.ts";
-import { isInterrupted, useObjects } from "../state/lists.ts";
-import { adjust, go, hrefOf, isPast, namespace, route } from "../state/navigation.ts";
+import { isWatchInterrupted, useObjects } from "../state/lists.ts";
+import { replaceRoute, navigateTo, hrefOf, isViewingHistory, namespace, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { type Destination, menu } from "./destinations.ts";
-import { Palette } from "./palette.tsx";
+import { type NavigationItem, menuSections } from "./destinations.ts";
+import { CommandPalette } from "./palette.tsx";
 import { TimeBar } from "./time-bar.tsx";
 
 /** `account` is the menu footer. */
@@ -22,10 +22,10 @@ export function Shell({ account }: { readonly account?: ComponentChildren }) {
   const [isSearching, setSearching] = useState(false);
   const [isMenuOpen, setMenuOpen] = useState(false);
   const [wantsTime, setWantsTime] = useState(false);
-  const hasTimeBar = wantsTime || isPast.value;
+  const hasTimeBar = wantsTime || isViewingHistory.value;
   const closeTimeBar = () => {
     setWantsTime(false);
-    adjust({ at: "" });
+    replaceRoute({ at: "" });
   };
   const main = useRef<HTMLElement>(null);
   const shownPage = useRef(page);
@@ -84,14 +84,14 @@ export function Shell({ account }: { readonly account?: ComponentChildren }) {
       <Menu>{account}</Menu>
       {hasTimeBar && <TimeBar onClose={closeTimeBar} />}
       <main id="main" ref={main} tabIndex={-1}>
-        {isInterrupted.value && <Notice tone="busy">{t.interrupted}</Notice>}
+        {isWatchInterrupted.value && <Notice tone="busy">{t.interrupted}</Notice>}
         <Guarded key={page}>
-          <PageAt pageRef={pageRef} />
+          <PageRouter pageRef={pageRef} />
         </Guarded>
       </main>
-      {isSearching && <Palette onClose={() => setSearching(false)} />}
-      <Confirmations />
-      <Messages />
+      {isSearching && <CommandPalette onClose={() => setSearching(false)} />}
+      <ConfirmationHost />
+      <ToastList />
     </div>
   );
 }
@@ -103,9 +103,9 @@ function pageKey(pageRef: PageRef | undefined): string {
 }
 
 /** An error boundary, so that the menu stays usable if an object breaks its page. */
-function Guarded({ children }: Parent) {
+function Guarded({ children }: ChildrenProps) {
   const [error] = useErrorBoundary((thrown) => reportError(thrown));
-  return error ? <Failure error={String(error)} /> : <>{children}</>;
+  return error ? <ErrorNotice error={String(error)} /> : <>{children}</>;
 }
 
 function useKeys(search: () => void): void {
@@ -124,13 +124,13 @@ function useKeys(search: () => void): void {
   }, []);
 }
 
-function Menu({ children }: Parent) {
+function Menu({ children }: ChildrenProps) {
   const { pageRef } = route.value;
   const section = pageKey(sectionOf(pageRef));
-  const isCurrent = (destination: Destination) => pageKey(destination.pageRef) === section;
+  const isCurrent = (destination: NavigationItem) => pageKey(destination.pageRef) === section;
   return (
     <nav class="menu" aria-label={t.menu}>
-      {menu().map(({ heading, isFolded, destinations }) => {
+      {menuSections().map(({ heading, isFolded, destinations }) => {
         const links = (
           <ul aria-label={heading}>
             {destinations.map((each) => (
@@ -173,10 +173,10 @@ function sectionOf(pageRef: PageRef | undefined): PageRef | undefined {
 
 /** Falls back to a text input for users who may not list namespaces. */
 function NamespaceChoice() {
-  const { items, error } = useObjects(known.namespaces);
+  const { items, error } = useObjects(wellKnownResources.namespaces);
   const choose = (chosen: string) => {
     const { pageRef } = route.value;
-    go(
+    navigateTo(
       formatRoute({
         ...route.value,
         namespace: chosen,

@@ -1,11 +1,11 @@
 /** The history slider (docs/guides/object-history.md). All pages show the cluster at the selected time. */
 import { useEffect, useRef, useState } from "preact/hooks";
 import { parseTime } from "#api/index.ts";
-import { known } from "../../model/resources.ts";
-import { Button, formatMoment, Select } from "../components/basics.tsx";
-import { clock, tick } from "../state/clock.ts";
+import { wellKnownResources } from "../../model/resources.ts";
+import { Button, formatDateTime, Select } from "../components/basics.tsx";
+import { clock, clockTick } from "../state/clock.ts";
 import { useObjects } from "../state/lists.ts";
-import { adjust, at, isPast } from "../state/navigation.ts";
+import { replaceRoute, selectedTime, isViewingHistory } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 
 const hourMs = 3_600_000;
@@ -15,14 +15,14 @@ const steps = 360;
 const restMs = 120;
 
 export function TimeBar({ onClose }: { readonly onClose: () => void }) {
-  const chosenMs = isPast.value ? Date.parse(at.value) : undefined;
+  const chosenMs = isViewingHistory.value ? Date.parse(selectedTime.value) : undefined;
   const [spanMs, setSpanMs] = useState(
     () => spans.find((each) => clock.now() - each <= (chosenMs ?? Infinity)) ?? spans.at(-1)!,
   );
   const [draggedMs, setDraggedMs] = useState<number | undefined>(undefined);
   // Freeze the scale while the past is shown.
   const endMs = useRef(clock.now());
-  void tick.value;
+  void clockTick.value;
   if (chosenMs === undefined && draggedMs === undefined) endMs.current = clock.now();
   const foundedMs = useFoundingMs();
   const startMs = Math.max(endMs.current - spanMs, foundedMs);
@@ -31,16 +31,16 @@ export function TimeBar({ onClose }: { readonly onClose: () => void }) {
   useEffect(() => {
     if (draggedMs === undefined) return undefined;
     return clock.after(restMs, () => {
-      adjust({ at: draggedMs >= endMs.current ? "" : new Date(draggedMs).toISOString() });
+      replaceRoute({ at: draggedMs >= endMs.current ? "" : new Date(draggedMs).toISOString() });
       setDraggedMs(undefined);
     });
   }, [draggedMs]);
   const onType = ({ currentTarget }: Event) => {
     const typedMs = new Date((currentTarget as HTMLInputElement).value).getTime();
-    if (typedMs < clock.now()) adjust({ at: new Date(typedMs).toISOString() });
+    if (typedMs < clock.now()) replaceRoute({ at: new Date(typedMs).toISOString() });
   };
   return (
-    <section class={`time-bar ${isPast.value ? "past" : ""}`} aria-label={t.lookBack}>
+    <section class={`time-bar ${isViewingHistory.value ? "past" : ""}`} aria-label={t.lookBack}>
       <Select
         label={t.timeSpan}
         value={spanMs}
@@ -53,11 +53,11 @@ export function TimeBar({ onClose }: { readonly onClose: () => void }) {
         max={0}
         value={Math.round((shownMs - endMs.current) / stepMs)}
         aria-label={t.moment}
-        aria-valuetext={formatMoment(shownMs)}
+        aria-valuetext={formatDateTime(shownMs)}
         onInput={({ currentTarget }) => setDraggedMs(endMs.current + currentTarget.valueAsNumber * stepMs)}
       />
       <MomentInput ms={shownMs} onChange={onType} />
-      <Button look={isPast.value ? "primary" : undefined} onClick={onClose}>
+      <Button look={isViewingHistory.value ? "primary" : undefined} onClick={onClose}>
         {t.backToNow}
       </Button>
     </section>
@@ -76,7 +76,7 @@ function MomentInput({ ms, onChange }: { readonly ms: number; readonly onChange:
 
 /** Returns the cluster's creation time, where the history starts, or 0 if the user may not list namespaces. */
 function useFoundingMs(): number {
-  const { items } = useObjects(known.namespaces);
+  const { items } = useObjects(wellKnownResources.namespaces);
   const found = useRef(0);
   const createdMs = parseTime(items.find(({ metadata }) => metadata.name === "default")?.metadata.creationTimestamp);
   // Timestamps are rounded down to seconds.

@@ -1,12 +1,12 @@
 /** Requests to the API server. Each carries the user's token; no cookies are used. */
 import { signal } from "@preact/signals";
-import { ApiError, type KubeList, type KubeObject, warningsIn } from "#api/index.ts";
+import { ApiError, type KubeList, type KubeObject, parseWarningHeader } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { readJson } from "#lib/base/index.ts";
 import type { Patch } from "../../model/changes.ts";
-import { followServerTime } from "./clock.ts";
-import { host, type SocketOptions } from "./host.ts";
-import { tell } from "./messages.ts";
+import { syncServerTime } from "./clock.ts";
+import { dashboardHost, type SocketOptions } from "./host.ts";
+import { showToast } from "./messages.ts";
 
 /** A cluster token, or the `agent dashboard` session secret. Empty if the browser uses a client certificate. */
 export const token = signal("");
@@ -29,14 +29,14 @@ export async function request(path: string, options: RequestOptions = {}): Promi
   const headers = new Headers({ accept });
   if (token.peek() !== "") headers.set("authorization", `Bearer ${token.peek()}`);
   if (body !== undefined) headers.set("content-type", contentType);
-  const response = await host.fetch(path, {
+  const response = await dashboardHost.fetch(path, {
     method,
     headers,
     body: JSON.stringify(body),
     signal: options.signal ?? null,
   });
-  followServerTime(response.headers.get("date"));
-  if (method !== "GET") for (const text of warningsIn(response.headers.get("warning"))) tell(text, "busy");
+  syncServerTime(response.headers.get("date"));
+  if (method !== "GET") for (const text of parseWarningHeader(response.headers.get("warning"))) showToast(text, "busy");
   if (response.ok) return response;
   if (response.status === 401) isTokenRefused.value = true;
   const status = (await response.json().catch(() => undefined)) as Status | undefined;
@@ -91,7 +91,7 @@ export class SocketError extends Error {}
  * browsers open only six HTTP/1.1 connections per server.
  */
 export async function runSocket(path: string, options: Optional<SocketOptions, "protocol">): Promise<void> {
-  if (!options.signal.aborted) await host.runSocket(path, { protocol: "binary.k8s.io", ...options });
+  if (!options.signal.aborted) await dashboardHost.runSocket(path, { protocol: "binary.k8s.io", ...options });
 }
 
 type Optional<T, Key extends keyof T> = Omit<T, Key> & Partial<Pick<T, Key>>;

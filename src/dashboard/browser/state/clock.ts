@@ -14,11 +14,11 @@ export const clock: Clock = {
 };
 
 /** Ignores small differences, because the Date header has one-second resolution and includes network latency. */
-export function followServerTime(date: string | null): void {
+export function syncServerTime(date: string | null): void {
   const differenceMs = Date.parse(date ?? "") - Date.now();
   if (!Number.isNaN(differenceMs)) offsetMs = Math.abs(differenceMs) > 10_000 ? differenceMs : 0;
 }
 
 /** Components that read this signal re-render every second. */
-export const tick = signal(0);
-setInterval(() => (tick.value += 1), 1000);
+export const clockTick = signal(0);
+setInterval(() => (clockTick.value += 1), 1000);

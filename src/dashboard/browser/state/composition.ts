@@ -1,7 +1,7 @@
 import type { ProblemCatalog } from "#api/problems/index.ts";
 import type { FeaturePage } from "../shell/feature-page.ts";
 
-/** What features add to the dashboard. Their texts are passed to `startLanguage`. */
+/** What features add to the dashboard. Their texts are passed to `initLanguage`. */
 export interface DashboardComposition {
   /** In menu order. */
   readonly pages: readonly FeaturePage[];

@@ -5,21 +5,21 @@
 import type { ComponentType } from "preact";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { PodExplanation } from "#control/scheduler/index.ts";
-import type { Selection } from "../../model/selection.ts";
+import type { ListSelector } from "../../model/selection.ts";
 
-export interface Host {
+export interface DashboardHost {
   /** Rejects with TypeError on a network failure. */
   fetch(path: string, init: RequestInit): Promise<Response>;
   /** Rejects with a SocketError if the socket never opens. */
   runSocket(path: string, options: SocketOptions): Promise<void>;
-  readonly address: Address;
+  readonly address: BrowserHistory;
   /** Base URL of the documentation, with a trailing slash. The playground has none. */
   readonly documentationUrl?: string;
   explainPod(pod: Pod, ended: AbortSignal): Promise<PodExplanation>;
-  loadTerminal(): Promise<ComponentType<{ readonly selection: Selection }>>;
+  loadTerminal(): Promise<ComponentType<{ readonly selection: ListSelector }>>;
 }
 
-export interface Address {
+export interface BrowserHistory {
   current(): URL;
   push(href: string): void;
   replace(href: string): void;
@@ -32,9 +32,9 @@ export interface SocketOptions {
   readonly onMessage: (message: string | ArrayBuffer) => void;
 }
 
-/** The bundle's entry point must call `setHost` before rendering. */
-export let host: Host;
+/** The bundle's entry point must call `setDashboardHost` before rendering. */
+export let dashboardHost: DashboardHost;
 
-export function setHost(chosen: Host): void {
-  host = chosen;
+export function setDashboardHost(chosen: DashboardHost): void {
+  dashboardHost = chosen;
 }

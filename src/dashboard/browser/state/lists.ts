@@ -5,7 +5,7 @@ import { collectionPath } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import { type Cancel, parseJson, sleep } from "#lib/base/index.ts";
 import {
-  isRefusal,
+  isNonRetryableError,
   type ListEvent,
   type ListSource,
   type ListState,
@@ -13,27 +13,27 @@ import {
   loadingList,
 } from "../../model/live-list.ts";
 import type { Resource } from "../../model/resources.ts";
-import type { Selection } from "../../model/selection.ts";
+import type { ListSelector } from "../../model/selection.ts";
 import { requestList, runSocket, withQuery } from "./api.ts";
 import { clock } from "./clock.ts";
-import { at, namespace as chosenNamespace } from "./navigation.ts";
+import { selectedTime, namespace as chosenNamespace } from "./navigation.ts";
 
-export type { Selection };
+export type { ListSelector };
 
-export function pathOf(
+export function resourceListPath(
   resource: Resource,
-  { namespace = chosenNamespace.value, ...selectors }: Selection = {},
+  { namespace = chosenNamespace.value, ...selectors }: ListSelector = {},
 ): string {
   return withQuery(collectionPath(resource, namespace), selectors);
 }
 
-export function useObjects<T extends KubeObject>(resource: Resource<T>, selection?: Selection): ListState<T> {
-  return useList(pathOf(resource, selection));
+export function useObjects<T extends KubeObject>(resource: Resource<T>, selection?: ListSelector): ListState<T> {
+  return useList(resourceListPath(resource, selection));
 }
 
 /** Components that use the same path share one list and one watch. Without a path, the list is empty. */
 export function useList<T extends KubeObject>(path: string | undefined): ListState<T> {
-  const time = at.value;
+  const time = selectedTime.value;
   const shared = useMemo(() => (path === undefined ? undefined : sharedList(path, time)), [path, time]);
   useEffect(() => shared?.use(), [shared]);
   const state = (shared?.state.value ?? emptyList) as ListState<T>;
@@ -58,7 +58,7 @@ const lingerMs = 30_000;
 
 const interrupted = signal<ReadonlySet<string>>(new Set());
 /** True if a list on the page is stale because the server is not responding. */
-export const isInterrupted = computed(() => interrupted.value.size > 0);
+export const isWatchInterrupted = computed(() => interrupted.value.size > 0);
 
 function noteInterruption(key: string, isDown: boolean): void {
   const keys = interrupted.peek();
@@ -72,7 +72,7 @@ function sharedList(path: string, time: string): SharedList {
   const state = signal<ListState<KubeObject>>(loadingList);
   const list = new LiveList(sourceOf(path, time), { clock, random: { float: Math.random } }, (next) => {
     state.value = next;
-    noteInterruption(key, time === "" && next.error !== undefined && !isRefusal(next.error));
+    noteInterruption(key, time === "" && next.error !== undefined && !isNonRetryableError(next.error));
   });
   const end = () => {
     list.stop();
@@ -115,7 +115,7 @@ export function watch(
   });
 }
 
-export interface Loaded<T> {
+export interface AsyncResult<T> {
   readonly value?: T;
   readonly error?: unknown;
 }
@@ -124,20 +124,24 @@ export interface Loaded<T> {
  * Calls `load`, and again `periodMs` after each result while the page is visible. A new `key` clears the value. Without
  * a key, nothing is loaded.
  */
-export function useLoaded<T>(key: string | undefined, load: (ended: AbortSignal) => Promise<T>, periodMs?: number) {
-  const [result, setResult] = useState<Loaded<T> & { readonly key?: string }>({});
+export function useAsyncResult<T>(
+  key: string | undefined,
+  load: (ended: AbortSignal) => Promise<T>,
+  periodMs?: number,
+) {
+  const [result, setResult] = useState<AsyncResult<T> & { readonly key?: string }>({});
   const latest = useRef(load);
   latest.current = load;
-  useTask(
+  useAbortableEffect(
     async (ended) => {
       for (let isFirst = true; key !== undefined && !ended.aborted; isFirst = false) {
         if (isFirst || !document.hidden) {
-          const next: Loaded<T> = await latest.current(ended).then(
+          const next: AsyncResult<T> = await latest.current(ended).then(
             (value) => ({ value }),
             (error: unknown) => ({ error }),
           );
           if (!ended.aborted) setResult({ ...next, key });
-          if (isRefusal(next.error)) return;
+          if (isNonRetryableError(next.error)) return;
         }
         if (periodMs === undefined) return;
         await sleep(clock, periodMs);
@@ -145,11 +149,11 @@ export function useLoaded<T>(key: string | undefined, load: (ended: AbortSignal)
     },
     [key],
   );
-  return (result.key === key ? result : {}) as Loaded<T>;
+  return (result.key === key ? result : {}) as AsyncResult<T>;
 }
 
 /** Runs an effect whose signal aborts when its inputs change or the component unmounts. */
-export function useTask(task: (ended: AbortSignal) => unknown, inputs: readonly unknown[]): void {
+export function useAbortableEffect(task: (ended: AbortSignal) => unknown, inputs: readonly unknown[]): void {
   useEffect(() => {
     const abort = new AbortController();
     void task(abort.signal);

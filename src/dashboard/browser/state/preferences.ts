@@ -10,7 +10,7 @@ let translations: Translations;
 export const language = signal<Language>("en");
 
 /** Sets `t` to English at once, and resolves when it has the preferred language. */
-export function startLanguage(all: Translations): Promise<void> {
+export function initLanguage(all: Translations): Promise<void> {
   translations = all;
   t = all.en;
   return loadPreferredLanguage();
@@ -26,7 +26,7 @@ export async function chooseLanguage(chosen: Language): Promise<void> {
 }
 
 /** Syncs with preferences changed in other tabs and frames on this origin. */
-export function followPreferences(): void {
+export function syncPreferences(): void {
   addEventListener("storage", () => {
     void loadPreferredLanguage();
     isDark.value = initialTheme() === "dark";

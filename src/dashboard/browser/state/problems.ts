@@ -2,10 +2,10 @@
 import { useMemo } from "preact/hooks";
 import { isReason, type KubeList } from "#api/index.ts";
 import type { CoreState, Problem, ProblemSource } from "#api/problems/index.ts";
-import { isRefusal } from "../../model/live-list.ts";
+import { isNonRetryableError } from "../../model/live-list.ts";
 import { requestJson, withQuery } from "./api.ts";
-import { useList, useLoaded } from "./lists.ts";
-import { at, shownMs } from "./navigation.ts";
+import { useList, useAsyncResult } from "./lists.ts";
+import { selectedTime, viewedTimeMs } from "./navigation.ts";
 import { composition } from "./composition.ts";
 
 export interface ProblemsState {
@@ -29,16 +29,18 @@ export function useProblems(namespace: string): ProblemsState {
   }));
   const values = sources.map(({ value }) => value);
   // Throttle, because lists change several times a second and the rules read every pod.
-  const period = Math.floor(shownMs() / periodMs);
+  const period = Math.floor(viewedTimeMs() / periodMs);
   const found = useMemo(() => {
     const state: CoreState = Object.fromEntries(sources.map(({ name, value }) => [name, value]));
-    return { state, problems: composition.problemCatalog.find(state, { nowMs: shownMs(), namespace }) };
-  }, [period, namespace, ...values.map((value) => (at.value === "" ? value === undefined : value))]);
+    return { state, problems: composition.problemCatalog.find(state, { nowMs: viewedTimeMs(), namespace }) };
+  }, [period, namespace, ...values.map((value) => (selectedTime.value === "" ? value === undefined : value))]);
   return {
     ...found,
     isComplete: sources.every(({ isDone }) => isDone),
-    refused: sources.filter(({ error }) => isRefusal(error) && !isReason(error, "NotFound")).map(({ name }) => name),
-    error: sources.find(({ source, error }) => source.isList && error && !isRefusal(error))?.error,
+    refused: sources
+      .filter(({ error }) => isNonRetryableError(error) && !isReason(error, "NotFound"))
+      .map(({ name }) => name),
+    error: sources.find(({ source, error }) => source.isList && error && !isNonRetryableError(error))?.error,
   };
 }
 
@@ -48,16 +50,20 @@ function useSource(source: ProblemSource, namespace: string) {
   const path =
     namespace !== "" && isPerNamespace ? whole.replace(/\/(?=\w+(\?|$))/, `/namespaces/${namespace}/`) : whole;
   const isWatched = isList && !metadataOnly;
-  const isPolled = !isWatched && (isList || at.value === "");
+  const isPolled = !isWatched && (isList || selectedTime.value === "");
   const list = useList(isWatched ? path : undefined);
-  const url = withQuery(path, { at: at.value });
+  const url = withQuery(path, { at: selectedTime.value });
   const accept = metadataOnly && "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
   const load = async (signal: AbortSignal) => {
     const answer = await requestJson<KubeList>(url, { accept, signal });
     return isList ? answer.items : answer;
   };
-  const { value, error } = useLoaded<unknown>(isPolled ? url : undefined, load, at.value === "" ? 15_000 : undefined);
+  const { value, error } = useAsyncResult<unknown>(
+    isPolled ? url : undefined,
+    load,
+    selectedTime.value === "" ? 15_000 : undefined,
+  );
   if (!isWatched) return { value, error, isDone: !isPolled || value !== undefined || error !== undefined };
-  const isKnown = list.isComplete && !isRefusal(list.error);
+  const isKnown = list.isComplete && !isNonRetryableError(list.error);
   return { value: isKnown ? list.items : undefined, error: list.error, isDone: isKnown || list.error !== undefined };
 }

@@ -14,17 +14,17 @@ export type Session =
 export const session = signal<Session>({ type: "starting" });
 
 /** API servers serve only HTTPS, so plain HTTP means `agent dashboard`. */
-export const isLocal = location.protocol === "http:";
+export const isLocalDashboard = location.protocol === "http:";
 
 /**
  * A cluster token is stored only for its own tab. The `agent dashboard` session secret expires with that process, so it
  * can be shared by all tabs.
  */
-const storage = isLocal ? localStorage : sessionStorage;
+const storage = isLocalDashboard ? localStorage : sessionStorage;
 const storageKey = "kubun.token";
 
 export async function startSession(): Promise<void> {
-  const code = isLocal ? /^#code=(.+)/.exec(location.hash)?.[1] : undefined;
+  const code = isLocalDashboard ? /^#code=(.+)/.exec(location.hash)?.[1] : undefined;
   if (code !== undefined) history.replaceState(null, "", location.pathname + location.search);
   const stored = storage.getItem(storageKey) ?? "";
   // If the browser is already signed in, do not redeem the link's one-time code. Reusing a code signs out the browser
@@ -40,7 +40,7 @@ export async function signIn(pasted: string): Promise<void> {
 }
 
 export async function signOut(): Promise<void> {
-  if (isLocal) await request("/session", { method: "DELETE" }).catch(() => undefined);
+  if (isLocalDashboard) await request("/session", { method: "DELETE" }).catch(() => undefined);
   storage.removeItem(storageKey);
   // Reload, so that no cluster data remains in the page's memory.
   location.reload();

@@ -1,5 +1,13 @@
 /** AlertReceiver: a webhook that is notified when a cluster problem starts or is resolved. */
-import { conditions, defineOwnKind, described, listOf, object, readyColumn, text } from "#api/bundled/index.ts";
+import {
+  conditionsProperty,
+  defineBundledKind,
+  describedString,
+  arrayProperty,
+  objectProperty,
+  readyColumn,
+  stringProperty,
+} from "#api/bundled/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import type { Condition } from "#api/types/meta.v1.ts";
 
@@ -40,31 +48,41 @@ export interface SentAlert {
   readonly startTime: string;
 }
 
-const severity = { ...text, enum: ["warning", "critical"] };
-const alert = { id: text, code: text, severity, kind: text, name: text, summary: text, startTime: text };
+const severity = { ...stringProperty, enum: ["warning", "critical"] };
+const alert = {
+  id: stringProperty,
+  code: stringProperty,
+  severity,
+  kind: stringProperty,
+  name: stringProperty,
+  summary: stringProperty,
+  startTime: stringProperty,
+};
 
-export const { reference: alertReceivers, definition: alertReceiverDefinition } = defineOwnKind<AlertReceiver>({
+export const { reference: alertReceivers, definition: alertReceiverDefinition } = defineBundledKind<AlertReceiver>({
   kind: "AlertReceiver",
   plural: "alertreceivers",
   namespaced: false,
   description: "A webhook that is notified when a cluster problem starts or is resolved.",
   columns: [{ name: "Format", type: "string", jsonPath: ".spec.format" }, readyColumn],
-  spec: object(
+  spec: objectProperty(
     {
-      format: { ...described("The message format."), enum: [...alertFormats] },
+      format: { ...describedString("The message format."), enum: [...alertFormats] },
       secretName: {
-        ...described(`Name of the Secret in ${alertSecretNamespace} that holds the webhook URL under the key url.`),
+        ...describedString(
+          `Name of the Secret in ${alertSecretNamespace} that holds the webhook URL under the key url.`,
+        ),
         pattern: "^[a-z0-9][-a-z0-9.]{0,252}$",
       },
       minSeverity: { ...severity, description: "The lowest severity to send. With critical, warnings are not sent." },
-      testRequest: { ...described("Changing this value sends a test message."), maxLength: 100 },
+      testRequest: { ...describedString("Changing this value sends a test message."), maxLength: 100 },
     },
     ["format", "secretName"],
   ),
-  status: object({
-    alerts: listOf(object({ ...alert, namespace: text }, Object.keys(alert))),
-    lastSentTime: text,
-    testRequest: text,
-    conditions,
+  status: objectProperty({
+    alerts: arrayProperty(objectProperty({ ...alert, namespace: stringProperty }, Object.keys(alert))),
+    lastSentTime: stringProperty,
+    testRequest: stringProperty,
+    conditions: conditionsProperty,
   }),
 });

@@ -1,9 +1,9 @@
 /** The leader component that sends the cluster's problems to alert receivers. */
 import { nodeIdentity } from "#app/common/index.ts";
-import { defineHostComponent, started } from "#app/components/index.ts";
+import { defineHostComponent, startedComponent } from "#app/components/index.ts";
 import { leaderKey } from "#app/leader/index.ts";
 import { apiServer, hostExtensions } from "#app/server/index.ts";
-import { firstReceiver, post } from "./server.host.ts";
+import { waitForFirstReceiver, postAlert } from "./server.host.ts";
 import { alertUser, hasAlerts, receiverWatch } from "./receivers.ts";
 
 export const alerts = defineHostComponent({
@@ -12,7 +12,7 @@ export const alerts = defineHostComponent({
   isEnabled: hasAlerts,
   needs: { apiServer, identity: nodeIdentity, receivers: receiverWatch, leaderKey, extensions: hostExtensions },
   onError: "restart",
-  condition: ({ receivers }, signal) => firstReceiver(receivers, signal),
+  condition: ({ receivers }, signal) => waitForFirstReceiver(receivers, signal),
   async start({ world, config: { clusterDomain }, apiServer, identity, receivers, leaderKey, extensions }) {
     const { startLeaderSender } = await import("../controllers/index.ts");
     const client = apiServer.clientFor({ user: alertUser, userAgent: "agent", leaderKey });
@@ -22,11 +22,11 @@ export const alerts = defineHostComponent({
       catalog: extensions.problemCatalog,
       client,
       receivers,
-      post,
+      post: postAlert,
       clusterId,
       clusterDomain,
     });
-    return started(sender, () => sender.stop());
+    return startedComponent(sender, () => sender.stop());
   },
   health: (sender) => sender.problem(),
 });

@@ -1,6 +1,6 @@
 /** The watch and the identity that both alert senders use. */
 import { createInformer, type Informer } from "#api/client/index.ts";
-import { defineComponent, started } from "#app/components/index.ts";
+import { defineComponent, startedComponent } from "#app/components/index.ts";
 import type { NodeConfig } from "#app/config/index.ts";
 import { apiServer, systemUser } from "#app/server/index.ts";
 import { type AlertReceiver, alertReceivers } from "../api/alert-receiver.ts";
@@ -20,6 +20,6 @@ export const receiverWatch = defineComponent({
     const client = apiServer.clientFor({ user: alertUser, userAgent: "agent" });
     const receivers = createInformer({ world, client, resource: alertReceivers });
     if (hasAlerts(config)) receivers.start();
-    return started<Informer<AlertReceiver>>(receivers, () => receivers.stop());
+    return startedComponent<Informer<AlertReceiver>>(receivers, () => receivers.stop());
   },
 });

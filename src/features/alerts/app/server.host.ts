@@ -6,16 +6,16 @@ import { existsSync, readFileSync } from "node:fs";
 import * as v from "valibot";
 import type { Informer } from "#api/client/index.ts";
 import { nodeIdentity } from "#app/common/index.ts";
-import { defineHostComponent, started } from "#app/components/index.ts";
+import { defineHostComponent, startedComponent } from "#app/components/index.ts";
 import { apiServer, hostExtensions } from "#app/server/index.ts";
 import { joinHostPort } from "#lib/base/index.ts";
 import { proxyOptionFor, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
-import { decodeJson, dictionary, opaque } from "#lib/base/schema/index.ts";
+import { decodeJson, dictionary, opaqueObject } from "#lib/base/schema/index.ts";
 import type { AlertReceiver } from "../api/alert-receiver.ts";
-import type { Post, SentAlerts } from "../controllers/index.ts";
+import type { PostAlert, SentAlerts } from "../controllers/index.ts";
 import { alertUser, hasAlerts, receiverWatch } from "./receivers.ts";
 
-const sentAlertsSchema = dictionary(v.array(opaque<SentAlerts[string][number]>()));
+const sentAlertsSchema = dictionary(v.array(opaqueObject<SentAlerts[string][number]>()));
 
 export const leaderlessAlerts = defineHostComponent({
   name: "leaderless-alerts",
@@ -23,7 +23,7 @@ export const leaderlessAlerts = defineHostComponent({
   isEnabled: hasAlerts,
   needs: { apiServer, identity: nodeIdentity, receivers: receiverWatch, extensions: hostExtensions },
   onError: "restart",
-  condition: ({ receivers }, signal) => firstReceiver(receivers, signal),
+  condition: ({ receivers }, signal) => waitForFirstReceiver(receivers, signal),
   async start({ world, config: { nodeName, clusterDomain }, paths, apiServer, identity, receivers, extensions }) {
     const { startLeaderlessSender } = await import("../controllers/index.ts");
     const sender = startLeaderlessSender({
@@ -31,7 +31,7 @@ export const leaderlessAlerts = defineHostComponent({
       catalog: extensions.problemCatalog,
       client: apiServer.clientFor({ user: alertUser, userAgent: "agent" }),
       receivers,
-      post,
+      post: postAlert,
       clusterId: identity.cluster.clusterId,
       clusterDomain,
       nodeName,
@@ -41,13 +41,13 @@ export const leaderlessAlerts = defineHostComponent({
           ? removeDurablySync(paths.alerts)
           : replaceFileSync(paths.alerts, JSON.stringify(sent)),
     });
-    return started(sender, () => sender.stop());
+    return startedComponent(sender, () => sender.stop());
   },
   health: (sender) => sender.problem(),
 });
 
 /** Resolves when the cluster has a receiver, or when `signal` aborts. */
-export async function firstReceiver(receivers: Informer<AlertReceiver>, signal: AbortSignal): Promise<void> {
+export async function waitForFirstReceiver(receivers: Informer<AlertReceiver>, signal: AbortSignal): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const unsubscribe = receivers.subscribe(() => resolve());
   signal.addEventListener("abort", () => resolve());
@@ -57,7 +57,7 @@ export async function firstReceiver(receivers: Informer<AlertReceiver>, signal: 
 
 const postMsMax = 8_000;
 
-export const post: Post = async ({ url: text, authorization, clusterIp }, { headers, body }) => {
+export const postAlert: PostAlert = async ({ url: text, authorization, clusterIp }, { headers, body }) => {
   const url = new URL(text);
   const { host, hostname, port, protocol } = url;
   if (clusterIp !== undefined) url.host = joinHostPort(clusterIp, port || (protocol === "https:" ? 443 : 80));

@@ -3,7 +3,7 @@ import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { type AlertFormat, alertReceivers, alertSecretNamespace as namespace } from "../api/alert-receiver.ts";
-import { awaitTest } from "./await-test.ts";
+import { awaitTestAlert } from "./await-test.ts";
 
 const syntax = defineCommand(
   "add <name> [url]",
@@ -63,7 +63,7 @@ async function addReceiver(io: Io, name: string, word: string | undefined, optio
     await client.patch(secrets, { namespace, name: secretName }, { metadata: { ownerReferences } }, { type: "merge" });
   }
   io.out(`receiver ${name} ${present ? "changed" : "added"}\n`);
-  return awaitTest(io, client, receiver);
+  return awaitTestAlert(io, client, receiver);
 }
 
 async function readUrl(word: string | undefined, file: string | undefined): Promise<URL> {

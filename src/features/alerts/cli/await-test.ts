@@ -7,7 +7,7 @@ import { type AlertReceiver, alertReceivers } from "../api/alert-receiver.ts";
 const testMsMax = 60_000;
 
 /** Waits for the result of a test message, which the leader sends like a real alert. Returns the exit code. */
-export async function awaitTest(io: Io, client: Client, receiver: AlertReceiver): Promise<number> {
+export async function awaitTestAlert(io: Io, client: Client, receiver: AlertReceiver): Promise<number> {
   const { name } = receiver.metadata;
   const endMs = performance.now() + testMsMax;
   const isTested = ({ spec, status }: AlertReceiver) => status?.testRequest === spec.testRequest;

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld, withoutJitter } from "#lib/base/fake-world.ts";
 import type { AlertReceiver, AlertReceiverStatus } from "../api/alert-receiver.ts";
-import { Channel } from "./channel.ts";
-import type { Payload } from "./formats.ts";
+import { AlertChannel } from "./channel.ts";
+import type { AlertPayload } from "./formats.ts";
 import type { Alert } from "./tracker.ts";
 
 const startTime = "2026-01-01T00:00:00Z";
@@ -23,16 +23,17 @@ async function setUp(spec: Partial<AlertReceiver["spec"]> = {}) {
   const world = withoutJitter(createFakeWorld());
   const receiver: AlertReceiver = { metadata: { name: "home" }, spec: { format: "ntfy", secretName: "s", ...spec } };
   const server = { isDown: false, attempts: 0 };
-  let posted: Payload[] = [];
-  const post = async (_destination: unknown, payload: Payload) => {
+  let posted: AlertPayload[] = [];
+  const post = async (_destination: unknown, payload: AlertPayload) => {
     server.attempts++;
     if (server.isDown) throw new Error("the receiver answers with the status 503");
     posted.push(payload);
   };
-  const open = (status: AlertReceiverStatus) => new Channel({ world, clusterId: "c", post }, structuredClone(status));
+  const open = (status: AlertReceiverStatus) =>
+    new AlertChannel({ world, clusterId: "c", post }, structuredClone(status));
   let channel = open({});
   /** Runs the channel for `seconds` and returns the messages that it posted. */
-  async function during(seconds: number, alerts: readonly Alert[], isComplete = true): Promise<Payload[]> {
+  async function during(seconds: number, alerts: readonly Alert[], isComplete = true): Promise<AlertPayload[]> {
     posted = [];
     for (let at = 0; at < seconds; at += 10) {
       await channel.run(receiver, { url: "http://receiver/" }, { alerts, isComplete });
@@ -51,7 +52,7 @@ async function setUp(spec: Partial<AlertReceiver["spec"]> = {}) {
   };
 }
 
-const bodies = (payloads: readonly Payload[]) => payloads.map(({ body }) => body);
+const bodies = (payloads: readonly AlertPayload[]) => payloads.map(({ body }) => body);
 
 test("a problem is sent once when it starts and once when it is resolved, across leader changes", async () => {
   const { during, changeLeader } = await setUp();
@@ -66,7 +67,7 @@ test("a problem is sent once when it starts and once when it is resolved, across
 
 test("a problem that flaps for hours sends only four messages", async () => {
   const { during } = await setUp();
-  const all: Payload[] = [];
+  const all: AlertPayload[] = [];
   for (let round = 0; round < 50; round++) all.push(...(await during(120, [alert("m2")])), ...(await during(120, [])));
   all.push(...(await during(1_000, [])));
   expect(bodies(all).map((each) => each.split(" ")[0])).toEqual(["CRITICAL", "RESOLVED", "CRITICAL", "RESOLVED"]);

@@ -2,20 +2,20 @@
 import { formatTime, isConditionTrue, setCondition } from "#api/index.ts";
 import { backoffMs, errorMessage, TokenBucket, type World } from "#lib/base/index.ts";
 import type { AlertReceiver, AlertReceiverStatus } from "../api/alert-receiver.ts";
-import type { Destination } from "./destination.ts";
-import { type Message, type Payload, payloadOf } from "./formats.ts";
+import type { AlertDestination } from "./destination.ts";
+import { type AlertMessage, type AlertPayload, alertPayloadOf } from "./formats.ts";
 import { type Alert, AlertTracker } from "./tracker.ts";
 
 /** Rejects unless the receiver accepts the request in time. The error message never contains any part of the URL. */
-export type Post = (destination: Destination, payload: Payload) => Promise<void>;
+export type PostAlert = (destination: AlertDestination, payload: AlertPayload) => Promise<void>;
 
-export interface ChannelOptions {
+export interface AlertChannelOptions {
   readonly world: World;
   readonly clusterId: string;
-  readonly post: Post;
+  readonly post: PostAlert;
 }
 
-export interface Observation {
+export interface AlertObservation {
   readonly alerts: readonly Alert[];
   /** True if the whole cluster state could be read. Only then does an absent problem count as resolved. */
   readonly isComplete: boolean;
@@ -26,8 +26,8 @@ const chatRate = { burst: 10, perSecond: 1 / 300 } as const;
 const repeatMs = 60_000;
 const backoff = { initialMs: 10_000, maxMs: 5 * 60_000 };
 
-export class Channel {
-  readonly #options: ChannelOptions;
+export class AlertChannel {
+  readonly #options: AlertChannelOptions;
   readonly #tracker: AlertTracker;
   readonly #rate: TokenBucket;
   #status: AlertReceiverStatus;
@@ -35,7 +35,7 @@ export class Channel {
   #retry: { readonly atMs: number; readonly retries: number; readonly target: string } | undefined;
 
   /** @param status records what the receiver has already been sent */
-  constructor(options: ChannelOptions, status: AlertReceiverStatus) {
+  constructor(options: AlertChannelOptions, status: AlertReceiverStatus) {
     const nowMs = options.world.clock.monotonicMs();
     this.#options = options;
     this.#status = status;
@@ -50,8 +50,8 @@ export class Channel {
   /** Sends at most one message. Never rejects. */
   async run(
     { metadata: { name = "" }, spec }: AlertReceiver,
-    destination: Destination | { readonly problem: string },
-    { alerts, isComplete }: Observation,
+    destination: AlertDestination | { readonly problem: string },
+    { alerts, isComplete }: AlertObservation,
   ): Promise<void> {
     const { world, clusterId, post } = this.#options;
     const nowMs = world.clock.monotonicMs();
@@ -67,7 +67,10 @@ export class Channel {
     const message = isTest ? ({ type: "test" } as const) : this.#dueMessage(spec, nowMs);
     if (message === undefined) return;
     try {
-      await post(destination, payloadOf(spec.format, message, { receiver: name, clusterId, nowMs: world.clock.now() }));
+      await post(
+        destination,
+        alertPayloadOf(spec.format, message, { receiver: name, clusterId, nowMs: world.clock.now() }),
+      );
     } catch (error) {
       const retries = this.#retry ? this.#retry.retries + 1 : 0;
       this.#retry = { atMs: nowMs + backoffMs(backoff, retries, world.random), retries, target };
@@ -85,7 +88,7 @@ export class Channel {
     this.#status = { ...this.#status, alerts: this.#tracker.sent, lastSentTime: formatTime(world.clock.now()) };
   }
 
-  #dueMessage({ format }: AlertReceiver["spec"], nowMs: number): Message | undefined {
+  #dueMessage({ format }: AlertReceiver["spec"], nowMs: number): AlertMessage | undefined {
     if (this.#retry !== undefined && nowMs < this.#retry.atMs) return undefined;
     const changes = this.#tracker.changes(nowMs);
     const hasNews = changes.begun.length + changes.ended.length > 0;

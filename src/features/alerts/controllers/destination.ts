@@ -3,7 +3,7 @@ import { type Client, resourceReferences } from "#api/client/index.ts";
 import { isIp } from "#lib/base/index.ts";
 import { type AlertReceiver, alertSecretNamespace } from "../api/alert-receiver.ts";
 
-export interface Destination {
+export interface AlertDestination {
   /** Without user and password, which are in `authorization`. */
   readonly url: string;
   readonly authorization?: string;
@@ -14,11 +14,11 @@ export interface Destination {
 const alertmanagerPath = "/api/v2/alerts";
 
 /** Reads from the watch cache, which works without a leader. A `problem` never contains any part of the URL. */
-export async function findDestination(
+export async function findAlertDestination(
   client: Client,
   { spec: { format, secretName } }: AlertReceiver,
   clusterDomain: string,
-): Promise<Destination | { readonly problem: string }> {
+): Promise<AlertDestination | { readonly problem: string }> {
   const named = (namespace: string, name: string) => ({
     namespace,
     fieldSelector: `metadata.name=${name}`,

@@ -5,18 +5,18 @@
 import { formatTime } from "#api/index.ts";
 import type { ProblemCatalog, RootProblem } from "#api/problems/index.ts";
 import type { AlertFormat } from "../api/alert-receiver.ts";
-import type { Alert, Changes } from "./tracker.ts";
+import type { Alert, AlertChanges } from "./tracker.ts";
 
 /** A `test` is sent on request. A `greeting` confirms that a receiver works, initially or after a failure. */
-export type Message = ({ readonly type: "changes" } & Changes) | { readonly type: "test" | "greeting" };
+export type AlertMessage = ({ readonly type: "changes" } & AlertChanges) | { readonly type: "test" | "greeting" };
 
-export interface MessageContext {
+export interface AlertMessageContext {
   readonly receiver: string;
   readonly clusterId: string;
   readonly nowMs: number;
 }
 
-export interface Payload {
+export interface AlertPayload {
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
 }
@@ -66,7 +66,7 @@ function short(text: string): string {
   return line.length > 300 ? `${line.slice(0, 300).toWellFormed()}…` : line;
 }
 
-export function payloadOf(format: AlertFormat, message: Message, context: MessageContext): Payload {
+export function alertPayloadOf(format: AlertFormat, message: AlertMessage, context: AlertMessageContext): AlertPayload {
   if (format === "alertmanager") return { headers: json, body: JSON.stringify(alertmanagerAlerts(message, context)) };
   const { title, text } = textOf(message, context);
   if (format === "slack") return { headers: json, body: JSON.stringify({ text: `*${title}*\n${slackText(text)}` }) };
@@ -82,7 +82,10 @@ const greetings = {
   greeting: "The cluster can reach this receiver. Problems that were resolved before this message were not sent.",
 } as const;
 
-function textOf(message: Message, { receiver }: MessageContext): { readonly title: string; readonly text: string } {
+function textOf(
+  message: AlertMessage,
+  { receiver }: AlertMessageContext,
+): { readonly title: string; readonly text: string } {
   const sender = `kubun (${receiver})`;
   if (message.type !== "changes") return { title: `${sender}: the receiver works`, text: greetings[message.type] };
   const { begun, ended } = message;
@@ -114,7 +117,10 @@ const slackText = (text: string): string =>
     .replaceAll(">", "&gt;")
     .replaceAll(/@(?=all|channel|everyone|here)/gi, "@ ");
 
-function alertmanagerAlerts(message: Message, { clusterId: cluster, nowMs }: MessageContext): readonly object[] {
+function alertmanagerAlerts(
+  message: AlertMessage,
+  { clusterId: cluster, nowMs }: AlertMessageContext,
+): readonly object[] {
   if (message.type === "greeting") return [];
   if (message.type !== "changes") {
     const labels = { alertname: "KubunTest", severity: "info", cluster };

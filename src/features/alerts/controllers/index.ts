@@ -1,2 +1,2 @@
-export type { Post } from "./channel.ts";
+export type { PostAlert } from "./channel.ts";
 export { type SentAlerts, startLeaderlessSender, startLeaderSender } from "./senders.ts";

@@ -6,7 +6,7 @@ import { isReason, resources } from "#api/index.ts";
 import type { CoreState, ProblemCatalog, ProblemSource } from "#api/problems/index.ts";
 
 /** `unread` lists the sources that failed, not counting kinds that the cluster does not serve. Never rejects. */
-export async function readState(
+export async function readAlertState(
   client: Client,
   { sources }: ProblemCatalog,
   keys: readonly string[] = Object.keys(sources),

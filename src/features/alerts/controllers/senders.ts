@@ -4,21 +4,21 @@
  */
 import type { Client, Informer } from "#api/client/index.ts";
 import type { ComponentProblem, ProblemCatalog } from "#api/problems/index.ts";
-import { type Cancel, equalJson, errorMessage, within, type World } from "#lib/base/index.ts";
+import { type Cancel, equalJson, errorMessage, raceTimeout, type World } from "#lib/base/index.ts";
 import { type AlertReceiver, alertReceivers, type SentAlert } from "../api/alert-receiver.ts";
-import { Channel, type ChannelOptions, type Observation } from "./channel.ts";
-import { findDestination } from "./destination.ts";
+import { AlertChannel, type AlertChannelOptions, type AlertObservation } from "./channel.ts";
+import { findAlertDestination } from "./destination.ts";
 import { alertOf } from "./formats.ts";
-import { readState } from "./read-state.ts";
+import { readAlertState } from "./read-state.ts";
 
-export interface SenderOptions extends ChannelOptions {
+export interface AlertSenderOptions extends AlertChannelOptions {
   readonly catalog: ProblemCatalog;
   readonly client: Client;
   readonly receivers: Informer<AlertReceiver>;
   readonly clusterDomain: string;
 }
 
-export interface Sender {
+export interface AlertSender {
   /** Why recent rounds failed. A single receiver's failure is reported in its status instead. */
   problem(): ComponentProblem | undefined;
   /**
@@ -31,19 +31,19 @@ const roundMs = 10_000;
 const stopMsMax = 10_000;
 const failedRoundsMin = 3;
 
-export function startLeaderSender(options: SenderOptions): Sender {
+export function startLeaderSender(options: AlertSenderOptions): AlertSender {
   const { world, catalog, client } = options;
-  const channels = new Map<string, Channel>();
+  const channels = new Map<string, AlertChannel>();
   return startRounds(options, async (deliver) => {
     // A linearizable read sees the previous leader's records, and fails on a server that has lost its quorum.
     const { items } = await client.list(alertReceivers);
     forgetOthers(channels, items);
-    const { state, unread } = await readState(client, catalog);
+    const { state, unread } = await readAlertState(client, catalog);
     const nowMs = world.clock.now();
     const alerts = catalog.groupByCause(catalog.find(state, { nowMs })).map((each) => alertOf(catalog, each, nowMs));
     await deliver(items, async (receiver) => {
       const { name = "", uid = "" } = receiver.metadata;
-      const channel = channels.get(uid) ?? new Channel(options, receiver.status ?? {});
+      const channel = channels.get(uid) ?? new AlertChannel(options, receiver.status ?? {});
       channels.set(uid, channel);
       await run(options, channel, receiver, { alerts, isComplete: unread.length === 0 });
       if (equalJson(channel.status, receiver.status ?? {})) return;
@@ -60,20 +60,20 @@ export function startLeaderSender(options: SenderOptions): Sender {
 /** Keyed by receiver UID. */
 export type SentAlerts = Readonly<Record<string, readonly SentAlert[]>>;
 
-export interface LeaderlessOptions extends SenderOptions {
+export interface LeaderlessSenderOptions extends AlertSenderOptions {
   readonly nodeName: string;
   /** The last value passed to `save`, possibly before a restart. */
   readonly sent: SentAlerts;
   readonly save: (sent: SentAlerts) => void;
 }
 
-export function startLeaderlessSender(options: LeaderlessOptions): Sender {
+export function startLeaderlessSender(options: LeaderlessSenderOptions): AlertSender {
   const { world, catalog, client, receivers, nodeName, save } = options;
-  const channels = new Map<string, Channel>();
+  const channels = new Map<string, AlertChannel>();
   let { sent } = options;
   const detail = `Server ${nodeName} cannot reach a majority of the servers. If only this server is cut off, the others still work.`;
   return startRounds(options, async (deliver) => {
-    const { state, unread } = await readState(client, catalog, ["members"]);
+    const { state, unread } = await readAlertState(client, catalog, ["members"]);
     const nowMs = world.clock.now();
     const alerts = catalog
       .find(state, { nowMs })
@@ -88,7 +88,7 @@ export function startLeaderlessSender(options: LeaderlessOptions): Sender {
       // Only the leader sends tests and greetings.
       const { testRequest: _, ...spec } = receiver.spec;
       const ready = { type: "Ready", status: "True", reason: "", message: "", lastTransitionTime: "" } as const;
-      const channel = channels.get(uid) ?? new Channel(options, { alerts: sent[uid] ?? [], conditions: [ready] });
+      const channel = channels.get(uid) ?? new AlertChannel(options, { alerts: sent[uid] ?? [], conditions: [ready] });
       channels.set(uid, channel);
       await run(options, channel, { metadata, spec }, { alerts, isComplete: unread.length === 0 });
       const { alerts: known = [] } = channel.status;
@@ -101,15 +101,15 @@ export function startLeaderlessSender(options: LeaderlessOptions): Sender {
 }
 
 async function run(
-  options: SenderOptions,
-  channel: Channel,
+  options: AlertSenderOptions,
+  channel: AlertChannel,
   receiver: AlertReceiver,
-  seen: Observation,
+  seen: AlertObservation,
 ): Promise<void> {
-  await channel.run(receiver, await findDestination(options.client, receiver, options.clusterDomain), seen);
+  await channel.run(receiver, await findAlertDestination(options.client, receiver, options.clusterDomain), seen);
 }
 
-function forgetOthers(channels: Map<string, Channel>, receivers: readonly AlertReceiver[]): void {
+function forgetOthers(channels: Map<string, AlertChannel>, receivers: readonly AlertReceiver[]): void {
   for (const uid of channels.keys()) if (!receivers.some(({ metadata }) => metadata.uid === uid)) channels.delete(uid);
 }
 
@@ -123,7 +123,7 @@ type Deliver = (receivers: readonly AlertReceiver[], work: (receiver: AlertRecei
 function startRounds(
   { world, receivers }: { readonly world: World; readonly receivers: Informer<AlertReceiver> },
   round: (deliver: Deliver) => Promise<void>,
-): Sender {
+): AlertSender {
   let state: "idle" | "running" | "again" | "stopped" = "idle";
   let cancel: Cancel | undefined;
   let delivery: Promise<unknown> = Promise.resolve();
@@ -168,7 +168,7 @@ function startRounds(
       state = "stopped";
       unsubscribe();
       cancel?.();
-      await within(world.clock, stopMsMax, { result: delivery, late: undefined });
+      await raceTimeout(world.clock, stopMsMax, { result: delivery, late: undefined });
     },
   };
 }

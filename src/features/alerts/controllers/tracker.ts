@@ -15,7 +15,7 @@ export interface Alert extends SentAlert {
   readonly description?: string;
 }
 
-export interface Changes {
+export interface AlertChanges {
   /** Includes warnings that have become critical. `replaced` holds the earlier warnings. */
   readonly begun: readonly Alert[];
   readonly replaced: readonly Alert[];
@@ -63,7 +63,7 @@ export class AlertTracker {
     for (const [id, atMs] of this.#endedMs) if (nowMs - atMs >= flapping.withinMs) this.#endedMs.delete(id);
   }
 
-  changes(nowMs: number): Changes {
+  changes(nowMs: number): AlertChanges {
     const begun = [...this.#present.values()].filter(({ id, severity }) => {
       const sent = this.#sent.get(id);
       if (sent !== undefined) return sent.severity === "warning" && severity === "critical";
@@ -78,7 +78,7 @@ export class AlertTracker {
   }
 
   /** Records that the receiver has accepted the changes. */
-  commit({ begun, ended, firing }: Changes, nowMs: number): void {
+  commit({ begun, ended, firing }: AlertChanges, nowMs: number): void {
     this.#sent = byId(firing.map(withoutDescription));
     for (const { id } of begun) if (this.#endedMs.has(id)) this.#flapping.add(id);
     for (const { id } of ended) {

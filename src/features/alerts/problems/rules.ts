@@ -1,6 +1,6 @@
 /** Rules for alert receiver problems. */
 import { findCondition } from "#api/index.ts";
-import { objectOf } from "#api/problems/index.ts";
+import { problemObjectOf } from "#api/problems/index.ts";
 import type { AlertFinding } from "./definitions.ts";
 import type { AlertState } from "./state.ts";
 
@@ -10,7 +10,7 @@ export function* alertReceiverProblems({ alertReceivers = [] }: AlertState): Ite
     if (ready?.status !== "False") continue;
     yield {
       code: "AlertReceiverFailing",
-      object: objectOf("AlertReceiver", metadata),
+      object: problemObjectOf("AlertReceiver", metadata),
       since: ready.lastTransitionTime,
       detail: ready.message,
       command: `agent alert test ${metadata.name}`,

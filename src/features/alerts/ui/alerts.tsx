@@ -3,17 +3,17 @@ import { useMemo } from "preact/hooks";
 import { findCondition } from "#api/index.ts";
 import {
   Age,
-  ask,
+  showConfirmation,
   Button,
   Card,
   type Column,
-  Command,
+  CopyableCommand,
   ObjectLink,
   Page,
-  Status,
+  StatusBadge,
   Table,
 } from "#dashboard/browser/components/index.ts";
-import { isPast, request, t, useList } from "#dashboard/browser/state/index.ts";
+import { isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
 import type { AlertReceiver } from "../api/alert-receiver.ts";
 import { alertSources } from "../problems/state.ts";
 
@@ -36,11 +36,13 @@ export function Alerts() {
           state={receivers}
           empty={
             <>
-              {t.noAlertReceivers} <Command text="agent alert add NAME URL" />
+              {t.noAlertReceivers} <CopyableCommand text="agent alert add NAME URL" />
             </>
           }
           actionsOf={(receiver) =>
-            !isPast.value && <Button look="quiet" icon="check" label={t.sendTest} onClick={() => askToTest(receiver)} />
+            !isViewingHistory.value && (
+              <Button look="quiet" icon="check" label={t.sendTest} onClick={() => askToTest(receiver)} />
+            )
           }
         />
       </Card>
@@ -63,7 +65,9 @@ const columnsOfReceivers = (): readonly Column<AlertReceiver>[] => [
     width: 150,
     isEssential: true,
     value: stateOf,
-    cell: (receiver) => <Status tone={tones[stateOf(receiver)]}>{t.receiverStates[stateOf(receiver)]}</Status>,
+    cell: (receiver) => (
+      <StatusBadge tone={tones[stateOf(receiver)]}>{t.receiverStates[stateOf(receiver)]}</StatusBadge>
+    ),
   },
   { title: t.type, width: 1, value: ({ spec }) => spec.format },
   { title: t.firingAlerts, width: 150, value: ({ status }) => status?.alerts?.length ?? 0 },
@@ -81,5 +85,5 @@ function askToTest({ metadata: { name = "" } }: AlertReceiver): void {
     await request(`${path}/${name}`, { method: "PATCH", body, contentType: "application/merge-patch+json" });
     return t.workBegun;
   };
-  ask({ title: t.sendTestQuestion(name), text: t.sendTestText, verb: t.sendTest, act });
+  showConfirmation({ title: t.sendTestQuestion(name), text: t.sendTestText, verb: t.sendTest, act });
 }

@@ -1,11 +1,11 @@
 /** The buttons of an application and of its services, and the progress of the operations that they start. */
 import { signal } from "@preact/signals";
 import type { Deployment } from "#api/types/apps.v1.ts";
-import { ask, attempt, Button, Notice } from "#dashboard/browser/components/index.ts";
-import { type Action, askUndo } from "#dashboard/browser/object/index.ts";
-import { go, hrefOf, isPast, t } from "#dashboard/browser/state/index.ts";
-import { type Application, applicationKey, type Part } from "./model/applications.ts";
-import { type Operations, operationsOf } from "./operations.ts";
+import { showConfirmation, runWithToast, Button, Notice } from "#dashboard/browser/components/index.ts";
+import { type ObjectAction, confirmRolloutUndo } from "#dashboard/browser/object/index.ts";
+import { navigateTo, hrefOf, isViewingHistory, t } from "#dashboard/browser/state/index.ts";
+import { type Application, applicationKey, type ApplicationService } from "./model/applications.ts";
+import { type ApplicationOperations, applicationOperationsOf } from "./operations.ts";
 
 interface Shown {
   readonly application: Application;
@@ -14,7 +14,7 @@ interface Shown {
 /** An operation can take minutes, and continues while the user visits other pages. */
 const running = signal<readonly { readonly key: string; readonly text: string }[]>([]);
 
-export function Progress({ application }: Shown) {
+export function OperationProgress({ application }: Shown) {
   const own = running.value.filter(({ key }) => key === applicationKey(application));
   return (
     <>
@@ -30,20 +30,20 @@ function track(application: Application, verb: keyof typeof t.operationProgress,
   const entry = { key: applicationKey(application), text: t.operationProgress[verb](name) };
   running.value = [...running.value, entry];
   const finish = () => (running.value = running.value.filter((each) => each !== entry));
-  void attempt(work.then(() => t.operationDone[verb](name)).finally(finish));
+  void runWithToast(work.then(() => t.operationDone[verb](name)).finally(finish));
 }
 
 export function ApplicationActions({ application }: Shown) {
-  const operations = operationsOf(application);
-  if (operations === undefined || isPast.value) return null;
+  const operations = applicationOperationsOf(application);
+  if (operations === undefined || isViewingHistory.value) return null;
   const { name, parts } = application;
   const act = async () => {
     await operations.remove();
-    go(hrefOf({ page: "feature", name: "applications" }));
+    navigateTo(hrefOf({ page: "feature", name: "applications" }));
     return t.removed(name);
   };
   const remove = () =>
-    ask({ title: t.removeQuestion(name), text: t.removeText, verb: t.remove, isDangerous: true, act });
+    showConfirmation({ title: t.removeQuestion(name), text: t.removeText, verb: t.remove, isDangerous: true, act });
   return (
     <>
       {lifecycleActions(application, operations, name, parts).map(({ icon, label, run }) => (
@@ -56,9 +56,9 @@ export function ApplicationActions({ application }: Shown) {
   );
 }
 
-export function PartActions({ application, part }: Shown & { readonly part: Part }) {
-  const operations = operationsOf(application);
-  if (operations === undefined || isPast.value) return null;
+export function ServiceActions({ application, part }: Shown & { readonly part: ApplicationService }) {
+  const operations = applicationOperationsOf(application);
+  if (operations === undefined || isViewingHistory.value) return null;
   const actions = [
     ...(part.resource.kind === "Deployment" ? deploymentActions(application, operations, part) : []),
     ...lifecycleActions(application, operations, part.name, [part]),
@@ -66,7 +66,13 @@ export function PartActions({ application, part }: Shown & { readonly part: Part
   return (
     <span class="part-actions">
       {actions.map(({ icon, label, run }) => (
-        <Button key={label} look="quiet" icon={icon} label={`${label}: ${part.name}`} onClick={() => attempt(run())} />
+        <Button
+          key={label}
+          look="quiet"
+          icon={icon}
+          label={`${label}: ${part.name}`}
+          onClick={() => runWithToast(run())}
+        />
       ))}
     </span>
   );
@@ -74,29 +80,45 @@ export function PartActions({ application, part }: Shown & { readonly part: Part
 
 function lifecycleActions(
   application: Application,
-  operations: Operations,
+  operations: ApplicationOperations,
   name: string,
-  parts: readonly Part[],
-): readonly Action[] {
+  parts: readonly ApplicationService[],
+): readonly ObjectAction[] {
   const run = async (verb: "restart" | "stop" | "start") => track(application, verb, name, operations[verb](parts));
-  const start: Action = { icon: "resume", label: t.start, run: () => run("start") };
-  const restart: Action = {
+  const start: ObjectAction = { icon: "resume", label: t.start, run: () => run("start") };
+  const restart: ObjectAction = {
     icon: "restart",
     label: t.restart,
-    run: () => ask({ title: t.restartQuestion(name), text: t.restartText, verb: t.restart, act: () => run("restart") }),
+    run: () =>
+      showConfirmation({
+        title: t.restartQuestion(name),
+        text: t.restartText,
+        verb: t.restart,
+        act: () => run("restart"),
+      }),
   };
-  const stop: Action = {
+  const stop: ObjectAction = {
     icon: "power",
     label: t.stop,
     run: () =>
-      ask({ title: t.stopQuestion(name), text: t.stopText, verb: t.stop, isDangerous: true, act: () => run("stop") }),
+      showConfirmation({
+        title: t.stopQuestion(name),
+        text: t.stopText,
+        verb: t.stop,
+        isDangerous: true,
+        act: () => run("stop"),
+      }),
   };
-  const isDown = ({ state }: Part) => state === "stopped" || state === "exited" || state === "complete";
+  const isDown = ({ state }: ApplicationService) => state === "stopped" || state === "exited" || state === "complete";
   if (parts.every(isDown)) return [start];
   return [...(parts.some(({ state }) => state === "stopped") ? [start] : []), restart, stop];
 }
 
-function deploymentActions(application: Application, operations: Operations, part: Part): readonly Action[] {
+function deploymentActions(
+  application: Application,
+  operations: ApplicationOperations,
+  part: ApplicationService,
+): readonly ObjectAction[] {
   const object = part.workload as Deployment;
   const fields = [{ name: "replicas", label: t.replicas, value: object.spec?.replicas ?? 1 }];
   const act = async ({ replicas }: Readonly<Record<string, string>>) =>
@@ -105,8 +127,8 @@ function deploymentActions(application: Application, operations: Operations, par
     {
       icon: "scale",
       label: t.scale,
-      run: () => ask({ title: t.scaleQuestion(part.name), verb: t.scale, fields, act }),
+      run: () => showConfirmation({ title: t.scaleQuestion(part.name), verb: t.scale, fields, act }),
     },
-    { icon: "rollback", label: t.rollBack, run: () => askUndo({ resource: part.resource, object }) },
+    { icon: "rollback", label: t.rollBack, run: () => confirmRolloutUndo({ resource: part.resource, object }) },
   ];
 }

@@ -15,6 +15,6 @@ export const applicationPages: readonly FeaturePage[] = [
     section: "create",
     title: () => t.pasteCompose,
     icon: "image",
-    Content: lazy(async () => (await import("./paste.tsx")).Paste),
+    Content: lazy(async () => (await import("./paste.tsx")).PasteComposePage),
   },
 ];

@@ -1,18 +1,25 @@
 /** The Applications page, with one card per application. */
 import {
   Button,
-  Command,
-  Empty,
-  Filter,
+  CopyableCommand,
+  EmptyState,
+  FilterInput,
   Loading,
   Page,
-  Status,
+  StatusBadge,
   useFiltered,
 } from "#dashboard/browser/components/index.ts";
 import { hrefOf, namespace, t } from "#dashboard/browser/state/index.ts";
-import { addressesOf } from "./model/addresses.ts";
-import { type Application, applicationKey, summaryOf } from "./model/applications.ts";
-import { AddressLink, Gaps, hrefOfApplication, originNames, State, stateName } from "./shared.tsx";
+import { publishedAddressesOf } from "./model/addresses.ts";
+import { type Application, applicationKey, statusSummaryOf } from "./model/applications.ts";
+import {
+  AddressLink,
+  MissingDataNotice,
+  hrefOfApplication,
+  originNames,
+  StatusSummaryBadge,
+  stateName,
+} from "./shared.tsx";
 import { useApplications } from "./state.ts";
 
 export function Applications() {
@@ -20,7 +27,7 @@ export function Applications() {
   const shown = useFiltered(applications, (each) => applicationKey(each).toLowerCase());
   const actions = (
     <>
-      <Filter />
+      <FilterInput />
       <Button look="primary" icon="create" href={hrefOf({ page: "feature", name: "compose" })}>
         {t.pasteCompose}
       </Button>
@@ -28,15 +35,15 @@ export function Applications() {
   );
   const absence =
     applications.length > 0 ? (
-      <Empty>{t.nothingFound}</Empty>
+      <EmptyState>{t.nothingFound}</EmptyState>
     ) : (
-      <Empty>
-        {t.noApplications} <Command text="agent compose up -d" />
-      </Empty>
+      <EmptyState>
+        {t.noApplications} <CopyableCommand text="agent compose up -d" />
+      </EmptyState>
     );
   return (
     <Page title={t.applications} actions={actions}>
-      <Gaps refused={refused} error={error} />
+      <MissingDataNotice refused={refused} error={error} />
       {!isLoaded ? (
         <Loading />
       ) : shown.length > 0 ? (
@@ -60,20 +67,20 @@ function ApplicationCard({ application }: { readonly application: Application })
         <h2>
           <a href={hrefOfApplication(application)}>{name}</a>
         </h2>
-        <State of={summaryOf(application)} />
+        <StatusSummaryBadge of={statusSummaryOf(application)} />
       </div>
       <p class="muted">
         {originNames[origin]} · {application.namespace}
       </p>
       <div class="actions">
-        {parts.flatMap(addressesOf).map((address) => (
+        {parts.flatMap(publishedAddressesOf).map((address) => (
           <AddressLink {...address} />
         ))}
       </div>
       <ul class="actions">
         {parts.map((part) => (
           <li title={stateName(part)}>
-            <Status tone={part.tone}>{part.name}</Status>
+            <StatusBadge tone={part.tone}>{part.name}</StatusBadge>
             <span class="hidden"> {stateName(part)}</span>
           </li>
         ))}

@@ -1,12 +1,12 @@
 /** The page of one application, at `applications/NAMESPACE/ORIGIN/NAME`. */
 import { useMemo } from "preact/hooks";
-import { Empty, Icon, lazy, Loading, Page } from "#dashboard/browser/components/index.ts";
+import { EmptyState, Icon, lazy, Loading, Page } from "#dashboard/browser/components/index.ts";
 import { Logs } from "#dashboard/browser/object/index.ts";
-import { hrefOf, isPast, t } from "#dashboard/browser/state/index.ts";
+import { hrefOf, isViewingHistory, t } from "#dashboard/browser/state/index.ts";
 import { type FeaturePageRef, isNamespace, type TabName } from "#dashboard/model/index.ts";
-import { ApplicationActions, Progress } from "./actions.tsx";
-import { type ApplicationId, applicationKey, origins, summaryOf } from "./model/applications.ts";
-import { Gaps, hrefOfApplication, originNames, State } from "./shared.tsx";
+import { ApplicationActions, OperationProgress } from "./actions.tsx";
+import { type ApplicationId, applicationKey, applicationOrigins, statusSummaryOf } from "./model/applications.ts";
+import { MissingDataNotice, hrefOfApplication, originNames, StatusSummaryBadge } from "./shared.tsx";
 import { useApplications } from "./state.ts";
 import { ApplicationSummary } from "./summary.tsx";
 
@@ -14,11 +14,11 @@ const StoredProject = lazy(async () => (await import("#features/compose/ui/edito
 
 export function ApplicationPage({ pageRef: { path = [], tab = "summary" } }: { readonly pageRef: FeaturePageRef }) {
   const [namespace = "", originName, name] = path;
-  const origin = origins.find((each) => each === originName);
+  const origin = applicationOrigins.find((each) => each === originName);
   if (origin && name && isNamespace(namespace)) return <Named id={{ origin, namespace, name }} wanted={tab} />;
   return (
     <Page title={t.notFound}>
-      <Empty>{t.noSuchPage}</Empty>
+      <EmptyState>{t.noSuchPage}</EmptyState>
     </Page>
   );
 }
@@ -31,7 +31,7 @@ function Named({ id, wanted }: { readonly id: ApplicationId; readonly wanted: Ta
     () => ({ ...found.pods, items: application?.parts.flatMap((part) => part.pods) ?? [] }),
     [application, found.pods],
   );
-  const tabs: readonly TabName[] = isPast.value
+  const tabs: readonly TabName[] = isViewingHistory.value
     ? ["summary"]
     : id.origin === "compose"
       ? ["summary", "logs", "yaml"]
@@ -42,12 +42,16 @@ function Named({ id, wanted }: { readonly id: ApplicationId; readonly wanted: Ta
     <Icon name="next" />,
     `${id.namespace} · ${originNames[id.origin]}`,
   ];
-  const absence = isLoaded ? refused.length === 0 && !error && <Empty>{t.noSuchApplication}</Empty> : <Loading />;
+  const absence = isLoaded ? (
+    refused.length === 0 && !error && <EmptyState>{t.noSuchApplication}</EmptyState>
+  ) : (
+    <Loading />
+  );
   return (
     <Page
       title={id.name}
       above={above}
-      beside={application && <State of={summaryOf(application)} />}
+      beside={application && <StatusSummaryBadge of={statusSummaryOf(application)} />}
       actions={application && <ApplicationActions application={application} />}
       isFull={tab === "logs"}
     >
@@ -58,8 +62,8 @@ function Named({ id, wanted }: { readonly id: ApplicationId; readonly wanted: Ta
           </a>
         ))}
       </nav>
-      <Gaps refused={refused} error={error} />
-      {application && <Progress application={application} />}
+      <MissingDataNotice refused={refused} error={error} />
+      {application && <OperationProgress application={application} />}
       {/* The editor stays mounted while an update replaces the project's only workload. */}
       {tab === "yaml" ? (
         <StoredProject project={id.name} namespace={id.namespace} />

@@ -3,7 +3,7 @@ import { t } from "#dashboard/browser/state/index.ts";
 import { NewProject } from "#features/compose/ui/editor.tsx";
 import { hrefOfApplication } from "./shared.tsx";
 
-export function Paste() {
+export function PasteComposePage() {
   return (
     <Page title={t.pasteCompose}>
       <NewProject

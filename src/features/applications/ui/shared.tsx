@@ -1,9 +1,9 @@
 /** What the list of applications and the page of one application have in common. */
-import { Failure, Icon, Notice, Status } from "#dashboard/browser/components/index.ts";
+import { ErrorNotice, Icon, Notice, StatusBadge } from "#dashboard/browser/components/index.ts";
 import { hrefOf, t } from "#dashboard/browser/state/index.ts";
 import type { TabName } from "#dashboard/model/index.ts";
-import type { Address } from "./model/addresses.ts";
-import type { ApplicationId, Summary } from "./model/applications.ts";
+import type { PublishedAddress } from "./model/addresses.ts";
+import type { ApplicationId, StatusSummary } from "./model/applications.ts";
 import type { Applications } from "./state.ts";
 
 export const hrefOfApplication = ({ namespace, origin, name }: ApplicationId, tab: TabName = "summary"): string =>
@@ -11,17 +11,17 @@ export const hrefOfApplication = ({ namespace, origin, name }: ApplicationId, ta
 
 export const originNames = { compose: "Compose", deploy: "agent deploy", helm: "Helm" } as const;
 
-export const stateName = ({ state }: Summary): string => ({ ...t.workloadStates, ...t.serviceStates })[state];
+export const stateName = ({ state }: StatusSummary): string => ({ ...t.workloadStates, ...t.serviceStates })[state];
 
-export function State({ of }: { readonly of: Summary }) {
+export function StatusSummaryBadge({ of }: { readonly of: StatusSummary }) {
   return (
-    <Status tone={of.tone}>
+    <StatusBadge tone={of.tone}>
       {stateName(of)} {of.tone !== "idle" && of.counts?.join(" / ")}
-    </Status>
+    </StatusBadge>
   );
 }
 
-export function AddressLink({ text, url }: Address) {
+export function AddressLink({ text, url }: PublishedAddress) {
   if (url === undefined) return <span class="chip">{text}</span>;
   return (
     <a class="outward" href={url} target="_blank" rel="noopener noreferrer">
@@ -32,10 +32,10 @@ export function AddressLink({ text, url }: Address) {
 }
 
 /** Says what is missing from the page, and why. */
-export function Gaps({ refused, error }: Pick<Applications, "refused" | "error">) {
+export function MissingDataNotice({ refused, error }: Pick<Applications, "refused" | "error">) {
   return (
     <>
-      <Failure error={error} />
+      <ErrorNotice error={error} />
       {refused.length > 0 && <Notice tone="idle">{t.notShown(refused.join(", "))}</Notice>}
     </>
   );

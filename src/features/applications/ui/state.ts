@@ -4,16 +4,22 @@ import { isReason, type KubeList, type KubeObject } from "#api/index.ts";
 import { coreSources } from "#api/problems/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import {
-  at,
-  type Loaded,
-  pathOf,
+  selectedTime,
+  type AsyncResult,
+  resourceListPath,
   requestJson,
   useList,
-  useLoaded,
+  useAsyncResult,
   useObjects,
   withQuery,
 } from "#dashboard/browser/state/index.ts";
-import { isRefusal, known, type ListState, type Resource, type Workload } from "#dashboard/model/index.ts";
+import {
+  isNonRetryableError,
+  wellKnownResources,
+  type ListState,
+  type Resource,
+  type Workload,
+} from "#dashboard/model/index.ts";
 import type { Backup, BackupRule } from "#features/backup/api/index.ts";
 import { backupSources } from "#features/backup/problems/index.ts";
 import { type Application, applicationsOf } from "./model/applications.ts";
@@ -23,7 +29,7 @@ export interface Applications {
   readonly applications: readonly Application[];
   readonly pods: ListState<Pod>;
   /** The metadata of Helm's release Secrets. */
-  readonly releases: Loaded<readonly KubeObject[]>;
+  readonly releases: AsyncResult<readonly KubeObject[]>;
   /** True once every list has arrived or failed. */
   readonly isLoaded: boolean;
   /** The plural names of the resources that the user may not list. */
@@ -33,22 +39,27 @@ export interface Applications {
 }
 
 const workloadResources: readonly Resource<Workload>[] = [
-  known.deployments,
-  known.statefulSets,
-  known.daemonSets,
-  known.jobs,
-  known.cronJobs,
+  wellKnownResources.deployments,
+  wellKnownResources.statefulSets,
+  wellKnownResources.daemonSets,
+  wellKnownResources.jobs,
+  wellKnownResources.cronJobs,
 ];
 
 /** An empty `namespace` means all namespaces. */
 export function useApplications(namespace: string): Applications {
   const workloads = workloadResources.map((resource) => useObjects(resource, { namespace }));
-  const pods = useObjects(known.pods, { namespace });
-  const services = useObjects(known.services, { namespace });
-  const ingresses = useObjects(known.ingresses, { namespace });
+  const pods = useObjects(wellKnownResources.pods, { namespace });
+  const services = useObjects(wellKnownResources.services, { namespace });
+  const ingresses = useObjects(wellKnownResources.ingresses, { namespace });
   const nodes = useList<Node>(coreSources.nodes.path);
   const releases = useReleases(namespace);
-  const resources = [...workloadResources, known.pods, known.services, known.ingresses];
+  const resources = [
+    ...workloadResources,
+    wellKnownResources.pods,
+    wellKnownResources.services,
+    wellKnownResources.ingresses,
+  ];
   const lists = [...workloads, pods, services, ingresses];
   const applications = useMemo(
     () =>
@@ -69,22 +80,24 @@ export function useApplications(namespace: string): Applications {
     pods,
     releases,
     isLoaded: [...lists, nodes].every(hasSettled) && (releases.value ?? releases.error) !== undefined,
-    refused: resources.filter((_, index) => isRefusal(lists[index]!.error)).map(({ plural }) => plural),
-    error: lists.find(({ error }) => error && !isRefusal(error))?.error,
+    refused: resources.filter((_, index) => isNonRetryableError(lists[index]!.error)).map(({ plural }) => plural),
+    error: lists.find(({ error }) => error && !isNonRetryableError(error))?.error,
   };
 }
 
 /** Polls only the metadata, because each Secret holds a whole chart. */
-function useReleases(namespace: string): Loaded<readonly KubeObject[]> {
-  const path = withQuery(pathOf(known.secrets, { namespace, labelSelector: "owner=helm" }), { at: at.value });
+function useReleases(namespace: string): AsyncResult<readonly KubeObject[]> {
+  const path = withQuery(resourceListPath(wellKnownResources.secrets, { namespace, labelSelector: "owner=helm" }), {
+    at: selectedTime.value,
+  });
   const accept = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
-  return useLoaded(path, async (signal) => (await requestJson<KubeList>(path, { accept, signal })).items, 15_000);
+  return useAsyncResult(path, async (signal) => (await requestJson<KubeList>(path, { accept, signal })).items, 15_000);
 }
 
 /** Returns undefined until every list has arrived or failed. */
 export function useInfrastructure(namespace: string): Infrastructure | undefined {
   const nodes = useList<Node>(coreSources.nodes.path);
-  const claims = useObjects(known.persistentVolumeClaims, { namespace });
+  const claims = useObjects(wellKnownResources.persistentVolumeClaims, { namespace });
   const volumes = useList<PersistentVolume>(coreSources.persistentVolumes.path);
   const backups = useList<Backup>(backupSources.backups.path);
   const rules = useList<BackupRule>(backupSources.backupRules.path);
@@ -103,5 +116,5 @@ const hasSettled = ({ isComplete, error }: ListState<unknown>): boolean => isCom
 /** A cluster that does not serve a kind has no objects of that kind. */
 function itemsIfKnown<T>({ items, isComplete, error }: ListState<T>): readonly T[] | undefined {
   if (isReason(error, "NotFound")) return items;
-  return isComplete && !isRefusal(error) ? items : undefined;
+  return isComplete && !isNonRetryableError(error) ? items : undefined;
 }

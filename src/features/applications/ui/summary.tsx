@@ -4,36 +4,42 @@ import type { Pod, Secret } from "#api/types/core.v1.ts";
 import {
   Age,
   Card,
-  Facts,
+  DescriptionList,
   Icon,
   Loading,
   ObjectLink,
   ProblemList,
-  Status,
+  StatusBadge,
   toneIcons,
 } from "#dashboard/browser/components/index.ts";
 import { UsageCharts } from "#dashboard/browser/object/index.ts";
 import {
-  at,
+  selectedTime,
   requestJson,
-  subjectOf,
+  usageScopeOf,
   t,
-  useLoaded,
-  useMeasurements,
+  useAsyncResult,
+  useUsageSamples,
   useObjects,
   useProblems,
   withQuery,
 } from "#dashboard/browser/state/index.ts";
-import { imagesOf, known, requestsOf, sumOf, templateOf } from "#dashboard/model/index.ts";
+import {
+  imagesOf,
+  wellKnownResources,
+  requestsOf,
+  sumCpuAndMemory,
+  workloadPodTemplate,
+} from "#dashboard/model/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
-import { PartActions } from "./actions.tsx";
-import { addressesOf } from "./model/addresses.ts";
-import type { Application, Part } from "./model/applications.ts";
-import { decodeRelease, newestRecordOf } from "./model/helm.ts";
+import { ServiceActions } from "./actions.tsx";
+import { publishedAddressesOf } from "./model/addresses.ts";
+import type { Application, ApplicationService } from "./model/applications.ts";
+import { decodeHelmRelease, latestReleaseSecret } from "./model/helm.ts";
 import { nodeFailureOf, outcomeTones } from "./model/node-failure.ts";
-import { type Branch, type Item, treeOf } from "./model/tree.ts";
-import { type DataVolume, type Infrastructure, type LastBackup, volumesOf } from "./model/volumes.ts";
-import { AddressLink, State } from "./shared.tsx";
+import { type ResourceTreeNode, type ResourceTreeItem, resourceTreeOf } from "./model/tree.ts";
+import { type DataVolume, type Infrastructure, type LastBackup, applicationVolumesOf } from "./model/volumes.ts";
+import { AddressLink, StatusSummaryBadge } from "./shared.tsx";
 import { type Applications, useInfrastructure } from "./state.ts";
 
 interface Shown {
@@ -48,19 +54,19 @@ interface SummaryProps extends Shown {
 export function ApplicationSummary({ application, found, pods }: SummaryProps) {
   const { namespace, parts } = application;
   const infrastructure = useInfrastructure(namespace);
-  const replicaSets = useObjects(known.replicaSets, { namespace }).items;
-  const measurements = useMeasurements("pods", { namespace });
+  const replicaSets = useObjects(wellKnownResources.replicaSets, { namespace }).items;
+  const measurements = useUsageSamples("pods", { namespace });
   if (infrastructure === undefined) return <Loading />;
-  const trees = parts.map((part) => treeOf(part, replicaSets));
-  const volumes = volumesOf(application, infrastructure);
+  const trees = parts.map((part) => resourceTreeOf(part, replicaSets));
+  const volumes = applicationVolumesOf(application, infrastructure);
   const claims = volumes.map(({ name }) => ({ kind: "PersistentVolumeClaim", name }));
-  const addresses = parts.flatMap(addressesOf).map((address) => <AddressLink {...address} />);
+  const addresses = parts.flatMap(publishedAddressesOf).map((address) => <AddressLink {...address} />);
   const absence = found.refused.length > 0 ? t.unknown : t.noAddresses;
   return (
     <>
       <Problems namespace={namespace} objects={[...trees.flatMap(itemsOf), ...claims]} />
       <div class="card addresses">
-        <Facts isRow facts={[[t.addresses, addresses.length > 0 ? addresses : absence]]} />
+        <DescriptionList isRow facts={[[t.addresses, addresses.length > 0 ? addresses : absence]]} />
       </div>
       {application.origin === "helm" && <HelmRelease application={application} releases={found.releases} />}
       {parts.length > 0 && (
@@ -79,9 +85,9 @@ export function ApplicationSummary({ application, found, pods }: SummaryProps) {
       )}
       {pods.length > 0 && (
         <UsageCharts
-          subject={subjectOf(pods)}
+          subject={usageScopeOf(pods)}
           measurements={measurements}
-          bound={sumOf(pods.map(requestsOf))}
+          bound={sumCpuAndMemory(pods.map(requestsOf))}
           describeBound={t.ofRequested}
         />
       )}
@@ -95,14 +101,17 @@ export function ApplicationSummary({ application, found, pods }: SummaryProps) {
   );
 }
 
-const itemsOf = ({ items, children }: Branch): readonly Item[] => [...items, ...children.flatMap(itemsOf)];
+const itemsOf = ({ items, children }: ResourceTreeNode): readonly ResourceTreeItem[] => [
+  ...items,
+  ...children.flatMap(itemsOf),
+];
 
 function Problems({
   namespace,
   objects,
 }: {
   readonly namespace: string;
-  readonly objects: readonly Pick<Item, "kind" | "name">[];
+  readonly objects: readonly Pick<ResourceTreeItem, "kind" | "name">[];
 }) {
   const own = useProblems(namespace).problems.filter(
     ({ object }) =>
@@ -112,25 +121,28 @@ function Problems({
 }
 
 function HelmRelease({ application: { name, namespace, parts }, releases }: Shown & Pick<Applications, "releases">) {
-  const record = newestRecordOf(releases.value ?? [], name);
+  const record = latestReleaseSecret(releases.value ?? [], name);
   const path =
-    record && withQuery(objectPath(known.secrets, { namespace, name: record.metadata.name! }), { at: at.value });
+    record &&
+    withQuery(objectPath(wellKnownResources.secrets, { namespace, name: record.metadata.name! }), {
+      at: selectedTime.value,
+    });
   const load = async (signal: AbortSignal) =>
-    decodeRelease((await requestJson<Secret>(path!, { signal })).data?.["release"] ?? "");
-  const release = useLoaded(path, load).value;
+    decodeHelmRelease((await requestJson<Secret>(path!, { signal })).data?.["release"] ?? "");
+  const release = useAsyncResult(path, load).value;
   const { version, status } = record?.metadata.labels ?? {};
   const chart = release?.chart
     ? `${release.chart} ${release.chartVersion ?? ""}`
     : parts[0]?.workload.metadata.labels?.["helm.sh/chart"];
   return (
     <div class="card">
-      <Facts
+      <DescriptionList
         isRow
         facts={[
           [t.helmChart, chart ?? t.unknown],
           [t.version, release?.appVersion],
           [t.helmRevision, version ?? t.unknown],
-          [t.status, status && <Status tone={helmTones[status] ?? "busy"}>{status}</Status>],
+          [t.status, status && <StatusBadge tone={helmTones[status] ?? "busy"}>{status}</StatusBadge>],
           [t.helmDeployed, release?.deployedAt && <Age time={release.deployedAt} as={t.ago} />],
         ]}
       />
@@ -145,16 +157,16 @@ function PartRow({
   application,
   part,
   infrastructure,
-}: Shown & { readonly part: Part; readonly infrastructure: Infrastructure }) {
+}: Shown & { readonly part: ApplicationService; readonly infrastructure: Infrastructure }) {
   const { name, resource, workload } = part;
   const failure = nodeFailureOf(part, infrastructure);
   return (
     <li aria-label={name}>
       <div>
         <ObjectLink to={{ kind: resource.kind, ...workload.metadata }}>{name}</ObjectLink>
-        <p class="muted">{imagesOf(templateOf(workload)).join(", ")}</p>
+        <p class="muted">{imagesOf(workloadPodTemplate(workload)).join(", ")}</p>
       </div>
-      <State of={part} />
+      <StatusSummaryBadge of={part} />
       <div class="outlook">
         {failure && (
           <>
@@ -171,7 +183,7 @@ function PartRow({
           </>
         )}
       </div>
-      <PartActions application={application} part={part} />
+      <ServiceActions application={application} part={part} />
     </li>
   );
 }
@@ -202,16 +214,18 @@ function Volumes({ volumes, namespace }: { readonly volumes: readonly DataVolume
 function BackupState({ backup }: { readonly backup: LastBackup }) {
   if (typeof backup === "string")
     return (
-      <Status tone={backup === "none" || backup === "undecided" ? "busy" : "idle"}>{t.lastBackups[backup]}</Status>
+      <StatusBadge tone={backup === "none" || backup === "undecided" ? "busy" : "idle"}>
+        {t.lastBackups[backup]}
+      </StatusBadge>
     );
   return (
-    <Status tone="good">
+    <StatusBadge tone="good">
       <Age time={backup.time} as={t.ago} />
-    </Status>
+    </StatusBadge>
   );
 }
 
-function Tree({ branches, namespace }: { readonly branches: readonly Branch[]; readonly namespace: string }) {
+function Tree({ branches, namespace }: { readonly branches: readonly ResourceTreeNode[]; readonly namespace: string }) {
   return (
     <ul class="tree">
       {branches.map(({ items, children }) => (
@@ -220,7 +234,7 @@ function Tree({ branches, namespace }: { readonly branches: readonly Branch[]; r
             <p>
               <span class="chip">{kind}</span>
               <ObjectLink to={{ kind, namespace, name }} />
-              {tone && note ? <Status tone={tone}>{note}</Status> : <span class="muted">{note}</span>}
+              {tone && note ? <StatusBadge tone={tone}>{note}</StatusBadge> : <span class="muted">{note}</span>}
             </p>
           ))}
           {children.length > 0 && <Tree branches={children} namespace={namespace} />}

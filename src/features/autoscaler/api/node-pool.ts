@@ -1,5 +1,12 @@
 /** The NodePool kind: machines that the cluster creates when pods do not fit, and deletes when they are idle. */
-import { conditions, count, defineOwnKind, object, readyColumn, text } from "#api/bundled/index.ts";
+import {
+  conditionsProperty,
+  countProperty,
+  defineBundledKind,
+  objectProperty,
+  readyColumn,
+  stringProperty,
+} from "#api/bundled/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 import type { Taint } from "#api/types/core.v1.ts";
@@ -62,14 +69,14 @@ export interface Machine {
 }
 
 const described = (description: string, schema: JSONSchemaProps): JSONSchemaProps => ({ ...schema, description });
-const matching = (pattern: string): JSONSchemaProps => ({ ...text, pattern, maxLength: 253 });
+const matching = (pattern: string): JSONSchemaProps => ({ ...stringProperty, pattern, maxLength: 253 });
 const mapOf = (values: JSONSchemaProps): JSONSchemaProps => ({ type: "object", additionalProperties: values });
 const listOf = (items: JSONSchemaProps): JSONSchemaProps => ({ type: "array", items });
 
 const amount = { "x-kubernetes-int-or-string": true, pattern: "^[0-9]+(\\.[0-9]+)?(m|k|[MGTP]|[KMGTP]i)?$" };
 const labelValue = matching("^([A-Za-z0-9]([-\\w.]{0,61}[A-Za-z0-9])?)?$");
 const labelKey = matching("^([a-z0-9][-a-z0-9.]*/)?[A-Za-z0-9]([-\\w.]{0,61}[A-Za-z0-9])?$");
-const effect = { ...text, enum: ["NoSchedule", "PreferNoSchedule", "NoExecute"] };
+const effect = { ...stringProperty, enum: ["NoSchedule", "PreferNoSchedule", "NoExecute"] };
 /** A plain file name, not a path, so that the API cannot be used to run or read other files on a server. */
 const file = (what: string) => described(`${what} in <data-dir>/providers on each server.`, matching("^\\w[-\\w.]*$"));
 const host = matching("^[A-Za-z0-9][-A-Za-z0-9.:]*$");
@@ -78,17 +85,17 @@ const mac = described(
   matching("^([0-9a-fA-F]{2}:){5}[0-9a-fA-F]{2}$"),
 );
 
-const provider = object({
+const provider = objectProperty({
   command: described(
     "An executable that is called with create or delete.",
-    object({ name: file("The executable"), args: listOf(text) }, ["name"]),
+    objectProperty({ name: file("The executable"), args: listOf(stringProperty) }, ["name"]),
   ),
   webhook: described(
     "A server that receives a POST for each machine to create or delete.",
-    object(
+    objectProperty(
       {
         url: matching("^(https://|http://(127\\.0\\.0\\.1|localhost)[:/])"),
-        caBundle: { ...text, format: "byte" },
+        caBundle: { ...stringProperty, format: "byte" },
         tokenFile: file("A file with a bearer token"),
       },
       ["url"],
@@ -96,11 +103,11 @@ const provider = object({
   ),
   ssh: described(
     "Machines that have the agent binary installed and are reachable over SSH.",
-    object(
+    objectProperty(
       {
         user: { ...matching("^[a-z_][-\\w]*$"), default: "root" },
         keyFile: file("The private key"),
-        machines: { ...listOf(object({ host, mac }, ["host"])), minItems: 1 },
+        machines: { ...listOf(objectProperty({ host, mac }, ["host"])), minItems: 1 },
       },
       ["keyFile", "machines"],
     ),
@@ -108,36 +115,36 @@ const provider = object({
   local: described("Agents in network namespaces on the server, for tests and laptops.", { type: "object" }),
 });
 
-const scaleDown = object({
-  idleSeconds: described("How long a node must be unneeded before it is removed.", { ...count, default: 300 }),
-  cooldownSeconds: described("How long after a scale-up no node is removed.", { ...count, default: 300 }),
+const scaleDown = objectProperty({
+  idleSeconds: described("How long a node must be unneeded before it is removed.", { ...countProperty, default: 300 }),
+  cooldownSeconds: described("How long after a scale-up no node is removed.", { ...countProperty, default: 300 }),
   utilizationThresholdPercent: described(
     "Pods are moved only off nodes whose CPU and memory requests are below this percentage.",
     {
-      ...count,
+      ...countProperty,
       maximum: 100,
       default: 70,
     },
   ),
 });
 
-const spec = object(
+const spec = objectProperty(
   {
-    minNodes: { ...count, default: 0 },
-    maxNodes: { ...count, maximum: 1000 },
+    minNodes: { ...countProperty, default: 0 },
+    maxNodes: { ...countProperty, maximum: 1000 },
     capacity: described("A node's allocatable resources: cpu, memory and others.", {
       ...mapOf(amount),
       required: ["cpu", "memory"],
     }),
     labels: mapOf(labelValue),
-    taints: listOf(object({ key: labelKey, value: labelValue, effect }, ["key", "effect"])),
+    taints: listOf(objectProperty({ key: labelKey, value: labelValue, effect }, ["key", "effect"])),
     price: described("Price per node, in any unit. The pool with the lowest price per pod is scaled up.", {
-      ...count,
+      ...countProperty,
       type: "number",
       default: 1,
     }),
     startTimeoutSeconds: described("A machine is replaced if its node is not ready for this long.", {
-      ...count,
+      ...countProperty,
       minimum: 10,
       default: 600,
     }),
@@ -151,13 +158,17 @@ const spec = object(
   ["maxNodes", "capacity", "provider"],
 );
 
-const machine = object({ name: text, state: { ...text, enum: [...machineStates] }, lastTransitionTime: text, host }, [
-  "name",
-  "state",
-  "lastTransitionTime",
-]);
+const machine = objectProperty(
+  {
+    name: stringProperty,
+    state: { ...stringProperty, enum: [...machineStates] },
+    lastTransitionTime: stringProperty,
+    host,
+  },
+  ["name", "state", "lastTransitionTime"],
+);
 
-export const { reference: nodePools, definition: nodePoolDefinition } = defineOwnKind<NodePool>({
+export const { reference: nodePools, definition: nodePoolDefinition } = defineBundledKind<NodePool>({
   kind: "NodePool",
   plural: "nodepools",
   namespaced: false,
@@ -174,14 +185,14 @@ export const { reference: nodePools, definition: nodePoolDefinition } = defineOw
       { rule: "self.minNodes <= self.maxNodes", message: "minNodes must not exceed maxNodes" },
     ],
   },
-  status: object({
-    observedGeneration: count,
-    nodes: count,
+  status: objectProperty({
+    observedGeneration: countProperty,
+    nodes: countProperty,
     machines: listOf(machine),
-    allocatable: mapOf(text),
-    failures: count,
-    retryTime: text,
-    lastScaleUpTime: text,
-    conditions,
+    allocatable: mapOf(stringProperty),
+    failures: countProperty,
+    retryTime: stringProperty,
+    lastScaleUpTime: stringProperty,
+    conditions: conditionsProperty,
   }),
 });

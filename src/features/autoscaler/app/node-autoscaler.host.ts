@@ -1,5 +1,5 @@
 import { podNetwork } from "#app/common/index.ts";
-import { defineHostComponent, stoppedBy } from "#app/components/index.ts";
+import { defineHostComponent, startedWithCleanup } from "#app/components/index.ts";
 import { agentCommand } from "#app/config/index.ts";
 import { leaderKey } from "#app/leader/index.ts";
 import { apiServer, systemUser } from "#app/server/index.ts";
@@ -19,6 +19,6 @@ export const nodeAutoscaler = defineHostComponent({
     const server = joinHostPort(network.addresses.advertise, config.apiPort);
     const provider = createProviders({ folder: paths.providers, server, agentCommand: agentCommand() });
     const autoscaler = new NodeAutoscaler({ world, client, provider, profiles: config.scheduler?.profiles });
-    return stoppedBy(() => autoscaler.stop());
+    return startedWithCleanup(() => autoscaler.stop());
   },
 });

@@ -17,12 +17,12 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { equalJson, untilAborted } from "#lib/base/index.ts";
 import { type NodePool, nodePools } from "../api/node-pool.ts";
 import { ClusterView, type ClusterViewOptions } from "./cluster-view.ts";
-import { type Change, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
-import { isUnschedulable, nodeFor, plannedStatus, planScaling, type ScalingPlan } from "./plan.ts";
-import { type Provider, ProviderCalls } from "./provider.ts";
+import { type MachineTransition, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
+import { isUnschedulable, desiredNodeFor, planNodePoolStatus, planScaling, type ScalingPlan } from "./plan.ts";
+import { type MachineProvider, ProviderCalls } from "./provider.ts";
 
 export interface AutoscalerOptions extends ClusterViewOptions {
-  readonly provider: Provider;
+  readonly provider: MachineProvider;
 }
 
 const { nodes: nodeResource, pods: podResource } = resourceReferences;
@@ -131,7 +131,7 @@ export class NodeAutoscaler {
   async #writeStatus(pool: NodePool, plan: ScalingPlan, facts: ScalingFacts): Promise<NodePool> {
     const { client } = this.#options;
     const changes = plan.changes.filter((each) => each.pool === pool.metadata.name);
-    const status = plannedStatus(pool, plan, facts);
+    const status = planNodePoolStatus(pool, plan, facts);
     if (semanticallyEqual(status, pool.status)) return pool;
     // Deleting the Node revokes the machine's access, even if the provider did not really delete the machine.
     for (const { machine, to } of changes) {
@@ -154,7 +154,7 @@ export class NodeAutoscaler {
     }
   }
 
-  #report(pool: NodePool, { machine, to, why, isFailure, pods = [] }: Change): void {
+  #report(pool: NodePool, { machine, to, why, isFailure, pods = [] }: MachineTransition): void {
     const message = `${machine.name}: ${why}`;
     this.#recorder.event(pool, {
       type: isFailure ? "Warning" : "Normal",
@@ -172,7 +172,7 @@ export class NodeAutoscaler {
   async #updateNodes(pools: readonly NodePool[], { nodes }: ScalingFacts): Promise<void> {
     for (const { pool, machine } of poolMachinesOf(pools)) {
       const node = nodes.get(machine.name);
-      const wanted = node && nodeFor(pool, machine, node);
+      const wanted = node && desiredNodeFor(pool, machine, node);
       if (wanted === undefined || semanticallyEqual(wanted, node)) continue;
       await this.#options.client.update(nodeResource, wanted).catch(ignoring("Conflict", "NotFound"));
     }

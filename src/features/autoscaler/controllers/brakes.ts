@@ -5,7 +5,7 @@ import type { Node } from "#api/types/core.v1.ts";
 import type { NodePool } from "../api/node-pool.ts";
 import { isInService, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
 
-export interface Brakes {
+export interface ScaleDownGuards {
   /** Why a machine must not be deleted, by machine name. */
   readonly protections: ReadonlyMap<string, string>;
   /** Why a pool currently removes no nodes, by pool name. */
@@ -18,7 +18,10 @@ const scaleDownDisabled = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
 const unreadyPercentMax = 45;
 const okUnreadyInCluster = 3;
 
-export const brakesOf = (facts: ScalingFacts): Brakes => ({ protections: protectionsOf(facts), halts: haltsOf(facts) });
+export const scaleDownGuardsOf = (facts: ScalingFacts): ScaleDownGuards => ({
+  protections: protectionsOf(facts),
+  halts: haltsOf(facts),
+});
 
 /**
  * Returns true if so many of a pool's nodes are unready that a network outage is more likely than broken machines.

@@ -10,7 +10,7 @@ import {
 import { clusterImages, localNodeOfSnapshot, snapshotResources } from "#api/index.ts";
 import type { DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
-import { followSnapshot, type Profile, WhatIf } from "#control/scheduler/index.ts";
+import { watchSchedulerSnapshot, type SchedulerProfile, SchedulingSimulator } from "#control/scheduler/index.ts";
 import { type Backup, backups, repositoryHostOf } from "#features/backup/api/index.ts";
 import type { World } from "#lib/base/index.ts";
 import type { NodePool } from "../api/node-pool.ts";
@@ -19,7 +19,7 @@ import type { ScalingFacts } from "./facts.ts";
 export interface ClusterViewOptions {
   readonly client: Client;
   readonly world: World;
-  readonly profiles?: readonly Profile[] | undefined;
+  readonly profiles?: readonly SchedulerProfile[] | undefined;
 }
 
 const suffixAlphabet = "bcdfghjklmnpqrstvwxz2456789";
@@ -29,14 +29,14 @@ export class ClusterView {
   readonly nodes: Informer<Node>;
   readonly pods: Informer<Pod>;
   readonly #options: ClusterViewOptions;
-  readonly #listers: ReturnType<typeof followSnapshot>["listers"];
+  readonly #listers: ReturnType<typeof watchSchedulerSnapshot>["listers"];
   readonly #daemonSets: Informer<DaemonSet>;
   readonly #volumes: Informer<PersistentVolume>;
 
   constructor(options: ClusterViewOptions) {
     this.#options = options;
     this.informers = createInformerSet(options);
-    ({ nodes: this.nodes, pods: this.pods, listers: this.#listers } = followSnapshot(this.informers, options));
+    ({ nodes: this.nodes, pods: this.pods, listers: this.#listers } = watchSchedulerSnapshot(this.informers, options));
     this.#daemonSets = this.informers.informer(resourceReferences.daemonSets);
     this.#volumes = this.informers.informer(resourceReferences.persistentVolumes);
   }
@@ -62,7 +62,7 @@ export class ClusterView {
       nodesWithSnapshots: new Set(snapshots.flatMap((content) => localNodeOfSnapshot(content) ?? [])),
       nodesWithBackups: new Set(allBackups.flatMap(repositoryHostsOf)),
       loadedImages,
-      whatIf: new WhatIf({ listers: this.#listers, nodes, pods, profiles }),
+      whatIf: new SchedulingSimulator({ listers: this.#listers, nodes, pods, profiles }),
       newSuffix: () =>
         Array.from(world.random.bytes(6), (byte) => suffixAlphabet[byte % suffixAlphabet.length]).join(""),
     };

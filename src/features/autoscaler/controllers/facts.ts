@@ -3,7 +3,7 @@ import { type ClusterImage, parseTime } from "#api/index.ts";
 import type { DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
-import type { WhatIf } from "#control/scheduler/index.ts";
+import type { SchedulingSimulator } from "#control/scheduler/index.ts";
 import type { Machine, NodePool } from "../api/node-pool.ts";
 
 export interface ScalingFacts {
@@ -21,22 +21,22 @@ export interface ScalingFacts {
   readonly nodesWithBackups: ReadonlySet<string>;
   readonly loadedImages: readonly ClusterImage[];
   /** Results of finished provider calls, by machine name. */
-  readonly outcomes: ReadonlyMap<string, Outcome>;
+  readonly outcomes: ReadonlyMap<string, ProviderResult>;
   /** Scheduling simulation, seeded with the current nodes and pods. Planning mutates it. */
-  readonly whatIf: WhatIf;
+  readonly whatIf: SchedulingSimulator;
   /** Returns a new machine name suffix on each call. */
   readonly newSuffix: () => string;
   readonly nowMs: number;
 }
 
-export interface Outcome {
+export interface ProviderResult {
   readonly verb: "create" | "delete";
   /** Absent if the provider succeeded. */
   readonly error?: string;
 }
 
 /** A machine's state transition. `Gone` removes it from its pool. */
-export interface Change {
+export interface MachineTransition {
   readonly pool: string;
   readonly machine: Omit<Machine, "state" | "lastTransitionTime">;
   readonly to: Machine["state"] | "Gone";
@@ -68,7 +68,11 @@ export const isInService = ({ state }: Machine): boolean => state !== "Starting"
 export const isBackingOff = ({ metadata, status }: NodePool, nowMs: number): boolean =>
   status?.observedGeneration === metadata.generation && (parseTime(status?.retryTime) ?? 0) > nowMs;
 
-export const changeOf = ({ pool, machine }: PoolMachine, to: Change["to"], why: string): Change => ({
+export const machineTransitionOf = (
+  { pool, machine }: PoolMachine,
+  to: MachineTransition["to"],
+  why: string,
+): MachineTransition => ({
   pool: pool.metadata.name!,
   machine,
   to,
@@ -76,7 +80,7 @@ export const changeOf = ({ pool, machine }: PoolMachine, to: Change["to"], why: 
 });
 
 /** Returns the pool's size limits, which are zero while the pool is being deleted. */
-export const limitsOf = ({ metadata, spec }: NodePool): { readonly min: number; readonly max: number } =>
+export const poolSizeLimitsOf = ({ metadata, spec }: NodePool): { readonly min: number; readonly max: number } =>
   metadata.deletionTimestamp ? { min: 0, max: 0 } : { min: spec.minNodes, max: spec.maxNodes };
 
 /** Returns the seconds since a status timestamp: Infinity if it is missing, and 0 if it is in the future. */

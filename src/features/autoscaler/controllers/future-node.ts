@@ -4,13 +4,13 @@ import type { Node } from "#api/types/core.v1.ts";
 import type { NodePool } from "../api/node-pool.ts";
 import type { ScalingFacts } from "./facts.ts";
 
-export const labelsOf = ({ metadata, spec }: NodePool): Readonly<Record<string, string>> => ({
+export const poolNodeLabelsOf = ({ metadata, spec }: NodePool): Readonly<Record<string, string>> => ({
   ...spec.labels,
   [nodePoolLabel]: metadata.name!.slice(0, 63),
 });
 
 /** Adds the node to the simulation, along with the pods that DaemonSets will start on it. */
-export function addFutureNode({ whatIf, daemonSets, nodes }: ScalingFacts, pool: NodePool, name: string): void {
+export function addUpcomingNode({ whatIf, daemonSets, nodes }: ScalingFacts, pool: NodePool, name: string): void {
   const [other] = nodes.values();
   // A Node that has registered but is not ready may already have some of these pods.
   whatIf.deleteNode(name);
@@ -30,7 +30,7 @@ function futureNode(pool: NodePool, name: string, architecture: string): Node {
   const allocatable = { pods: "110", "ephemeral-storage": "1Ti", ...declared, ...seen };
   const usual = { "kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": architecture };
   return {
-    metadata: { name, uid: name, labels: { ...usual, ...labelsOf(pool) } },
+    metadata: { name, uid: name, labels: { ...usual, ...poolNodeLabelsOf(pool) } },
     spec: { taints: [...(spec.taints ?? [])] },
     status: { allocatable, capacity: allocatable },
   };

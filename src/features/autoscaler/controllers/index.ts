@@ -1,5 +1,5 @@
 export { NodeAutoscaler } from "./autoscaler.ts";
 export { ClusterView } from "./cluster-view.ts";
-export type { Change, PoolMachine } from "./facts.ts";
+export type { MachineTransition, PoolMachine } from "./facts.ts";
 export { planScaling, type ScalingPlan } from "./plan.ts";
-export type { Provider } from "./provider.ts";
+export type { MachineProvider } from "./provider.ts";

@@ -9,45 +9,64 @@
  */
 import { isNodeReady, notReadyTaint } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import type { Brakes } from "./brakes.ts";
-import { type Change, changeOf, type PoolMachine, type ScalingFacts, secondsSince } from "./facts.ts";
+import type { ScaleDownGuards } from "./brakes.ts";
+import {
+  type MachineTransition,
+  machineTransitionOf,
+  type PoolMachine,
+  type ScalingFacts,
+  secondsSince,
+} from "./facts.ts";
 import { podsToMove } from "./scale-down.ts";
 
-export function planLifecycle(poolMachine: PoolMachine, facts: ScalingFacts, brakes: Brakes): Change | undefined {
+export function planMachineLifecycle(
+  poolMachine: PoolMachine,
+  facts: ScalingFacts,
+  brakes: ScaleDownGuards,
+): MachineTransition | undefined {
   const { machine } = poolMachine;
   const outcome = facts.outcomes.get(machine.name);
   const protection = brakes.protections.get(machine.name);
   if (outcome?.verb === "delete" && outcome.error === undefined) {
-    return changeOf(poolMachine, "Gone", "the provider deleted the machine");
+    return machineTransitionOf(poolMachine, "Gone", "the provider deleted the machine");
   }
   if (machine.state === "Deleting") {
-    return protection === undefined ? undefined : changeOf(poolMachine, "Running", protection);
+    return protection === undefined ? undefined : machineTransitionOf(poolMachine, "Running", protection);
   }
   if (machine.state === "Starting") return planStart(poolMachine, facts, protection);
   if (facts.nodes.has(machine.name) || protection !== undefined) return undefined;
-  return changeOf(poolMachine, "Deleting", "its Node was deleted");
+  return machineTransitionOf(poolMachine, "Deleting", "its Node was deleted");
 }
 
-function planStart(poolMachine: PoolMachine, facts: ScalingFacts, protection: string | undefined): Change | undefined {
+function planStart(
+  poolMachine: PoolMachine,
+  facts: ScalingFacts,
+  protection: string | undefined,
+): MachineTransition | undefined {
   const { machine } = poolMachine;
   const node = facts.nodes.get(machine.name);
-  if (node && takesPods(node)) return changeOf(poolMachine, "Running", "the node is ready");
+  if (node && takesPods(node)) return machineTransitionOf(poolMachine, "Running", "the node is ready");
   const deletion = abortedStart(poolMachine, facts);
   if (deletion === undefined) return undefined;
   // The node may have been ready and in use while no autoscaler was running.
   const use = protection ?? (node && podsToMove(machine.name, facts).length > 0 ? "it has pods" : undefined);
-  return use === undefined ? deletion : changeOf(poolMachine, "Running", use);
+  return use === undefined ? deletion : machineTransitionOf(poolMachine, "Running", use);
 }
 
-function abortedStart(poolMachine: PoolMachine, { outcomes, nowMs }: ScalingFacts): Change | undefined {
+function abortedStart(poolMachine: PoolMachine, { outcomes, nowMs }: ScalingFacts): MachineTransition | undefined {
   const { pool, machine } = poolMachine;
   const timeout = pool.spec.startTimeoutSeconds;
   const error = outcomes.get(machine.name)?.error;
-  const failed = (why: string): Change => ({ ...changeOf(poolMachine, "Deleting", why), isFailure: true });
+  const failed = (why: string): MachineTransition => ({
+    ...machineTransitionOf(poolMachine, "Deleting", why),
+    isFailure: true,
+  });
   if (error !== undefined) return failed(`the provider failed: ${error}`);
   if (secondsSince(machine.lastTransitionTime, nowMs) > timeout)
     return failed(`no node was ready within ${timeout} seconds`);
-  return pool.metadata.deletionTimestamp ? changeOf(poolMachine, "Deleting", "the pool is being deleted") : undefined;
+  return pool.metadata.deletionTimestamp
+    ? machineTransitionOf(poolMachine, "Deleting", "the pool is being deleted")
+    : undefined;
 }
 
 /** Also checks the not-ready taint, which the node controller removes shortly after the kubelet reports ready. */

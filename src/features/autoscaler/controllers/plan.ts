@@ -4,15 +4,22 @@ import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { Condition } from "#api/types/meta.v1.ts";
 import { exactBackoffMs } from "#lib/base/index.ts";
 import type { Machine, NodePool, NodePoolStatus } from "../api/node-pool.ts";
-import { brakesOf } from "./brakes.ts";
-import { type Change, isInService, limitsOf, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
-import { labelsOf } from "./future-node.ts";
-import { planLifecycle } from "./lifecycle.ts";
-import { planReplacement } from "./replacement.ts";
-import { planScaleDown, type ScaleDown } from "./scale-down.ts";
-import { planScaleUp, type ScaleUp } from "./scale-up.ts";
+import { scaleDownGuardsOf } from "./brakes.ts";
+import {
+  type MachineTransition,
+  isInService,
+  poolSizeLimitsOf,
+  machinesOf,
+  poolMachinesOf,
+  type ScalingFacts,
+} from "./facts.ts";
+import { poolNodeLabelsOf } from "./future-node.ts";
+import { planMachineLifecycle } from "./lifecycle.ts";
+import { planMachineReplacement } from "./replacement.ts";
+import { planScaleDown, type ScaleDownPlan } from "./scale-down.ts";
+import { planScaleUp, type ScaleUpPlan } from "./scale-up.ts";
 
-export interface ScalingPlan extends ScaleUp, ScaleDown {
+export interface ScalingPlan extends ScaleUpPlan, ScaleDownPlan {
   /** Why a pool currently removes no nodes, by pool name. */
   readonly halts: ReadonlyMap<string, string>;
   /** Why a machine that should be removed cannot be, by machine name. */
@@ -26,11 +33,11 @@ const backoff = { initialMs: 30_000, maxMs: 30 * 60_000 };
 const unneededTaint = "kubun.dev/scale-down-candidate";
 
 export function planScaling(facts: ScalingFacts): ScalingPlan {
-  const brakes = brakesOf(facts);
+  const brakes = scaleDownGuardsOf(facts);
   const poolMachines = poolMachinesOf(facts.pools);
-  const changes = poolMachines.flatMap((poolMachine) => planLifecycle(poolMachine, facts, brakes) ?? []);
+  const changes = poolMachines.flatMap((poolMachine) => planMachineLifecycle(poolMachine, facts, brakes) ?? []);
   const changed = new Set(changes.map(({ machine }) => machine.name));
-  const poolsNow = () => facts.pools.map((pool) => ({ ...pool, status: statusAfter(pool, changes, facts) }));
+  const poolsNow = () => facts.pools.map((pool) => ({ ...pool, status: poolStatusAfter(pool, changes, facts) }));
   // First reserve capacity for the pods that the scheduler is about to place.
   const waiting = facts.pending.filter((pod) => facts.whatIf.place(pod) === undefined && isUnschedulable(pod));
   const ready = poolMachines.filter(
@@ -40,11 +47,11 @@ export function planScaling(facts: ScalingFacts): ScalingPlan {
   // start.
   const down = planScaleDown(facts, ready, brakes);
   const pools = poolsNow();
-  const surging = new Set(pools.filter((pool) => planReplacement(pool, facts, brakes).needsSurge));
+  const surging = new Set(pools.filter((pool) => planMachineReplacement(pool, facts, brakes).needsSurge));
   const up = planScaleUp({ ...facts, pools }, waiting, surging);
   changes.push(...down.changes, ...up.changes);
   // Plan replacements again, because they must wait for the machines that this plan adds and deletes.
-  const replacements = poolsNow().map((pool) => planReplacement(pool, facts, brakes));
+  const replacements = poolsNow().map((pool) => planMachineReplacement(pool, facts, brakes));
   const kept = new Map([...down.kept, ...replacements.flatMap((each) => [...each.kept])]);
   const surplus = facts.pools.flatMap((pool) => (brakes.halts.has(pool.metadata.name!) ? [] : surplusOf(pool, down)));
   const stuck = [...surplus, ...replacements.flatMap((each) => each.blocked)];
@@ -59,9 +66,9 @@ export function planScaling(facts: ScalingFacts): ScalingPlan {
 }
 
 /** Returns the machines that keep a pool above `maxNodes`, or that block the pool's deletion. */
-function surplusOf(pool: NodePool, { kept }: ScaleDown): readonly string[] {
+function surplusOf(pool: NodePool, { kept }: ScaleDownPlan): readonly string[] {
   const staying = machinesOf(pool).flatMap(({ name }) => (kept.has(name) ? [name] : []));
-  return staying.length > limitsOf(pool).max ? staying : [];
+  return staying.length > poolSizeLimitsOf(pool).max ? staying : [];
 }
 
 function failedDeletions({ pools, outcomes }: ScalingFacts): readonly (readonly [name: string, why: string])[] {
@@ -79,8 +86,8 @@ export const isUnschedulable = ({ metadata, status }: Pod): boolean =>
   !metadata.deletionTimestamp;
 
 /** Returns the status after the plan's changes, with conditions that explain why machines are not deleted. */
-export function plannedStatus(pool: NodePool, plan: ScalingPlan, facts: ScalingFacts): NodePoolStatus {
-  const status = statusAfter(pool, plan.changes, facts);
+export function planNodePoolStatus(pool: NodePool, plan: ScalingPlan, facts: ScalingFacts): NodePoolStatus {
+  const status = poolStatusAfter(pool, plan.changes, facts);
   const blocked = machinesOf(pool).filter(({ name }) => plan.blocked.has(name));
   const sentences = blocked.slice(0, blockedNamesMax).map(({ name }) => `${name}: ${plan.blocked.get(name)}`);
   if (blocked.length > blockedNamesMax)
@@ -101,9 +108,9 @@ export function plannedStatus(pool: NodePool, plan: ScalingPlan, facts: ScalingF
 }
 
 /** `all` contains the changes for all pools. */
-export function statusAfter(
+export function poolStatusAfter(
   pool: NodePool,
-  all: readonly Change[],
+  all: readonly MachineTransition[],
   facts: Pick<ScalingFacts, "nodes" | "nowMs">,
 ): NodePoolStatus {
   const { metadata, status = {} } = pool;
@@ -140,7 +147,7 @@ export function statusAfter(
 }
 
 /** Returns the machine's Node with its pool's labels, and with the taint and cordon that its state requires. */
-export function nodeFor(pool: NodePool, { state }: Machine, node: Node): Node {
+export function desiredNodeFor(pool: NodePool, { state }: Machine, node: Node): Node {
   const { taints = [], unschedulable } = node.spec ?? {};
   const isLeaving = (value: string | undefined): boolean => value === "Draining" || value === "Deleting";
   const others = taints.filter(({ key }) => key !== unneededTaint);
@@ -152,7 +159,7 @@ export function nodeFor(pool: NodePool, { state }: Machine, node: Node): Node {
   const wasLeaving = isLeaving(taints.find(({ key }) => key === unneededTaint)?.value);
   return {
     ...node,
-    metadata: { ...node.metadata, labels: { ...node.metadata.labels, ...labelsOf(pool) } },
+    metadata: { ...node.metadata, labels: { ...node.metadata.labels, ...poolNodeLabelsOf(pool) } },
     spec: {
       ...node.spec,
       taints: [...others, ...own],

@@ -1,13 +1,13 @@
 /** The interface of machine providers, and the tracking of in-flight provider calls. */
 import type { Client } from "#api/client/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
-import type { PoolMachine, Outcome } from "./facts.ts";
+import type { PoolMachine, ProviderResult } from "./facts.ts";
 
 /**
  * Both methods must be idempotent, because calls are repeated after a leader crash. `delete` must also succeed for a
  * machine that was never created. Errors are shown to the administrator.
  */
-export interface Provider {
+export interface MachineProvider {
   /** May resolve before the node has joined. */
   create(poolMachine: PoolMachine, token: string, signal: AbortSignal): Promise<void>;
   delete(poolMachine: PoolMachine, signal: AbortSignal): Promise<void>;
@@ -16,16 +16,16 @@ export interface Provider {
 export interface ProviderCallsOptions {
   readonly world: World;
   readonly client: Client;
-  readonly provider: Provider;
-  readonly onEnd: (poolMachine: PoolMachine, outcome: Outcome) => void;
+  readonly provider: MachineProvider;
+  readonly onEnd: (poolMachine: PoolMachine, outcome: ProviderResult) => void;
 }
 
 interface Call {
-  readonly verb: Outcome["verb"];
+  readonly verb: ProviderResult["verb"];
   readonly abort: AbortController;
-  outcome?: Outcome;
+  outcome?: ProviderResult;
   /** The error from the previous attempt, which is still reported until this call finishes. */
-  readonly previous: Outcome | undefined;
+  readonly previous: ProviderResult | undefined;
   endMs?: number;
 }
 
@@ -40,7 +40,7 @@ export class ProviderCalls {
     this.#options = options;
   }
 
-  get outcomes(): ReadonlyMap<string, Outcome> {
+  get outcomes(): ReadonlyMap<string, ProviderResult> {
     const ended = [...this.#calls].flatMap(([name, { previous, outcome = previous }]) =>
       outcome ? [[name, outcome] as const] : [],
     );
@@ -76,7 +76,7 @@ export class ProviderCalls {
     return outcome?.error !== undefined && this.#options.world.clock.monotonicMs() - endMs >= deleteRetryMs;
   }
 
-  async #call(verb: Outcome["verb"], poolMachine: PoolMachine): Promise<void> {
+  async #call(verb: ProviderResult["verb"], poolMachine: PoolMachine): Promise<void> {
     const { world, provider, onEnd } = this.#options;
     const last = this.#calls.get(poolMachine.machine.name);
     const call: Call = { verb, abort: new AbortController(), previous: last?.verb === verb ? last.outcome : undefined };

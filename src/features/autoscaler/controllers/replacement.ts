@@ -6,22 +6,22 @@
  */
 import { findCondition, isNodeReady } from "#api/index.ts";
 import type { Machine, NodePool } from "../api/node-pool.ts";
-import type { Brakes } from "./brakes.ts";
+import type { ScaleDownGuards } from "./brakes.ts";
 import {
-  type Change,
-  changeOf,
+  type MachineTransition,
+  machineTransitionOf,
   isBackingOff,
   isInService,
-  limitsOf,
+  poolSizeLimitsOf,
   machinesOf,
   poolMachinesOf,
   type ScalingFacts,
   secondsSince,
 } from "./facts.ts";
-import { podsToMove, whyPodsStay } from "./scale-down.ts";
+import { podsToMove, drainBlockReason } from "./scale-down.ts";
 
-export interface Replacement {
-  readonly changes: readonly Change[];
+export interface MachineReplacementPlan {
+  readonly changes: readonly MachineTransition[];
   /** Why a machine without a ready node is kept, by machine name. */
   readonly kept: ReadonlyMap<string, string>;
   /** The kept machines that need action from an administrator. */
@@ -31,18 +31,22 @@ export interface Replacement {
 }
 
 /** The status of `pool` must already include the plan's other changes. */
-export function planReplacement(pool: NodePool, facts: ScalingFacts, brakes: Brakes): Replacement {
+export function planMachineReplacement(
+  pool: NodePool,
+  facts: ScalingFacts,
+  brakes: ScaleDownGuards,
+): MachineReplacementPlan {
   const { nodes, nowMs } = facts;
   const inService = machinesOf(pool).filter(isInService);
-  const changes: Change[] = [];
+  const changes: MachineTransition[] = [];
   const kept = new Map<string, string>();
   const blocked: string[] = [];
   const lost: Machine[] = [];
   for (const machine of inService.filter(({ name }) => !isNodeReady(nodes.get(name)))) {
     const { name, state } = machine;
     const delay = nodes.has(name) ? delayOf(pool, machine, facts, brakes) : undefined;
-    const protection = brakes.protections.get(name) ?? whyPodsStay(podsToMove(name, facts));
-    if (state !== "Running") changes.push(changeOf({ pool, machine }, "Running", "its node is not ready"));
+    const protection = brakes.protections.get(name) ?? drainBlockReason(podsToMove(name, facts));
+    if (state !== "Running") changes.push(machineTransitionOf({ pool, machine }, "Running", "its node is not ready"));
     else if (delay !== undefined) kept.set(name, delay);
     else if (protection === undefined) lost.push(machine);
     else {
@@ -54,7 +58,7 @@ export function planReplacement(pool: NodePool, facts: ScalingFacts, brakes: Bra
   if (first === undefined) return { changes, kept, blocked, needsSurge: false };
 
   for (const { name } of others) kept.set(name, `${first.name} is replaced first`);
-  const { min } = limitsOf(pool);
+  const { min } = poolSizeLimitsOf(pool);
   const needsSurge = inService.filter(({ name }) => nodes.has(name)).length <= min;
   const busy = machinesOf(pool).find((machine) => !isInService(machine));
   if (busy) {
@@ -70,7 +74,7 @@ export function planReplacement(pool: NodePool, facts: ScalingFacts, brakes: Bra
     blocked.push(first.name);
   } else {
     const why = `the node has not been ready for ${pool.spec.startTimeoutSeconds} seconds`;
-    changes.push(changeOf({ pool, machine: first }, "Deleting", why));
+    changes.push(machineTransitionOf({ pool, machine: first }, "Deleting", why));
   }
   return { changes, kept, blocked, needsSurge };
 }
@@ -80,7 +84,7 @@ function delayOf(
   pool: NodePool,
   machine: Machine,
   { pools, nodes, nowMs }: ScalingFacts,
-  brakes: Brakes,
+  brakes: ScaleDownGuards,
 ): string | undefined {
   const halt = brakes.halts.get(pool.metadata.name!);
   if (halt !== undefined) return halt;

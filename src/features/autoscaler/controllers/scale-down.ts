@@ -11,20 +11,20 @@ import {
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { getKey, lookupTable } from "#lib/base/index.ts";
 import type { NodePool } from "../api/node-pool.ts";
-import { type Brakes, isPoolDisrupted } from "./brakes.ts";
+import { type ScaleDownGuards, isPoolDisrupted } from "./brakes.ts";
 import {
-  type Change,
-  changeOf,
+  type MachineTransition,
+  machineTransitionOf,
   isInService,
-  limitsOf,
+  poolSizeLimitsOf,
   machinesOf,
   type PoolMachine,
   type ScalingFacts,
   secondsSince,
 } from "./facts.ts";
 
-export interface ScaleDown {
-  readonly changes: readonly Change[];
+export interface ScaleDownPlan {
+  readonly changes: readonly MachineTransition[];
   /** Pods on draining nodes. */
   readonly evictions: readonly Pod[];
   /** Why a node is kept, by node name. */
@@ -50,11 +50,15 @@ interface Candidate extends PoolMachine {
 /**
  * `poolMachines` are the machines with ready nodes. Each removable node is treated as gone when the next is evaluated.
  */
-export function planScaleDown(facts: ScalingFacts, poolMachines: readonly PoolMachine[], brakes: Brakes): ScaleDown {
+export function planScaleDown(
+  facts: ScalingFacts,
+  poolMachines: readonly PoolMachine[],
+  brakes: ScaleDownGuards,
+): ScaleDownPlan {
   const candidates = poolMachines.map((poolMachine) => candidateOf(poolMachine, facts)).sort(compareCandidates);
   const sizes = new Map([...Map.groupBy(poolMachines, ({ pool }) => pool)].map(([pool, { length }]) => [pool, length]));
   const unready = new Map(facts.pools.map((pool) => [pool, unreadyToReplace(pool, facts, brakes)]));
-  const changes = [] as Change[];
+  const changes = [] as MachineTransition[];
   const evictions = [] as Pod[];
   const kept = new Map<string, string>();
   let misfits = 0;
@@ -72,11 +76,11 @@ export function planScaleDown(facts: ScalingFacts, poolMachines: readonly PoolMa
     }
     if (blocker !== undefined) {
       kept.set(machine.name, blocker);
-      if (machine.state !== "Running") changes.push(changeOf(candidate, "Running", blocker));
+      if (machine.state !== "Running") changes.push(machineTransitionOf(candidate, "Running", blocker));
       continue;
     }
     sizes.set(pool, size - 1);
-    const change = nextStep(candidate, { isUrgent: size > limitsOf(pool).max, isMoving }, facts.nowMs);
+    const change = nextStep(candidate, { isUrgent: size > poolSizeLimitsOf(pool).max, isMoving }, facts.nowMs);
     if (change) changes.push(change);
     if (machine.state === "Draining") evictions.push(...pods.filter(({ metadata }) => !metadata.deletionTimestamp));
     if (pods.length > 0 && (change?.to ?? machine.state) === "Draining") isMoving = true;
@@ -88,26 +92,28 @@ function nextStep(
   candidate: Candidate,
   is: { isUrgent: boolean; isMoving: boolean },
   nowMs: number,
-): Change | undefined {
+): MachineTransition | undefined {
   const { pool, machine, pods, node } = candidate;
   const why =
     pods.length === 0 ? "it has no pods" : `its ${pods.length === 1 ? "pod fits" : "pods fit"} on other nodes`;
-  if (machine.state === "Running") return changeOf(candidate, "Unneeded", why);
+  if (machine.state === "Running") return machineTransitionOf(candidate, "Unneeded", why);
   if (machine.state === "Draining") {
     // Only a cordoned node is sure to stay empty.
-    return pods.length === 0 && node.spec?.unschedulable ? changeOf(candidate, "Deleting", "it is empty") : undefined;
+    return pods.length === 0 && node.spec?.unschedulable
+      ? machineTransitionOf(candidate, "Deleting", "it is empty")
+      : undefined;
   }
   const isDue =
     is.isUrgent ||
     (secondsSince(machine.lastTransitionTime, nowMs) >= pool.spec.scaleDown.idleSeconds && !isCooling(pool, nowMs));
-  return isDue && (pods.length === 0 || !is.isMoving) ? changeOf(candidate, "Draining", why) : undefined;
+  return isDue && (pods.length === 0 || !is.isMoving) ? machineTransitionOf(candidate, "Draining", why) : undefined;
 }
 
 const isCooling = ({ spec, status }: NodePool, nowMs: number): boolean =>
   secondsSince(status?.lastScaleUpTime, nowMs) < spec.scaleDown.cooldownSeconds;
 
 /** Returns the number of unready nodes in the pool, or 0 if none of them can be replaced. */
-function unreadyToReplace(pool: NodePool, { nodes }: ScalingFacts, { protections }: Brakes): number {
+function unreadyToReplace(pool: NodePool, { nodes }: ScalingFacts, { protections }: ScaleDownGuards): number {
   const unready = machinesOf(pool).filter(
     (machine) => isInService(machine) && nodes.has(machine.name) && !isNodeReady(nodes.get(machine.name)),
   );
@@ -117,7 +123,7 @@ function unreadyToReplace(pool: NodePool, { nodes }: ScalingFacts, { protections
 function brakeOn(
   { pool, machine }: PoolMachine,
   { ready, unready }: { readonly ready: number; readonly unready: number },
-  { protections, halts }: Brakes,
+  { protections, halts }: ScaleDownGuards,
 ): string | undefined {
   const brake = protections.get(machine.name) ?? halts.get(pool.metadata.name!);
   if (brake !== undefined) return brake;
@@ -129,7 +135,7 @@ function brakeOn(
 /** Returns why the node must stay, or undefined if it can be removed as long as its pods fit elsewhere. */
 function ruleAgainst(candidate: Candidate, poolSize: number, facts: ScalingFacts): string | undefined {
   const { pool, machine, pods, percent } = candidate;
-  const { min, max } = limitsOf(pool);
+  const { min, max } = poolSizeLimitsOf(pool);
   if (poolSize <= min) return `the pool must have ${min} nodes`;
   if (machine.state === "Draining") {
     const isStuck = pods.length > 0 && secondsSince(machine.lastTransitionTime, facts.nowMs) > drainSecondsMax;
@@ -139,11 +145,14 @@ function ruleAgainst(candidate: Candidate, poolSize: number, facts: ScalingFacts
   }
   // Ignore PodDisruptionBudgets while draining, because the drain itself briefly exhausts them. The API server still
   // enforces the budgets.
-  return whyPodsStay(pods, (pod) => (machine.state === "Draining" ? undefined : budgetAgainst(pod, facts)));
+  return drainBlockReason(pods, (pod) => (machine.state === "Draining" ? undefined : budgetAgainst(pod, facts)));
 }
 
 /** Returns why one of the pods must not be evicted, if so. `otherRule` is also checked for each pod. */
-export function whyPodsStay(pods: readonly Pod[], otherRule?: (pod: Pod) => string | undefined): string | undefined {
+export function drainBlockReason(
+  pods: readonly Pod[],
+  otherRule?: (pod: Pod) => string | undefined,
+): string | undefined {
   for (const pod of pods) {
     const why = pod.metadata.deletionTimestamp ? undefined : (whyPinned(pod) ?? otherRule?.(pod));
     if (why !== undefined) return `the pod ${keyOf(pod)} ${why}`;

@@ -2,12 +2,19 @@
 import { aggregateRequests } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { NodePool } from "../api/node-pool.ts";
-import { type Change, isBackingOff, limitsOf, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
-import { addFutureNode } from "./future-node.ts";
-import { hostsOf } from "./hosts.ts";
+import {
+  type MachineTransition,
+  isBackingOff,
+  poolSizeLimitsOf,
+  machinesOf,
+  poolMachinesOf,
+  type ScalingFacts,
+} from "./facts.ts";
+import { addUpcomingNode } from "./future-node.ts";
+import { poolHostsOf } from "./hosts.ts";
 
-export interface ScaleUp {
-  readonly changes: readonly Change[];
+export interface ScaleUpPlan {
+  readonly changes: readonly MachineTransition[];
   /** Pods that no pool can add a node for. `blockers` gives each pool's reason. */
   readonly unhelped: readonly Pod[];
   readonly blockers: readonly string[];
@@ -20,7 +27,7 @@ interface NewNode {
 }
 
 /** Pools in `surging` grow to `minNodes` + 1, to replace a lost machine. */
-export function planScaleUp(facts: ScalingFacts, waiting: readonly Pod[], surging: ReadonlySet<NodePool>): ScaleUp {
+export function planScaleUp(facts: ScalingFacts, waiting: readonly Pod[], surging: ReadonlySet<NodePool>): ScaleUpPlan {
   const { pools } = facts;
   const growth = new Growth(facts);
   let rest = largestFirst(waiting);
@@ -28,7 +35,7 @@ export function planScaleUp(facts: ScalingFacts, waiting: readonly Pod[], surgin
     if (machine.state === "Starting") rest = without(rest, [fill(facts, pool, machine.name, rest)]);
   }
   for (const pool of pools) {
-    const { min } = limitsOf(pool);
+    const { min } = poolSizeLimitsOf(pool);
     while (growth.sizeOf(pool) < min + (surging.has(pool) ? 1 : 0) && growth.headroomOf(pool) > 0) {
       const node = fill(facts, pool, nameIn(pool, facts), rest);
       const isBelowMin = growth.sizeOf(pool) < min;
@@ -66,7 +73,7 @@ function tryPool(facts: ScalingFacts, pool: NodePool, pods: readonly Pod[], head
 /** Adds one of the pool's nodes to the simulation, with the pods that fit on it. */
 function fill(facts: ScalingFacts, pool: NodePool, name: string, pods: readonly Pod[]): NewNode {
   const { whatIf } = facts;
-  addFutureNode(facts, pool, name);
+  addUpcomingNode(facts, pool, name);
   const refused = new Set<object>();
   const fits = (pod: Pod): boolean => {
     if (refused.has(whatIf.classOf(pod))) return false;
@@ -79,7 +86,7 @@ function fill(facts: ScalingFacts, pool: NodePool, name: string, pods: readonly 
 
 /** Tracks the machines that a plan adds, and how many more each pool can have. */
 class Growth {
-  readonly changes: Change[] = [];
+  readonly changes: MachineTransition[] = [];
   readonly #nowMs: number;
   readonly #nodes: ScalingFacts["nodes"];
   readonly #added = new Map<NodePool, number>();
@@ -118,18 +125,18 @@ class Growth {
    */
   headroomOf(pool: NodePool): number {
     if (isBackingOff(pool, this.#nowMs)) return 0;
-    const headroom = limitsOf(pool).max - machinesOf(pool).length - (this.#added.get(pool) ?? 0);
+    const headroom = poolSizeLimitsOf(pool).max - machinesOf(pool).length - (this.#added.get(pool) ?? 0);
     return Math.max(0, Math.min(headroom, this.#freeHosts(pool)?.length ?? headroom));
   }
 
   blockerOf(pool: NodePool): string | undefined {
     if (isBackingOff(pool, this.#nowMs)) return `its provider failed, and will be retried at ${pool.status?.retryTime}`;
     if (this.#freeHosts(pool)?.length === 0) return "all of its machines are in use";
-    return this.headroomOf(pool) === 0 ? `it has reached maxNodes (${limitsOf(pool).max})` : undefined;
+    return this.headroomOf(pool) === 0 ? `it has reached maxNodes (${poolSizeLimitsOf(pool).max})` : undefined;
   }
 
   #freeHosts(pool: NodePool): readonly string[] | undefined {
-    return hostsOf(pool)?.filter((each) => !this.#usedHosts.has(each));
+    return poolHostsOf(pool)?.filter((each) => !this.#usedHosts.has(each));
   }
 }
 

@@ -1,5 +1,5 @@
 import { findCondition } from "#api/index.ts";
-import { described, type RuleContext } from "#api/problems/index.ts";
+import { withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
 import type { AutoscalerFinding } from "./definitions.ts";
 import type { AutoscalerState } from "./state.ts";
 
@@ -19,7 +19,7 @@ export function* nodePoolProblems(
       if (condition?.status !== "True" || !context.isOverdue(since)) continue;
       yield {
         code,
-        ...described("NodePool", metadata, "kubun.dev"),
+        ...withDescribeCommand("NodePool", metadata, "kubun.dev"),
         since,
         detail: condition.message,
       };

@@ -10,14 +10,14 @@ import {
   isInDirectory,
   isLocalVolume,
   keyOf,
-  localNodeOf,
+  localVolumeNodeOf,
   normalizeHostPath,
   parseHostPathId,
   pathsOverlap,
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import { endedBackups, excludeFromBackupLabel } from "./backups.ts";
+import { finishedBackups, excludeFromBackupLabel } from "./backups.ts";
 import type { BackupRule } from "./kinds/backup-rule.ts";
 import type { Backup, SavedVolume } from "./kinds/backup.ts";
 
@@ -45,7 +45,7 @@ export interface BackupSource {
   readonly project?: string | undefined;
 }
 
-export interface SourceFacts {
+export interface BackupSourceInput {
   readonly volumes: readonly PersistentVolume[];
   readonly claims: readonly PersistentVolumeClaim[];
   readonly pods: readonly Pod[];
@@ -53,7 +53,7 @@ export interface SourceFacts {
   readonly nodeNames: readonly string[];
 }
 
-export const findBackupSources = (facts: SourceFacts): readonly BackupSource[] => [
+export const findBackupSources = (facts: BackupSourceInput): readonly BackupSource[] => [
   ...volumeSources(facts),
   ...hostPathSources(facts),
   ...nfsSources(facts),
@@ -61,7 +61,7 @@ export const findBackupSources = (facts: SourceFacts): readonly BackupSource[] =
 
 /** Filters out host paths that the last backup identified as sockets or devices. */
 export function withoutSpecialFiles(sources: readonly BackupSource[], all: readonly Backup[]): readonly BackupSource[] {
-  const skipped = endedBackups(all).find(({ status }) => status!.phase !== "Failed")?.status!.skipped ?? [];
+  const skipped = finishedBackups(all).find(({ status }) => status!.phase !== "Failed")?.status!.skipped ?? [];
   const special = new Set(skipped.filter(({ reason }) => reason === "Special").map(({ source }) => source));
   return sources.filter(({ id }) => !special.has(id));
 }
@@ -91,7 +91,7 @@ function decisionsOf(rules: readonly BackupRule[]): ReadonlyMap<string, BackupSo
   return new Map(rules.map(({ spec }) => [spec.source, decisions[spec.action]]));
 }
 
-function* volumeSources({ volumes, claims, pods, rules, nodeNames }: SourceFacts): Iterable<BackupSource> {
+function* volumeSources({ volumes, claims, pods, rules, nodeNames }: BackupSourceInput): Iterable<BackupSource> {
   const decided = decisionsOf(rules);
   const claimsByKey = new Map(claims.map((claim) => [keyOf(claim), claim]));
   const podsByClaim = new Map<string, Pod[]>();
@@ -114,13 +114,20 @@ function* volumeSources({ volumes, claims, pods, rules, nodeNames }: SourceFacts
     if (isLocalVolume(volume)) {
       const isDoomed = status?.phase === "Released" && spec!.persistentVolumeReclaimPolicy === "Delete";
       if (isDoomed) continue;
-      yield { ...common, type: "Local", decision: decision ?? "Included", nodeName: localNodeOf(volume), pods: users };
+      yield {
+        ...common,
+        type: "Local",
+        decision: decision ?? "Included",
+        nodeName: localVolumeNodeOf(volume),
+        pods: users,
+      };
       continue;
     }
     if (!isBound || spec!.accessModes?.every((mode) => mode === "ReadOnlyMany")) continue;
     const path = hostPathOfVolume(volume);
     const type = spec!.volumeMode === "Block" ? "Block" : path === undefined ? "Mounted" : "HostPath";
-    const ofAffinity = nodeNames.length === 1 ? nodeNames[0] : nodeNames.find((name) => name === localNodeOf(volume));
+    const ofAffinity =
+      nodeNames.length === 1 ? nodeNames[0] : nodeNames.find((name) => name === localVolumeNodeOf(volume));
     const nodeName = nodeOfPods(users) ?? (type === "HostPath" ? ofAffinity : undefined) ?? "";
     yield {
       ...common,
@@ -137,7 +144,7 @@ const nodeOfPods = (pods: readonly Pod[]): string | undefined =>
   (pods.find(({ status }) => status?.phase === "Running") ?? pods.find(({ spec }) => spec!.nodeName))?.spec!.nodeName;
 
 /** Only a BackupRule can add a host path to backups. Labels and other fields that a tenant controls have no effect. */
-function* hostPathSources({ pods, rules }: SourceFacts): Iterable<BackupSource> {
+function* hostPathSources({ pods, rules }: BackupSourceInput): Iterable<BackupSource> {
   const pathRules = rules.flatMap(({ spec }) => {
     const parsed = parseHostPathId(spec.source);
     return parsed ? [{ ...parsed, ...spec }] : [];
@@ -177,7 +184,7 @@ function* hostPathSources({ pods, rules }: SourceFacts): Iterable<BackupSource> 
   }
 }
 
-function* nfsSources({ pods, rules }: SourceFacts): Iterable<BackupSource> {
+function* nfsSources({ pods, rules }: BackupSourceInput): Iterable<BackupSource> {
   const decided = decisionsOf(rules);
   const users = new Map<string, Pod[]>(
     [...decided.keys()].filter((id) => id.startsWith("nfs://")).map((id) => [id, []]),

@@ -1,14 +1,14 @@
 /** Backup types and pure helpers shared by controllers, kubelets, the CLI and the dashboard (decision 0099). */
-import { type HostPathTarget, localAnnotations, parseTime } from "#api/index.ts";
+import { type HostPathTarget, localVolumeAnnotations, parseTime } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import type { Repository, RepositoryAccess, Snapshot } from "../restic/index.ts";
+import type { Repository, RepositoryAccess, ResticSnapshot } from "../restic/index.ts";
 import type { Backup, RepositoryName, SavedVolume, SnapshotCopy } from "./kinds/backup.ts";
 import type { Restore } from "./kinds/restore.ts";
 
-export type { HostPathOutcome, JobFailure, JobReport, RepositoryListing, SaveOutcome } from "./job-reports.ts";
+export type { HostPathOutcome, JobFailure, JobReport, RepositoryListing, VolumeBackupResult } from "./job-reports.ts";
 
 /** The backup location that stores each node's repository on other nodes. */
-export const otherNodes = "nodes";
+export const otherNodesTarget = "nodes";
 /** Name of the repository that only servers write to. It is not a valid node name, so it cannot collide with one. */
 export const clusterRepository = "_cluster";
 export const backupSecretNamespace = "kube-system";
@@ -36,11 +36,12 @@ export const snapshotContents = {
 export const earlyStateTag = "early";
 
 /** Returns the value of the tag `name=value`, or an empty string. */
-export const tagOf = ({ tags = [] }: Snapshot, name: string): string =>
+export const snapshotTagOf = ({ tags = [] }: ResticSnapshot, name: string): string =>
   tags.find((tag) => tag.startsWith(`${name}=`))?.slice(name.length + 1) ?? "";
 
 /** Returns the sequence number that orders store snapshots within a repository, or 0 if the snapshot has none. */
-export const sequenceOfSnapshot = (snapshot: Snapshot): number => Number(tagOf(snapshot, "sequence")) || 0;
+export const sequenceOfSnapshot = (snapshot: ResticSnapshot): number =>
+  Number(snapshotTagOf(snapshot, "sequence")) || 0;
 
 /**
  * Parses a `node:NODE[:/DIRECTORY]` target into the repository host and its directory.
@@ -62,9 +63,9 @@ export const repositoryUrl = (location: string, name: string): string =>
   // A B2 or Azure bucket without a path ends with a colon.
   `${location.replace(/(?<!\/)\/+$/, "")}${location.endsWith(":") ? "" : "/"}${name}`;
 
-export const hasBackupEnded = ({ status }: Backup): boolean => status !== undefined && status.phase !== "Running";
+export const isBackupFinished = ({ status }: Backup): boolean => status !== undefined && status.phase !== "Running";
 
-export const hasRestoreEnded = ({ status }: Restore): boolean =>
+export const isRestoreFinished = ({ status }: Restore): boolean =>
   status?.phase === "Succeeded" || status?.phase === "Failed";
 
 /**
@@ -112,9 +113,11 @@ export const isBackupLost = (backup: Backup): boolean =>
  * Returns the backups in one location that have lost a copy, unless a usable backup was made after the loss. Sorted
  * newest first.
  */
-export function unreplacedLosses(ofLocation: Iterable<Backup>): readonly Backup[] {
-  const usable = endedBackups(ofLocation).filter(({ status }) => status!.phase !== "Failed");
-  return usable.filter(({ status }) => status!.lostCopies?.length && status!.lostAtSequence! >= sequenceOf(usable[0]!));
+export function backupsWithLostCopies(ofLocation: Iterable<Backup>): readonly Backup[] {
+  const usable = finishedBackups(ofLocation).filter(({ status }) => status!.phase !== "Failed");
+  return usable.filter(
+    ({ status }) => status!.lostCopies?.length && status!.lostAtSequence! >= backupSequenceOf(usable[0]!),
+  );
 }
 
 /** Returns the state that `agent backup list` and the dashboard show. */
@@ -151,16 +154,16 @@ export const isInFuture = (time: string | undefined, nowMs: number): boolean =>
   (parseTime(time) ?? 0) > nowMs + clockToleranceMs;
 
 /** Returns the sort key of a backup. A backup that has not started yet sorts last. */
-export const sequenceOf = ({ status }: Backup): number =>
+export const backupSequenceOf = ({ status }: Backup): number =>
   status === undefined ? Number.MAX_SAFE_INTEGER : (status.sequence ?? 0);
 
 /** Orders backups from oldest to newest (decision 0145). */
 export const compareBackups = (a: Backup, b: Backup): number =>
-  sequenceOf(a) - sequenceOf(b) || timeOfBackup(a).localeCompare(timeOfBackup(b));
+  backupSequenceOf(a) - backupSequenceOf(b) || timeOfBackup(a).localeCompare(timeOfBackup(b));
 
 /** Returns the finished backups that are not marked for deletion, newest first. */
-export const endedBackups = (all: Iterable<Backup>): readonly Backup[] =>
-  [...all].filter((each) => hasBackupEnded(each) && !each.spec.discard).sort((a, b) => compareBackups(b, a));
+export const finishedBackups = (all: Iterable<Backup>): readonly Backup[] =>
+  [...all].filter((each) => isBackupFinished(each) && !each.spec.discard).sort((a, b) => compareBackups(b, a));
 
 /** Returns the volumes in the backup that still have at least one copy. */
 export const restorableVolumes = (backup: Backup): readonly SavedVolume[] =>
@@ -174,7 +177,7 @@ export interface VolumeCopy {
 /** Returns the newest surviving copy of each volume, by volume name. */
 export function newestCopies(all: Iterable<Backup>): ReadonlyMap<string, VolumeCopy> {
   const copies = new Map<string, VolumeCopy>();
-  for (const backup of endedBackups(all)) {
+  for (const backup of finishedBackups(all)) {
     for (const saved of restorableVolumes(backup))
       if (!copies.has(saved.name)) copies.set(saved.name, { backup, saved });
   }
@@ -194,7 +197,7 @@ export function newestBackupOf(all: Iterable<Backup>, volumeNames: readonly stri
       ),
     );
   };
-  const complete = endedBackups(all).filter((backup) => volumesIn(backup).length === volumeNames.length);
+  const complete = finishedBackups(all).filter((backup) => volumesIn(backup).length === volumeNames.length);
   return complete.find(isReadable) ?? complete[0];
 }
 
@@ -204,7 +207,8 @@ export function newestBackupOf(all: Iterable<Backup>, volumeNames: readonly stri
  */
 export function failoverAfterMs({ metadata }: PersistentVolumeClaim): number | undefined {
   const [whole, ...parts] =
-    /^(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?$/.exec(metadata.annotations?.[localAnnotations.failoverAfter] ?? "") ?? [];
+    /^(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?$/.exec(metadata.annotations?.[localVolumeAnnotations.failoverAfter] ?? "") ??
+    [];
   return whole ? parts.reduce((sum, part = "0") => sum * 60 + Number(part), 0) * 1000 : undefined;
 }
 
@@ -217,7 +221,7 @@ export interface RepositoryGrant {
 }
 
 /** Tells a kubelet to back up volumes, captured at a single point in time, to each of the repositories. */
-export interface SaveJob {
+export interface VolumeBackupJob {
   readonly volumes: readonly VolumeToSave[];
   /** Pods whose hooks run before and after the capture. */
   readonly podUids: readonly string[];
@@ -260,6 +264,6 @@ export interface RestoreJob {
 }
 
 /** Returns the warning of a Restore that failed to create an object. `object` is a kind and a name. */
-export const omissionOf = (object: string, cause: string): string => `${object} was not restored: ${cause}`;
+export const notRestoredWarning = (object: string, cause: string): string => `${object} was not restored: ${cause}`;
 
-export const isOmission = (warning: string): boolean => /^\S+ \S+ was not restored: /.test(warning);
+export const isNotRestoredWarning = (warning: string): boolean => /^\S+ \S+ was not restored: /.test(warning);

@@ -13,7 +13,7 @@ type SecretData = Readonly<Record<string, string>>;
 export const passwordRotationStep = "backups";
 
 const formerPrefix = "former-password.";
-export const formerKeyOf = (generation: string): string => formerPrefix + (generation || "initial");
+export const formerPasswordKey = (generation: string): string => formerPrefix + (generation || "initial");
 
 /** `generation` has eight hex digits. */
 export const passwordOfGeneration = (generation: string, secret: string): string =>
@@ -22,7 +22,7 @@ export const passwordOfGeneration = (generation: string, secret: string): string
 export const generationOfPassword = (password: string): string =>
   /^\s*kubun\.([0-9a-f]{8})\./.exec(atob(password))?.[1] ?? "";
 
-export const generationOf = ({ status }: Backup): string => status?.passwordGeneration ?? "";
+export const passwordGenerationOf = ({ status }: Backup): string => status?.passwordGeneration ?? "";
 
 export const repositoryDirectory = (name: string, generation: string): string =>
   generation === "" ? name : `${name}.${generation}`;
@@ -30,13 +30,13 @@ export const repositoryDirectory = (name: string, generation: string): string =>
 /** Returns the Secret's current or former password of this generation. */
 export function findPassword(data: SecretData, generation: string): string | undefined {
   const { password } = data;
-  return password && generationOfPassword(password) === generation ? password : data[formerKeyOf(generation)];
+  return password && generationOfPassword(password) === generation ? password : data[formerPasswordKey(generation)];
 }
 
 /** Returns the data with a new current password. The former one stays, because older backups need it. */
 export function withNewPassword(data: SecretData, password: string): SecretData {
   const { password: former } = data;
-  return { ...data, ...(former && { [formerKeyOf(generationOfPassword(former))]: former }), password };
+  return { ...data, ...(former && { [formerPasswordKey(generationOfPassword(former))]: former }), password };
 }
 
 export const formerPasswordsIn = (data: SecretData): readonly string[] =>

@@ -1,7 +1,7 @@
 /** Schemas of the job reports that kubelets send. Browser code imports only the types, so it does not load valibot. */
 import * as v from "valibot";
 import { type Infer } from "#lib/base/schema/index.ts";
-import { failureReasonSchema, savedSchema } from "../restic/index.ts";
+import { failureReasonSchema, savedSnapshotSchema } from "../restic/index.ts";
 
 const jobFailureSchema = v.object({
   error: v.string(),
@@ -25,15 +25,15 @@ export const hostPathOutcomeSchema = v.object({
 });
 export type HostPathOutcome = Infer<typeof hostPathOutcomeSchema>;
 
-export const saveOutcomeSchema = v.object({
+export const volumeBackupResultSchema = v.object({
   /** One list per volume, with one entry per repository. */
-  snapshots: v.array(v.array(v.union([savedSchema, jobFailureSchema]))),
+  snapshots: v.array(v.array(v.union([savedSnapshotSchema, jobFailureSchema]))),
   /** Failures of post hooks, which do not invalidate the snapshots. */
   hookErrors: v.array(v.string()),
   /** Time spent in hooks. Absent if there were none. */
   hookMs: v.optional(v.number()),
 });
-export type SaveOutcome = Infer<typeof saveOutcomeSchema>;
+export type VolumeBackupResult = Infer<typeof volumeBackupResultSchema>;
 
 /** A kubelet responds to a job with JSON Lines: a progress report every few seconds, then the result. */
 export const jobReportSchema = v.union([

@@ -4,22 +4,22 @@
  * idempotent.
  */
 import * as v from "valibot";
-import { type Client, ifAbsent, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, ignoreAlreadyExists, ifFound, resourceReferences } from "#api/client/index.ts";
 import { hostMountsOf, pinnedByAnnotation } from "#api/index.ts";
-import { dictionary, opaque } from "#lib/base/schema/index.ts";
+import { dictionary, opaqueObject } from "#lib/base/schema/index.ts";
 import {
   backupSecretNamespace,
-  hasBackupEnded,
+  isBackupFinished,
   restoredBackupAnnotation,
   suspendedByRestoreAnnotation,
 } from "../api/backups.ts";
 import { type Backup, backups, backupSchedules, type BackupStatus } from "../api/kinds/backup.ts";
 import { type Restore, restores } from "../api/kinds/restore.ts";
-import { pinnedNodeOf, repinned } from "../controllers/restore/repin.ts";
+import { pinnedNodeOf, repinPodSpec } from "../controllers/restore/repin.ts";
 
 export const restoredBackupSchema = v.object({
   /** The Backup object as the restored snapshot has it. A backup takes that snapshot last, after saving the volumes. */
-  backup: opaque<Backup>(),
+  backup: opaqueObject<Backup>(),
   /** Set if the backups written to target `from` were found at target `to`. */
   moved: v.optional(v.object({ from: v.string(), to: v.string() })),
   /** The password and credentials that opened the repository, in base64. */
@@ -63,7 +63,7 @@ export async function adoptRestoredBackup(
     const status = name.name === backupName ? backup.status : each.status;
     // The original cluster may still be running. The restored cluster must not continue that cluster's backups or
     // delete their data.
-    if (each.spec.discard || !hasBackupEnded({ ...each, ...(status && { status }) }))
+    if (each.spec.discard || !isBackupFinished({ ...each, ...(status && { status }) }))
       await client.delete(backups, name);
     else {
       const metadata = { annotations: { [restoredBackupAnnotation]: backupName } };
@@ -100,7 +100,7 @@ export async function adoptRestoredBackup(
     if (!wanted.some((each) => each.metadata.name === metadata.name))
       await ifFound(client.delete(restores, { name: metadata.name! }));
   }
-  for (const restore of wanted) await ifAbsent(client.create(restores, restore));
+  for (const restore of wanted) await ignoreAlreadyExists(client.create(restores, restore));
   await moveReaders(client, nodeName);
 }
 
@@ -115,7 +115,7 @@ async function moveReaders(client: Client, to: string): Promise<void> {
     const { template } = deployment.spec!;
     const from = deployment.metadata.annotations?.[pinnedByAnnotation] && pinnedNodeOf(template.spec!);
     if (!from || present.has(from) || hostMountsOf(template.spec).some(({ isWritable }) => isWritable)) continue;
-    const spec = repinned(template.spec!, { from, to })!;
+    const spec = repinPodSpec(template.spec!, { from, to })!;
     await client.update(deployments, { ...deployment, spec: { ...deployment.spec!, template: { ...template, spec } } });
   }
 }

@@ -7,7 +7,7 @@ import { backupExtension } from "../node/index.ts";
 import { createRestic, listRepository, serveRepository } from "../restic/io.ts";
 import { readPendingHostPaths } from "./pending-restore.ts";
 
-export function backupInKubelet({ config, paths, nodeAuthorities, reachNode }: KubeletEnvironment) {
+export function backupKubeletExtension({ config, paths, nodeAuthorities, reachNode }: KubeletEnvironment) {
   const diskReserves = diskReservesOf(config, paths);
   const folder = join(paths.backupWork, "kubelet");
   return backupExtension({

@@ -1,9 +1,9 @@
 /** Finds the backups and host paths that the cluster would lose if a node left. */
 import { type Client, listIfServed } from "#api/client/index.ts";
-import { controllerOf, localNodeOf } from "#api/index.ts";
+import { controllerOf, localVolumeNodeOf } from "#api/index.ts";
 import type { LeaveBlocker, LeaveFacts } from "#cluster/membership/index.ts";
 import { findBackupSources, withoutSpecialFiles } from "../api/backup-sources.ts";
-import { endedBackups, hasBackupEnded, isCopyLost, partsOfBackup, repositoryHostOf } from "../api/backups.ts";
+import { finishedBackups, isBackupFinished, isCopyLost, partsOfBackup, repositoryHostOf } from "../api/backups.ts";
 import { type BackupRule, backupRules } from "../api/kinds/backup-rule.ts";
 import { type Backup, type BackupSchedule, backups, backupSchedules } from "../api/kinds/backup.ts";
 
@@ -32,7 +32,8 @@ function* hostPaths(facts: BackupLeaveFacts): Iterable<LeaveBlocker> {
   const sources = withoutSpecialFiles(findBackupSources({ ...facts, nodeNames, claims: [] }), facts.backups);
   for (const { type, nodeName, path, decision, volume, pods } of sources) {
     // The core reports the volumes that name their node.
-    if (type !== "HostPath" || nodeName !== facts.nodeName || (volume && localNodeOf(volume) === nodeName)) continue;
+    if (type !== "HostPath" || nodeName !== facts.nodeName || (volume && localVolumeNodeOf(volume) === nodeName))
+      continue;
     // The files of a DaemonSet belong to the node.
     if (decision !== "Included" && pods.every((pod) => controllerOf(pod)?.kind === "DaemonSet")) continue;
     const remedy =
@@ -48,7 +49,7 @@ function* hostedBackups(facts: BackupLeaveFacts): Iterable<LeaveBlocker> {
     const host = repositoryHostOf(target);
     return host !== undefined && !facts.nodes.some(({ metadata }) => metadata.name === host.nodeName);
   };
-  for (const backup of endedBackups(facts.backups).filter(({ status }) => status!.phase !== "Failed")) {
+  for (const backup of finishedBackups(facts.backups).filter(({ status }) => status!.phase !== "Failed")) {
     const parts = partsOfBackup(backup).map((copies) =>
       copies.filter((copy) => !isCopyLost(backup, copy) && !isOnFormerNode(copy.location)),
     );
@@ -66,7 +67,7 @@ function* hostedBackups(facts: BackupLeaveFacts): Iterable<LeaveBlocker> {
     const remedy = 'Choose another target with "agent backup schedule".';
     yield { type: "backup", what: `The backup schedule ${metadata.name} writes to this node.`, remedy };
   }
-  if (facts.backups.some((backup) => !hasBackupEnded(backup) && !backup.spec.discard)) {
+  if (facts.backups.some((backup) => !isBackupFinished(backup) && !backup.spec.discard)) {
     yield {
       type: "backup",
       what: "A backup is running.",

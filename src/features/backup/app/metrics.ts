@@ -1,10 +1,10 @@
 /** Backup metrics, labeled by location. A cluster without backups exports none. */
 import type { Client } from "#api/client/index.ts";
 import { parseTime } from "#api/index.ts";
-import { within, type World } from "#lib/base/index.ts";
+import { raceTimeout, type World } from "#lib/base/index.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
 import { backups, backupSchedules } from "../api/kinds/backup.ts";
-import { surveyBackups } from "../problems/survey.ts";
+import { summarizeBackupTargets } from "../problems/survey.ts";
 
 /** Without a quorum the list requests may hang, and must not block the other metrics. */
 const listsMsMax = 1_000;
@@ -14,8 +14,11 @@ export async function backupMetrics({ clock, log }: World, { client }: { readonl
   const result = Promise.all([client.list(backups, cached), client.list(backupSchedules, cached)]).catch(
     (error: unknown) => void log.debug("failed to list backups for metrics", { error }),
   );
-  const [made, schedules] = (await within(clock, listsMsMax, { result, late: undefined })) ?? [];
-  const locations = surveyBackups({ backups: made?.items ?? [], backupSchedules: schedules?.items ?? [] }, clock.now());
+  const [made, schedules] = (await raceTimeout(clock, listsMsMax, { result, late: undefined })) ?? [];
+  const locations = summarizeBackupTargets(
+    { backups: made?.items ?? [], backupSchedules: schedules?.items ?? [] },
+    clock.now(),
+  );
   if (locations.length === 0) return "";
   const registry = new Registry();
   const seconds = (time: string | undefined) => (parseTime(time) ?? 0) / 1000;

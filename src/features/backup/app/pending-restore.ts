@@ -4,8 +4,8 @@
  */
 import { readFileSync } from "node:fs";
 import type { DataPaths } from "#app/config/index.ts";
-import { keyFile, readKeys } from "#app/config/io.ts";
-import { formats } from "#lib/base/index.ts";
+import { keyFile, readEncryptionKeyFile } from "#app/config/io.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { decodeVersionedJson } from "#lib/base/schema/index.ts";
 import { type RestoredBackup, restoredBackupSchema } from "./adopt-restored-backup.ts";
@@ -20,8 +20,8 @@ export const stateFiles = {
 
 /** Writes the store's encryption keys and the list of volumes and images to restore into a new data directory. */
 export function writePendingRestore(paths: DataPaths, restored: RestoredBackup, keysFile: string): void {
-  keyFile(paths.encryptionKeys, paths.retiredEncryptionKeys).write(readKeys(keysFile));
-  replaceFileSync(paths.pendingRestore, JSON.stringify({ format: formats.dataDirectory.writes, ...restored }));
+  keyFile(paths.encryptionKeys, paths.retiredEncryptionKeys).write(readEncryptionKeyFile(keysFile));
+  replaceFileSync(paths.pendingRestore, JSON.stringify({ format: formatVersions.dataDirectory.writes, ...restored }));
 }
 
 export function readPendingRestore(path: string): RestoredBackup {

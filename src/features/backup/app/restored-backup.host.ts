@@ -1,8 +1,8 @@
 /** Completes `agent backup restore` on the first leader of the restored cluster. */
 import { existsSync } from "node:fs";
-import { defineHostComponent, type Health, started } from "#app/components/index.ts";
+import { defineHostComponent, type ComponentHealthResult, startedComponent } from "#app/components/index.ts";
 import { leaderKey } from "#app/leader/index.ts";
-import { administrator, apiServer } from "#app/server/index.ts";
+import { systemAdminUser, apiServer } from "#app/server/index.ts";
 import { errorMessage, repeat } from "#lib/base/index.ts";
 import { removeDurablySync } from "#lib/base/io.ts";
 import { adoptRestoredBackup } from "./adopt-restored-backup.ts";
@@ -20,9 +20,9 @@ export const restoredBackup = defineHostComponent({
   needs: { apiServer, leaderKey },
   onError: "restart",
   start({ world, config, paths, apiServer, leaderKey }) {
-    const last: { problem: Health } = { problem: undefined };
-    if (!existsSync(paths.pendingRestore)) return started(last);
-    const client = apiServer.clientFor({ user: administrator, userAgent: "agent", leaderKey });
+    const last: { problem: ComponentHealthResult } = { problem: undefined };
+    if (!existsSync(paths.pendingRestore)) return startedComponent(last);
+    const client = apiServer.clientFor({ user: systemAdminUser, userAgent: "agent", leaderKey });
     const cancel = repeat(world.clock, retryMs, async () => {
       try {
         await adoptRestoredBackup(client, readPendingRestore(paths.pendingRestore), config.nodeName);
@@ -36,7 +36,7 @@ export const restoredBackup = defineHostComponent({
         };
       }
     });
-    return started(last, cancel);
+    return startedComponent(last, cancel);
   },
   health: ({ problem }) => problem,
 });

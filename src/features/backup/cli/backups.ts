@@ -2,14 +2,14 @@
 import type { Client } from "#api/client/index.ts";
 import { UsageError } from "#cli/index.ts";
 import { formatTable, oneLine } from "#cli/output/index.ts";
-import { shellWord } from "#lib/base/index.ts";
-import { endedBackups } from "../api/backups.ts";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
+import { finishedBackups } from "../api/backups.ts";
 import { type Backup, backups, type BackupSchedule, type SkippedSource } from "../api/kinds/backup.ts";
 
 /** Returns one line for each volume or host path that the backup skipped on purpose. */
 export function describeSkipped({ status }: Backup): string {
   const lineOf = ({ source, reason }: SkippedSource): string => {
-    const word = oneLine(shellWord(source));
+    const word = oneLine(shellQuoteIfNeeded(source));
     if (reason === "Special") return "";
     if (reason === "Undecided")
       return `Warning: ${word} is not in the backup. Run "agent volume include ${word}" or "agent volume exclude ${word}".\n`;
@@ -39,7 +39,7 @@ export async function findBackup(
   fits: (backup: Backup) => boolean,
   what = "",
 ): Promise<Backup> {
-  const ended = endedBackups((await client.list(backups, {})).items);
+  const ended = finishedBackups((await client.list(backups, {})).items);
   const found = ended.find((each) => (name === undefined || each.metadata.name === name) && fits(each));
   if (found !== undefined) return found;
   throw new UsageError(

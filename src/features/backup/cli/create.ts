@@ -1,12 +1,12 @@
-import { ifAbsent } from "#api/client/index.ts";
+import { ignoreAlreadyExists } from "#api/client/index.ts";
 import { awaitObject, openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
-import { backupNameAt, hasBackupEnded } from "../api/backups.ts";
+import { backupNameAt, isBackupFinished } from "../api/backups.ts";
 import { backups } from "../api/kinds/backup.ts";
 import { describeSkipped } from "./backups.ts";
-import { prepareTarget, targetFlags } from "./target.ts";
+import { prepareBackupTarget, targetFlags } from "./target.ts";
 
 const syntax = defineCommand(
   "create",
@@ -33,14 +33,14 @@ export const backupCreateCommand = syntax.runs(createBackup);
 /** Returns the exit code. */
 async function createBackup(io: Io, options: Options): Promise<number> {
   const { client } = await openSession(io, options);
-  const spec = { target: await prepareTarget(io, client, options), ...(options.recreate && { recreate: true }) };
+  const spec = { target: await prepareBackupTarget(io, client, options), ...(options.recreate && { recreate: true }) };
   const name = backupNameAt("backup", Date.now());
   const created =
-    (await ifAbsent(client.create(backups, { metadata: { name }, spec }))) ??
+    (await ignoreAlreadyExists(client.create(backups, { metadata: { name }, spec }))) ??
     (await client.create(backups, { metadata: { generateName: `${name}-` }, spec }));
   const backup = await awaitObject(io, client, backups, created, {
     activity: "backing up",
-    isDone: hasBackupEnded,
+    isDone: isBackupFinished,
     progressOf: ({ status }) => status?.message,
   });
   if (backup === undefined) throw new UsageError("the backup was canceled");

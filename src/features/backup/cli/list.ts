@@ -8,12 +8,12 @@ import {
   isInFuture,
   isVerificationPending,
   stateOfBackup,
-  tagOf,
+  snapshotTagOf,
   timeOfBackup,
 } from "../api/backups.ts";
 import { type Backup, backups, backupSchedules } from "../api/kinds/backup.ts";
 import { formatSchedules } from "./backups.ts";
-import { isEarly, openSource } from "./source.ts";
+import { isEarlyStateSnapshot, openRestoreSource } from "./source.ts";
 import { credentialFlags } from "./target.ts";
 
 const syntax = defineCommand("list", "list backups and schedules")
@@ -63,12 +63,12 @@ function verificationOf(backup: Backup): string {
 
 /** Reads a repository without a cluster. */
 async function listStoredBackups(io: Io, from: string, options: Options): Promise<void> {
-  using source = await openSource(io, { ...options, from });
+  using source = await openRestoreSource(io, { ...options, from });
   const listed = source.states.map((each) => ({
-    name: tagOf(each, "backup"),
+    name: snapshotTagOf(each, "backup"),
     time: each.time,
-    clusterId: tagOf(each, "cluster"),
-    finished: !isEarly(each),
+    clusterId: snapshotTagOf(each, "cluster"),
+    finished: !isEarlyStateSnapshot(each),
   }));
   if (isDataFormat(options.output)) return io.out(formatData(listed, options.output));
   io.out(

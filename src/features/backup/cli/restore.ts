@@ -1,5 +1,5 @@
 import type { NodeComposition } from "#app/index.ts";
-import { nodeChoiceFlags } from "#cli/commands/index.ts";
+import { missingNodeFlags } from "#cli/commands/index.ts";
 import { nodeFlags, nodeSettingsOf } from "#cli/commands/node/index.ts";
 import {
   type CommandDefinition,
@@ -10,7 +10,7 @@ import {
   UsageError,
 } from "#cli/index.ts";
 import { restoreClaim } from "./restore/claim.ts";
-import { type DisasterOptions, restoreCluster } from "./restore/cluster.ts";
+import { type ClusterRestoreOptions, restoreCluster } from "./restore/cluster.ts";
 import { restoreNamespace } from "./restore/namespace.ts";
 import { credentialFlags } from "./target.ts";
 
@@ -23,7 +23,7 @@ const syntax = defineCommand(
     "are deleted.",
 )
   .option("--from <target>", "directory or URL that contains the backups")
-  .with(nodeChoiceFlags)
+  .with(missingNodeFlags)
   .option("--install", "install the node as a service (default: run it in the foreground)")
   .option("--no-start", "only write the data directory")
   .option("--claim <name>", "restore this PersistentVolumeClaim")
@@ -46,7 +46,7 @@ const syntax = defineCommand(
     "agent backup restore --claim data-db-0 --as old-data",
   );
 
-type Options = OptionsOf<typeof syntax, keyof DisasterOptions | "node" | "force" | "yes">;
+type Options = OptionsOf<typeof syntax, keyof ClusterRestoreOptions | "node" | "force" | "yes">;
 
 export const backupRestoreCommand = (composition: NodeComposition): CommandDefinition =>
   syntax.runs((io, ...input) => restore(io, composition, ...input));

@@ -1,12 +1,12 @@
 import { ifFound } from "#api/client/index.ts";
-import { nextTime, parseSchedule } from "#api/index.ts";
+import { nextScheduleTimeMs, parseSchedule } from "#api/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, parseWholeNumber, UsageError } from "#cli/index.ts";
 import { formatData, isDataFormat } from "#cli/output/index.ts";
 import { suspendedByRestoreAnnotation } from "../api/backups.ts";
 import { backupSchedules } from "../api/kinds/backup.ts";
 import { formatSchedules } from "./backups.ts";
-import { prepareTarget, targetFlags } from "./target.ts";
+import { prepareBackupTarget, targetFlags } from "./target.ts";
 
 const syntax = defineCommand(
   "schedule [when]",
@@ -41,7 +41,7 @@ const nightly = "0 3 * * *";
 /** Changes only the settings given as flags. Without `--suspend`, a suspended schedule resumes. */
 async function scheduleBackups(io: Io, cron: string | undefined, options: Options): Promise<void> {
   const parsed = parseSchedule(cron ?? nightly);
-  if (typeof parsed === "string" || nextTime(parsed, undefined, Date.now()) === undefined) {
+  if (typeof parsed === "string" || nextScheduleTimeMs(parsed, undefined, Date.now()) === undefined) {
     throw new UsageError(
       `${JSON.stringify(cron)} is not a valid schedule; use a form such as "${nightly}", "@hourly" or "@every 15m"`,
     );
@@ -56,7 +56,7 @@ async function scheduleBackups(io: Io, cron: string | undefined, options: Option
   );
   const { client } = await openSession(io, options);
   const before = await ifFound(client.get(backupSchedules, { name }));
-  const target = await prepareTarget(io, client, options, before?.spec.target);
+  const target = await prepareBackupTarget(io, client, options, before?.spec.target);
   const spec = { schedule: cron ?? before?.spec.schedule ?? nightly, target, keep, suspend };
   const schedule = before
     ? await client.patch(

@@ -7,32 +7,32 @@ import {
   clusterRepository,
   earlyStateTag,
   repositoryHostOf,
-  otherNodes,
+  otherNodesTarget,
   repositoryUrl,
   sequenceOfSnapshot,
   snapshotContents,
-  tagOf,
+  snapshotTagOf,
 } from "../api/backups.ts";
 import { generationOfPassword, repositoryDirectory } from "../api/generations.ts";
-import type { Snapshot } from "../restic/index.ts";
+import type { ResticSnapshot } from "../restic/index.ts";
 import { createRestic, deriveClusterPassword } from "../restic/io.ts";
-import { type CredentialOptions, givenPassword, parseTarget, secretDataOf } from "./target.ts";
+import { type CredentialOptions, readResticPassword, parseBackupTarget, secretDataOf } from "./target.ts";
 
-export interface SourceOptions extends CredentialOptions {
+export interface RestoreSourceOptions extends CredentialOptions {
   readonly from: string;
 }
 
-export const isEarly = ({ tags = [] }: Snapshot): boolean => tags.includes(earlyStateTag);
+export const isEarlyStateSnapshot = ({ tags = [] }: ResticSnapshot): boolean => tags.includes(earlyStateTag);
 
-export async function openSource(io: Io, options: SourceOptions) {
-  const { url, credentials } = parseTarget(options.from, options);
-  if (url === otherNodes || repositoryHostOf(url)) {
+export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
+  const { url, credentials } = parseBackupTarget(options.from, options);
+  if (url === otherNodesTarget || repositoryHostOf(url)) {
     throw new UsageError(
       "--from needs the directory itself: /var/lib/kubun/backups/nodes on a node that stores backups, a copy of it, or sftp:root@NODE:/var/lib/kubun/backups/nodes",
     );
   }
   if (url.startsWith("/") && !existsSync(url)) throw new UsageError(`the directory ${url} does not exist`);
-  const password = givenPassword(options);
+  const password = readResticPassword(options);
   if (password === undefined)
     throw new UsageError("the backup password is required; pass --password-file FILE, or set RESTIC_PASSWORD");
   using stack = new DisposableStack();
@@ -45,10 +45,10 @@ export async function openSource(io: Io, options: SourceOptions) {
   const repository = restic.open({ ...location, password: await deriveClusterPassword(password) }, io.signal);
   const all = await withProgress(io, `reading ${url}`, () => repository.snapshots());
   const stored = all
-    .filter((each) => tagOf(each, "part") === snapshotContents.state)
+    .filter((each) => snapshotTagOf(each, "part") === snapshotContents.state)
     .sort((a, b) => sequenceOfSnapshot(a) - sequenceOfSnapshot(b));
   // A backup's final snapshot of the store supersedes its early snapshot.
-  const lastOfBackups = new Set(new Map(stored.map((each) => [tagOf(each, "uid"), each])).values());
+  const lastOfBackups = new Set(new Map(stored.map((each) => [snapshotTagOf(each, "uid"), each])).values());
   const states = stored.filter((each) => lastOfBackups.has(each));
   if (states.length === 0) throw new UsageError(`${url} contains no finished backup`);
   const kept = stack.move();

@@ -14,12 +14,12 @@ import {
   backupSchedules,
   backupSecretNamespace as namespace,
   type BackupTarget,
-  endedBackups,
-  otherNodes,
+  finishedBackups,
+  otherNodesTarget,
   repositoryHostOf,
   targetOnNode,
 } from "#features/backup/api/index.ts";
-import { backends, variablesFor } from "#features/backup/restic/index.ts";
+import { resticBackends, backendEnvFor } from "#features/backup/restic/index.ts";
 import { trimPassword } from "#features/backup/restic/io.ts";
 import { parseDuration } from "#lib/base/index.ts";
 import { formerPasswordsIn } from "../api/generations.ts";
@@ -32,7 +32,7 @@ export const credentialFlags = defineFlags()
 
 export type CredentialOptions = OptionsOf<typeof credentialFlags>;
 
-/** The flags that `prepareTarget` reads. */
+/** The flags that `prepareBackupTarget` reads. */
 export const targetFlags = defineFlags()
   .option("--to <target>", "nodes, a directory on this machine, or a restic URL (default: the last target, or nodes)")
   .option("--copies <n>", "with --to nodes: number of other nodes that store a copy (default: 2)")
@@ -49,15 +49,16 @@ export interface ParsedTarget {
 }
 
 /** Parses `--to` or `--from`. Credentials are collected from the URL, the flags and restic's environment variables. */
-export function parseTarget(text: string, options: CredentialOptions): ParsedTarget {
+export function parseBackupTarget(text: string, options: CredentialOptions): ParsedTarget {
   const [, scheme] = /^([a-z0-9]+):/.exec(text) ?? [];
   if (/^(local:)?\s*$/.test(text)) throw new UsageError("the backup target is empty; specify a directory or a URL");
   // ssh would parse such a host or user as an option.
   if (/^sftp:(\/\/)?([^@/]*@)?-/.test(text)) throw new UsageError("a host or user name cannot begin with a dash");
   if (text.includes(",")) throw new UsageError("the backup target must not contain a comma");
-  if (text === otherNodes || repositoryHostOf(text)?.folder?.startsWith("/")) return { url: text, credentials: {} };
+  if (text === otherNodesTarget || repositoryHostOf(text)?.folder?.startsWith("/"))
+    return { url: text, credentials: {} };
   if (scheme === undefined || scheme === "local") return { url: resolve(text.replace(/^local:/, "")), credentials: {} };
-  if (!backends.includes(scheme) || /^s3:\/\/[^./:]+(\/|$)/.test(text)) {
+  if (!resticBackends.includes(scheme) || /^s3:\/\/[^./:]+(\/|$)/.test(text)) {
     throw new UsageError(
       `${scheme}:… is not a valid backup target; use a directory, nodes, node:NODE:/DIRECTORY, s3:https://HOST/BUCKET, ` +
         "sftp:USER@HOST:/DIRECTORY or rest:https://HOST:PORT/",
@@ -67,7 +68,7 @@ export function parseTarget(text: string, options: CredentialOptions): ParsedTar
     (scheme === "rest" && /(?<=:\/\/)([^:/@]+)(?::([^/]*))?@/.exec(text)) || [];
   const files = { caCertificate: options.cacert, sshKey: options.sshKey, knownHosts: options.knownHosts };
   const credentials = {
-    ...variablesFor(text, process.env),
+    ...backendEnvFor(text, process.env),
     ...(user && { RESTIC_REST_USERNAME: decodeURIComponent(user), RESTIC_REST_PASSWORD: decodeURIComponent(password) }),
     ...Object.fromEntries(
       Object.entries(files).flatMap(([name, path]) => (path ? [[name, read(path).toString()]] : [])),
@@ -79,7 +80,7 @@ export function parseTarget(text: string, options: CredentialOptions): ParsedTar
 /**
  * Returns the password from `--password-file` or restic's environment variables in base64, trimmed as restic trims it.
  */
-export function givenPassword({
+export function readResticPassword({
   passwordFile = process.env["RESTIC_PASSWORD_FILE"],
 }: CredentialOptions): string | undefined {
   const bytes = passwordFile ? read(passwordFile) : Buffer.from(process.env["RESTIC_PASSWORD"] ?? "");
@@ -107,16 +108,19 @@ export const secretDataOf = (password: string, credentials: ParsedTarget["creden
  * that the cluster already uses, then to `nodes`. All targets share one password, unless the user provides a different
  * password for a new target.
  */
-export async function prepareTarget(
+export async function prepareBackupTarget(
   io: Io,
   client: Client,
   options: TargetOptions,
   usual?: BackupTarget,
 ): Promise<BackupTarget> {
   const [made, schedules] = await Promise.all([client.list(backups, {}), client.list(backupSchedules, {})]);
-  const usable = endedBackups(made.items).filter(({ status }) => status!.phase !== "Failed");
+  const usable = finishedBackups(made.items).filter(({ status }) => status!.phase !== "Failed");
   const known = [...schedules.items, ...usable].map(({ spec }) => spec.target);
-  const { url, credentials } = parseTarget(options.to ?? usual?.location ?? known[0]?.location ?? otherNodes, options);
+  const { url, credentials } = parseBackupTarget(
+    options.to ?? usual?.location ?? known[0]?.location ?? otherNodesTarget,
+    options,
+  );
   const location = url.startsWith("/") ? targetOnNode(localNodeFor(url, options), url) : url;
   await checkNodeName(client, repositoryHostOf(location)?.nodeName);
   const before = known.find((each) => each.location === location);
@@ -126,7 +130,7 @@ export async function prepareTarget(
   const limitsBefore = usual ?? before;
   const hookBudgetSeconds = parseLimit("--hook-budget", options.hookBudget) ?? limitsBefore?.hookBudgetSeconds;
   const timeoutSeconds = parseLimit("--timeout", options.timeout) ?? limitsBefore?.timeoutSeconds;
-  if (location === otherNodes && (await client.list(resourceReferences.nodes, { limit: 2 })).items.length < 2) {
+  if (location === otherNodesTarget && (await client.list(resourceReferences.nodes, { limit: 2 })).items.length < 2) {
     throw new UsageError(
       "the cluster has no other node to store a backup on; specify a target, such as --to /mnt/disk/kubun",
     );
@@ -136,7 +140,7 @@ export async function prepareTarget(
     ifFound(client.get(resourceReferences.secrets, { namespace, name: secretName }));
   const present = await readSecret(name);
   const stored = present?.data?.["password"];
-  const given = givenPassword(options);
+  const given = readResticPassword(options);
   const newest = known[0] && (await readSecret(known[0].secretName));
   const replaced = [present, newest].flatMap((secret) => formerPasswordsIn(secret?.data ?? {}));
   if (replaced.some((former) => trimPassword(former) === given)) {
@@ -152,7 +156,7 @@ export async function prepareTarget(
       spec.target.location === location && metadata.creationTimestamp! >= (present?.metadata.creationTimestamp ?? ""),
   );
   const hasFailed =
-    endedBackups(made.items).find(({ spec }) => spec.target.location === location)?.status!.phase === "Failed";
+    finishedBackups(made.items).find(({ spec }) => spec.target.location === location)?.status!.phase === "Failed";
   const mayReplace = hasFailed && !isProven;
   if (isUsed && !mayReplace && given && stored && trimPassword(stored) !== given) {
     throw new UsageError(
@@ -198,7 +202,7 @@ function parseLimit(flag: string, text: string | undefined): number | undefined 
   throw new UsageError(`${flag} must be a duration from 1s to ${backupLimitSecondsMax / 3600}h, such as 30m`);
 }
 
-/** Matches the names that `prepareTarget` chooses. */
+/** Matches the names that `prepareBackupTarget` chooses. */
 export const isTargetSecretName = (name: string): boolean => /^backup-[0-9a-f]{10}$/.test(name);
 
 export const newPassword = (): string => crypto.getRandomValues(new Uint8Array(16)).toHex().match(/.{4}/g)!.join("-");

@@ -16,7 +16,7 @@ export function withDeadline(context: BackupContext, { ms, message }: Timeout): 
 }
 
 /** Returns the configured timeout for one node or repository. `subject` is the name to use in the error message. */
-export function timeoutOf(
+export function backupTimeoutOf(
   { timeoutSeconds = backupLimitDefaults.timeoutSeconds }: BackupTarget,
   subject: string,
 ): Timeout {

@@ -3,9 +3,9 @@ import type { Informer } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import { eventPermission, type PolicyRule, type Watch, watchChanges } from "#control/controllers/public.ts";
 
-export const identity = "backup-controller";
+export const backupControllerIdentity = "backup-controller";
 
-export const permissions: readonly PolicyRule[] = [
+export const backupPermissions: readonly PolicyRule[] = [
   { apiGroups: ["kubun.dev"], resources: ["backups", "restores"], verbs: ["create", "delete", "get", "list", "patch"] },
   { apiGroups: ["kubun.dev"], resources: ["backups/status"], verbs: ["patch"] },
   { apiGroups: ["kubun.dev"], resources: ["backupschedules/status", "restores/status"], verbs: ["update"] },
@@ -28,7 +28,7 @@ export const restorePendingMs = 500;
 /**
  * Tracks reconciliations that may run for hours, and aborts them when their object is deleted or the controller stops.
  */
-export class LongRuns {
+export class LongRunningReconciles {
   readonly #stopped = new AbortController();
   /** Keyed by object UID. */
   readonly #runs = new Map<string, AbortController>();

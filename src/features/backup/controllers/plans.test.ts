@@ -2,8 +2,8 @@ import { describe, expect, test } from "bun:test";
 import { affinityToNode, formatTime, type KubeObject, localVolumeDriver, serverLabel } from "#api/index.ts";
 import { nodePoolLabel } from "#api/kubun/index.ts";
 import type { Backup, BackupSchedule, SavedVolume } from "../api/kinds/backup.ts";
-import { type BackupFacts, groupsOf, planBackup } from "./backup/plan.ts";
-import { planNamespace } from "./restore/namespace-plan.ts";
+import { type BackupFacts, groupBackupSources, planBackup } from "./backup/plan.ts";
+import { planNamespaceRestore } from "./restore/namespace-plan.ts";
 import { planSchedule, type ScheduleFacts } from "./schedule/plan.ts";
 
 const target = { location: "nodes", secretName: "s" };
@@ -76,7 +76,7 @@ describe("a backup", () => {
       claims: [{ metadata: { namespace: "n", name: "cache", labels: { "velero.io/exclude-from-backup": "true" } } }],
       pods: [{ metadata: { namespace: "n", name: "db" }, spec: { volumes: uses } }],
     });
-    expect(groupsOf(nodes[0]!.sources).map(({ sources }) => sources.map(({ name }) => name))).toEqual([
+    expect(groupBackupSources(nodes[0]!.sources).map(({ sources }) => sources.map(({ name }) => name))).toEqual([
       ["data", "wal"],
       ["other"],
     ]);
@@ -281,7 +281,7 @@ describe("a namespace restore", () => {
       ...more,
     }) as KubeObject;
   const plan = (...objects: KubeObject[]) =>
-    planNamespace({
+    planNamespaceRestore({
       source: "shop",
       name: "copy",
       objects,
@@ -419,7 +419,7 @@ describe("a namespace restore", () => {
       ),
       object("Service", { spec }),
     ];
-    const planned = planNamespace({
+    const planned = planNamespaceRestore({
       source: "shop",
       name: "shop",
       objects,
@@ -436,7 +436,7 @@ describe("a namespace restore", () => {
       const objects = [object("PersistentVolumeClaim", { spec: { volumeName: "pv" } })];
       const own = { name: "pv", claim: "shop/x", claimUid: "1" } as SavedVolume;
       const received = (volume: SavedVolume) =>
-        planNamespace({ source: "shop", name: "shop", objects, volumes: [volume], unique: "u" })[0]!.volume;
+        planNamespaceRestore({ source: "shop", name: "shop", objects, volumes: [volume], unique: "u" })[0]!.volume;
       expect([received({ ...own, ...other }), received(own)]).toEqual([undefined, own]);
     },
   );

@@ -6,7 +6,7 @@
  */
 import type * as v from "valibot";
 import { ifFound, resourceReferences } from "#api/client/index.ts";
-import { isNodeReady, kubeletOf, kubeletPortDefault } from "#api/index.ts";
+import { isNodeReady, kubeletEndpointOf, kubeletPortDefault } from "#api/index.ts";
 import { serverPathsOf } from "#api/kubun/index.ts";
 import { assert, type Cancel, errorMessage, joinHostPort, linesOf, repeat } from "#lib/base/index.ts";
 import { decodeJson, type Infer, validate } from "#lib/base/schema/index.ts";
@@ -20,8 +20,8 @@ import {
 } from "../api/backups.ts";
 import {
   findPassword,
-  formerKeyOf,
-  generationOf,
+  formerPasswordKey,
+  passwordGenerationOf,
   generationOfPassword,
   repositoryDirectory,
   storageCredentialsIn,
@@ -29,15 +29,15 @@ import {
 import { jobReportSchema, repositoryListingSchema } from "../api/job-reports.ts";
 import { type Backup, backups, type BackupTarget, type RepositoryName } from "../api/kinds/backup.ts";
 import {
-  explainFailure,
+  resticErrorOf,
   type OpenRepository,
   type Repository,
   type RepositoryAccess,
   ResticError,
-  type Snapshot,
+  type ResticSnapshot,
 } from "../restic/index.ts";
-import { historyOf, keyOfRepository } from "./backup/plan.ts";
-import { type Timeout, timeoutOf, withDeadline } from "./deadline.ts";
+import { repositoryHistoryOf, keyOfRepository } from "./backup/plan.ts";
+import { type Timeout, backupTimeoutOf, withDeadline } from "./deadline.ts";
 import type { BackupContext } from "./engine.ts";
 
 /**
@@ -51,11 +51,11 @@ const identifyMsMax = 5 * 60_000;
 const reportLengthMax = 2 ** 20;
 
 /** The storage returned a different repository than the one that earlier backups used. */
-export class SubstitutionError extends Error {
-  override readonly name = "SubstitutionError";
+export class RepositoryMismatchError extends Error {
+  override readonly name = "RepositoryMismatchError";
 
   constructor(name: RepositoryName) {
-    super(`${labelOf(name)} has a different key than in earlier backups, so someone has replaced it`);
+    super(`${describeRepository(name)} has a different key than in earlier backups, so someone has replaced it`);
   }
 }
 
@@ -91,7 +91,7 @@ export class Repositories implements Disposable {
 
   /** Opens the repositories that hold the backup. Rejects if the target's Secret lacks their password. */
   static of(context: BackupContext, backup: Backup): Promise<Repositories> {
-    return Repositories.open(context, backup.spec.target, generationOf(backup));
+    return Repositories.open(context, backup.spec.target, passwordGenerationOf(backup));
   }
 
   /** Reports whether this repository of the backup's generation exists. */
@@ -112,7 +112,7 @@ export class Repositories implements Disposable {
     const password = generation === undefined ? data["password"] : findPassword(data, generation);
     if (password === undefined) {
       throw new Error(
-        `the backup has an earlier password; add it to the Secret ${backupSecretNamespace}/${name} as ${formerKeyOf(generation!)}`,
+        `the backup has an earlier password; add it to the Secret ${backupSecretNamespace}/${name} as ${formerPasswordKey(generation!)}`,
       );
     }
     const decoded = storageCredentialsIn(data).map(([key, value]) => [
@@ -137,24 +137,24 @@ export class Repositories implements Disposable {
     this.#userPassword = userPassword;
     this.#credentials = credentials;
     this.generation = generationOfPassword(userPassword);
-    this.#backups = all.filter((backup) => generationOf(backup) === this.generation);
+    this.#backups = all.filter((backup) => passwordGenerationOf(backup) === this.generation);
   }
 
-  /** Rejects with SubstitutionError if the repository's key does not match the pinned digest. */
+  /** Rejects with RepositoryMismatchError if the repository's key does not match the pinned digest. */
   async onLeader(name: RepositoryName, access: RepositoryAccess): Promise<OpenRepository> {
     const { password } = await this.#identify(name);
-    return this.#openHere(name, access, password, timeoutOf(this.#target, labelOf(name)));
+    return this.#openHere(name, access, password, backupTimeoutOf(this.#target, describeRepository(name)));
   }
 
   /** Returns what a kubelet needs to use a node's repository. Rejects like `onLeader`. */
   async forNode(name: RepositoryName, nodeName: string, access: "read" | "append"): Promise<Repository> {
     assert(name.name !== clusterRepository, "a kubelet never opens the cluster's repository");
     const { password } = await this.#identify(name);
-    return { ...(await this.#reach(name, nodeName, access)), label: labelOf(name), password };
+    return { ...(await this.#reach(name, nodeName, access)), label: describeRepository(name), password };
   }
 
   /** Lists the snapshots with a single run of restic where possible, and so does not check the pinned key digest. */
-  async listSnapshots(name: RepositoryName): Promise<readonly Snapshot[]> {
+  async listSnapshots(name: RepositoryName): Promise<readonly ResticSnapshot[]> {
     const repository = await this.#openHere(name, "read", await this.passwordOf(name.name));
     return (await unless("WrongPassword", repository.snapshots())) ?? (await this.onLeader(name, "read")).snapshots();
   }
@@ -173,7 +173,7 @@ export class Repositories implements Disposable {
   async prepare(name: RepositoryName, onMissing: () => Promise<void>): Promise<string> {
     const password = await this.passwordOf(name.name);
     const open = () => this.#openHere(name, "full", password);
-    const history = historyOf(name, this.#backups);
+    const history = repositoryHistoryOf(name, this.#backups);
     let identity = await unless("NoRepository", this.#identify(name));
     if (identity === undefined) {
       await onMissing();
@@ -199,16 +199,16 @@ export class Repositories implements Disposable {
   async #identify(name: RepositoryName): Promise<Identity> {
     const known = this.#identities.get(keyOfRepository(name));
     if (known !== undefined) return known;
-    const { snapshotIds, keyDigest: pin } = historyOf(name, this.#backups);
+    const { snapshotIds, keyDigest: pin } = repositoryHistoryOf(name, this.#backups);
     const password = await this.passwordOf(name.name);
     const repository = await this.#openHere(name, "read", password);
     const keyDigest = await unless("WrongPassword", repository.keyDigest());
     if (keyDigest === undefined) {
-      if (snapshotIds.length > 0) throw new SubstitutionError(name);
-      throw explainFailure(labelOf(name), "wrong password or no key found");
+      if (snapshotIds.length > 0) throw new RepositoryMismatchError(name);
+      throw resticErrorOf(describeRepository(name), "wrong password or no key found");
     }
     const isGenuine = pin === undefined ? await holdsAny(repository, snapshotIds) : keyDigest === pin;
-    if (!isGenuine) throw new SubstitutionError(name);
+    if (!isGenuine) throw new RepositoryMismatchError(name);
     this.#identities.set(keyOfRepository(name), { password, keyDigest });
     return { password, keyDigest };
   }
@@ -219,12 +219,12 @@ export class Repositories implements Disposable {
     password: string,
     limit: Timeout = {
       ms: identifyMsMax,
-      message: `${labelOf(name)} did not respond within ${identifyMsMax / 1000} s`,
+      message: `${describeRepository(name)} did not respond within ${identifyMsMax / 1000} s`,
     },
   ): Promise<OpenRepository> {
     const { engine, signal } = this.#deadlines.use(withDeadline(this.#context, limit));
     return engine.restic.open(
-      { ...(await this.#reach(name, engine.nodeName, access)), label: labelOf(name), password },
+      { ...(await this.#reach(name, engine.nodeName, access)), label: describeRepository(name), password },
       signal,
     );
   }
@@ -251,7 +251,7 @@ export class Repositories implements Disposable {
     const node = await ifFound(client.get(resourceReferences.nodes, { name: nodeName }));
     if (!isNodeReady(node))
       throw new NodeUnreachableError(`the node ${nodeName}, which hosts the repository ${wanted.name}, is not ready`);
-    const kubelet = kubeletOf(node, { defaultPort: kubeletPortDefault });
+    const kubelet = kubeletEndpointOf(node, { defaultPort: kubeletPortDefault });
     if (kubelet === undefined) throw new NodeUnreachableError(`the node ${nodeName} has no address yet`);
     const { address, port } = kubelet;
     const token = world.random.bytes(24).toHex();
@@ -278,9 +278,10 @@ export class Repositories implements Disposable {
   }
 }
 
-export const labelOf = ({ location, name }: RepositoryName): string => `the repository ${name} in ${location}`;
+export const describeRepository = ({ location, name }: RepositoryName): string =>
+  `the repository ${name} in ${location}`;
 
-export const hasReason = (error: unknown, ...reasons: readonly ResticError["reason"][]): boolean =>
+export const hasResticReason = (error: unknown, ...reasons: readonly ResticError["reason"][]): boolean =>
   error instanceof ResticError && reasons.includes(error.reason);
 
 /** Returns undefined if restic fails for this reason. */
@@ -288,7 +289,7 @@ async function unless<T>(reason: ResticError["reason"], work: Promise<T>): Promi
   try {
     return await work;
   } catch (error) {
-    if (hasReason(error, reason)) return undefined;
+    if (hasResticReason(error, reason)) return undefined;
     throw error;
   }
 }
@@ -311,7 +312,7 @@ interface JobRoute<S> {
 }
 
 /** Runs a job on a kubelet and returns its result. Rejects with ResticError, NodeUnreachableError or SchemaError. */
-export async function runJob<S extends v.GenericSchema>(
+export async function runKubeletJob<S extends v.GenericSchema>(
   context: BackupContext,
   { nodeName, path, resultSchema }: JobRoute<S>,
   job: object,
@@ -328,7 +329,7 @@ export async function runJob<S extends v.GenericSchema>(
 }
 
 /** Lists the files in a repository that a node hosts. Rejects if the response is malformed. */
-export async function listOnNode(
+export async function listHostedRepository(
   context: BackupContext,
   nodeName: string,
   { folder, name }: Pick<RepositoryGrant, "folder" | "name">,

@@ -6,7 +6,7 @@ import { type Backup, backups, type BackupStatus } from "../api/kinds/backup.ts"
 export const uidTagOf = ({ metadata }: Backup): string => `uid=${metadata.uid}`;
 
 /** Applies a merge patch, in which null removes a field. Does nothing if the Backup was deleted. */
-export async function patchStatus(
+export async function patchBackupStatus(
   client: Client,
   { metadata: { name = "", uid } }: Backup,
   status: { readonly [Field in keyof BackupStatus]?: BackupStatus[Field] | object | null },

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { hookOf } from "./hooks.ts";
+import { backupHookOf } from "./hooks.ts";
 import { HostedRepositories } from "./hosted-repositories.ts";
 
 const pod = (prefix: string, fields: Record<string, string>) => ({
@@ -13,20 +13,20 @@ const pod = (prefix: string, fields: Record<string, string>) => ({
 });
 
 test("hooks use Velero's annotations and defaults", () => {
-  expect(hookOf(pod("", { command: "/bin/sync" }), "pre")).toMatchObject({
+  expect(backupHookOf(pod("", { command: "/bin/sync" }), "pre")).toMatchObject({
     command: ["/bin/sync"],
     container: "",
     timeoutMs: 30_000,
     mayFail: false,
   });
   const post = pod("post.", { command: '["a", "b c"]', container: "x", timeout: "5m", "on-error": "Continue" });
-  expect(hookOf(post, "post")).toMatchObject({
+  expect(backupHookOf(post, "post")).toMatchObject({
     command: ["a", "b c"],
     container: "x",
     timeoutMs: 300_000,
     mayFail: true,
   });
-  expect(hookOf(post, "pre")).toBeUndefined();
+  expect(backupHookOf(post, "pre")).toBeUndefined();
 });
 
 test.each([
@@ -35,7 +35,7 @@ test.each([
   ["timeout", "2h"],
   ["on-error", "ignore"],
 ])("a hook with the %s %s is an error, and never skipped", (name, value) => {
-  expect(() => hookOf(pod("pre.", { command: "sync", [name]: value }), "pre")).toThrow(
+  expect(() => backupHookOf(pod("pre.", { command: "sync", [name]: value }), "pre")).toThrow(
     `pre.hook.backup.velero.io/${name} of the pod shop/db`,
   );
 });

@@ -3,11 +3,11 @@
  */
 import { keyOf } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { type Clock, errorMessage, parseDuration, within } from "#lib/base/index.ts";
-import { findRunning, readText, type RuntimePod } from "#node/kubelet/public.ts";
+import { type Clock, errorMessage, parseDuration, raceTimeout } from "#lib/base/index.ts";
+import { findRunningContainer, readText, type RuntimePod } from "#node/kubelet/public.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 
-export interface Hook {
+export interface BackupHook {
   readonly pod: Pod;
   readonly phase: "pre" | "post";
   /** Empty for the first container. */
@@ -22,7 +22,7 @@ const timeoutMsMax = 60 * 60_000;
 const outputBytesMax = 400;
 
 /** Returns undefined if the pod has no hook for this phase. Throws if an annotation is invalid. Pure. */
-export function hookOf(pod: Pod, phase: Hook["phase"]): Hook | undefined {
+export function backupHookOf(pod: Pod, phase: BackupHook["phase"]): BackupHook | undefined {
   const { annotations = {} } = pod.metadata;
   const prefixes = [`${phase}.hook.backup.velero.io`, ...(phase === "pre" ? ["hook.backup.velero.io"] : [])];
   const prefix = prefixes.find((each) => annotations[`${each}/command`]);
@@ -58,9 +58,9 @@ export interface HookDependencies {
 }
 
 /** Returns the error message if the hook fails. `budgetMs` is what remains of the namespace's hook budget. */
-export async function runHook(
+export async function runBackupHook(
   dependencies: HookDependencies,
-  hook: Hook,
+  hook: BackupHook,
   budgetMs: number,
 ): Promise<string | undefined> {
   const limitMs = Math.min(hook.timeoutMs, budgetMs);
@@ -72,7 +72,7 @@ export async function runHook(
   const failure =
     limitMs <= 0
       ? late
-      : await within(dependencies.clock, limitMs, {
+      : await raceTimeout(dependencies.clock, limitMs, {
           result: execute(dependencies, hook, end).catch(errorMessage),
           late,
         });
@@ -82,11 +82,11 @@ export async function runHook(
 /** Disposing `end` terminates the command. */
 async function execute(
   { runtime, runtimePod }: HookDependencies,
-  hook: Hook,
+  hook: BackupHook,
   end: DisposableStack,
 ): Promise<string | undefined> {
   const { pod, container, command } = hook;
-  const { containerId } = findRunning(pod, (await runtimePod(pod.metadata.uid!)).containers, container);
+  const { containerId } = findRunningContainer(pod, (await runtimePod(pod.metadata.uid!)).containers, container);
   const session = await runtime.exec(containerId, { command, tty: false, stdin: false });
   if (end.disposed) {
     session.close();

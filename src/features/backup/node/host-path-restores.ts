@@ -5,10 +5,15 @@
 import { dirname } from "node:path/posix";
 import { type Client, ifFound, isOffline, type ResourceReference } from "#api/client/index.ts";
 import { fnv1a32, type KubeObject, parseHostPathId, type PathInspection, pathsOverlap } from "#api/index.ts";
-import { errorMessage, KeyedLock, shellWord, untilAborted } from "#lib/base/index.ts";
-import { holdsNoData, innerStageName, type KubeletHost, type KubeletParts } from "#node/kubelet/public.ts";
+import { errorMessage, KeyedLock, shellQuoteIfNeeded, untilAborted } from "#lib/base/index.ts";
 import {
-  hasRestoreEnded,
+  holdsNoData,
+  restoreStagingName,
+  type KubeletHost,
+  type KubeletExtensionContext,
+} from "#node/kubelet/public.ts";
+import {
+  isRestoreFinished,
   type HostPathJob,
   type HostPathOutcome,
   type PathQuery,
@@ -21,7 +26,7 @@ import type { Restic } from "../restic/index.ts";
 
 export interface HostPathRestoresOptions {
   readonly host: KubeletHost;
-  readonly paths: KubeletParts["paths"];
+  readonly paths: KubeletExtensionContext["paths"];
   readonly restic: Restic;
   readonly kubeletDir: string;
 }
@@ -123,7 +128,7 @@ export async function rejectWhileRestoring(
     // If a path cannot be listed, mounting it will report the error.
     const names = await host.storage.listHostPath(path).catch(() => undefined);
     if (names === undefined) return false;
-    if (names.length > 0) return holdsNoData(names) || names.includes(innerStageName);
+    if (names.length > 0) return holdsNoData(names) || names.includes(restoreStagingName);
     // A file or a socket also has no entries.
     const [inspection] = await host.storage.inspectHostPaths({ paths: [path], reserved: [] }, signal);
     return inspection?.type === "Missing" || inspection?.type === "Directory";
@@ -141,7 +146,7 @@ export async function rejectWhileRestoring(
   for (const restore of await list(restores)) {
     const { hostPath, node } = restore.spec;
     const isHere = (restore.status?.node ?? node ?? nodeName) === nodeName;
-    if (hostPath !== undefined && isHere && !hasRestoreEnded(restore)) restoring.push(hostPath.path);
+    if (hostPath !== undefined && isHere && !isRestoreFinished(restore)) restoring.push(hostPath.path);
   }
   const awaited = restoring.find(isNeeded);
   if (awaited !== undefined) throw new Error(`${awaited} is being restored from a backup`);
@@ -152,7 +157,7 @@ export async function rejectWhileRestoring(
     // If this machine has seen the path before, the user emptied it on purpose, for example to reset a database.
     if ((await host.readFile(recordPathOf(kubeletDir, saved.path))) !== undefined || !(await isVacant(saved.path)))
       continue;
-    const command = `agent volume restore ${shellWord(spec.source)}`;
+    const command = `agent volume restore ${shellQuoteIfNeeded(spec.source)}`;
     throw new Error(
       `${saved.path} is missing on this node but exists in a backup; run "${command}", or add --empty to continue without it`,
     );

@@ -2,9 +2,16 @@
  * The kubelet's backup endpoints: backup and restore jobs from the leader, and restic's access to hosted repositories.
  */
 import { Hono } from "hono";
-import { type Clock, streamOf, within } from "#lib/base/index.ts";
+import { type Clock, streamOf, raceTimeout } from "#lib/base/index.ts";
 import { type PeerEnv, RequestError, type RequireAccess } from "#node/kubelet/public.ts";
-import type { HostPathJob, JobReport, PathQuery, RepositoryGrant, RestoreJob, SaveJob } from "../api/backups.ts";
+import type {
+  HostPathJob,
+  JobReport,
+  PathQuery,
+  RepositoryGrant,
+  RestoreJob,
+  VolumeBackupJob,
+} from "../api/backups.ts";
 import type { ServeRepository } from "../restic/index.ts";
 import type { HostPathRestores } from "./host-path-restores.ts";
 import type { HostedRepositories } from "./hosted-repositories.ts";
@@ -29,7 +36,7 @@ export function backupRoutes(
 ): Hono<PeerEnv> {
   const routes = new Hono<PeerEnv>();
   routes.post("/backups/save", needs(["proxy"]), async (c) => {
-    const job = await c.req.json<SaveJob>();
+    const job = await c.req.json<VolumeBackupJob>();
     return answerJob(clock, c.req.raw.signal, (control) => volumes.save(job, control));
   });
   routes.post("/backups/restore", needs(["proxy"]), async (c) => {
@@ -88,7 +95,7 @@ function answerJob<Result>(
   const lineOf = (report: JobReport) => new TextEncoder().encode(`${JSON.stringify(report)}\n`);
   async function* lines(): AsyncGenerator<Uint8Array> {
     for (;;) {
-      const outcome = await within(clock, reportMs, { result, late: undefined });
+      const outcome = await raceTimeout(clock, reportMs, { result, late: undefined });
       yield lineOf(outcome ?? { progress });
       if (outcome !== undefined) return;
     }

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { SaveJob } from "../api/backups.ts";
+import type { VolumeBackupJob } from "../api/backups.ts";
 import type { SaveOptions } from "../restic/index.ts";
 import { VolumeBackups, type VolumeBackupsOptions } from "./volume-backups.ts";
 
 type Activity = "rests" | "changes meanwhile" | "is busy";
 
-const job: SaveJob = {
+const job: VolumeBackupJob = {
   volumes: [{ folder: "data", tags: [] }],
   hookBudgetMs: 600_000,
   podUids: ["uid"],

@@ -3,9 +3,15 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { errorMessage, Semaphore } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { KubeletEvents, LocalVolumes } from "#node/kubelet/public.ts";
-import { type JobFailure, type RestoreJob, type SaveJob, type SaveOutcome, snapshotContents } from "../api/backups.ts";
-import { type Restic, ResticError, type Saved } from "../restic/index.ts";
-import { type Hook, type HookDependencies, hookOf, runHook } from "./hooks.ts";
+import {
+  type JobFailure,
+  type RestoreJob,
+  type VolumeBackupJob,
+  type VolumeBackupResult,
+  snapshotContents,
+} from "../api/backups.ts";
+import { type Restic, ResticError, type ResticBackupSummary } from "../restic/index.ts";
+import { type BackupHook, type HookDependencies, backupHookOf, runBackupHook } from "./hooks.ts";
 import type { BackupOrigin, VolumeCaptures } from "./volume-captures.ts";
 
 export interface VolumeBackupsOptions extends HookDependencies {
@@ -27,8 +33,8 @@ export interface JobControl {
 }
 
 interface Hooks {
-  readonly before: readonly Hook[];
-  readonly after: readonly Hook[];
+  readonly before: readonly BackupHook[];
+  readonly after: readonly BackupHook[];
 }
 
 /** Post hooks release locks, so they get at least this much time in total, even if the hook budget is used up. */
@@ -57,7 +63,7 @@ export class VolumeBackups {
     this.#options = options;
   }
 
-  save(job: SaveJob, control: JobControl): Promise<SaveOutcome> {
+  save(job: VolumeBackupJob, control: JobControl): Promise<VolumeBackupResult> {
     return this.#saving.run(() => this.#save(job, control));
   }
 
@@ -67,23 +73,23 @@ export class VolumeBackups {
     await localVolumes.fill(folder, { ...sizes, inner: snapshotContents.volume, write }, signal);
   }
 
-  async #save(job: SaveJob, control: JobControl): Promise<SaveOutcome> {
+  async #save(job: VolumeBackupJob, control: JobControl): Promise<VolumeBackupResult> {
     await this.#options.started;
     control.signal.throwIfAborted();
     const pods = this.#podsOf(job);
-    const hooksOf = (phase: "pre" | "post") => pods.flatMap((pod) => hookOf(pod, phase) ?? []);
+    const hooksOf = (phase: "pre" | "post") => pods.flatMap((pod) => backupHookOf(pod, phase) ?? []);
     const hooks = { before: hooksOf("pre"), after: hooksOf("post") };
     // Hooks write to the volumes and must not wait for restic, so volumes with hooks are always copied first.
     const hasHooks = hooks.before.length + hooks.after.length > 0;
     return (hasHooks ? undefined : await this.#saveInPlace(job, control)) ?? this.#saveCopies(job, hooks, control);
   }
 
-  #podsOf({ podUids }: SaveJob): readonly Pod[] {
+  #podsOf({ podUids }: VolumeBackupJob): readonly Pod[] {
     return this.#options.pods().filter(({ metadata }) => podUids.includes(metadata.uid!));
   }
 
   /** Throws if a volume is read through a pod's mount and the pod no longer mounts it. */
-  #originsOf(job: SaveJob): readonly BackupOrigin[] {
+  #originsOf(job: VolumeBackupJob): readonly BackupOrigin[] {
     return job.volumes.map(({ folder, hostPath, mount }) => {
       if (mount === undefined) return { folder, ...hostPath };
       const pod = this.#podsOf(job).find(({ metadata }) => metadata.uid === mount.podUid);
@@ -96,7 +102,7 @@ export class VolumeBackups {
   /**
    * Returns undefined if a volume is being written to. A snapshot invalidated by a write is deleted with its backup.
    */
-  async #saveInPlace(job: SaveJob, control: JobControl): Promise<SaveOutcome | undefined> {
+  async #saveInPlace(job: VolumeBackupJob, control: JobControl): Promise<VolumeBackupResult | undefined> {
     const folders = job.volumes.map(({ folder }) => folder);
     await using sources = await this.#options.volumes.view(this.#originsOf(job), control.signal);
     if (sources === undefined) return undefined;
@@ -110,14 +116,14 @@ export class VolumeBackups {
     return { snapshots, hookErrors: [] };
   }
 
-  async #saveCopies(job: SaveJob, { before, after }: Hooks, control: JobControl): Promise<SaveOutcome> {
+  async #saveCopies(job: VolumeBackupJob, { before, after }: Hooks, control: JobControl): Promise<VolumeBackupResult> {
     const { signal, onProgress } = control;
     await using stack = new AsyncDisposableStack();
     const hookErrors: string[] = [];
     const { clock } = this.#options;
     const { hookBudgetMs } = job;
     let hookMs = 0;
-    const run = async (hook: Hook, untilHookMs: number): Promise<string | undefined> => {
+    const run = async (hook: BackupHook, untilHookMs: number): Promise<string | undefined> => {
       const startMs = clock.monotonicMs();
       const failure = await this.#run(hook, untilHookMs - hookMs);
       hookMs += clock.monotonicMs() - startMs;
@@ -147,14 +153,14 @@ export class VolumeBackups {
   }
 
   async #saveDirectories(
-    { volumes, repositories }: SaveJob,
+    { volumes, repositories }: VolumeBackupJob,
     { paths, readsAll }: { readonly paths: readonly string[]; readonly readsAll: boolean },
     { signal, onProgress }: JobControl,
-  ): Promise<SaveOutcome["snapshots"]> {
+  ): Promise<VolumeBackupResult["snapshots"]> {
     const { nodeName: host, restic } = this.#options;
-    const snapshots: (Saved | JobFailure)[][] = [];
+    const snapshots: (ResticBackupSummary | JobFailure)[][] = [];
     for (const [index, { tags }] of volumes.entries()) {
-      const copies: (Saved | JobFailure)[] = [];
+      const copies: (ResticBackupSummary | JobFailure)[] = [];
       for (const repository of repositories) {
         const report = (share: number) => onProgress(`${Math.floor(share * 100)}% written to ${repository.label}`);
         const options = { host, tags, readsAll, onProgress: report };
@@ -166,8 +172,8 @@ export class VolumeBackups {
   }
 
   /** Returns the error message if the hook fails, unless it has `on-error: Continue`. */
-  async #run(hook: Hook, budgetMs: number): Promise<string | undefined> {
-    const failure = await runHook(this.#options, hook, budgetMs);
+  async #run(hook: BackupHook, budgetMs: number): Promise<string | undefined> {
+    const failure = await runBackupHook(this.#options, hook, budgetMs);
     if (failure !== undefined) this.#options.events.pod(hook.pod, "Warning", "BackupHookFailed", failure);
     return hook.mayFail ? undefined : failure;
   }

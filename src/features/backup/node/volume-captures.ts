@@ -1,6 +1,6 @@
 /** Gives restic a point-in-time view or copy of volumes (decision 0100). */
 import type { Pod } from "#api/types/core.v1.ts";
-import { type KubeletParts, temporaryMountsDirectoryOf } from "#node/kubelet/public.ts";
+import { type KubeletExtensionContext, temporaryMountsDirectoryOf } from "#node/kubelet/public.ts";
 import { snapshotContents } from "../api/backups.ts";
 
 /** What a backup reads: `path` if it is set, otherwise the local volume `folder`. */
@@ -15,7 +15,7 @@ export interface BackupSources extends AsyncDisposable {
   readonly paths: readonly string[];
 }
 
-export interface RestingSources extends BackupSources {
+export interface QuiescentSources extends BackupSources {
   /** Call this after reading. The data is point-in-time consistent only if it returns true. */
   isUnchanged(): Promise<boolean>;
 }
@@ -23,7 +23,7 @@ export interface RestingSources extends BackupSources {
 /** A volume that changed this recently will probably change again while a backup reads it. */
 const restMs = 10_000;
 
-type Kubelet = Pick<KubeletParts, "world" | "host" | "directory" | "localVolumes">;
+type Kubelet = Pick<KubeletExtensionContext, "world" | "host" | "directory" | "localVolumes">;
 
 export class VolumeCaptures {
   readonly #kubelet: Kubelet;
@@ -33,7 +33,7 @@ export class VolumeCaptures {
   }
 
   /** Exposes the volumes in place for a backup, without copying. Returns undefined unless all of them are idle. */
-  async view(origins: readonly BackupOrigin[], signal: AbortSignal): Promise<RestingSources | undefined> {
+  async view(origins: readonly BackupOrigin[], signal: AbortSignal): Promise<QuiescentSources | undefined> {
     if (origins.some(({ isFile }) => isFile)) return undefined;
     const { world, host, directory, localVolumes } = this.#kubelet;
     const root = temporaryMountsDirectoryOf(directory);

@@ -1,5 +1,5 @@
 /** Defines the backup and restore problems. `src/api/problems/README.md` explains how to add a problem. */
-import { nodeDown, type ProblemDefinition, type ProblemReport } from "#api/problems/index.ts";
+import { nodeDownCodes, type ProblemDefinition, type ProblemReport } from "#api/problems/index.ts";
 
 export type BackupFinding = ProblemReport<keyof typeof backupProblemDefinitions>;
 
@@ -50,7 +50,7 @@ export const backupProblemDefinitions = {
   },
   BackupCopyUnchecked: {
     severity: "warning",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "The cluster cannot check whether the backups in {location} still exist.",
     remedy:
       'Make the backup target reachable again. The cluster rechecks automatically. To stop using this target, delete its backups with "agent delete backup.kubun.dev NAME".',

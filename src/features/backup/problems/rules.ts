@@ -4,13 +4,13 @@ import {
   isLocalVolume,
   isLocalVolumeUsed,
   keyOf,
-  localAnnotations,
-  localNodeOf,
+  localVolumeAnnotations,
+  localVolumeNodeOf,
   usesVolume,
 } from "#api/index.ts";
 import { keepPodsLabel, keepsPods } from "#api/kubun/index.ts";
-import { described, type RuleContext } from "#api/problems/index.ts";
-import { shellWord } from "#lib/base/index.ts";
+import { withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import {
   backupSecretNamespace,
   failoverAfterMs,
@@ -19,7 +19,7 @@ import {
   isVerificationPending,
   repositoryHostOf,
   newestCopies,
-  otherNodes,
+  otherNodesTarget,
   restoredBackupAnnotation,
   suspendedByRestoreAnnotation,
   timeOfBackup,
@@ -27,12 +27,12 @@ import {
 import type { Backup } from "../api/kinds/backup.ts";
 import type { BackupFinding } from "./definitions.ts";
 import type { BackupState } from "./state.ts";
-import { type LocationSurvey, surveyBackups, surveyBackupSources } from "./survey.ts";
+import { type BackupTargetSummary, summarizeBackupTargets, backupSourcesOf } from "./survey.ts";
 
 export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Iterable<BackupFinding> {
   const { backups = [], backupSchedules = [], restores = [] } = state;
   if (state.backups === undefined || state.backupSchedules === undefined) return;
-  for (const survey of surveyBackups(state, nowMs)) {
+  for (const survey of summarizeBackupTargets(state, nowMs)) {
     const { location, newest, failed, damaged, late, lastVerificationTime } = survey;
     yield* copyProblems(survey);
     const parameters = { location };
@@ -41,7 +41,7 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
     if (substituted && keyMismatchError) {
       yield {
         code: "BackupRepositorySubstituted",
-        ...described("Backup", substituted.metadata, "kubun.dev"),
+        ...withDescribeCommand("Backup", substituted.metadata, "kubun.dev"),
         parameters,
         detail: keyMismatchError,
       };
@@ -51,7 +51,7 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
       const code = phase === "Failed" ? "BackupFailed" : "BackupIncomplete";
       yield {
         code,
-        ...described("Backup", failed.metadata, "kubun.dev"),
+        ...withDescribeCommand("Backup", failed.metadata, "kubun.dev"),
         since,
         parameters,
         detail: errors[0],
@@ -60,7 +60,7 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
     for (const { metadata, status } of late) {
       yield {
         code: "BackupOverdue",
-        ...described("BackupSchedule", metadata, "kubun.dev"),
+        ...withDescribeCommand("BackupSchedule", metadata, "kubun.dev"),
         since: status!.overdueTime,
         parameters,
       };
@@ -70,13 +70,13 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
       const { time: since, error: detail } = damaged.status!.verification!;
       yield {
         code: "BackupVerificationFailed",
-        ...described("Backup", damaged.metadata, "kubun.dev"),
+        ...withDescribeCommand("Backup", damaged.metadata, "kubun.dev"),
         since,
         parameters,
         detail,
       };
     } else if (newest && !damaged && lastVerificationTime === undefined && !isVerifying && !wasRestored(newest)) {
-      const { object } = described("Backup", newest.metadata, "kubun.dev");
+      const { object } = withDescribeCommand("Backup", newest.metadata, "kubun.dev");
       yield {
         code: "BackupNotVerified",
         object,
@@ -89,12 +89,12 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
   if (undeleted) {
     yield {
       code: "BackupNotDeleted",
-      ...described("Backup", undeleted.metadata, "kubun.dev"),
+      ...withDescribeCommand("Backup", undeleted.metadata, "kubun.dev"),
       detail: undeleted.status!.discardError,
     };
   }
   for (const { metadata, spec, status } of backupSchedules) {
-    const common = described("BackupSchedule", metadata, "kubun.dev");
+    const common = withDescribeCommand("BackupSchedule", metadata, "kubun.dev");
     if (status?.message) yield { code: "BackupScheduleInvalid", ...common, detail: status.message };
     if (spec.suspend && metadata.annotations?.[suspendedByRestoreAnnotation])
       yield { code: "BackupScheduleSuspended", ...common };
@@ -102,14 +102,14 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
   for (const { metadata, spec, status } of restores.filter(hasUnseenWarnings)) {
     const parameters = { backup: spec.backupName };
     const detail = status!.warnings!.join("; ");
-    yield { code: "RestoreSkippedData", ...described("Restore", metadata, "kubun.dev"), parameters, detail };
+    yield { code: "RestoreSkippedData", ...withDescribeCommand("Restore", metadata, "kubun.dev"), parameters, detail };
   }
   for (const { metadata, spec, status } of restores) {
     if (status?.error === undefined) continue;
     const code = status.phase === "Failed" ? "RestoreFailed" : "RestoreFailing";
     yield {
       code,
-      ...described("Restore", metadata, "kubun.dev"),
+      ...withDescribeCommand("Restore", metadata, "kubun.dev"),
       parameters: { backup: spec.backupName },
       detail: status.error,
     };
@@ -117,11 +117,11 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
 }
 
 /** Reports lost copies and future dates once per location, and check failures once per backup target. */
-function* copyProblems({ location, lost, unchecked, datedInFuture }: LocationSurvey): Iterable<BackupFinding> {
-  const objectOf = (backup: Backup) => described("Backup", backup.metadata, "kubun.dev");
+function* copyProblems({ location, lost, unchecked, datedInFuture }: BackupTargetSummary): Iterable<BackupFinding> {
+  const objectOf = (backup: Backup) => withDescribeCommand("Backup", backup.metadata, "kubun.dev");
   if (lost[0] !== undefined) {
     const locations = [...new Set(lost.flatMap(({ status }) => status!.lostCopies!.map(({ location }) => location)))];
-    const flags = `--to ${location}${location === otherNodes ? "" : " --recreate"}`;
+    const flags = `--to ${location}${location === otherNodesTarget ? "" : " --recreate"}`;
     yield {
       code: "BackupCopyLost",
       severity: isBackupLost(lost[0]) ? "critical" : "warning",
@@ -150,7 +150,7 @@ export function* unsavedVolumeProblems(state: BackupState): Iterable<BackupFindi
   if (!state.backups?.length && !state.backupSchedules?.length) return;
   // If only one namespace was listed, the labels of claims in other namespaces are unknown.
   const claims = new Set(state.persistentVolumeClaims?.map(keyOf));
-  const undecided = surveyBackupSources(state).filter(
+  const undecided = backupSourcesOf(state).filter(
     ({ id, decision, volume }) => decision === "Undecided" && (volume === undefined || claims.has(id)),
   );
   for (const sources of Map.groupBy(undecided, ({ id, volume, path }) => (volume ? id : (path ?? id))).values()) {
@@ -166,9 +166,9 @@ export function* unsavedVolumeProblems(state: BackupState): Iterable<BackupFindi
       code: isBlock ? "BlockVolumeNotInBackup" : "VolumeNotInBackup",
       object,
       part: source,
-      parameters: { source: shellWord(source) },
+      parameters: { source: shellQuoteIfNeeded(source) },
       detail: pod && `used by the pod ${keyOf(pod)}`,
-      command: `agent volume ${isBlock ? "exclude" : "include"} ${shellWord(source)}`,
+      command: `agent volume ${isBlock ? "exclude" : "include"} ${shellQuoteIfNeeded(source)}`,
     };
   }
 }
@@ -194,7 +194,7 @@ const wasRestored = ({ metadata }: Backup): boolean =>
 export function* failoverProblems(state: BackupState): Iterable<BackupFinding> {
   const { persistentVolumeClaims = [], persistentVolumes = [], pods = [], backups } = state;
   const asking = persistentVolumeClaims.filter(
-    ({ metadata }) => metadata.annotations?.[localAnnotations.failoverAfter] !== undefined,
+    ({ metadata }) => metadata.annotations?.[localVolumeAnnotations.failoverAfter] !== undefined,
   );
   if (asking.length === 0 || backups === undefined) return;
   const copies = newestCopies(backups);
@@ -215,20 +215,20 @@ export function* failoverProblems(state: BackupState): Iterable<BackupFinding> {
         volumes.get(other.spec?.volumeName);
       return otherVolume && isLocalVolume(otherVolume) && !asking.includes(other);
     });
-    const node = state.nodes?.find(({ metadata }) => metadata.name === localNodeOf(volume));
+    const node = state.nodes?.find(({ metadata }) => metadata.name === localVolumeNodeOf(volume));
     const reason =
       failoverAfterMs(claim) === undefined
-        ? `the annotation ${localAnnotations.failoverAfter} must be a duration such as 5m`
+        ? `the annotation ${localVolumeAnnotations.failoverAfter} must be a duration such as 5m`
         : unfenced
           ? `the pod ${keyOf(unfenced)} lacks the annotation kubun.dev/fence-after`
           : unwilling
-            ? `its pod also uses the claim ${unwilling.metadata.name}, which lacks the annotation ${localAnnotations.failoverAfter}`
+            ? `its pod also uses the claim ${unwilling.metadata.name}, which lacks the annotation ${localVolumeAnnotations.failoverAfter}`
             : !copies.has(volume.metadata.name!) && "the volume is not in any backup";
     const detail = keepsPods(node) ? `its node has the label ${keepPodsLabel}` : reason;
     if (detail)
       yield {
         code: "FailoverNotPossible",
-        ...described("PersistentVolumeClaim", claim.metadata),
+        ...withDescribeCommand("PersistentVolumeClaim", claim.metadata),
         detail,
       };
   }

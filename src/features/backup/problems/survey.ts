@@ -1,11 +1,11 @@
 /** Summarizes the state of the backups in each location. */
 import { parseTime } from "#api/index.ts";
 import { type BackupSource, findBackupSources, withoutSpecialFiles } from "../api/backup-sources.ts";
-import { endedBackups, isBackupLost, isInFuture, timeOfBackup, unreplacedLosses } from "../api/backups.ts";
+import { finishedBackups, isBackupLost, isInFuture, timeOfBackup, backupsWithLostCopies } from "../api/backups.ts";
 import type { Backup, BackupSchedule } from "../api/kinds/backup.ts";
 import type { BackupState } from "./state.ts";
 
-export interface LocationSurvey {
+export interface BackupTargetSummary {
   readonly location: string;
   /** The newest restorable backup. */
   readonly newest: Backup | undefined;
@@ -23,14 +23,14 @@ export interface LocationSurvey {
   readonly lastVerificationTime: string | undefined;
 }
 
-export function surveyBackups(
+export function summarizeBackupTargets(
   { backups = [], backupSchedules = [] }: BackupState,
   nowMs: number,
-): readonly LocationSurvey[] {
+): readonly BackupTargetSummary[] {
   const locations = new Set([...backups, ...backupSchedules].map(({ spec }) => spec.target.location));
-  return Array.from(locations, (location): LocationSurvey => {
+  return Array.from(locations, (location): BackupTargetSummary => {
     const isHere = ({ spec }: Backup | BackupSchedule) => spec.target.location === location;
-    const ended = endedBackups(backups.filter(isHere));
+    const ended = finishedBackups(backups.filter(isHere));
     const schedules = backupSchedules.filter(isHere);
     const verified = ended
       .filter(({ status }) => status!.verification)
@@ -46,7 +46,7 @@ export function surveyBackups(
       newest: ended.find((each) => each.status!.phase !== "Failed" && !isBackupLost(each)),
       failed: ended[0] === success ? undefined : ended[0],
       damaged: verified[0] === undefined || isGood(verified[0]) ? undefined : verified[0],
-      lost: unreplacedLosses(ended),
+      lost: backupsWithLostCopies(ended),
       unchecked: ended.filter(({ status }) => status!.uncheckedRepositories?.length),
       datedInFuture: ended.filter((each) => isInFuture(timeOfBackup(each), nowMs)),
       late: schedules.filter(
@@ -59,7 +59,7 @@ export function surveyBackups(
 }
 
 /** Returns the storage that pods write to, or an empty list if a required list is unavailable. */
-export function surveyBackupSources(state: BackupState): readonly BackupSource[] {
+export function backupSourcesOf(state: BackupState): readonly BackupSource[] {
   const {
     persistentVolumes: volumes,
     persistentVolumeClaims: claims,

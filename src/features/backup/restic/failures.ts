@@ -4,7 +4,8 @@
  */
 import { type FailureReason, ResticError } from "./types.ts";
 
-export const installAdvice = 'Install it on every node, for example with "apt install restic" or "dnf install restic"';
+export const resticInstallHint =
+  'Install it on every node, for example with "apt install restic" or "dnf install restic"';
 
 const patterns: readonly (readonly [FailureReason, RegExp])[] = [
   ["Full", /no space left on device|disk quota exceeded|507 Insufficient Storage|\(507\)|XMinioStorageFull/i],
@@ -15,12 +16,12 @@ const patterns: readonly (readonly [FailureReason, RegExp])[] = [
 
 const detailLengthMax = 500;
 
-export const reasonOf = (output: string): FailureReason =>
+export const resticFailureReason = (output: string): FailureReason =>
   patterns.find(([, pattern]) => pattern.test(output))?.[0] ?? "Other";
 
 /** `output` is restic's stderr. */
-export function explainFailure(label: string, output: string): ResticError {
-  const reason = reasonOf(output);
+export function resticErrorOf(label: string, output: string): ResticError {
+  const reason = resticFailureReason(output);
   return new ResticError(reason, `${label} ${explanationOf(reason, output)}`);
 }
 

@@ -1,4 +1,4 @@
-export { explainFailure, installAdvice } from "./failures.ts";
-export { backends, variablesFor } from "./invocation.ts";
+export { resticErrorOf, resticInstallHint } from "./failures.ts";
+export { resticBackends, backendEnvFor } from "./invocation.ts";
 export * from "./types.ts";
-export { failureReasonSchema, savedSchema } from "./output.ts";
+export { failureReasonSchema, savedSnapshotSchema } from "./output.ts";

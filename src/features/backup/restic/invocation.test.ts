@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { explainFailure } from "./failures.ts";
-import { invocationOf } from "./invocation.ts";
+import { resticErrorOf } from "./failures.ts";
+import { resticInvocationOf } from "./invocation.ts";
 
 const invoke = (url: string, credentials: Record<string, string> = {}) =>
-  invocationOf({ url, label: "it", password: btoa("secret"), credentials }, "/run");
+  resticInvocationOf({ url, label: "it", password: btoa("secret"), credentials }, "/run");
 
 test("a backend gets only its own variables, and no secret is in a flag", () => {
   const credentials = { AWS_ACCESS_KEY_ID: "id", B2_ACCOUNT_KEY: "key", LD_PRELOAD: "evil.so", caCertificate: "PEM" };
@@ -29,7 +29,7 @@ test("an unresponsive server is not reported as a missing repository, and the me
   const output =
     'Fatal: unable to open config file: Head "https://me:secret@host/config": dial tcp: connection refused\n' +
     "Is there a repository at the following location?\nrest:https://me:***@host/\n";
-  expect(explainFailure("it", output)).toMatchObject({
+  expect(resticErrorOf("it", output)).toMatchObject({
     reason: "Other",
     message: 'it cannot be used: unable to open config file: Head "https://host/config": dial tcp: connection refused',
   });

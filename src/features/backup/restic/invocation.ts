@@ -17,10 +17,10 @@ const variablePrefixes = lookupTable<readonly string[]>({
   swift: ["OS_", "ST_"],
 });
 
-export const backends = Object.keys(variablePrefixes);
+export const resticBackends = Object.keys(variablePrefixes);
 
 /** Returns the variables that the backend for `url` reads. */
-export function variablesFor(url: string, all: Readonly<Record<string, string | undefined>>): Record<string, string> {
+export function backendEnvFor(url: string, all: Readonly<Record<string, string | undefined>>): Record<string, string> {
   const prefixes = variablePrefixes[url.split(":")[0]!] ?? [];
   const isRead = (name: string) => prefixes.some((prefix) => name.startsWith(prefix));
   return Object.fromEntries(
@@ -28,7 +28,7 @@ export function variablesFor(url: string, all: Readonly<Record<string, string | 
   );
 }
 
-export interface Invocation {
+export interface ResticInvocation {
   readonly flags: readonly string[];
   readonly variables: Readonly<Record<string, string>>;
   /** Files that the caller must write to the run's directory. */
@@ -36,8 +36,8 @@ export interface Invocation {
 }
 
 /** `folder` must be readable only by this process's user. */
-export function invocationOf({ url, password, credentials }: Repository, folder: string): Invocation {
-  const variables = variablesFor(url, credentials);
+export function resticInvocationOf({ url, password, credentials }: Repository, folder: string): ResticInvocation {
+  const variables = backendEnvFor(url, credentials);
   const files: Record<string, string | Uint8Array> = { password: Uint8Array.fromBase64(password) };
   for (const name of credentialFiles) if (credentials[name]) files[name] = credentials[name];
   const flags = [`--password-file=${folder}/password`];
@@ -56,7 +56,7 @@ function withUser(url: string, { RESTIC_REST_USERNAME: user, RESTIC_REST_PASSWOR
 }
 
 /** Accepts `sftp:user@host:/path` and `sftp://user@host:port//path`. Batch mode keeps ssh from prompting. */
-function sshCommandOf(url: string, folder: string, files: Invocation["files"]): readonly string[] {
+function sshCommandOf(url: string, folder: string, files: ResticInvocation["files"]): readonly string[] {
   const [, destination = "", port] = /^sftp:\/\/([^/]+?)(?::(\d+))?\//.exec(url) ?? /^sftp:([^:]+):/.exec(url) ?? [];
   const settings = [
     "BatchMode=yes",

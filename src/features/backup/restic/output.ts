@@ -5,14 +5,14 @@ import { type Infer } from "#lib/base/schema/index.ts";
 /** Bounded, so that one compromised node cannot break the whole backup with a value that the API server rejects. */
 const sizeSchema = v.pipe(v.number(), v.integer(), v.minValue(0), v.ltValue(2 ** 48));
 
-export const savedSchema = v.object({
+export const savedSnapshotSchema = v.object({
   /** Older restic versions report only the first eight digits. */
   snapshotId: v.pipe(v.string(), v.regex(/^[0-9a-f]{8,64}$/)),
   sizeBytes: sizeSchema,
   /** Bytes that were new to the repository, before compression. */
   addedBytes: sizeSchema,
 });
-export type Saved = Infer<typeof savedSchema>;
+export type ResticBackupSummary = Infer<typeof savedSnapshotSchema>;
 
 export const snapshotSchema = v.object({
   id: v.string(),
@@ -20,7 +20,7 @@ export const snapshotSchema = v.object({
   time: v.string(),
   tags: v.optional(v.array(v.string())),
 });
-export type Snapshot = Infer<typeof snapshotSchema>;
+export type ResticSnapshot = Infer<typeof snapshotSchema>;
 
 export const failureReasonSchema = v.picklist([
   "NotInstalled",

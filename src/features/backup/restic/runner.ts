@@ -9,8 +9,8 @@ import { decodeJson } from "#lib/base/schema/index.ts";
 import { pathsOnRemoteFileSystems, removeTreeSync } from "#lib/linux/io.ts";
 import type { Sandbox, SandboxPath } from "#lib/linux/index.ts";
 import { findDiskShortage, makeDirectorySync } from "#lib/base/io.ts";
-import { explainFailure, installAdvice, reasonOf } from "./failures.ts";
-import { invocationOf } from "./invocation.ts";
+import { resticErrorOf, resticInstallHint, resticFailureReason } from "./failures.ts";
+import { resticInvocationOf } from "./invocation.ts";
 import { type NodeProxy, type NodeRoute, openNodeProxy } from "./node-proxy.ts";
 import { masterKeySchema, snapshotSchema } from "./output.ts";
 import { backendPathsOf } from "./sandbox-paths.ts";
@@ -21,9 +21,9 @@ import {
   type Repository,
   type Restic,
   ResticError,
-  type Saved,
+  type ResticBackupSummary,
   type SaveOptions,
-  type Snapshot,
+  type ResticSnapshot,
 } from "./types.ts";
 
 export interface ResticOptions {
@@ -95,16 +95,16 @@ class ResticRepository implements OpenRepository {
     await this.#unlocking(() => this.#text({ args: ["key", "add"], newPassword }));
   }
 
-  saveDirectory(path: string, options: SaveOptions): Promise<Saved> {
+  saveDirectory(path: string, options: SaveOptions): Promise<ResticBackupSummary> {
     const run: Run = { args: [basename(path)], directory: { path, access: "readUntrusted" } };
     return this.#unlocking(() => this.#save(run, options));
   }
 
-  saveStream(name: string, input: () => AsyncIterable<Uint8Array>, options: SaveOptions): Promise<Saved> {
+  saveStream(name: string, input: () => AsyncIterable<Uint8Array>, options: SaveOptions): Promise<ResticBackupSummary> {
     return this.#unlocking(() => this.#save({ args: ["--stdin", `--stdin-filename=${name}`], input }, options));
   }
 
-  async snapshots(): Promise<readonly Snapshot[]> {
+  async snapshots(): Promise<readonly ResticSnapshot[]> {
     const text = await this.#text({ args: ["snapshots", "--json", "--no-lock"] });
     const listed = decodeJson(v.nullable(v.array(snapshotSchema)), text, `the listing of ${this.#repository.label}`);
     return (listed ?? []).toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time));
@@ -136,10 +136,10 @@ class ResticRepository implements OpenRepository {
     await this.#text({ args: ["check", "--quiet", "--no-lock", "--read-data"] });
   }
 
-  async #save(run: Run, { host, tags, readsAll, onProgress }: SaveOptions): Promise<Saved> {
+  async #save(run: Run, { host, tags, readsAll, onProgress }: SaveOptions): Promise<ResticBackupSummary> {
     const flags = ["--json", `--host=${host}`, `--tag=${tags.join()}`, ...(readsAll ? ["--force"] : [])];
     const args = ["backup", ...flags, ...run.args];
-    let saved: Saved | undefined;
+    let saved: ResticBackupSummary | undefined;
     for await (const line of linesOf(this.#run({ ...run, args }), lineLengthMax)) {
       const message: unknown = line.startsWith("{") ? JSON.parse(line) : undefined;
       if (!isJsonObject(message)) continue;
@@ -151,7 +151,7 @@ class ResticRepository implements OpenRepository {
         addedBytes: Number(message["data_added"]),
       };
     }
-    if (saved === undefined) throw explainFailure(this.#repository.label, "restic reported no snapshot");
+    if (saved === undefined) throw resticErrorOf(this.#repository.label, "restic reported no snapshot");
     return saved;
   }
 
@@ -174,7 +174,7 @@ class ResticRepository implements OpenRepository {
     let bytes = 0;
     for await (const chunk of this.#run(run)) {
       bytes += chunk.length;
-      if (bytes > listBytesMax) throw explainFailure(this.#repository.label, "restic's output is too long");
+      if (bytes > listBytesMax) throw resticErrorOf(this.#repository.label, "restic's output is too long");
       chunks.push(chunk);
     }
     return Buffer.concat(chunks).toString();
@@ -228,7 +228,7 @@ class ResticRepository implements OpenRepository {
     if (fed.status === "rejected") throw fed.reason;
     if (code === 0) return;
     if (shortage !== undefined) throw new ResticError("Full", shortage);
-    throw explainFailure(this.#repository.label, stall || output);
+    throw resticErrorOf(this.#repository.label, stall || output);
   }
 
   /**
@@ -261,7 +261,7 @@ class ResticRepository implements OpenRepository {
     const { reachNode } = this.#options;
     if (repositoryHost === undefined || reachNode === undefined) return undefined;
     const { address, port, socketPath } = await reachNode(repositoryHost).catch((error: unknown) => {
-      throw explainFailure(label, `dial tcp ${repositoryHost.nodeName}: ${errorMessage(error)}`);
+      throw resticErrorOf(label, `dial tcp ${repositoryHost.nodeName}: ${errorMessage(error)}`);
     });
     const isPlain =
       socketPath === undefined &&
@@ -274,11 +274,11 @@ class ResticRepository implements OpenRepository {
   #spawn(run: Run, folder: string, proxy: NodeProxy | undefined) {
     const { args, directory, newPassword } = run;
     const program = findRestic();
-    if (program === undefined) throw new ResticError("NotInstalled", `restic is not installed. ${installAdvice}`);
+    if (program === undefined) throw new ResticError("NotInstalled", `restic is not installed. ${resticInstallHint}`);
     const { agentCommand } = this.#options;
     const { url, repositoryHost } = this.#repository;
     const named = proxy && { url: url.replace(/\/\/[^/]+/, `//${repositoryHost!.nodeName}`) };
-    const { flags, variables, files } = invocationOf({ ...this.#repository, ...named }, folder);
+    const { flags, variables, files } = resticInvocationOf({ ...this.#repository, ...named }, folder);
     for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content, { mode: 0o600 });
     const [verb = "", ...rest] = args;
     if (newPassword !== undefined) {
@@ -339,7 +339,7 @@ async function readStderr(stream: ReadableStream<Uint8Array>, giveUp: () => void
   for await (const chunk of stream) {
     if (isFull) continue;
     text = (text + decoder.decode(chunk, { stream: true })).slice(-errorLengthMax);
-    isFull = reasonOf(text) === "Full";
+    isFull = resticFailureReason(text) === "Full";
     if (isFull) giveUp();
   }
   return text;

@@ -1,7 +1,7 @@
 import type { DiskReserve } from "#lib/base/index.ts";
-import type { FailureReason, Saved, Snapshot } from "./output.ts";
+import type { FailureReason, ResticBackupSummary, ResticSnapshot } from "./output.ts";
 
-export type { FailureReason, Saved, Snapshot };
+export type { FailureReason, ResticBackupSummary, ResticSnapshot };
 
 /** Everything needed to open a restic repository. */
 export interface Repository {
@@ -43,11 +43,11 @@ export interface OpenRepository {
   /** Adds another password, given in base64, to the repository. */
   addPassword(password: string): Promise<void>;
   /** Backs up a directory. The snapshot stores it under its base name. */
-  saveDirectory(path: string, options: SaveOptions): Promise<Saved>;
+  saveDirectory(path: string, options: SaveOptions): Promise<ResticBackupSummary>;
   /** Backs up a stream as a single file. `read` may be called more than once. */
-  saveStream(name: string, read: () => AsyncIterable<Uint8Array>, options: SaveOptions): Promise<Saved>;
+  saveStream(name: string, read: () => AsyncIterable<Uint8Array>, options: SaveOptions): Promise<ResticBackupSummary>;
   /** Returns the snapshots, oldest first. */
-  snapshots(): Promise<readonly Snapshot[]>;
+  snapshots(): Promise<readonly ResticSnapshot[]>;
   /** Restores into the existing directory `path`. The snapshot must come from `saveDirectory` with the same base name. */
   restore(snapshotId: string, path: string): Promise<void>;
   dump(snapshotId: string, name: string): AsyncIterable<Uint8Array>;

@@ -2,20 +2,26 @@
 import { useMemo } from "preact/hooks";
 import {
   Age,
-  ask,
+  showConfirmation,
   Button,
   Card,
   type Column,
-  Command,
+  CopyableCommand,
   ObjectLink,
   Page,
-  Status,
+  StatusBadge,
   Table,
 } from "#dashboard/browser/components/index.ts";
-import { isPast, request, t, useList } from "#dashboard/browser/state/index.ts";
+import { isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
 import type { Tone } from "#dashboard/model/index.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
-import { hasBackupEnded, isVerificationPending, sequenceOf, stateOfBackup, timeOfBackup } from "../api/backups.ts";
+import {
+  isBackupFinished,
+  isVerificationPending,
+  backupSequenceOf,
+  stateOfBackup,
+  timeOfBackup,
+} from "../api/backups.ts";
 import type { Backup, BackupSchedule } from "../api/kinds/backup.ts";
 import { backupSources } from "../problems/state.ts";
 
@@ -46,11 +52,11 @@ export function Backups() {
           state={schedules}
           empty={
             <>
-              {t.noBackups} <Command text="agent backup schedule" />
+              {t.noBackups} <CopyableCommand text="agent backup schedule" />
             </>
           }
           actionsOf={(schedule) =>
-            !isPast.value && (
+            !isViewingHistory.value && (
               <Button look="quiet" icon="storage" label={t.backUpNow} onClick={() => askToBackUp(schedule)} />
             )
           }
@@ -65,8 +71,8 @@ export function Backups() {
           keyOf={({ metadata }) => metadata.uid!}
           state={backups}
           actionsOf={(backup) =>
-            !isPast.value &&
-            hasBackupEnded(backup) &&
+            !isViewingHistory.value &&
+            isBackupFinished(backup) &&
             !isVerificationPending(backup) && (
               <Button look="quiet" icon="check" label={t.verify} onClick={() => askToVerify(backup)} />
             )
@@ -115,13 +121,15 @@ const columnsOfBackups = (): readonly Column<Backup>[] => [
     width: 170,
     isEssential: true,
     value: stateOfBackup,
-    cell: (backup) => <Status tone={tones[stateOfBackup(backup)]}>{t.backupStates[stateOfBackup(backup)]}</Status>,
+    cell: (backup) => (
+      <StatusBadge tone={tones[stateOfBackup(backup)]}>{t.backupStates[stateOfBackup(backup)]}</StatusBadge>
+    ),
   },
   {
     title: t.age,
     width: 90,
     isDescending: true,
-    value: sequenceOf,
+    value: backupSequenceOf,
     cell: (backup) => <Age time={timeOfBackup(backup)} />,
   },
   { title: t.localVolumes, width: 130, value: ({ status }) => status?.volumes?.length },
@@ -143,7 +151,7 @@ const columnsOfBackups = (): readonly Column<Backup>[] => [
     value: ({ status }) => status?.verification?.time,
     cell: ({ status }) =>
       status?.verification?.error ? (
-        <Status tone="bad">{t.backupStates.Failed}</Status>
+        <StatusBadge tone="bad">{t.backupStates.Failed}</StatusBadge>
       ) : (
         <Age time={status?.verification?.time} />
       ),
@@ -164,7 +172,7 @@ function askToBackUp({ metadata, spec: { target } }: BackupSchedule): void {
     });
     return t.workBegun;
   };
-  ask({ title: t.backUpQuestion(target.location), text: t.backUpText, verb: t.backUpNow, act });
+  showConfirmation({ title: t.backUpQuestion(target.location), text: t.backUpText, verb: t.backUpNow, act });
 }
 
 function askToVerify({ metadata }: Backup): void {
@@ -177,5 +185,5 @@ function askToVerify({ metadata }: Backup): void {
     });
     return t.workBegun;
   };
-  ask({ title: t.verifyQuestion(metadata.name!), text: t.verifyText, verb: t.verify, act });
+  showConfirmation({ title: t.verifyQuestion(metadata.name!), text: t.verifyText, verb: t.verify, act });
 }

@@ -6,19 +6,19 @@
 export interface Project {
   readonly name: string;
   readonly services: Readonly<Record<string, ComposeService>>;
-  readonly networks?: Readonly<Record<string, Network>>;
+  readonly networks?: Readonly<Record<string, ComposeNetwork>>;
   readonly volumes?: Readonly<Record<string, NamedVolume>>;
   readonly secrets?: Readonly<Record<string, FileObject>>;
   readonly configs?: Readonly<Record<string, FileObject>>;
 }
 
-export type Texts = Readonly<Record<string, string>>;
+export type StringMapping = Readonly<Record<string, string>>;
 
 /** Sizes are byte counts as strings. Durations use Go syntax, such as `1m30s`. */
 export interface ComposeService {
-  readonly annotations?: Texts;
+  readonly annotations?: StringMapping;
   readonly attach?: boolean;
-  readonly build?: Build;
+  readonly build?: ServiceBuildConfig;
   readonly cap_add?: readonly string[];
   readonly cap_drop?: readonly string[];
   readonly command?: readonly string[] | null;
@@ -28,8 +28,8 @@ export interface ComposeService {
   readonly cpu_quota?: number;
   readonly cpu_shares?: number;
   readonly cpus?: number;
-  readonly depends_on?: Readonly<Record<string, Dependency>>;
-  readonly deploy?: Deploy;
+  readonly depends_on?: Readonly<Record<string, ServiceDependency>>;
+  readonly deploy?: DeployConfig;
   readonly devices?: readonly { readonly source: string; readonly target?: string; readonly permissions?: string }[];
   readonly dns?: readonly string[];
   readonly dns_opt?: readonly string[];
@@ -47,7 +47,7 @@ export interface ComposeService {
   readonly image?: string;
   readonly init?: boolean;
   readonly ipc?: string;
-  readonly labels?: Texts;
+  readonly labels?: StringMapping;
   readonly links?: readonly string[];
   readonly mem_limit?: string;
   readonly mem_reservation?: string;
@@ -56,9 +56,9 @@ export interface ComposeService {
   readonly pid?: string;
   readonly pids_limit?: number;
   readonly platform?: string;
-  readonly ports?: readonly Port[];
-  readonly post_start?: readonly Hook[];
-  readonly pre_stop?: readonly Hook[];
+  readonly ports?: readonly ServicePortConfig[];
+  readonly post_start?: readonly ServiceHook[];
+  readonly pre_stop?: readonly ServiceHook[];
   readonly privileged?: boolean;
   readonly profiles?: readonly string[];
   readonly pull_policy?: string;
@@ -72,7 +72,7 @@ export interface ComposeService {
   readonly stdin_open?: boolean;
   readonly stop_grace_period?: string;
   readonly stop_signal?: string;
-  readonly sysctls?: Texts;
+  readonly sysctls?: StringMapping;
   readonly tmpfs?: readonly string[];
   readonly tty?: boolean;
   readonly ulimits?: Readonly<Record<string, number | { readonly soft: number; readonly hard: number }>>;
@@ -83,13 +83,13 @@ export interface ComposeService {
   readonly "x-kubun"?: unknown;
 }
 
-export interface Build {
+export interface ServiceBuildConfig {
   readonly context: string;
   readonly dockerfile?: string;
   readonly dockerfile_inline?: string;
   readonly args?: Readonly<Record<string, string | null>>;
-  readonly additional_contexts?: Texts;
-  readonly labels?: Texts;
+  readonly additional_contexts?: StringMapping;
+  readonly labels?: StringMapping;
   readonly target?: string;
   readonly network?: string;
   readonly no_cache?: boolean;
@@ -102,17 +102,17 @@ export interface Build {
   readonly secrets?: readonly FileReference[];
 }
 
-export interface Dependency {
+export interface ServiceDependency {
   readonly condition: "service_started" | "service_healthy" | "service_completed_successfully";
   readonly required: boolean;
   readonly restart?: boolean;
 }
 
-export interface Deploy {
+export interface DeployConfig {
   readonly mode?: string;
   readonly endpoint_mode?: string;
   readonly replicas?: number;
-  readonly labels?: Texts;
+  readonly labels?: StringMapping;
   readonly resources?: { readonly limits?: Resources; readonly reservations?: Resources };
   readonly restart_policy?: { readonly condition?: string; readonly max_attempts?: number };
   readonly update_config?: { readonly order?: string };
@@ -133,11 +133,11 @@ export interface Healthcheck {
   readonly retries?: number;
 }
 
-export interface Hook {
+export interface ServiceHook {
   readonly command: readonly string[];
 }
 
-export interface Port {
+export interface ServicePortConfig {
   readonly target: number;
   /** A port or a range. If absent, the cluster chooses a port. */
   readonly published?: string;
@@ -172,14 +172,14 @@ interface Named {
   readonly external?: boolean;
 }
 
-export interface Network extends Named {
+export interface ComposeNetwork extends Named {
   readonly driver?: string;
   readonly internal?: boolean;
 }
 
 export interface NamedVolume extends Named {
   readonly driver?: string;
-  readonly driver_opts?: Texts;
+  readonly driver_opts?: StringMapping;
   readonly "x-kubun"?: unknown;
 }
 
@@ -191,14 +191,14 @@ export interface FileObject extends Named {
 }
 
 /** Maximum size of a Compose file or an env file. */
-export const textBytesMax = 4 * 2 ** 20;
+export const composeFileBytesMax = 4 * 2 ** 20;
 
 /** The user's file system. In a browser it contains only the pasted text. */
-export interface Files {
+export interface ProjectFileSystem {
   readonly home: string;
   /**
    * Returns undefined if there is no regular file, and throws if it is unreadable. May stop reading beyond
-   * `textBytesMax`.
+   * `composeFileBytesMax`.
    */
   read(path: string): Uint8Array | undefined;
   /** Follows symlinks. Returns undefined if the path does not exist. */
@@ -217,4 +217,4 @@ export interface FileStat {
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Path to a value in a Compose file, such as `["services", "web", "ports", 0]`. */
-export type Path = readonly (string | number)[];
+export type YamlPath = readonly (string | number)[];

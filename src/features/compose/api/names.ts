@@ -3,7 +3,7 @@ import { fnv1a32, type KubeObject } from "#api/index.ts";
 
 export const composeLabels = {
   project: "compose.kubun.dev/project",
-  /** The label holds the result of `objectName`. The annotation with the same key holds the name from the file. */
+  /** The label holds the result of `toDnsLabel`. The annotation with the same key holds the name from the file. */
   service: "compose.kubun.dev/service",
   /** Pods from `agent compose run` have this label instead of `service`, so that they receive no traffic. */
   oneOff: "compose.kubun.dev/one-off",
@@ -33,7 +33,7 @@ export const composeAnnotations = {
 const lengthMax = 45;
 
 /** Returns a DNS label, such as `my-db` for `my_db`. */
-export function objectName(name: string): string {
+export function toDnsLabel(name: string): string {
   const words = name
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, "-")
@@ -45,14 +45,14 @@ export function objectName(name: string): string {
 export const shortHash = (value: unknown): string => fnv1a32(JSON.stringify(value)).toString(36);
 
 /** Returns the Compose service name that a pod or another object belongs to. */
-export const serviceOf = ({ metadata }: KubeObject): string | undefined =>
+export const composeServiceOf = ({ metadata }: KubeObject): string | undefined =>
   metadata.annotations?.[composeLabels.service];
 
 export const projectSelector = (project: string): string => `${composeLabels.project}=${projectLabel(project)}`;
 
 /** A project name may end with `_` or be long, but a label value may not. */
 export const projectLabel = (project: string): string =>
-  project.length <= 63 && /[a-z0-9]$/.test(project) ? project : `${objectName(project)}-${shortHash(project)}`;
+  project.length <= 63 && /[a-z0-9]$/.test(project) ? project : `${toDnsLabel(project)}-${shortHash(project)}`;
 
 /** Maps a Windows path such as `C:\Users\me` to `/c/Users/me`, as Docker does. Other paths are unchanged. */
 export function pathOnNode(path: string): string {

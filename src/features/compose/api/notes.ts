@@ -1,5 +1,5 @@
 /** Collects errors and warnings about a Compose file, each with its file and line. */
-import type { Path } from "./model.ts";
+import type { YamlPath } from "./model.ts";
 
 /** An error that the user can fix. Its message has one line per problem. */
 export class ComposeError extends Error {
@@ -10,16 +10,16 @@ export class ComposeError extends Error {
 export class TooLargeError extends ComposeError {}
 
 /** Returns a location such as `compose.yaml:12`, or undefined if no file contains the path. */
-export type Locate = (path: Path) => string | undefined;
+export type SourceLocator = (path: YamlPath) => string | undefined;
 
 /** Collects all problems, so that the user sees them together. */
-export class Notes {
-  readonly #locate: Locate;
+export class Diagnostics {
+  readonly #locate: SourceLocator;
   readonly #warnings: Set<string>;
   readonly #errors = new Set<string>();
 
   /** Warnings are added to `warnings`, which several instances may share. */
-  constructor(locate: Locate, warnings = new Set<string>()) {
+  constructor(locate: SourceLocator, warnings = new Set<string>()) {
     this.#locate = locate;
     this.#warnings = warnings;
   }
@@ -28,11 +28,11 @@ export class Notes {
     return [...this.#warnings];
   }
 
-  warn(path: Path, text: string): void {
+  warn(path: YamlPath, text: string): void {
     this.#warnings.add(this.#describe(path, text));
   }
 
-  reject(path: Path, text: string): undefined {
+  reject(path: YamlPath, text: string): undefined {
     this.#errors.add(this.#describe(path, text));
     return undefined;
   }
@@ -40,7 +40,7 @@ export class Notes {
   /**
    * Returns the result of `work`. If `work` throws a ComposeError, records the error at `path` and returns undefined.
    */
-  attempt<T>(path: Path, work: () => T): T | undefined {
+  attempt<T>(path: YamlPath, work: () => T): T | undefined {
     try {
       return work();
     } catch (error) {
@@ -55,11 +55,11 @@ export class Notes {
   }
 
   /** Returns a location such as `compose.yaml:12`. */
-  locate(path: Path): string | undefined {
+  locate(path: YamlPath): string | undefined {
     return this.#locate(path);
   }
 
-  #describe(path: Path, text: string): string {
+  #describe(path: YamlPath, text: string): string {
     const steps = path.map((step) => (typeof step === "number" ? `[${step}]` : `.${step}`));
     return [this.#locate(path), steps.join("").slice(1), text].filter(Boolean).join(": ");
   }

@@ -4,9 +4,9 @@ import { join, resolve } from "node:path";
 import { type Io, UsageError } from "#cli/index.ts";
 import { sendArchive } from "#features/registry/cli/send-archive.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
-import { fullName } from "#node/runtime/images/index.ts";
-import { type Build, imageOf, type LoadedProject } from "../api/index.ts";
-import type { Connection } from "./project.ts";
+import { normalizeImageName } from "#node/runtime/images/index.ts";
+import { type ServiceBuildConfig, serviceImageOf, type LoadedProject } from "../api/index.ts";
+import type { ProjectConnection } from "./project.ts";
 
 export interface BuildFlags {
   readonly cache?: boolean;
@@ -26,7 +26,7 @@ const builderDefaults = { BUILDAH_FORMAT: "docker", BUILDAH_LAYERS: "true" };
 
 export async function buildService(
   io: Io,
-  { session, handle }: Connection,
+  { session, handle }: ProjectConnection,
   loaded: LoadedProject,
   name: string,
   flags: BuildFlags,
@@ -39,9 +39,9 @@ export async function buildService(
       `${name} has a build section, but no image builder was found; install one of ${builders.join(", ")}, or specify an image`,
     );
   }
-  const image = imageOf({ project, name, service });
+  const image = serviceImageOf({ project, name, service });
   // Podman and buildah would prefix a short name with `localhost/`.
-  const reference = fullName(image);
+  const reference = normalizeImageName(image);
   if (reference === undefined)
     throw new UsageError(`${JSON.stringify(image)}, the image of ${name}, is not a valid image name such as shop:1`);
   using folder = temporaryDirectory("kubun-build-");
@@ -74,7 +74,7 @@ export async function buildService(
  */
 export function buildArgs(
   { project }: Pick<LoadedProject, "project">,
-  build: Build,
+  build: ServiceBuildConfig,
   flags: BuildFlags & { folder: string; builder: string },
 ): readonly string[] {
   const { context, dockerfile = "Dockerfile", dockerfile_inline: inline } = build;

@@ -1,7 +1,7 @@
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { type BuildFlags, buildService } from "./build-image.ts";
 import { projectFlags } from "./flags.ts";
-import { connect, readProject } from "./project.ts";
+import { connectToProject, readProject } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
 const syntax = defineCommand("build [service...]", "build images with Docker or Podman, and load them")
@@ -29,7 +29,7 @@ export const composeBuildCommand = syntax.runs(composeBuild);
 async function composeBuild(io: Io, args: readonly string[], options: Options): Promise<void> {
   const loaded = readProject(options, args);
   const { services, name: project } = loaded.project;
-  const connection = await connect(io, options, project);
+  const connection = await connectToProject(io, options, project);
   const names = (args.length > 0 ? args : Object.keys(services)).filter((name) => services[name]!.build);
   if (names.length === 0) connection.handle.warn("no service has a build section");
   for (const name of names) await buildService(io, connection, loaded, name, options);

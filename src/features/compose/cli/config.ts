@@ -1,8 +1,8 @@
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { formatData } from "#cli/output/index.ts";
-import { imageOf, type Project, withDependencies } from "../api/index.ts";
+import { serviceImageOf, type Project, withDependencies } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
-import { readProject, reportsOn } from "./project.ts";
+import { readProject, progressReporters } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
 const syntax = defineCommand("config [service...]", "print the merged project with variables resolved")
@@ -31,7 +31,7 @@ export const composeConfigCommand = syntax.runs(composeConfig);
 
 async function composeConfig(io: Io, args: readonly string[], options: Options): Promise<void> {
   const { project: whole, warnings } = readProject(options, args);
-  for (const warning of warnings) reportsOn(io, io).warn(warning);
+  for (const warning of warnings) progressReporters(io, io).warn(warning);
   const names = args.length > 0 ? withDependencies(whole, args) : Object.keys(whole.services);
   const project: Project = {
     ...whole,
@@ -41,7 +41,8 @@ async function composeConfig(io: Io, args: readonly string[], options: Options):
   if (options.quiet) return;
   if (options.services) return lines(names);
   if (options.volumes) return lines(Object.keys(project.volumes ?? {}));
-  if (options.images) return lines(names.map((name) => imageOf({ project, name, service: project.services[name]! })));
+  if (options.images)
+    return lines(names.map((name) => serviceImageOf({ project, name, service: project.services[name]! })));
   // The output is itself a Compose file, so escape dollar signs.
   const escaped: unknown = JSON.parse(JSON.stringify(project), (_key, value: unknown) =>
     typeof value === "string" ? value.replaceAll("$", "$$$$") : value,

@@ -1,10 +1,10 @@
 import { dumpYaml } from "#api/index.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { formatList } from "#cli/output/index.ts";
-import { convertProject, objectsOf, withDependencies } from "../api/index.ts";
+import { convertProject, objectsInApplyOrder, withDependencies } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { localFiles } from "./local-files.ts";
-import { namespaceOf, readProject, reportsOn } from "./project.ts";
+import { projectNamespaceOf, readProject, progressReporters } from "./project.ts";
 
 const syntax = defineCommand("convert [service...]", "print the Kubernetes objects that up would apply")
   .inherits(projectFlags)
@@ -20,15 +20,15 @@ export const composeConvertCommand = syntax.runs(composeConvert);
 async function composeConvert(io: Io, args: readonly string[], options: Options): Promise<void> {
   const loaded = readProject(options, args);
   const { project } = loaded;
-  const namespace = namespaceOf(options, project.name);
+  const namespace = projectNamespaceOf(options, project.name);
   const conversion = convertProject(loaded, localFiles, { namespace });
-  const { warn } = reportsOn(io, io);
+  const { warn } = progressReporters(io, io);
   for (const warning of conversion.warnings) warn(warning);
   if (Object.values(project.services).some((service) => service.depends_on))
     warn("Kubernetes objects have no start order, so only agent compose up follows depends_on");
   const objects = [
     { apiVersion: "v1", kind: "Namespace", metadata: { name: namespace } },
-    ...objectsOf(conversion, args.length > 0 ? withDependencies(project, args) : undefined),
+    ...objectsInApplyOrder(conversion, args.length > 0 ? withDependencies(project, args) : undefined),
   ];
   io.out(options.output === "json" ? formatList(objects, "json") : objects.map((each) => dumpYaml(each)).join("---\n"));
 }

@@ -1,10 +1,10 @@
 import { isAbsolute } from "node:path";
 import { copyFiles } from "#cli/commands/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
-import { objectName, takeSnapshot } from "../api/index.ts";
+import { toDnsLabel, takeProjectSnapshot } from "../api/index.ts";
 import { runningPodAt, runningPodsOf } from "./containers.ts";
 import { indexFlag, projectFlags } from "./flags.ts";
-import { connect, projectNameOf } from "./project.ts";
+import { connectToProject, projectNameOf } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
 const syntax = defineCommand(
@@ -37,13 +37,13 @@ async function composeCp(io: Io, source: string, destination: string, options: O
   if (source === "-" || destination === "-")
     throw new UsageError('cp cannot stream an archive; pipe it through "agent compose exec -T SERVICE tar"');
   const { service } = remote;
-  const { session, handle } = await connect(io, options, projectNameOf(options, [service]));
-  const snapshot = await takeSnapshot(handle);
+  const { session, handle } = await connectToProject(io, options, projectNameOf(options, [service]));
+  const snapshot = await takeProjectSnapshot(handle);
   const first = runningPodAt(snapshot, service, options.index);
   for (const pod of to && options.index === undefined ? runningPodsOf(snapshot, [service]) : [first]) {
     await copyFiles(io, session, {
       pod,
-      container: objectName(service),
+      container: toDnsLabel(service),
       direction: from ? "download" : "upload",
       source: from?.path ?? source,
       destination: to?.path ?? destination,

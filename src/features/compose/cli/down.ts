@@ -1,8 +1,8 @@
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
-import { asTyped } from "#cli/output/index.ts";
-import { claimNamesOf, down, orphansOf, takeSnapshot, warnOfOrphans } from "../api/index.ts";
+import { formatUserCommand } from "#cli/output/index.ts";
+import { claimNamesOf, down, orphansOf, takeProjectSnapshot, warnOfOrphans } from "../api/index.ts";
 import { projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
-import { connect, findProject, orphanPolicyOf, select } from "./project.ts";
+import { connectToProject, findProject, orphanPolicyOf, resolveServiceSelection } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
 const syntax = defineCommand("down [service...]", "remove the services, but keep their volumes")
@@ -25,13 +25,13 @@ async function composeDown(io: Io, args: readonly string[], options: Options): P
     );
   }
   const timeoutSeconds = timeoutSecondsOf(options);
-  const { project, services, loaded } = select(options, args);
+  const { project, services, loaded } = resolveServiceSelection(options, args);
   const defining = loaded ?? (options.volumes ? findProject(options) : undefined);
   const isDeleted = (claim: string) =>
     options.volumes === true && (defining === undefined || claimNamesOf(defining.project).includes(claim));
-  const { handle, perform } = await connect(io, options, project);
+  const { handle, perform } = await connectToProject(io, options, project);
   const kept = await perform(`removing ${project}`, async (own) => {
-    const snapshot = await takeSnapshot(own);
+    const snapshot = await takeProjectSnapshot(own);
     const policy = loaded && orphanPolicyOf(loaded, options);
     if (loaded && policy === "warn" && args.length === 0) warnOfOrphans(own, loaded, snapshot);
     const orphans = loaded && policy === "remove" ? orphansOf(loaded, [...snapshot.workloads, ...snapshot.pods]) : [];
@@ -39,7 +39,7 @@ async function composeDown(io: Io, args: readonly string[], options: Options): P
     return down(own, { services: chosen, isDeleted, deletesAnonymous: options.volumes, timeoutSeconds });
   });
   if (kept.length === 0 || args.length > 0) return;
-  const command = asTyped(
+  const command = formatUserCommand(
     options.volumes ? `agent delete pvc -n ${handle.namespace} ${kept.join(" ")}` : "agent compose down -v",
   );
   io.error(

@@ -1,10 +1,10 @@
 import { runAsCommand } from "#api/index.ts";
 import { podStreamPath, runRemoteCommand } from "#cli/connection/index.ts";
-import { defineCommand, type Io, type OptionsOf, parseVariable } from "#cli/index.ts";
-import { objectName, takeSnapshot } from "../api/index.ts";
+import { defineCommand, type Io, type OptionsOf, parseEnvVariable } from "#cli/index.ts";
+import { toDnsLabel, takeProjectSnapshot } from "../api/index.ts";
 import { runningPodAt } from "./containers.ts";
 import { indexFlag, processFlags, projectFlags } from "./flags.ts";
-import { connect, projectNameOf } from "./project.ts";
+import { connectToProject, projectNameOf } from "./project.ts";
 import { usesTerminal } from "./terminal.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
@@ -26,16 +26,16 @@ type Options = OptionsOf<typeof syntax>;
 export const composeExecCommand = syntax.runs(composeExec);
 
 async function composeExec(io: Io, service: string, args: readonly string[], options: Options): Promise<number> {
-  const { session, handle } = await connect(io, options, projectNameOf(options, [service]));
-  const pod = runningPodAt(await takeSnapshot(handle), service, options.index);
+  const { session, handle } = await connectToProject(io, options, projectNameOf(options, [service]));
+  const pod = runningPodAt(await takeProjectSnapshot(handle), service, options.index);
   // The exec API cannot set variables or a working directory, so use the image's sh and env.
   const command = [
     ...(options.user === undefined ? [] : [runAsCommand, options.user]),
     ...(options.workdir === undefined ? [] : ["sh", "-c", 'cd "$0" && exec "$@"', options.workdir]),
-    ...(options.env.length === 0 ? [] : ["env", ...options.env.map((each) => parseVariable(each).join("="))]),
+    ...(options.env.length === 0 ? [] : ["env", ...options.env.map((each) => parseEnvVariable(each).join("="))]),
     ...args,
   ];
   const tty = usesTerminal(options);
-  const path = podStreamPath(pod, "exec", { container: objectName(service), command, stdin: true, tty });
+  const path = podStreamPath(pod, "exec", { container: toDnsLabel(service), command, stdin: true, tty });
   return runRemoteCommand(io, session, path, { input: Bun.stdin.stream(), tty });
 }

@@ -5,7 +5,14 @@ import { readLog } from "#cli/connection/index.ts";
 import type { Io } from "#cli/index.ts";
 import { LinePrefixer } from "#cli/output/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { isOneOff, Observer, podsOf, serviceOf, type ProjectHandle, type Snapshot } from "../api/index.ts";
+import {
+  isOneOff,
+  ProjectObserver,
+  servicePodsOf,
+  composeServiceOf,
+  type ProjectHandle,
+  type ProjectSnapshot,
+} from "../api/index.ts";
 import { colored } from "./project.ts";
 
 export interface LogSettings {
@@ -20,9 +27,9 @@ export interface LogSettings {
 const colors = [36, 33, 32, 35, 34];
 
 /** Returns a name such as `web-2`. A service's oldest pod is number 1. */
-export function containerNameOf(snapshot: Pick<Snapshot, "pods">, pod: Pod): string {
-  const service = serviceOf(pod) ?? "";
-  return isOneOff(pod) ? pod.metadata.name! : `${service}-${podsOf(snapshot, service).indexOf(pod) + 1}`;
+export function containerNameOf(snapshot: Pick<ProjectSnapshot, "pods">, pod: Pod): string {
+  const service = composeServiceOf(pod) ?? "";
+  return isOneOff(pod) ? pod.metadata.name! : `${service}-${servicePodsOf(snapshot, service).indexOf(pod) + 1}`;
 }
 
 export class ProjectLogs {
@@ -40,10 +47,10 @@ export class ProjectLogs {
   }
 
   /** Starts streaming the containers that are new in this snapshot. */
-  update(snapshot: Snapshot): void {
+  update(snapshot: ProjectSnapshot): void {
     const { services, query, hasPrefix, hasColor } = this.#settings;
     const pods = snapshot.pods.filter(
-      (pod) => !isOneOff(pod) && (services.length === 0 || services.includes(serviceOf(pod)!)),
+      (pod) => !isOneOff(pod) && (services.length === 0 || services.includes(composeServiceOf(pod)!)),
     );
     const width = Math.max(...pods.map((pod) => containerNameOf(snapshot, pod).length));
     const own = new URLSearchParams(
@@ -66,8 +73,8 @@ export class ProjectLogs {
   }
 
   /** Streams logs until `check` returns a value other than undefined. */
-  follow<T>(check: (snapshot: Snapshot) => T | undefined): Promise<T> {
-    return new Observer(this.#handle).until((snapshot) => {
+  follow<T>(check: (snapshot: ProjectSnapshot) => T | undefined): Promise<T> {
+    return new ProjectObserver(this.#handle).until((snapshot) => {
       this.update(snapshot);
       return check(snapshot);
     });

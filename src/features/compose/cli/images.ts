@@ -1,10 +1,10 @@
 import { imageIdAnnotation } from "#api/application/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
-import { podsOf, serviceOf, takeSnapshot, workloadsOf } from "../api/index.ts";
+import { servicePodsOf, composeServiceOf, takeProjectSnapshot, workloadsOf } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { formatLines, formatListing, listingFlags } from "./listing.ts";
-import { connect, projectNameOf } from "./project.ts";
+import { connectToProject, projectNameOf } from "./project.ts";
 
 const syntax = defineCommand("images [service...]", "list the images of the containers")
   .inherits(projectFlags)
@@ -18,11 +18,11 @@ type Options = OptionsOf<typeof syntax>;
 export const composeImagesCommand = syntax.runs(composeImages);
 
 async function composeImages(io: Io, args: readonly string[], options: Options): Promise<void> {
-  const { handle } = await connect(io, options, projectNameOf(options, args));
-  const snapshot = await takeSnapshot(handle);
+  const { handle } = await connectToProject(io, options, projectNameOf(options, args));
+  const snapshot = await takeProjectSnapshot(handle);
   const rows = workloadsOf(snapshot, args).flatMap((workload) => {
-    const service = serviceOf(workload)!;
-    const pods = podsOf(snapshot, service);
+    const service = composeServiceOf(workload)!;
+    const pods = servicePodsOf(snapshot, service);
     const containers: readonly Partial<Pod>[] = pods.length > 0 ? pods : [workload.spec!.template];
     return containers.map(({ metadata, spec, status }, index) => {
       const [, Repository, Tag = "latest"] = /^(.*?)(?::([^/:@]+))?(?:@.*)?$/.exec(spec!.containers[0]!.image!)!;

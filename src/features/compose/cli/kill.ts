@@ -1,9 +1,9 @@
 import { signalCommand } from "#api/index.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
-import { serviceOf, stop, takeSnapshot } from "../api/index.ts";
-import { outputOf, runningPodsOf } from "./containers.ts";
+import { composeServiceOf, stop, takeProjectSnapshot } from "../api/index.ts";
+import { execOutputOf, runningPodsOf } from "./containers.ts";
 import { projectFlags } from "./flags.ts";
-import { connect, select } from "./project.ts";
+import { connectToProject, resolveServiceSelection } from "./project.ts";
 
 const syntax = defineCommand("kill [service...]", "kill the containers, or send them a signal")
   .inherits(projectFlags)
@@ -18,16 +18,16 @@ export const composeKillCommand = syntax.runs(composeKill);
 
 async function composeKill(io: Io, args: readonly string[], options: Options): Promise<void> {
   const { signal = "SIGKILL" } = options;
-  const selection = select(options, args);
+  const selection = resolveServiceSelection(options, args);
   const services = options.removeOrphans ? args : selection.services;
-  const { session, perform } = await connect(io, options, selection.project);
+  const { session, perform } = await connectToProject(io, options, selection.project);
   await perform(`killing ${selection.project}`, async (handle) => {
     if (/^((SIG)?KILL|9)$/i.test(signal)) return stop(handle, services, { timeoutSeconds: 0 });
-    const pods = runningPodsOf(await takeSnapshot(handle), services);
+    const pods = runningPodsOf(await takeProjectSnapshot(handle), services);
     if (pods.length === 0) handle.warn("no container is running");
     for (const pod of pods) {
-      await outputOf(io, session, pod, [signalCommand, signal.toUpperCase()]);
-      handle.report(serviceOf(pod)!, "Signaled");
+      await execOutputOf(io, session, pod, [signalCommand, signal.toUpperCase()]);
+      handle.report(composeServiceOf(pod)!, "Signaled");
     }
   });
 }

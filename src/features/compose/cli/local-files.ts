@@ -1,14 +1,16 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { homedir } from "node:os";
-import { type Files, isBelow } from "../api/index.ts";
+import { type ProjectFileSystem, isWithinDirectory } from "../api/index.ts";
 import { readBounded } from "./read-bounded.ts";
 
-export const localFiles: Files = {
+export const localFiles: ProjectFileSystem = {
   home: homedir(),
   // Pipes, as from `-f <(…)`, are allowed too.
   read: (path) => (statSync(path, { throwIfNoEntry: false })?.isDirectory() === false ? readBounded(path) : undefined),
   escapes: (path, directory) =>
-    isBelow(path, directory) && existsSync(path) && !isBelow(realpathSync(path), realpathSync(directory)),
+    isWithinDirectory(path, directory) &&
+    existsSync(path) &&
+    !isWithinDirectory(realpathSync(path), realpathSync(directory)),
   stat(path) {
     const stat = statSync(path, { throwIfNoEntry: false });
     if (stat === undefined) return undefined;

@@ -2,7 +2,7 @@ import { logQueryOf } from "#cli/commands/index.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { projectFlags } from "./flags.ts";
 import { ProjectLogs } from "./follow-logs.ts";
-import { connect, projectNameOf } from "./project.ts";
+import { connectToProject, projectNameOf } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
 const syntax = defineCommand("logs [service...]", "show container logs")
@@ -25,7 +25,7 @@ export const composeLogsCommand = syntax.runs(composeLogs);
 
 async function composeLogs(io: Io, services: readonly string[], options: Options): Promise<void> {
   const query = logQueryOf({ ...options, tail: options.tail === "all" ? undefined : options.tail });
-  const { handle } = await connect(io, options, projectNameOf(options, services));
+  const { handle } = await connectToProject(io, options, projectNameOf(options, services));
   const logs = new ProjectLogs(io, handle, {
     services,
     query,

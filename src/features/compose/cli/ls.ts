@@ -2,10 +2,18 @@ import { type ResourceReference, resourceReferences } from "#api/client/index.ts
 import { isReason, type KubeObject } from "#api/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
-import { composeLabels, isDown, podsOf, type ProjectHandle, serviceOf, stateOf, takeSnapshot } from "../api/index.ts";
+import {
+  composeLabels,
+  isServiceDown,
+  servicePodsOf,
+  type ProjectHandle,
+  composeServiceOf,
+  podContainerState,
+  takeProjectSnapshot,
+} from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { formatLines, formatListing, listingFlags } from "./listing.ts";
-import { connect } from "./project.ts";
+import { connectToProject } from "./project.ts";
 import { dockerStateOf } from "./ps.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
@@ -39,7 +47,7 @@ async function composeLs(io: Io, options: Options): Promise<void> {
   const keys = lists.flatMap(({ items }) =>
     items.map(({ metadata }) => `${metadata.labels![composeLabels.project]} ${metadata.namespace}`),
   );
-  const { handle } = await connect(io, options, "");
+  const { handle } = await connectToProject(io, options, "");
   const rows = [];
   for (const key of new Set(keys.sort())) {
     const [project = "", namespace = ""] = key.split(" ");
@@ -54,9 +62,11 @@ async function composeLs(io: Io, options: Options): Promise<void> {
 
 /** Returns the state of each container. A stopped service counts as one exited container. */
 async function statesOf(handle: ProjectHandle): Promise<string[]> {
-  const snapshot = await takeSnapshot(handle);
+  const snapshot = await takeProjectSnapshot(handle);
   return snapshot.workloads.flatMap((workload) => {
-    const states = podsOf(snapshot, serviceOf(workload)!).map((pod) => dockerStateOf(stateOf(snapshot, pod)));
-    return states.length > 0 ? states : [isDown(snapshot, workload) ? "exited" : "created"];
+    const states = servicePodsOf(snapshot, composeServiceOf(workload)!).map((pod) =>
+      dockerStateOf(podContainerState(snapshot, pod)),
+    );
+    return states.length > 0 ? states : [isServiceDown(snapshot, workload) ? "exited" : "created"];
   });
 }

@@ -1,8 +1,8 @@
 import { defineCommand, type Io, type OptionsOf, parseWholeNumber, UsageError } from "#cli/index.ts";
-import { takeSnapshot } from "../api/index.ts";
+import { takeProjectSnapshot } from "../api/index.ts";
 import { runningPodAt } from "./containers.ts";
 import { indexFlag, projectFlags } from "./flags.ts";
-import { connect, projectNameOf } from "./project.ts";
+import { connectToProject, projectNameOf } from "./project.ts";
 import { publishersOf } from "./ps.ts";
 
 const syntax = defineCommand("port <service> <port>", "print where a container's port is published")
@@ -18,8 +18,8 @@ export const composePortCommand = syntax.runs(composePort);
 
 async function composePort(io: Io, service: string, port: string, options: Options): Promise<void> {
   const wanted = `${parseWholeNumber("the port", port, { min: 1 })}/${options.protocol ?? "tcp"}`;
-  const { handle } = await connect(io, options, projectNameOf(options, [service]));
-  const snapshot = await takeSnapshot(handle);
+  const { handle } = await connectToProject(io, options, projectNameOf(options, [service]));
+  const snapshot = await takeProjectSnapshot(handle);
   const publishers = publishersOf(snapshot, runningPodAt(snapshot, service, options.index));
   const targets = publishers.map(({ TargetPort, Protocol }) => `${TargetPort}/${Protocol}`);
   const found = publishers[targets.indexOf(wanted)];

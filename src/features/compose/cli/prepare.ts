@@ -1,23 +1,23 @@
 /** Turns a loaded project into objects: inspects the cluster, and builds and pulls images as needed. */
 import { nodeOfThisMachine } from "#cli/connection/index.ts";
 import type { Io } from "#cli/index.ts";
-import { fullName } from "#node/runtime/images/index.ts";
+import { normalizeImageName } from "#node/runtime/images/index.ts";
 import {
   ComposeError,
-  type Conversion,
+  type ConvertedProject,
   convertProject,
   ensureNamespace,
-  imageOf,
-  isBelow,
+  serviceImageOf,
+  isWithinDirectory,
   type LoadedProject,
   type ProjectHandle,
-  pull,
-  surveyCluster,
-  type Target,
+  pullProjectImages,
+  readClusterInventory,
+  type TargetCluster,
 } from "../api/index.ts";
 import { buildService } from "./build-image.ts";
 import { localFiles } from "./local-files.ts";
-import { type Connection, findProject, type ProjectOptions, quietIf, type Selection } from "./project.ts";
+import { type ProjectConnection, findProject, type ProjectOptions, quietIf, type ServiceSelection } from "./project.ts";
 
 export interface PrepareOptions {
   /** By default, only images that the cluster does not have are built. */
@@ -28,13 +28,13 @@ export interface PrepareOptions {
 }
 
 /** Converts first, so that nothing is built or pulled for an invalid project. */
-export async function prepare(
+export async function prepareProject(
   io: Io,
-  connection: Connection,
+  connection: ProjectConnection,
   loaded: LoadedProject,
   names: readonly string[],
-  options: PrepareOptions & Pick<Target, "oneOff">,
-): Promise<Conversion> {
+  options: PrepareOptions & Pick<TargetCluster, "oneOff">,
+): Promise<ConvertedProject> {
   const { handle } = connection;
   const { project } = loaded;
   const convert = () => convertFor(handle, loaded, options.oneOff);
@@ -44,25 +44,25 @@ export async function prepare(
   const built = services.filter(
     (each) =>
       each.service.build &&
-      (options.build ?? (each.service.pull_policy === "build" || !survey.isLoaded(imageOf(each)))),
+      (options.build ?? (each.service.pull_policy === "build" || !survey.isLoaded(serviceImageOf(each)))),
   );
   const pulled = services
     .filter(
       ({ service }) =>
         !service.build && /^(always|daily|weekly|every_|refresh)/.test(options.pull ?? service.pull_policy ?? ""),
     )
-    .map(imageOf)
+    .map(serviceImageOf)
     .filter((image) => !survey.isLoaded(image));
   for (const { name } of built) await buildService(io, connection, loaded, name, { quiet: options.quietBuild });
   if (pulled.length > 0) {
     await ensureNamespace(handle);
-    await connection.perform("pulling", (own) => pull(quietIf(options.quietPull, own), pulled));
+    await connection.perform("pulling", (own) => pullProjectImages(quietIf(options.quietPull, own), pulled));
   }
   return built.length + pulled.length === 0 ? conversion : (await convert()).conversion;
 }
 
 async function convertFor(handle: ProjectHandle, loaded: LoadedProject, oneOff?: string) {
-  const survey = await surveyCluster(handle, fullName);
+  const survey = await readClusterInventory(handle, normalizeImageName);
   return {
     survey,
     conversion: convertProject(loaded, localFiles, { ...survey, oneOff, nodeWithPath: nodeFinder(survey) }),
@@ -73,8 +73,8 @@ async function convertFor(handle: ProjectHandle, loaded: LoadedProject, oneOff?:
 export async function convertForFiles(
   handle: ProjectHandle,
   options: ProjectOptions,
-  selection: Selection,
-): Promise<Conversion | undefined> {
+  selection: ServiceSelection,
+): Promise<ConvertedProject | undefined> {
   try {
     const loaded = selection.loaded ?? findProject(options, selection.services);
     return loaded && (await convertFor(handle, loaded)).conversion;
@@ -86,8 +86,8 @@ export async function convertForFiles(
 }
 
 /** A node on this machine can access all paths. An `agent local` node can access only its shared directories. */
-function nodeFinder({ nodes = [] }: Pick<Target, "nodes">): (path: string) => string | undefined {
+function nodeFinder({ nodes = [] }: Pick<TargetCluster, "nodes">): (path: string) => string | undefined {
   const own = nodeOfThisMachine(nodes);
   return (path) =>
-    own ?? nodes.find(({ sharedFolders }) => sharedFolders.some((folder) => isBelow(path, folder)))?.name;
+    own ?? nodes.find(({ sharedFolders }) => sharedFolders.some((folder) => isWithinDirectory(path, folder)))?.name;
 }

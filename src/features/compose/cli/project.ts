@@ -5,7 +5,7 @@ import { type ConnectionOptions, openSession, type Session } from "#cli/connecti
 import { type Io, type OptionsOf, type Progress, UsageError, withProgress, writeStyled } from "#cli/index.ts";
 import { oneLine } from "#cli/output/index.ts";
 import { systemClock } from "#lib/base/io.ts";
-import { type LoadedProject, loadProject, objectName, readEnvironment, type ProjectHandle } from "../api/index.ts";
+import { type LoadedProject, loadProject, toDnsLabel, readEnvironment, type ProjectHandle } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { localFiles } from "./local-files.ts";
 import { readBounded } from "./read-bounded.ts";
@@ -62,7 +62,7 @@ function usualFiles(directory: string): readonly string[] {
 }
 
 /** The services that a command applies to. */
-export interface Selection {
+export interface ServiceSelection {
   readonly project: string;
   /** Excludes orphans and inactive profiles. Empty, which means all services, if the files were not loaded. */
   readonly services: readonly string[];
@@ -70,7 +70,7 @@ export interface Selection {
 }
 
 /** For commands that work without the files. As in Docker Compose, -p without -f does not load them. */
-export function select(options: ProjectOptions, services: readonly string[] = []): Selection {
+export function resolveServiceSelection(options: ProjectOptions, services: readonly string[] = []): ServiceSelection {
   if (options.projectName !== undefined && options.file.length === 0)
     return { project: options.projectName, services, loaded: undefined };
   const loaded = readProject(options, services);
@@ -90,22 +90,22 @@ export function orphanPolicyOf({ environment }: LoadedProject, flags: { readonly
   return isSet("COMPOSE_IGNORE_ORPHANS") ? "ignore" : "warn";
 }
 
-export const namespaceOf = (options: ConnectionOptions, project: string): string =>
-  options.namespace ?? objectName(project);
+export const projectNamespaceOf = (options: ConnectionOptions, project: string): string =>
+  options.namespace ?? toDnsLabel(project);
 
-export interface Connection {
+export interface ProjectConnection {
   readonly session: Session;
   readonly handle: ProjectHandle;
   /** Shows a spinner with `title` while `work` runs. */
   readonly perform: <T>(title: string, work: (handle: ProjectHandle) => Promise<T>) => Promise<T>;
 }
 
-export async function connect(
+export async function connectToProject(
   io: Io,
   options: ConnectionOptions & { readonly progress?: string },
   project: string,
-): Promise<Connection> {
-  const namespace = namespaceOf(options, project);
+): Promise<ProjectConnection> {
+  const namespace = projectNamespaceOf(options, project);
   const session = await openSession(io, { ...options, namespace });
   const handleOn = (output: Pick<Progress, "write">): ProjectHandle => ({
     client: session.client,
@@ -113,7 +113,7 @@ export async function connect(
     project,
     namespace,
     signal: io.signal,
-    ...reportsOn(io, output),
+    ...progressReporters(io, output),
   });
   const isQuiet = options.progress === "quiet";
   return {
@@ -128,7 +128,7 @@ export const quietIf = (isQuiet: boolean | undefined, handle: ProjectHandle): Pr
   isQuiet ? { ...handle, report: () => undefined } : handle;
 
 /** Steps and warnings go to stderr, as with Docker Compose. */
-export function reportsOn(io: Io, output: Pick<Progress, "write">): Pick<ProjectHandle, "report" | "warn"> {
+export function progressReporters(io: Io, output: Pick<Progress, "write">): Pick<ProjectHandle, "report" | "warn"> {
   const beganMs = performance.now();
   const error = (text: string) => writeStyled(output, "stderr", text);
   const seconds = () => `${((performance.now() - beganMs) / 1000).toFixed(1)} s`;

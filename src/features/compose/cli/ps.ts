@@ -7,19 +7,19 @@ import {
   imageFactsOf,
   isOneOff,
   isStopped,
-  podsOf,
+  servicePodsOf,
   replicasToRun,
-  serviceOf,
-  type Snapshot,
-  stateOf,
-  takeSnapshot,
+  composeServiceOf,
+  type ProjectSnapshot,
+  podContainerState,
+  takeProjectSnapshot,
   type Workload,
   workloadsOf,
 } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { containerNameOf } from "./follow-logs.ts";
 import { formatLines, formatListing } from "./listing.ts";
-import { connect, projectNameOf } from "./project.ts";
+import { connectToProject, projectNameOf } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
 const syntax = defineCommand("ps [service...]", "list the containers")
@@ -50,16 +50,17 @@ type Options = OptionsOf<typeof syntax>;
 export const composePsCommand = syntax.runs(composePs);
 
 async function composePs(io: Io, args: readonly string[], options: Options): Promise<void> {
-  const { handle } = await connect(io, options, projectNameOf(options, args));
-  const snapshot = await takeSnapshot(handle);
+  const { handle } = await connectToProject(io, options, projectNameOf(options, args));
+  const snapshot = await takeProjectSnapshot(handle);
   const pods = snapshot.pods.filter(
     (pod) =>
-      serviceOf(pod) !== undefined &&
-      (args.length === 0 || args.includes(serviceOf(pod)!)) &&
+      composeServiceOf(pod) !== undefined &&
+      (args.length === 0 || args.includes(composeServiceOf(pod)!)) &&
       (options.all || !isOneOff(pod)),
   );
   const stopped = workloadsOf(snapshot, args).filter(
-    (each) => isStopped(each) && replicasToRun(each) > 0 && podsOf(snapshot, serviceOf(each)!).length === 0,
+    (each) =>
+      isStopped(each) && replicasToRun(each) > 0 && servicePodsOf(snapshot, composeServiceOf(each)!).length === 0,
   );
   const rows = [
     ...pods.map((pod) => rowOf(handle.project, snapshot, pod)),
@@ -84,10 +85,10 @@ async function composePs(io: Io, args: readonly string[], options: Options): Pro
 /** A stopped service has no pod, and so no ID or exit code. */
 const stoppedRowOf = (project: string, workload: Workload) => ({
   ID: "",
-  Name: `${project}-${serviceOf(workload)}-1`,
+  Name: `${project}-${composeServiceOf(workload)}-1`,
   Image: workload.spec!.template.spec!.containers[0]!.image!,
   Project: project,
-  Service: serviceOf(workload)!,
+  Service: composeServiceOf(workload)!,
   Node: "",
   State: "exited",
   Health: "",
@@ -101,12 +102,12 @@ export const dockerStateOf = ({ type }: ContainerState): string =>
   type === "starting" || type === "unhealthy" ? "running" : type === "failed" ? "created" : type;
 
 /** Field names match `docker compose ps --format json`. */
-function rowOf(project: string, snapshot: Snapshot, pod: Pod) {
-  const state = stateOf(snapshot, pod);
+function rowOf(project: string, snapshot: ProjectSnapshot, pod: Pod) {
+  const state = podContainerState(snapshot, pod);
   const [container] = pod.spec!.containers;
   const { running, terminated } = pod.status?.containerStatuses?.[0]?.state ?? {};
   const age = formatAge(running?.startedAt ?? terminated?.finishedAt, snapshot.nowMs);
-  const [workload] = workloadsOf(snapshot, [serviceOf(pod)!]);
+  const [workload] = workloadsOf(snapshot, [composeServiceOf(pod)!]);
   const isChecked = hasHealthcheck(pod, workload && imageFactsOf(workload));
   const health =
     state.type === "starting" || state.type === "unhealthy"
@@ -120,7 +121,7 @@ function rowOf(project: string, snapshot: Snapshot, pod: Pod) {
     Name: isOneOff(pod) ? pod.metadata.name! : `${project}-${containerNameOf(snapshot, pod)}`,
     Image: container!.image!,
     Project: project,
-    Service: serviceOf(pod)!,
+    Service: composeServiceOf(pod)!,
     Node: pod.spec!.nodeName ?? "",
     State: dockerStateOf(state),
     Health: health,
@@ -150,9 +151,9 @@ function statusOf(state: ContainerState, age: string, health: string): string {
   }
 }
 
-export function publishersOf({ services }: Snapshot, pod: Pod) {
+export function publishersOf({ services }: ProjectSnapshot, pod: Pod) {
   const own = services.filter(
-    (each) => !isOneOff(pod) && serviceOf(each) === serviceOf(pod) && each.spec?.type !== "ClusterIP",
+    (each) => !isOneOff(pod) && composeServiceOf(each) === composeServiceOf(pod) && each.spec?.type !== "ClusterIP",
   );
   const ports = [
     ...(pod.spec!.containers[0]!.ports ?? []),

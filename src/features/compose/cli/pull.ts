@@ -1,8 +1,8 @@
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
-import { fullName } from "#node/runtime/images/index.ts";
-import { ensureNamespace, imageOf, pull, surveyCluster } from "../api/index.ts";
+import { normalizeImageName } from "#node/runtime/images/index.ts";
+import { ensureNamespace, serviceImageOf, pullProjectImages, readClusterInventory } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
-import { connect, readProject } from "./project.ts";
+import { connectToProject, readProject } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
 const syntax = defineCommand("pull [service...]", "pull newer images for the next up")
@@ -25,20 +25,22 @@ export const composePullCommand = syntax.runs(composePull);
 
 async function composePull(io: Io, args: readonly string[], options: Options): Promise<void> {
   const { project } = readProject(options, args);
-  const { handle, perform } = await connect(
+  const { handle, perform } = await connectToProject(
     io,
     options.quiet ? { ...options, progress: "quiet" } : options,
     project.name,
   );
-  const { isLoaded } = await surveyCluster(handle, fullName);
+  const { isLoaded } = await readClusterInventory(handle, normalizeImageName);
   const services = (args.length > 0 ? args : Object.keys(project.services)).map((name) => ({
     project,
     name,
     service: project.services[name]!,
   }));
   const isOwn = (each: (typeof services)[number]) =>
-    each.service.build !== undefined || each.service.pull_policy === "never" || isLoaded(imageOf(each));
-  for (const image of new Set(services.filter(isOwn).map(imageOf))) handle.report(`image ${image}`, "Skipped");
+    each.service.build !== undefined || each.service.pull_policy === "never" || isLoaded(serviceImageOf(each));
+  for (const image of new Set(services.filter(isOwn).map(serviceImageOf))) handle.report(`image ${image}`, "Skipped");
   await ensureNamespace(handle);
-  await perform("pulling", (own) => pull(own, services.filter((each) => !isOwn(each)).map(imageOf)));
+  await perform("pulling", (own) =>
+    pullProjectImages(own, services.filter((each) => !isOwn(each)).map(serviceImageOf)),
+  );
 }

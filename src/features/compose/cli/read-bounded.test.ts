@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { textBytesMax } from "../api/index.ts";
+import { composeFileBytesMax } from "../api/index.ts";
 import { readBounded } from "./read-bounded.ts";
 
 test("a file is read whole", () => {
@@ -8,5 +8,5 @@ test("a file is read whole", () => {
 });
 
 test("an endless device is read only until it exceeds the limit", () => {
-  expect(readBounded("/dev/zero").length).toBe(textBytesMax + 1);
+  expect(readBounded("/dev/zero").length).toBe(composeFileBytesMax + 1);
 });

@@ -1,14 +1,14 @@
 import { closeSync, openSync, readSync } from "node:fs";
-import { textBytesMax } from "../api/index.ts";
+import { composeFileBytesMax } from "../api/index.ts";
 
 /**
- * Reads at most `textBytesMax` + 1 bytes, because a pipe or a device may never end. A number is an open file
+ * Reads at most `composeFileBytesMax` + 1 bytes, because a pipe or a device may never end. A number is an open file
  * descriptor.
  */
 export function readBounded(file: string | number): Uint8Array {
   const descriptor = typeof file === "number" ? file : openSync(file, "r");
   try {
-    const buffer = Buffer.allocUnsafe(textBytesMax + 1);
+    const buffer = Buffer.allocUnsafe(composeFileBytesMax + 1);
     let length = 0;
     while (length < buffer.length) {
       const count = readSync(descriptor, buffer, length, buffer.length - length, null);

@@ -2,7 +2,7 @@ import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { restart } from "../api/index.ts";
 import { projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
 import { convertForFiles } from "./prepare.ts";
-import { connect, select } from "./project.ts";
+import { connectToProject, resolveServiceSelection } from "./project.ts";
 
 const syntax = defineCommand("restart [service...]", "restart the services by replacing their pods")
   .inherits(projectFlags)
@@ -17,8 +17,8 @@ export const composeRestartCommand = syntax.runs(composeRestart);
 
 async function composeRestart(io: Io, args: readonly string[], options: Options): Promise<void> {
   const timeoutSeconds = timeoutSecondsOf(options);
-  const selection = select(options, args);
-  const { handle, perform } = await connect(io, options, selection.project);
+  const selection = resolveServiceSelection(options, args);
+  const { handle, perform } = await connectToProject(io, options, selection.project);
   const conversion = await convertForFiles(handle, options, selection);
   await perform(`restarting ${selection.project}`, (own) =>
     restart(own, selection.services, { conversion, timeoutSeconds, withFollowers: options.deps }),

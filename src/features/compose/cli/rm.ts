@@ -1,7 +1,7 @@
 import { defineCommand, type Io, isConfirmed, type OptionsOf } from "#cli/index.ts";
-import { down, isDown, serviceOf, takeSnapshot, workloadsOf } from "../api/index.ts";
+import { down, isServiceDown, composeServiceOf, takeProjectSnapshot, workloadsOf } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
-import { connect, select } from "./project.ts";
+import { connectToProject, resolveServiceSelection } from "./project.ts";
 
 const syntax = defineCommand("rm [service...]", "remove the services that are stopped")
   .inherits(projectFlags)
@@ -17,12 +17,12 @@ type Options = OptionsOf<typeof syntax>;
 export const composeRmCommand = syntax.runs(composeRm);
 
 async function composeRm(io: Io, args: readonly string[], options: Options): Promise<number> {
-  const selection = select(options, args);
-  const { handle, perform } = await connect(io, options, selection.project);
-  const snapshot = await takeSnapshot(handle);
+  const selection = resolveServiceSelection(options, args);
+  const { handle, perform } = await connectToProject(io, options, selection.project);
+  const snapshot = await takeProjectSnapshot(handle);
   const services = workloadsOf(snapshot, selection.services)
-    .filter((each) => options.stop || isDown(snapshot, each))
-    .map((each) => serviceOf(each)!);
+    .filter((each) => options.stop || isServiceDown(snapshot, each))
+    .map((each) => composeServiceOf(each)!);
   if (services.length === 0) {
     io.error("No stopped services\n");
     return 0;

@@ -1,24 +1,24 @@
-import { literalText } from "#api/application/index.ts";
+import { escapeEnvReferences } from "#api/application/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { aliasesAnnotation } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { podStreamPath, runRemoteCommand } from "#cli/connection/index.ts";
-import { defineCommand, type Io, type OptionsOf, parseVariable, UsageError, withProgress } from "#cli/index.ts";
-import { within } from "#lib/base/index.ts";
+import { defineCommand, type Io, type OptionsOf, parseEnvVariable, UsageError, withProgress } from "#cli/index.ts";
+import { raceTimeout } from "#lib/base/index.ts";
 import {
   composeLabels,
   type ComposeService,
-  type Conversion,
+  type ConvertedProject,
   deleteObject,
-  Observer,
+  ProjectObserver,
   parseCommand,
-  stateOf,
+  podContainerState,
   up,
   withDependencies,
 } from "../api/index.ts";
 import { processFlags, projectFlags } from "./flags.ts";
-import { prepare, type PrepareOptions } from "./prepare.ts";
-import { connect, type Connection, orphanPolicyOf, readProject } from "./project.ts";
+import { prepareProject, type PrepareOptions } from "./prepare.ts";
+import { connectToProject, type ProjectConnection, orphanPolicyOf, readProject } from "./project.ts";
 import { usesTerminal } from "./terminal.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
@@ -57,10 +57,14 @@ async function composeRun(io: Io, name: string, args: readonly string[], options
   const { project } = loaded;
   const services = { ...project.services, [name]: withFlags(project.services[name]!, args, options) };
   const needed = options.deps ? withDependencies(project, [name]) : [name];
-  const connection = await connect(io, options.quiet ? { ...options, progress: "quiet" } : options, project.name);
+  const connection = await connectToProject(
+    io,
+    options.quiet ? { ...options, progress: "quiet" } : options,
+    project.name,
+  );
   const { handle } = connection;
   const changed = { ...loaded, project: { ...project, services } };
-  const conversion = await prepare(io, connection, changed, needed, { ...options, oneOff: name });
+  const conversion = await prepareProject(io, connection, changed, needed, { ...options, oneOff: name });
   const dependencies = needed.filter((each) => each !== name);
   await connection.perform(`preparing ${name}`, (own) =>
     up(own, conversion, { services: dependencies, prepared: [name], orphans: orphanPolicyOf(loaded, options) }),
@@ -76,7 +80,7 @@ async function composeRun(io: Io, name: string, args: readonly string[], options
     // Ctrl-C aborts the first session's requests, so clean up with a new session.
     const persistent = { ...io, signal: new AbortController().signal };
     if (options.rm || io.signal.aborted)
-      await deleteObject((await connect(persistent, options, project.name)).handle, { ...pod, kind: "Pod" });
+      await deleteObject((await connectToProject(persistent, options, project.name)).handle, { ...pod, kind: "Pod" });
   }
 }
 
@@ -96,13 +100,15 @@ function withFlags(
 }
 
 /** The pod has the service's volumes and networks, but not its ports or its name. */
-function oneOffPod({ services, namespace }: Conversion, name: string, options: Options): Pod {
+function oneOffPod({ services, namespace }: ConvertedProject, name: string, options: Options): Pod {
   const { metadata, spec } = services.get(name)!.workload.spec!.template;
   const { [composeLabels.service]: label, ...labels } = metadata!.labels!;
   // The service's names must lead to the service, as in `run db psql -h db`.
   const { [aliasesAnnotation]: _aliases, ...annotations } = metadata!.annotations!;
   const { ports: _, readinessProbe: __, lifecycle, env = [], ...container } = spec!.containers[0]!;
-  const variables = options.env.map(parseVariable).map(([key, value]) => ({ name: key, value: literalText(value) }));
+  const variables = options.env
+    .map(parseEnvVariable)
+    .map(([key, value]) => ({ name: key, value: escapeEnvReferences(value) }));
   const streams = options.detach ? {} : { stdin: true, stdinOnce: true, tty: usesTerminal(options) };
   const own = {
     ...container,
@@ -134,12 +140,14 @@ const statusLagMsMax = 10_000;
  * Attaches and returns the exit code. A client can attach only after the container has started, so the output is read
  * from the log, which includes the earliest lines.
  */
-async function converse(io: Io, { session, handle }: Connection, created: Pod): Promise<number> {
-  const observer = new Observer(handle);
+async function converse(io: Io, { session, handle }: ProjectConnection, created: Pod): Promise<number> {
+  const observer = new ProjectObserver(handle);
   const reach = (isThere: (type: string) => boolean) =>
     observer.until((snapshot) => {
       const pod = snapshot.pods.find(({ metadata }) => metadata.uid === created.metadata.uid);
-      const state = pod ? stateOf(snapshot, pod) : ({ type: "failed", detail: "its pod was deleted" } as const);
+      const state = pod
+        ? podContainerState(snapshot, pod)
+        : ({ type: "failed", detail: "its pod was deleted" } as const);
       if (state.type === "failed") throw new UsageError(`the container failed to start: ${state.detail}`);
       if (state.type === "unknown") throw new UsageError(`the container's state is unknown, because ${state.detail}`);
       return isThere(state.type) ? state : undefined;
@@ -157,7 +165,9 @@ async function converse(io: Io, { session, handle }: Connection, created: Pod): 
     const path = podStreamPath(created, "attach", { container, stdin: true, tty });
     // The container may exit at any moment, in which case its status provides the result.
     await runRemoteCommand(output, session, path, { input: Bun.stdin.stream(), tty }).catch(async (error: unknown) => {
-      if (!(await within(handle.clock, statusLagMsMax, { result: reach((type) => type === "exited"), late: false })))
+      if (
+        !(await raceTimeout(handle.clock, statusLagMsMax, { result: reach((type) => type === "exited"), late: false }))
+      )
         throw error;
     });
   };

@@ -1,8 +1,8 @@
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { up, withDependencies } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
-import { prepare } from "./prepare.ts";
-import { connect, readProject } from "./project.ts";
+import { prepareProject } from "./prepare.ts";
+import { connectToProject, readProject } from "./project.ts";
 import { parseScales, withScales } from "./scales.ts";
 
 const syntax = defineCommand("scale <assignment...>", "set the number of containers of services, as in web=3")
@@ -20,8 +20,8 @@ async function composeScale(io: Io, args: readonly string[], options: Options): 
   const named = [...scales.keys()];
   const loaded = withScales(readProject(options, named), scales);
   const services = options.deps ? withDependencies(loaded.project, named) : named;
-  const connection = await connect(io, options, loaded.project.name);
-  const conversion = await prepare(io, connection, loaded, services, {});
+  const connection = await connectToProject(io, options, loaded.project.name);
+  const conversion = await prepareProject(io, connection, loaded, services, {});
   const unchanged = services.filter((name) => !scales.has(name));
   await connection.perform(`scaling ${named.join(", ")}`, (handle) => up(handle, conversion, { services, unchanged }));
 }

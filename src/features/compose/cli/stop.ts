@@ -1,7 +1,7 @@
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { stop } from "../api/index.ts";
 import { projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
-import { connect, select } from "./project.ts";
+import { connectToProject, resolveServiceSelection } from "./project.ts";
 
 const syntax = defineCommand("stop [service...]", "stop the services until the next start or up")
   .inherits(projectFlags)
@@ -15,7 +15,7 @@ export const composeStopCommand = syntax.runs(composeStop);
 
 async function composeStop(io: Io, args: readonly string[], options: Options): Promise<void> {
   const timeoutSeconds = timeoutSecondsOf(options);
-  const { project, services } = select(options, args);
-  const { perform } = await connect(io, options, project);
+  const { project, services } = resolveServiceSelection(options, args);
+  const { perform } = await connectToProject(io, options, project);
   await perform(`stopping ${project}`, (handle) => stop(handle, services, { timeoutSeconds }));
 }

@@ -1,10 +1,10 @@
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
-import { takeSnapshot } from "../api/index.ts";
-import { outputOf, runningPodsOf } from "./containers.ts";
+import { takeProjectSnapshot } from "../api/index.ts";
+import { execOutputOf, runningPodsOf } from "./containers.ts";
 import { projectFlags } from "./flags.ts";
 import { containerNameOf } from "./follow-logs.ts";
 import { formatListing, listingFlags } from "./listing.ts";
-import { connect, projectNameOf } from "./project.ts";
+import { connectToProject, projectNameOf } from "./project.ts";
 
 const syntax = defineCommand(
   "top [service...]",
@@ -32,12 +32,12 @@ const script = `for directory in /proc/[0-9]*; do
 done`;
 
 async function composeTop(io: Io, args: readonly string[], options: Options): Promise<number> {
-  const { session, handle } = await connect(io, options, projectNameOf(options, args));
-  const snapshot = await takeSnapshot(handle);
+  const { session, handle } = await connectToProject(io, options, projectNameOf(options, args));
+  const snapshot = await takeProjectSnapshot(handle);
   const rows = [];
   let exitCode = 0;
   for (const pod of runningPodsOf(snapshot, args)) {
-    const text = await outputOf(io, session, pod, ["sh", "-c", script]).catch((error: unknown) => {
+    const text = await execOutputOf(io, session, pod, ["sh", "-c", script]).catch((error: unknown) => {
       if (!(error instanceof UsageError)) throw error;
       handle.warn(`cannot list the processes of ${error.message}`);
       exitCode = 1;

@@ -1,10 +1,18 @@
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
-import { asTyped } from "#cli/output/index.ts";
-import { type Conversion, podsOf, type Snapshot, stateOf, stop, up, withDependencies } from "../api/index.ts";
+import { formatUserCommand } from "#cli/output/index.ts";
+import {
+  type ConvertedProject,
+  servicePodsOf,
+  type ProjectSnapshot,
+  podContainerState,
+  stop,
+  up,
+  withDependencies,
+} from "../api/index.ts";
 import { projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
 import { ProjectLogs } from "./follow-logs.ts";
-import { prepare, type PrepareOptions } from "./prepare.ts";
-import { connect, type Connection, orphanPolicyOf, readProject } from "./project.ts";
+import { prepareProject, type PrepareOptions } from "./prepare.ts";
+import { connectToProject, type ProjectConnection, orphanPolicyOf, readProject } from "./project.ts";
 import { parseScales, withScales } from "./scales.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 import { waitFlags, waitTimeoutMsOf, withinWaitTimeout } from "./wait.ts";
@@ -62,8 +70,8 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
   const { project } = loaded;
   const named = args.length > 0 ? args : Object.keys(project.services);
   const services = options.deps ? withDependencies(project, named) : named;
-  const connection = await connect(io, options, project.name);
-  const conversion = await prepare(io, connection, loaded, services, options);
+  const connection = await connectToProject(io, options, project.name);
+  const conversion = await prepareProject(io, connection, loaded, services, options);
   const recreated = services.filter((name) => (named.includes(name) ? recreates : options.alwaysRecreateDeps));
   const settings = {
     services,
@@ -91,10 +99,10 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
   return 0;
 }
 
-function describeAddresses({ services }: Conversion, names: readonly string[]): string {
+function describeAddresses({ services }: ConvertedProject, names: readonly string[]): string {
   const lines = names.flatMap((name) => services.get(name)!.urls.map((url) => `${name} is at ${url}\n`));
   if (lines.length === 0) return "";
-  return `\n${lines.join("")}Until Let's Encrypt signs their certificates, clients must trust: ${asTyped("agent certs ingress-ca")}\n`;
+  return `\n${lines.join("")}Until Let's Encrypt signs their certificates, clients must trust: ${formatUserCommand("agent certs ingress-ca")}\n`;
 }
 
 interface Attachment {
@@ -108,7 +116,7 @@ interface Attachment {
 /** Prints logs until all containers have exited. Ctrl-C stops the services, as with Docker Compose. */
 async function attach(
   io: Io,
-  { handle }: Connection,
+  { handle }: ProjectConnection,
   { start, options, services, shown }: Attachment,
 ): Promise<number> {
   const query = new URLSearchParams({
@@ -124,10 +132,10 @@ async function attach(
   });
   const isAborting = options.abortOnContainerExit === true || options.exitCodeFrom !== undefined;
   let hasStarted = false;
-  const exitCodeOf = (snapshot: Snapshot): number | undefined => {
+  const exitCodeOf = (snapshot: ProjectSnapshot): number | undefined => {
     const codesOf = (service: string) =>
-      podsOf(snapshot, service)
-        .map((pod) => stateOf(snapshot, pod))
+      servicePodsOf(snapshot, service)
+        .map((pod) => podContainerState(snapshot, pod))
         .map((state) => (state.type === "exited" ? state.exitCode : undefined));
     const codes = (options.exitCodeFrom ? [options.exitCodeFrom] : services).flatMap(codesOf);
     if (!hasStarted) return undefined;
@@ -136,7 +144,7 @@ async function attach(
   // Ctrl-C aborts the first session's requests, so this uses a new session.
   const stopAll = async () => {
     const persistent = { ...io, signal: new AbortController().signal };
-    await stop((await connect(persistent, options, handle.project)).handle, services, {
+    await stop((await connectToProject(persistent, options, handle.project)).handle, services, {
       timeoutSeconds: timeoutSecondsOf(options),
     });
   };

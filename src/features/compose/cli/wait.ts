@@ -1,7 +1,7 @@
 /** The flags with which `up` and `start` wait for healthy services. */
-import { limit } from "#cli/connection/index.ts";
+import { withOptionalTimeout } from "#cli/connection/index.ts";
 import { defineFlags, type OptionsOf, parseWholeNumber, UsageError } from "#cli/index.ts";
-import { asTyped } from "#cli/output/index.ts";
+import { formatUserCommand } from "#cli/output/index.ts";
 import type { ProjectHandle } from "../api/index.ts";
 
 export const waitFlags = defineFlags()
@@ -19,11 +19,11 @@ export async function withinWaitTimeout(
   options: Options,
   work: (handle: ProjectHandle) => Promise<void>,
 ): Promise<void> {
-  const signal = limit(handle.signal, waitTimeoutMsOf(options));
+  const signal = withOptionalTimeout(handle.signal, waitTimeoutMsOf(options));
   await work({ ...handle, signal }).catch((error: unknown) => {
     if (!signal.aborted || handle.signal.aborted) throw error;
     throw new UsageError(
-      `the services are not ready after ${options.waitTimeout} s; "${asTyped("agent compose ps")}" shows their state`,
+      `the services are not ready after ${options.waitTimeout} s; "${formatUserCommand("agent compose ps")}" shows their state`,
     );
   });
 }

@@ -1,34 +1,42 @@
 /** The form that deploys a pasted Compose file, like `agent compose up --wait`. An update shows a diff first. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { Button, Failure, Field, lazy, Loading, Notice, useWork } from "#dashboard/browser/components/index.ts";
-import { mayLeave, t, useLoaded } from "#dashboard/browser/state/index.ts";
+import {
+  Button,
+  ErrorNotice,
+  FormField,
+  lazy,
+  Loading,
+  Notice,
+  useAsyncAction,
+} from "#dashboard/browser/components/index.ts";
+import { navigationGuard, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
 import { loadCompose } from "./load-engine.ts";
-import type { OpenedProject, Place, Plan } from "./pasted-project.ts";
-import type { Source } from "./stored-file.ts";
+import type { OpenedProject, ProjectRef, ComposeDeployPlan } from "./pasted-project.ts";
+import type { ComposeSource } from "./stored-file.ts";
 
-const Difference = lazy(async () => (await import("#dashboard/browser/editor/index.ts")).Difference);
+const Difference = lazy(async () => (await import("#dashboard/browser/editor/index.ts")).DiffView);
 
 /** `hrefOf` returns the URL of a deployed project's page. */
 export function NewProject({ hrefOf }: Required<Pick<EditorProps, "hrefOf">>) {
   return <Editor hrefOf={hrefOf} />;
 }
 
-export function StoredProject(place: Place) {
-  const { value, error } = useLoaded(`${place.namespace}/${place.project}`, () => open(place));
+export function StoredProject(place: ProjectRef) {
+  const { value, error } = useAsyncResult(`${place.namespace}/${place.project}`, () => open(place));
   if (value) return <Editor place={place} opened={value} />;
-  return error ? <Failure error={error} /> : <Loading />;
+  return error ? <ErrorNotice error={error} /> : <Loading />;
 }
 
-async function open(place: Place): Promise<OpenedProject> {
+async function open(place: ProjectRef): Promise<OpenedProject> {
   const { openProject, handleOf } = await loadCompose();
   return openProject(handleOf(place));
 }
 
 interface EditorProps {
   /** Absent for a new project, whose name the user chooses. */
-  readonly place?: Place;
+  readonly place?: ProjectRef;
   readonly opened?: OpenedProject;
-  readonly hrefOf?: (place: Place) => string;
+  readonly hrefOf?: (place: ProjectRef) => string;
 }
 
 interface Line {
@@ -37,23 +45,23 @@ interface Line {
   readonly href?: string | undefined;
 }
 
-const blank: Source = { file: "", variables: "" };
+const blank: ComposeSource = { file: "", variables: "" };
 const plain = { spellcheck: false, autocapitalize: "off", autocomplete: "off" } as const;
 
 function Editor({ place, hrefOf, ...props }: EditorProps) {
   const [opened, setOpened] = useState(props.opened);
-  const [source, setSource] = useState<Source>(opened?.stored ?? blank);
+  const [source, setSource] = useState<ComposeSource>(opened?.stored ?? blank);
   const [name, setName] = useState(opened?.stored?.name ?? place?.project ?? "");
-  const [plan, setPlan] = useState<Plan | undefined>(undefined);
+  const [plan, setPlan] = useState<ComposeDeployPlan | undefined>(undefined);
   const [lines, setLines] = useState<readonly Line[]>([]);
-  const { run, isBusy, error } = useWork();
+  const { run, isBusy, error } = useAsyncAction();
   const hasChanges = textOf(source) !== textOf(opened?.stored ?? blank);
   useLeaveWarning(isBusy || (place !== undefined && hasChanges));
 
   const show = (line: Line) => setLines((earlier) => [...earlier, line]);
   const warn = (text: string) => show({ tone: "busy", text });
   const report = (subject: string, text: string) => show({ tone: "idle", text: `${subject}: ${text}` });
-  const deploy = async (planned: Plan, removesOrphans: boolean) => {
+  const deploy = async (planned: ComposeDeployPlan, removesOrphans: boolean) => {
     setPlan(undefined);
     try {
       await planned.deploy({ removesOrphans });
@@ -92,7 +100,7 @@ function Editor({ place, hrefOf, ...props }: EditorProps) {
         />
       )}
       <form class="card form" onSubmit={submit} hidden={plan !== undefined}>
-        <Field label={t.composeFile} hint={t.composeFileHint}>
+        <FormField label={t.composeFile} hint={t.composeFileHint}>
           {(ids) => (
             <textarea
               {...ids}
@@ -105,9 +113,9 @@ function Editor({ place, hrefOf, ...props }: EditorProps) {
               onInput={({ currentTarget }) => setSource({ ...source, file: currentTarget.value })}
             />
           )}
-        </Field>
+        </FormField>
         <div class="pair">
-          <Field label={t.variables} hint={t.composeVariablesHint}>
+          <FormField label={t.variables} hint={t.composeVariablesHint}>
             {(ids) => (
               <textarea
                 {...ids}
@@ -117,9 +125,9 @@ function Editor({ place, hrefOf, ...props }: EditorProps) {
                 onInput={({ currentTarget }) => setSource({ ...source, variables: currentTarget.value })}
               />
             )}
-          </Field>
+          </FormField>
           {!place && (
-            <Field label={t.composeName} hint={t.composeNameHint}>
+            <FormField label={t.composeName} hint={t.composeNameHint}>
               {(ids) => (
                 <input
                   {...ids}
@@ -128,7 +136,7 @@ function Editor({ place, hrefOf, ...props }: EditorProps) {
                   onInput={({ currentTarget }) => setName(currentTarget.value)}
                 />
               )}
-            </Field>
+            </FormField>
           )}
         </div>
         <div class="actions end">
@@ -146,20 +154,21 @@ function Editor({ place, hrefOf, ...props }: EditorProps) {
   );
 }
 
-const textOf = ({ file, variables }: Source): string => (variables === "" ? file : `${file}\n# .env\n${variables}`);
+const textOf = ({ file, variables }: ComposeSource): string =>
+  variables === "" ? file : `${file}\n# .env\n${variables}`;
 
 function useLeaveWarning(isNeeded: boolean): void {
   useEffect(() => {
-    mayLeave.value = isNeeded ? () => confirm(t.discardQuestion) : undefined;
+    navigationGuard.value = isNeeded ? () => confirm(t.discardQuestion) : undefined;
     return () => {
-      mayLeave.value = undefined;
+      navigationGuard.value = undefined;
     };
   }, [isNeeded]);
 }
 
 interface ReviewProps {
-  readonly plan: Plan;
-  readonly source: Source;
+  readonly plan: ComposeDeployPlan;
+  readonly source: ComposeSource;
   readonly onApply: (removesOrphans: boolean) => void;
   readonly onCancel: () => void;
 }
@@ -208,7 +217,7 @@ function Outcome({ lines, error, isBusy, isReviewing }: OutcomeProps) {
       {error instanceof Error && error.name === "ComposeError" ? (
         error.message.split("\n").map((text) => <Notice tone="bad">{text}</Notice>)
       ) : (
-        <Failure error={error} />
+        <ErrorNotice error={error} />
       )}
       {[...good, ...warnings].map(({ tone, text, href }) => (
         <Notice tone={tone}>

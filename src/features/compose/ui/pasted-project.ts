@@ -1,41 +1,41 @@
 /** Deploys a pasted Compose file in two steps, so that the user can review an update before anything changes. */
-import { fullName } from "#node/runtime/images/index.ts";
+import { normalizeImageName } from "#node/runtime/images/index.ts";
 import {
   ComposeError,
   convertProject,
-  imageOf,
-  loadPasted,
-  objectName,
+  serviceImageOf,
+  loadPastedProject,
+  toDnsLabel,
   orphansOf,
   type ProjectHandle,
-  surveyCluster,
-  takeSnapshot,
+  readClusterInventory,
+  takeProjectSnapshot,
   up,
 } from "../api/index.ts";
 import { projectLabel } from "../api/names.ts";
 import {
-  fingerprintOf,
+  projectFingerprintOf,
   readStoredFile,
-  type Source,
+  type ComposeSource,
   sourceBytesMax,
-  type StoredFile,
-  storeFile,
+  type StoredComposeFile,
+  storeComposeFile,
 } from "./stored-file.ts";
 
-export interface Place {
+export interface ProjectRef {
   readonly project: string;
   readonly namespace: string;
 }
 
 export interface OpenedProject {
-  readonly stored: StoredFile | undefined;
+  readonly stored: StoredComposeFile | undefined;
   /** The services were changed by other means since the stored file was deployed. */
   readonly hasDrifted: boolean;
 }
 
-export interface Plan extends OpenedProject {
+export interface ComposeDeployPlan extends OpenedProject {
   /** `project` is the value of the project label. */
-  readonly place: Place;
+  readonly place: ProjectRef;
   readonly isNew: boolean;
   /** The deployed services that the file does not define. */
   readonly orphans: readonly string[];
@@ -45,8 +45,8 @@ export interface Plan extends OpenedProject {
 }
 
 export async function openProject(handle: ProjectHandle) {
-  const [stored, { workloads }] = await Promise.all([readStoredFile(handle), takeSnapshot(handle, [])]);
-  const fingerprint = fingerprintOf(workloads);
+  const [stored, { workloads }] = await Promise.all([readStoredFile(handle), takeProjectSnapshot(handle, [])]);
+  const fingerprint = projectFingerprintOf(workloads);
   return { stored, workloads, fingerprint, hasDrifted: stored !== undefined && stored.fingerprint !== fingerprint };
 }
 
@@ -56,25 +56,25 @@ export async function openProject(handle: ProjectHandle) {
  * @throws ComposeError with one line for each error in the file
  */
 export async function planDeployment(
-  { namespace, ...pasted }: Source & { readonly name: string; readonly namespace?: string | undefined },
-  handleOf: (place: Place) => ProjectHandle,
-): Promise<Plan> {
+  { namespace, ...pasted }: ComposeSource & { readonly name: string; readonly namespace?: string | undefined },
+  handleOf: (place: ProjectRef) => ProjectHandle,
+): Promise<ComposeDeployPlan> {
   if (new TextEncoder().encode(pasted.file + pasted.variables).length > sourceBytesMax)
     throw new ComposeError(
       `a pasted file may have at most ${sourceBytesMax / 1000} kB; run "agent compose up" instead`,
     );
-  const { loaded, files } = loadPasted(pasted);
+  const { loaded, files } = loadPastedProject(pasted);
   const { project } = loaded;
-  const place = { project: project.name, namespace: namespace ?? objectName(project.name) };
+  const place = { project: project.name, namespace: namespace ?? toDnsLabel(project.name) };
   const reading = handleOf(place);
-  const [survey, opened] = await Promise.all([surveyCluster(reading, fullName), openProject(reading)]);
+  const [survey, opened] = await Promise.all([readClusterInventory(reading, normalizeImageName), openProject(reading)]);
   const conversion = convertProject(loaded, files, survey);
   for (const [name, service] of Object.entries(project.services)) {
-    if (service.build && !survey.isLoaded(imageOf({ project, name, service })))
+    if (service.build && !survey.isLoaded(serviceImageOf({ project, name, service })))
       throw new ComposeError(`the image for ${name} must be built first; run "agent compose build"`);
   }
 
-  const deploy: Plan["deploy"] = async ({ removesOrphans }) => {
+  const deploy: ComposeDeployPlan["deploy"] = async ({ removesOrphans }) => {
     const handle = handleOf(place);
     const before = await openProject(handle);
     if (before.stored?.resourceVersion !== opened.stored?.resourceVersion)
@@ -85,7 +85,7 @@ export async function planDeployment(
     ]);
     const { fingerprint } = await openProject(handle);
     if (outcome.status === "fulfilled" || fingerprint !== before.fingerprint)
-      await storeFile(handle, { ...pasted, fingerprint }, before.stored);
+      await storeComposeFile(handle, { ...pasted, fingerprint }, before.stored);
     if (outcome.status === "rejected") throw outcome.reason;
   };
   return {

@@ -7,23 +7,23 @@ import type { Secret } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import { toBase64 } from "../api/convert/storage.ts";
 import type { Workload } from "../api/convert/workload.ts";
-import { composeLabels, objectName, projectLabel, serviceOf } from "../api/names.ts";
+import { composeLabels, toDnsLabel, projectLabel, composeServiceOf } from "../api/names.ts";
 import { ComposeError } from "../api/notes.ts";
 import { revisionOf } from "../api/run/conditions.ts";
 import type { ProjectHandle } from "../api/run/observer.ts";
 
-export interface Source {
+export interface ComposeSource {
   readonly file: string;
   /** In `.env` format. */
   readonly variables: string;
 }
 
-export interface StoredFile extends Source {
+export interface StoredComposeFile extends ComposeSource {
   /** The project name that the file was deployed with. */
   readonly name: string;
   /** The version that this one replaced. */
-  readonly previous: Source | undefined;
-  /** The `fingerprintOf` the project's workloads right after the file was deployed. */
+  readonly previous: ComposeSource | undefined;
+  /** The `projectFingerprintOf` the project's workloads right after the file was deployed. */
   readonly fingerprint: string;
   readonly resourceVersion: string | undefined;
 }
@@ -32,14 +32,14 @@ export interface StoredFile extends Source {
 export const sourceBytesMax = 400_000;
 
 /** No object of a service has a dot in its name. */
-const secretNameOf = ({ project }: ProjectHandle): string => `${objectName(projectLabel(project))}.compose-file`;
+const secretNameOf = ({ project }: ProjectHandle): string => `${toDnsLabel(projectLabel(project))}.compose-file`;
 
 /**
  * Returns undefined if the project was not deployed from the dashboard.
  *
  * @throws ComposeError if a Secret that is not part of the project has the name
  */
-export async function readStoredFile(handle: ProjectHandle): Promise<StoredFile | undefined> {
+export async function readStoredFile(handle: ProjectHandle): Promise<StoredComposeFile | undefined> {
   const { client, project, namespace } = handle;
   const name = secretNameOf(handle);
   const secret = await ifFound(client.get(resourceReferences.secrets, { namespace, name }));
@@ -60,10 +60,10 @@ export async function readStoredFile(handle: ProjectHandle): Promise<StoredFile 
 }
 
 /** Rejects with a Conflict or AlreadyExists error if the stored file is no longer `replaced`. */
-export async function storeFile(
+export async function storeComposeFile(
   handle: ProjectHandle,
-  { file, variables, fingerprint }: Source & Pick<StoredFile, "fingerprint">,
-  replaced: StoredFile | undefined,
+  { file, variables, fingerprint }: ComposeSource & Pick<StoredComposeFile, "fingerprint">,
+  replaced: StoredComposeFile | undefined,
 ): Promise<void> {
   const { client, project, namespace } = handle;
   const previous = replaced?.file === file && replaced.variables === variables ? replaced.previous : replaced;
@@ -87,8 +87,8 @@ export async function storeFile(
 }
 
 /** Changes when a service is added, removed, updated or rolled back, but not when it is restarted, stopped or scaled. */
-export const fingerprintOf = (workloads: readonly Workload[]): string =>
+export const projectFingerprintOf = (workloads: readonly Workload[]): string =>
   workloads
-    .map((each) => `${serviceOf(each)}=${revisionOf(each.spec!.template)}`)
+    .map((each) => `${composeServiceOf(each)}=${revisionOf(each.spec!.template)}`)
     .sort()
     .join("\n");

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import type { Deployment } from "#api/types/apps.v1.ts";
-import { manifestsOf } from "#api/application/index.ts";
+import { applicationManifestsOf } from "#api/application/index.ts";
 import { type ApplicationFlags, parseApplication } from "./application.ts";
 
 const parse = (flags: Partial<ApplicationFlags>, words = ["shop"]) =>
   parseApplication(words, { image: "shop:1", host: [], env: [], envFile: [], volume: [], ...flags });
-const kindsOf = (flags: Partial<ApplicationFlags>) => manifestsOf(parse(flags)).map(({ kind }) => kind);
+const kindsOf = (flags: Partial<ApplicationFlags>) => applicationManifestsOf(parse(flags)).map(({ kind }) => kind);
 
 test("a port adds a Service and an Ingress, and a volume adds a PVC", () => {
   expect(kindsOf({})).toEqual(["Deployment"]);
@@ -19,7 +19,7 @@ test("a port adds a Service and an Ingress, and a volume adds a PVC", () => {
 
 test("sizes, variables and arguments mean what they mean in Docker", () => {
   const application = parse({ memory: "512m", env: ["A=1", "A=$(B)=$$ $C"] }, ["shop", "echo", "$(date)"]);
-  const [deployment] = manifestsOf(application) as readonly Deployment[];
+  const [deployment] = applicationManifestsOf(application) as readonly Deployment[];
   expect(deployment?.spec?.template.spec?.containers[0]).toMatchObject({
     args: ["echo", "$$(date)"],
     env: [{ name: "A", value: "$$(B)=$$$ $C" }],
@@ -28,7 +28,8 @@ test("sizes, variables and arguments mean what they mean in Docker", () => {
 });
 
 test("the name of a PVC depends on its path alone, and differs for similar paths", () => {
-  const claims = (...volume: string[]) => manifestsOf(parse({ volume })).map(({ metadata }) => metadata.name);
+  const claims = (...volume: string[]) =>
+    applicationManifestsOf(parse({ volume })).map(({ metadata }) => metadata.name);
   expect(claims("/a-b", "/a/b/")[1]).toBe(claims("/a/b:2Gi")[0]);
   expect(claims("/a-b")[0]).not.toBe(claims("/a/b")[0]);
 });

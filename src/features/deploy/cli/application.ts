@@ -3,9 +3,9 @@ import { readFileSync } from "node:fs";
 import { posix } from "node:path";
 import type { Application } from "#api/application/index.ts";
 import { checkDns1035Label, checkDns1123Subdomain, tryParseQuantity } from "#api/index.ts";
-import { parseVariable, parseWholeNumber, UsageError } from "#cli/index.ts";
+import { parseEnvVariable, parseWholeNumber, UsageError } from "#cli/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { fullName } from "#node/runtime/images/index.ts";
+import { normalizeImageName } from "#node/runtime/images/index.ts";
 
 export interface ApplicationFlags {
   readonly image?: string;
@@ -29,7 +29,7 @@ export function parseApplication([name, ...args]: readonly string[], flags: Appl
       `${JSON.stringify(name)} is not a valid application name; use a-z, 0-9 and -, as in: ${example}`,
     );
   }
-  if (fullName(image) === undefined)
+  if (normalizeImageName(image) === undefined)
     throw new UsageError(`${JSON.stringify(image)} is not an image name such as shop:1`);
   const port = flags.port === undefined ? undefined : parsePort(flags.port);
   const volumes = flags.volume.map(parseVolume);
@@ -42,7 +42,7 @@ export function parseApplication([name, ...args]: readonly string[], flags: Appl
     port,
     volumes,
     hosts: hostsOf(name, flags),
-    env: new Map([...flags.envFile.flatMap(readEnvFile), ...flags.env].map(parseVariable)),
+    env: new Map([...flags.envFile.flatMap(readEnvFile), ...flags.env].map(parseEnvVariable)),
     replicas: flags.replicas === undefined ? undefined : parseWholeNumber("--replicas", flags.replicas),
     memory: flags.memory === undefined ? undefined : parseSize("--memory", flags.memory),
   };

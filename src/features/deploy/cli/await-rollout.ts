@@ -4,7 +4,7 @@ import { isControlledBy, podSummary } from "#api/index.ts";
 import type { Problem, ProblemCatalog } from "#api/problems/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { progressOf, revisionAnnotation } from "#cli/commands/index.ts";
+import { rolloutProgressOf, revisionAnnotation } from "#cli/commands/index.ts";
 import type { Session } from "#cli/connection/index.ts";
 import { type Io, withProgress } from "#cli/index.ts";
 import { readClusterState } from "#features/health/cli/cluster-state.ts";
@@ -43,7 +43,7 @@ export function awaitRollout(rollout: Rollout, timeoutMs: number): Promise<Rollo
     for (; ; await Bun.sleep(pollMs)) {
       const deployment = await session.client.get(resourceReferences.deployments, name);
       const readyPods = deployment.status?.readyReplicas ?? 0;
-      if (progressOf(deployment).done) return { isDone: true, readyPods, problems: [] };
+      if (rolloutProgressOf(deployment).done) return { isDone: true, readyPods, problems: [] };
       const pods = await newestPods(session, deployment);
       const problems = pods ? await problemsOf(rollout, deployment, pods) : [];
       if (performance.now() >= endMs || problems.some(({ code }) => !curedByWaiting.has(code))) {

@@ -1,10 +1,16 @@
 /** `agent deploy`: takes an image to an HTTPS URL in one command. It writes ordinary objects, as `apply` does. */
-import { type Application, managedBy, manifestsOf } from "#api/application/index.ts";
+import { type Application, managedByDeploy, applicationManifestsOf } from "#api/application/index.ts";
 import { ifFound, type ObjectName, resourceReferences } from "#api/client/index.ts";
 import { clusterImages, dumpYaml, isReason, type KubeObject } from "#api/index.ts";
 import type { Problem, ProblemCatalog } from "#api/problems/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
-import { applyOne, limit, openSession, type Session, writerOf } from "#cli/connection/index.ts";
+import {
+  applyManifestObject,
+  withOptionalTimeout,
+  openSession,
+  type Session,
+  kubeconfigDataDirectory,
+} from "#cli/connection/index.ts";
 import {
   type CommandDefinition,
   defineCommand,
@@ -14,12 +20,12 @@ import {
   UsageError,
   withProgress,
 } from "#cli/index.ts";
-import { asTyped, dryRunNote, formatList, nameOf, oneLine } from "#cli/output/index.ts";
+import { formatUserCommand, dryRunNote, formatList, kindAndNameOf, oneLine } from "#cli/output/index.ts";
 import { readClusterState } from "#features/health/cli/cluster-state.ts";
 import { formatProblem } from "#features/health/cli/format-problem.ts";
-import { askHost, type HttpsTarget, readIngressCa } from "#features/ingress/cli/https.ts";
-import { errorMessage, isLoopbackIp, joinHostPort, shellWord } from "#lib/base/index.ts";
-import { fullName } from "#node/runtime/images/index.ts";
+import { probeHttpsHost, type HttpsTarget, readIngressCa } from "#features/ingress/cli/https.ts";
+import { errorMessage, isLoopbackIp, joinHostPort, shellQuoteIfNeeded } from "#lib/base/index.ts";
+import { normalizeImageName } from "#node/runtime/images/index.ts";
 import { type ApplicationFlags, parseApplication } from "./application.ts";
 import { awaitRollout, type RolloutOutcome } from "./await-rollout.ts";
 
@@ -86,7 +92,7 @@ async function deploy(
   }
   if (output !== undefined) {
     if (dryRun !== "client") throw new UsageError(`-o prints the objects and changes nothing; add --dry-run`);
-    const manifests = manifestsOf(application);
+    const manifests = applicationManifestsOf(application);
     io.out(output === "json" ? formatList(manifests, "json") : manifests.map((each) => dumpYaml(each)).join("---\n"));
     return 0;
   }
@@ -120,18 +126,20 @@ async function applyAll(run: Run): Promise<void> {
   const { dryRun = "none", acmeEmail } = options;
   const catalogue = await session.catalogue();
   const resourceOf = ({ apiVersion = "", kind = "" }: KubeObject) => catalogue.forKind(apiVersion, kind);
-  const manifests = manifestsOf(application, await loadedImageId(run));
-  const isOurs = ({ metadata }: KubeObject) => metadata.labels?.[managedBy.label] === managedBy.value;
+  const manifests = applicationManifestsOf(application, await loadedImageId(run));
+  const isOurs = ({ metadata }: KubeObject) => metadata.labels?.[managedByDeploy.label] === managedByDeploy.value;
   for (const manifest of manifests) {
     const found = await ifFound(
       session.client.get(resourceOf(manifest), { ...run.name, name: manifest.metadata.name! }),
     );
     if (found === undefined || isOurs(found)) continue;
-    throw new UsageError(`${nameOf(manifest)} exists, and was not created by "agent deploy"; choose another name`);
+    throw new UsageError(
+      `${kindAndNameOf(manifest)} exists, and was not created by "agent deploy"; choose another name`,
+    );
   }
   for (const manifest of manifests) {
-    const { outcome } = await applyOne(session, resourceOf(manifest), manifest, { dryRun });
-    io.out(`${nameOf(manifest)} ${outcome}${dryRunNote(dryRun)}\n`);
+    const { outcome } = await applyManifestObject(session, resourceOf(manifest), manifest, { dryRun });
+    io.out(`${kindAndNameOf(manifest)} ${outcome}${dryRunNote(dryRun)}\n`);
   }
   // An earlier run may have published a port that is now private. PersistentVolumeClaims are kept, because they hold
   // data.
@@ -140,7 +148,7 @@ async function applyAll(run: Run): Promise<void> {
     const found = await ifFound(session.client.get<KubeObject>(resource, run.name));
     if (found === undefined || !isOurs(found)) continue;
     if (dryRun === "none") await session.client.delete<KubeObject>(resource, run.name);
-    io.out(`${nameOf(found)} deleted${dryRunNote(dryRun)}\n`);
+    io.out(`${kindAndNameOf(found)} deleted${dryRunNote(dryRun)}\n`);
   }
   if (acmeEmail === undefined || dryRun !== "none") return;
   const patch = { metadata: { annotations: { "kubun.dev/acme-email": acmeEmail } } };
@@ -153,7 +161,7 @@ async function loadedImageId({ session, application }: Run): Promise<string | un
     if (isReason(error, "NotFound", "Forbidden")) return { items: [] };
     throw error;
   });
-  const loaded = items.filter(({ spec }) => spec.reference === fullName(application.image));
+  const loaded = items.filter(({ spec }) => spec.reference === normalizeImageName(application.image));
   return loaded.map(({ spec }) => spec.id).join(",") || undefined;
 }
 
@@ -213,7 +221,7 @@ async function describeSuccess(run: Run, { readyPods }: RolloutOutcome): Promise
 
 async function describeAddress(run: Run, host: string): Promise<string> {
   const { io, session, options } = run;
-  const node = writerOf(session.kubeconfig);
+  const node = kubeconfigDataDirectory(session.kubeconfig);
   const port = (node === undefined ? undefined : readNodeFile(dataPaths(node).node)?.httpsPort) ?? 443;
   // Every node serves all Ingresses, so the API server's address also reaches a proxy.
   const address = new URL(session.upstream?.current ?? session.server).hostname.replace(/^\[(.*)\]$/, "$1");
@@ -230,7 +238,9 @@ async function describeAddress(run: Run, host: string): Promise<string> {
   }
   const isLocalName = host.endsWith(".localhost");
   const resolves = isLocalName && isLoopbackIp(address);
-  const resolve = resolves ? "" : ` --resolve ${shellWord(`${host}:${port}:${joinHostPort(address, 0).slice(0, -2)}`)}`;
+  const resolve = resolves
+    ? ""
+    : ` --resolve ${shellQuoteIfNeeded(`${host}:${port}:${joinHostPort(address, 0).slice(0, -2)}`)}`;
   const naming = isLocalName
     ? "For a name that other machines can use, add --host NAME."
     : `Point the DNS record for ${host} to an address from "${commandOf(run, "get ingress")}".`;
@@ -251,13 +261,14 @@ async function describeAddress(run: Run, host: string): Promise<string> {
  * endpoints.
  */
 async function awaitAnswer({ io, session, options }: Run, target: HttpsTarget, waitMs: number) {
-  const signal = limit(io.signal, waitMs);
+  const signal = withOptionalTimeout(io.signal, waitMs);
   let text = "does not answer here yet";
   let hasAnswered = false;
   for (; !signal.aborted; await Bun.sleep(200)) {
     try {
-      const publicStatus = await askHost(target, signal).catch(() => undefined);
-      const status = publicStatus ?? (await askHost({ ...target, ca: await readIngressCa(session.client) }, signal));
+      const publicStatus = await probeHttpsHost(target, signal).catch(() => undefined);
+      const status =
+        publicStatus ?? (await probeHttpsHost({ ...target, ca: await readIngressCa(session.client) }, signal));
       const isPublic = publicStatus !== undefined;
       text = `answers with status ${status}`;
       hasAnswered = true;
@@ -273,6 +284,6 @@ async function awaitAnswer({ io, session, options }: Run, target: HttpsTarget, w
 /** Returns `agent WORDS`, for the same cluster and namespace. */
 function commandOf({ options: { kubeconfig, context, namespace } }: Run, words: string): string {
   const flags = Object.entries({ "--kubeconfig": kubeconfig, "--context": context, "-n": namespace });
-  const given = flags.flatMap(([flag, value]) => (value === undefined ? [] : [flag, shellWord(value)]));
-  return asTyped(["agent", words, ...given].join(" "));
+  const given = flags.flatMap(([flag, value]) => (value === undefined ? [] : [flag, shellQuoteIfNeeded(value)]));
+  return formatUserCommand(["agent", words, ...given].join(" "));
 }

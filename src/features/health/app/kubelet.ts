@@ -5,7 +5,7 @@ import { checkRoutes } from "../node/index.ts";
 import { podNetworkProbe } from "./pod-network/probe.ts";
 
 /** Serves `agent check` for this node. The checks are loaded on the first request. */
-export function checksInKubelet({ config, runner, nodes, reachNode }: KubeletEnvironment): KubeletExtension {
+export function healthKubeletExtension({ config, runner, nodes, reachNode }: KubeletEnvironment): KubeletExtension {
   const check = async (query: URLSearchParams) => {
     const { checkRunningNode } = await import("./checks/index.ts");
     const probe = runner.get(whileRunning(podNetworkProbe)).current();

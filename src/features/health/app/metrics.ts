@@ -3,7 +3,7 @@ import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { ProblemCatalog } from "#api/problems/index.ts";
 import type { NodeStore } from "#app/server/index.ts";
 import { readMemberInfos } from "#cluster/membership/index.ts";
-import { within, type World } from "#lib/base/index.ts";
+import { raceTimeout, type World } from "#lib/base/index.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
 
 /** Without a quorum, a response may never come, and the other metrics must not wait for it. */
@@ -19,7 +19,7 @@ export async function problemMetrics(
       (error: unknown) =>
         void log.debug("failed to read the cluster state, so the problem metrics may be incomplete", { error }),
     );
-    return within(clock, answerMsMax, { result, late: undefined });
+    return raceTimeout(clock, answerMsMax, { result, late: undefined });
   };
   const [nodes, members = []] = await Promise.all([
     inTime(client.list(resourceReferences.nodes, { resourceVersion: "0", isShared: true })),

@@ -14,7 +14,7 @@ import {
   UsageError,
   withProgress,
 } from "#cli/index.ts";
-import { asTyped, formatData, isDataFormat, oneLine, paragraphWithCommand } from "#cli/output/index.ts";
+import { formatUserCommand, formatData, isDataFormat, oneLine, paragraphWithCommand } from "#cli/output/index.ts";
 import { readDnsZones } from "#features/ingress/app/certificates/acme-dns-file.ts";
 import { checkAllImages, checkMachine } from "../app/checks/index.ts";
 import { checkCluster, type ClusterCheckResult } from "./cluster-checks.ts";
@@ -64,7 +64,9 @@ async function check(io: Io, catalog: ProblemCatalog, options: Options): Promise
     );
   else io.out(formatCheckResults(findings));
   if (ok && io.interactive && findings.some((each) => each.check === "addresses")) {
-    io.error(`\nNext:\n  ${asTyped("agent install")}    # or, in the foreground: ${asTyped("agent up")}\n`);
+    io.error(
+      `\nNext:\n  ${formatUserCommand("agent install")}    # or, in the foreground: ${formatUserCommand("agent up")}\n`,
+    );
   }
   return ok ? 0 : 1;
 }
@@ -111,7 +113,7 @@ async function ofMachine(options: Options) {
 }
 
 /** Checks this machine and prints the results. Returns false if it cannot run a node. */
-export async function isMachineFit(io: Io, config: NodeConfig, peer: string | undefined): Promise<boolean> {
+export async function runPreflightChecks(io: Io, config: NodeConfig, peer: string | undefined): Promise<boolean> {
   const findings = await withProgress(io, "checking this machine", () => checkMachine(config, peer));
   io.out(`${formatCheckResults(findings)}\n`);
   return findings.every(({ status }) => status !== "failed");

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import type { Node } from "#api/types/core.v1.ts";
-import { compareClocks, compareVersions } from "./cluster-checks.ts";
+import { checkClockSkew, checkVersionSkew } from "./cluster-checks.ts";
 
 const clocks = (offsetMs: number, errorMs: number) =>
-  compareClocks([
+  checkClockSkew([
     { node: "a", offsetMs: 500_000, errorMs: 5 },
     { node: "b", offsetMs: 500_000 + offsetMs, errorMs },
   ])[0];
@@ -17,7 +17,7 @@ test("node clocks are compared with each other, and a slow response does not cou
 test("different versions are a warning", () => {
   const node = (name: string, kubeletVersion: string) =>
     ({ metadata: { name }, status: { nodeInfo: { kubeletVersion } } }) as Node;
-  expect(compareVersions([node("a", "v1"), node("b", "v2"), node("c", "v1")])).toMatchObject([
+  expect(checkVersionSkew([node("a", "v1"), node("b", "v2"), node("c", "v1")])).toMatchObject([
     { status: "warning", message: "v1 on a and 1 more, v2 on b" },
   ]);
 });

@@ -7,10 +7,10 @@ import { isReason } from "#api/index.ts";
 import type { CoreState, ProblemCatalog } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { CheckResult } from "#app/index.ts";
-import { limit } from "#cli/connection/index.ts";
+import { withOptionalTimeout } from "#cli/connection/index.ts";
 import type { MemberInfo } from "#cluster/membership/index.ts";
 import { errorMessage, Semaphore, splitHostPort } from "#lib/base/index.ts";
-import { clockDifferenceMsMax, checkResultOf, type NodeCheck } from "../app/checks/index.ts";
+import { nodeClockSkewMsMax, checkResultOf, type NodeCheck } from "../app/checks/index.ts";
 import { readClusterState } from "./cluster-state.ts";
 
 /** `node` is absent for cluster-wide results. */
@@ -38,7 +38,7 @@ export async function checkCluster(
   const keys = ["nodes", "members", "certificates"] as const;
   const { state, errors, isLeaderless } = await readClusterState(client, catalog, {
     keys,
-    signal: limit(signal, 5000),
+    signal: withOptionalTimeout(signal, 5000),
   });
   if (state.nodes === undefined) throw errors.get("nodes");
   const members = (state.members ?? []) as readonly MemberInfo[];
@@ -66,8 +66,8 @@ export async function checkCluster(
       state.certificates && { certificates: state.certificates },
       "none expires soon",
     ),
-    ...compareVersions(state.nodes),
-    ...compareClocks(answers.flatMap(({ clock }) => clock ?? [])),
+    ...checkVersionSkew(state.nodes),
+    ...checkClockSkew(answers.flatMap(({ clock }) => clock ?? [])),
     ...answers.flatMap(({ findings }) => findings),
   ];
 }
@@ -97,7 +97,7 @@ async function askNode(client: Client, node: string, query: URLSearchParams, sig
   try {
     const sentMs = Date.now();
     const response = await client.raw(`/api/v1/nodes/${node}/proxy/check?${query}`, {
-      signal: limit(signal, answerWithinMs),
+      signal: withOptionalTimeout(signal, answerWithinMs),
     });
     const { startedMs, endedMs, findings } = (await response.json()) as NodeCheck;
     // NTP computes the offset in the same way (RFC 5905, section 8).
@@ -119,7 +119,7 @@ async function askNode(client: Client, node: string, query: URLSearchParams, sig
   }
 }
 
-export function compareVersions(nodes: readonly Node[]): readonly CheckResult[] {
+export function checkVersionSkew(nodes: readonly Node[]): readonly CheckResult[] {
   const groups = [...Map.groupBy(nodes, ({ status }) => status?.nodeInfo?.kubeletVersion ?? "unknown")];
   if (groups.length <= 1)
     return groups.map(([version]) => ({ check: "versions", status: "ok", message: `all nodes have ${version}` }));
@@ -133,7 +133,7 @@ export function compareVersions(nodes: readonly Node[]): readonly CheckResult[] 
 const clockDifferenceMsNoticed = 2000;
 
 /** Reports only skew that request latency cannot explain. */
-export function compareClocks(readings: readonly ClockReading[]): readonly CheckResult[] {
+export function checkClockSkew(readings: readonly ClockReading[]): readonly CheckResult[] {
   if (readings.length < 2) return [];
   const ahead = readings.reduce((a, b) => (b.offsetMs - b.errorMs > a.offsetMs - a.errorMs ? b : a));
   const behind = readings.reduce((a, b) => (b.offsetMs + b.errorMs < a.offsetMs + a.errorMs ? b : a));
@@ -141,7 +141,7 @@ export function compareClocks(readings: readonly ClockReading[]): readonly Check
   if (differenceMs < clockDifferenceMsNoticed)
     return [{ check: "clocks", status: "ok", message: `in sync on ${readings.length} nodes` }];
   const detail = `the clock on ${ahead.node} is ${Math.round(differenceMs / 1000)} s ahead of ${behind.node}`;
-  const code = differenceMs < clockDifferenceMsMax ? "ClockNotSynchronized" : "ClockWrong";
+  const code = differenceMs < nodeClockSkewMsMax ? "ClockNotSynchronized" : "ClockWrong";
   const remedy = 'Turn on NTP on all nodes, for example with "timedatectl set-ntp true".';
   return [checkResultOf("clocks", { code, detail, remedy })];
 }

@@ -8,7 +8,7 @@ import {
   type StoreMember,
 } from "#api/problems/index.ts";
 
-export interface StateRequest {
+export interface ClusterStateRequest {
   /** Defaults to all namespaces. */
   readonly namespace?: string | undefined;
   /** Defaults to all keys. */
@@ -16,7 +16,7 @@ export interface StateRequest {
   readonly signal: AbortSignal;
 }
 
-export interface ReadState {
+export interface ClusterStateResult {
   readonly state: CoreState;
   /** Errors for the lists that could not be read. */
   readonly errors: ReadonlyMap<string, unknown>;
@@ -32,8 +32,8 @@ const needsLeader = (key: string, { path }: ProblemSource): boolean =>
 export async function readClusterState(
   client: Client,
   { sources }: ProblemCatalog,
-  request: StateRequest,
-): Promise<ReadState> {
+  request: ClusterStateRequest,
+): Promise<ClusterStateResult> {
   const { keys = Object.keys(sources) } = request;
   const members = keys.includes("members") ? read(client, coreSources.members, request) : Promise.resolve([]);
   const isLeaderless = members.then(lacksLeader, () => false);
@@ -58,7 +58,11 @@ function lacksLeader(members: unknown): boolean {
 
 const metadataList = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
 
-async function read(client: Client, source: ProblemSource, { namespace, signal }: StateRequest): Promise<unknown> {
+async function read(
+  client: Client,
+  source: ProblemSource,
+  { namespace, signal }: ClusterStateRequest,
+): Promise<unknown> {
   if (!source.isList) return (await client.raw(source.path, { signal })).json();
   const [, group, plural, query] = /^(.*)\/(\w+)(?:\?(.*))?$/.exec(source.path)!;
   const isScoped = namespace !== undefined && source.isPerNamespace;

@@ -1,6 +1,6 @@
 /** Formats the pod network paths between nodes for `agent status`. */
 import type { PodPath } from "#api/kubun/index.ts";
-import { formatTable, paragraph } from "#cli/output/index.ts";
+import { formatTable, wrapParagraph } from "#cli/output/index.ts";
 
 const rowsMax = 20;
 const warning =
@@ -24,6 +24,6 @@ export function formatPodPaths(
   return (
     `\n${formatTable(["PODS OF", "REACH", "POD NETWORK", "MTU"], rows)}` +
     (paths.length > rowsMax ? `${paths.length - rowsMax} more paths are shown with -o yaml.\n` : "") +
-    (paths.some(({ unencrypted }) => unencrypted) ? paragraph("", warning) : "")
+    (paths.some(({ unencrypted }) => unencrypted) ? wrapParagraph("", warning) : "")
   );
 }

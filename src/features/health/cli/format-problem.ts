@@ -1,7 +1,7 @@
 /** Formats problems as text: what is wrong, since when, and what to do. */
 import { formatAge } from "#api/index.ts";
 import type { Problem, ProblemCatalog, RootProblem } from "#api/problems/index.ts";
-import { asTyped, oneLine, paragraph, paragraphWithCommand } from "#cli/output/index.ts";
+import { formatUserCommand, oneLine, wrapParagraph, paragraphWithCommand } from "#cli/output/index.ts";
 
 /** Truncates user-controlled text, such as image names and termination messages of up to 4 KiB. */
 const shortened = (text: string): string => (text.length > 600 ? `${text.slice(0, 600)}…` : text);
@@ -14,15 +14,15 @@ export function formatProblem(catalog: ProblemCatalog, problem: RootProblem, now
   const more = consequences.length - consequencesShownMax;
   return (
     `${severity.toUpperCase().padEnd(9)} ${titleOf(problem, nowMs)}\n` +
-    paragraph("  What    ", shortened(what)) +
-    (detail ? paragraph("  Why     ", shortened(detail)) : "") +
+    wrapParagraph("  What    ", shortened(what)) +
+    (detail ? wrapParagraph("  Why     ", shortened(detail)) : "") +
     paragraphWithCommand("  To do   ", remedy) +
-    (command ? `  Next    ${oneLine(asTyped(command))}\n` : "") +
+    (command ? `  Next    ${oneLine(formatUserCommand(command))}\n` : "") +
     consequences
       .slice(0, consequencesShownMax)
       .map((each) => formatConsequence(catalog, each, nowMs))
       .join("") +
-    (more > 0 ? `  Causes  ${more} more problems: ${asTyped("agent status -o yaml")}\n` : "")
+    (more > 0 ? `  Causes  ${more} more problems: ${formatUserCommand("agent status -o yaml")}\n` : "")
   );
 }
 
@@ -32,10 +32,10 @@ function formatConsequence(catalog: ProblemCatalog, problem: Problem, nowMs: num
   const indent = " ".repeat(12);
   return (
     `  Causes  ${titleOf(problem, nowMs)}\n` +
-    paragraph(indent, shortened(what)) +
-    (detail ? paragraph(indent, shortened(detail)) : "") +
+    wrapParagraph(indent, shortened(what)) +
+    (detail ? wrapParagraph(indent, shortened(detail)) : "") +
     paragraphWithCommand(indent, remedy) +
-    (command ? `${indent}Next: ${oneLine(asTyped(command))}\n` : "")
+    (command ? `${indent}Next: ${oneLine(formatUserCommand(command))}\n` : "")
   );
 }
 

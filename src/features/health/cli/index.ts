@@ -14,8 +14,8 @@ export const healthCommands = (loadCatalog: () => Promise<ProblemCatalog>): read
 ];
 
 /** Runs the preflight checks for `agent install`. */
-export async function isMachineFit(io: Io, config: NodeConfig, peer: string | undefined): Promise<boolean> {
-  return (await import("./check.ts")).isMachineFit(io, config, peer);
+export async function passesPreflightChecks(io: Io, config: NodeConfig, peer: string | undefined): Promise<boolean> {
+  return (await import("./check.ts")).runPreflightChecks(io, config, peer);
 }
 
 /** Tells `agent debug` when to stop waiting for its container. */

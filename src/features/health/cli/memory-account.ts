@@ -33,7 +33,7 @@ const sections: readonly (readonly [title: string, Readonly<Record<string, (labe
 const rowsMax = 20;
 
 /** `metrics` is in the Prometheus text format. */
-export function formatMemoryAccount(metrics: string): string {
+export function formatMemoryBreakdown(metrics: string): string {
   const series = [...metrics.matchAll(/^(kubun_\w+_bytes)(?:\{\w+="([^"]*)"[^}]*\})? (\S+)$/gm)];
   const tables = sections.map(([title, describers]) => {
     const sums = new Map<string, number>();

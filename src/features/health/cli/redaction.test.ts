@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { Redaction, withoutCredentials } from "./redaction.ts";
+import { Redactor, withoutCredentials } from "./redaction.ts";
 
-const clean = (object: object, redaction = new Redaction()) => redaction.withoutTraces(redaction.withoutValues(object));
+const clean = (object: object, redaction = new Redactor()) => redaction.withoutTraces(redaction.withoutValues(object));
 
 test.each(
   Object.entries({
@@ -38,7 +38,7 @@ test("keeps what a diagnosis needs", () => {
 });
 
 test("object values are removed from logs: encoded, decoded, line by line, and overlapping", () => {
-  const redaction = new Redaction();
+  const redaction = new Redactor();
   const encoded = btoa("first-line\nuser: second-line");
   redaction.withoutValues([{ data: { file: encoded } }, { args: ["abcdefgh", "efghijkl", "true"] }]);
   expect(redaction.text(`${encoded} first-line second-line abcdefghijkl true`)).toBe(
@@ -47,7 +47,7 @@ test("object values are removed from logs: encoded, decoded, line by line, and o
 });
 
 test("a private key is recognized even if its first line also occurs in a Secret", () => {
-  const redaction = new Redaction();
+  const redaction = new Redactor();
   const key = (body: string) => `-----BEGIN PRIVATE KEY-----\n${body}\n-----END PRIVATE KEY-----`;
   redaction.withoutValues({ data: { "tls.key": btoa(key("known")) } });
   expect(redaction.text(`a ${key("unknown")} b`)).toBe("a [removed] b");

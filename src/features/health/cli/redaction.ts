@@ -46,7 +46,7 @@ const credentials: readonly RegExp[] = [
 
 type Span = readonly [start: number, end: number];
 
-export class Redaction {
+export class Redactor {
   /** Removed values, indexed by prefix. */
   readonly #values = new Map<string, Set<string>>();
 

@@ -10,15 +10,21 @@ import type { CoreState, Problem, ProblemCatalog } from "#api/problems/index.ts"
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import {
   type AgentStatus,
-  askAgent,
-  askReadyz,
+  callAdminSocket,
+  probeReadyz,
   dataPaths,
   explainMissingNode,
   type NodeFile,
   readNodeFile,
   type ReplicaStatus,
 } from "#app/index.ts";
-import { type ConnectionOptions, limit, locateNode, openSession, type Session } from "#cli/connection/index.ts";
+import {
+  type ConnectionOptions,
+  withOptionalTimeout,
+  locateNode,
+  openSession,
+  type Session,
+} from "#cli/connection/index.ts";
 import {
   type CommandDefinition,
   defineCommand,
@@ -27,13 +33,13 @@ import {
   type OptionsOf,
   withProgress,
 } from "#cli/index.ts";
-import { asTyped, formatData, formatTable, isDataFormat, paragraph } from "#cli/output/index.ts";
-import { errorMessage, formatBytes, within } from "#lib/base/index.ts";
+import { formatUserCommand, formatData, formatTable, isDataFormat, wrapParagraph } from "#cli/output/index.ts";
+import { errorMessage, formatBytes, raceTimeout } from "#lib/base/index.ts";
 import { explainAgentFailure } from "./agent-failure.ts";
 import { readClusterState } from "./cluster-state.ts";
 import { formatPodPaths } from "./format-pod-paths.ts";
 import { formatProblem } from "./format-problem.ts";
-import { hasKubeconfig, readWorkerState, type ServerLine } from "./worker-state.ts";
+import { hasKubeconfig, readWorkerState, type ServerStatusRow } from "./worker-state.ts";
 
 const syntax = defineCommand(
   "status",
@@ -76,13 +82,13 @@ export interface ClusterStatus {
   readonly onlyVoter?: string;
   /** Workers that cannot be promoted to servers until they can connect to and from every server. */
   readonly awaitingPeering?: readonly string[];
-  readonly nodes: readonly NodeLine[];
+  readonly nodes: readonly NodeStatusRow[];
   /** Lists that could not be read, so their problems are unknown. */
   readonly unread: readonly string[];
-  readonly pods: { readonly running: number; readonly total: number; readonly notReady: readonly PodLine[] };
+  readonly pods: { readonly running: number; readonly total: number; readonly notReady: readonly PodStatusRow[] };
 }
 
-export interface NodeLine {
+export interface NodeStatusRow {
   readonly name: string;
   readonly ready: boolean;
   readonly cordoned?: true;
@@ -95,20 +101,20 @@ export interface NodeLine {
   readonly podNetwork?: readonly PodPath[];
 }
 
-export interface PodLine {
+export interface PodStatusRow {
   readonly name: string;
   readonly status: string;
 }
 
-export interface WorkerStatus extends Pick<NodeLine, "podNetwork"> {
-  readonly servers: readonly ServerLine[];
+export interface WorkerStatus extends Pick<NodeStatusRow, "podNetwork"> {
+  readonly servers: readonly ServerStatusRow[];
   /** Whether a request from this node that needs a quorum succeeded. */
   readonly reachesApi: boolean;
   /** Pod counts for this node. */
   readonly pods?: ClusterStatus["pods"];
 }
 
-export interface Status {
+export interface StatusReport {
   readonly healthy: boolean;
   /** Absent if this machine has no node, or --kubeconfig points to another cluster. */
   readonly node?: NodeStatus;
@@ -140,7 +146,11 @@ async function status(io: Io, catalog: ProblemCatalog, options: Options): Promis
   return found.healthy ? 0 : 1;
 }
 
-export async function collectStatus(io: Io, catalog: ProblemCatalog, options: ConnectionOptions): Promise<Status> {
+export async function collectStatus(
+  io: Io,
+  catalog: ProblemCatalog,
+  options: ConnectionOptions,
+): Promise<StatusReport> {
   const { dataDirectory, connection } = locateNode(options);
   const { file, damage } = readLocalNodeFile(dataDirectory);
   const kubeconfigs = { chosen: options.kubeconfig, implied: connection.kubeconfig };
@@ -169,7 +179,7 @@ export async function collectStatus(io: Io, catalog: ProblemCatalog, options: Co
     let session: Session | undefined;
     try {
       // A server that is cut off reports its own view, which the other servers would hide.
-      const local = await within(io.clock, localAnswerMs, { result: localStatus, late: undefined });
+      const local = await raceTimeout(io.clock, localAnswerMs, { result: localStatus, late: undefined });
       session = await openSession(io, { ...connection, failsOver: local?.replica?.leader !== "" });
       return await clusterStatus(io, catalog, session, connection);
     } catch (error) {
@@ -180,7 +190,7 @@ export async function collectStatus(io: Io, catalog: ProblemCatalog, options: Co
   }
 }
 
-interface ClusterAnswer extends Pick<Status, "cluster" | "problem"> {
+interface ClusterAnswer extends Pick<StatusReport, "cluster" | "problem"> {
   readonly state?: CoreState;
   readonly unread?: readonly { readonly source: string; readonly cause: string }[];
   readonly lacksKubeconfig?: boolean;
@@ -196,12 +206,12 @@ function explainAll(catalog: ProblemCatalog, problems: readonly Problem[]): read
 
 /** Returns the names of the other servers that are ready. */
 async function findReadyServers({ cluster: { servers } }: NodeFile): Promise<readonly string[]> {
-  const answers = await Promise.all(servers.map(askReadyz));
+  const answers = await Promise.all(servers.map(probeReadyz));
   return servers.filter((_, index) => answers[index] === 200).map(({ name }) => name);
 }
 
 /** Reports only node problems. Pod problems are attributed to workloads, which a worker is not allowed to read. */
-async function workerStatus(catalog: ProblemCatalog, dataDirectory: string, file: NodeFile): Promise<Status> {
+async function workerStatus(catalog: ProblemCatalog, dataDirectory: string, file: NodeFile): Promise<StatusReport> {
   const [node, { servers, connection }] = await Promise.all([
     askKnownNode(dataDirectory, file),
     readWorkerState(dataDirectory, file),
@@ -267,7 +277,10 @@ async function askLocalAgent(
 ): Promise<NodeStatus> {
   const known = { dataDirectory, nodeName, runtime, server };
   try {
-    const { agent, replica } = await askAgent({ dataDirectory, signal: AbortSignal.timeout(answerWithinMs) }, "status");
+    const { agent, replica } = await callAdminSocket(
+      { dataDirectory, signal: AbortSignal.timeout(answerWithinMs) },
+      "status",
+    );
     return { ...known, agent, ...(replica ? { replica } : {}) };
   } catch (error) {
     return { ...known, problem: (error as Error).message };
@@ -286,9 +299,9 @@ async function clusterStatus(
   { client, server, upstream }: Session,
   options: ConnectionOptions,
 ): Promise<ClusterAnswer> {
-  const ask = (path: string) => client.raw(path, { signal: limit(io.signal, answerWithinMs) });
+  const ask = (path: string) => client.raw(path, { signal: withOptionalTimeout(io.signal, answerWithinMs) });
   const version = (await (await ask("/version")).json()) as { gitVersion: string };
-  const request = { namespace: options.namespace, signal: limit(io.signal, listsWithinMs) };
+  const request = { namespace: options.namespace, signal: withOptionalTimeout(io.signal, listsWithinMs) };
   const { state, errors, isLeaderless } = await readClusterState(client, catalog, request);
   const readyz = isLeaderless
     ? { ready: false, text: "" }
@@ -325,7 +338,7 @@ async function clusterStatus(
   return { cluster, state, unread };
 }
 
-function nodeLine(node: Node): NodeLine {
+function nodeLine(node: Node): NodeStatusRow {
   const { status } = node;
   const serverPaths = serverPathsOf(node);
   return {
@@ -340,7 +353,7 @@ function nodeLine(node: Node): NodeLine {
   };
 }
 
-function podNetworkOf(node: Node): Pick<NodeLine, "podNetwork"> {
+function podNetworkOf(node: Node): Pick<NodeStatusRow, "podNetwork"> {
   const podNetwork = podPathsOf(node);
   return podNetwork.length > 0 ? { podNetwork } : {};
 }
@@ -365,7 +378,7 @@ const problemsShownMax = 20;
 
 export function formatStatus(
   catalog: ProblemCatalog,
-  { cluster, healthy, node, problem, problems, worker }: Status,
+  { cluster, healthy, node, problem, problems, worker }: StatusReport,
   nowMs: number,
 ): string {
   const more = problems.length - problemsShownMax;
@@ -376,7 +389,7 @@ export function formatStatus(
     formatPodPaths(cluster?.nodes ?? [{ name: node?.nodeName ?? "", ...worker }]),
     ...(problem === undefined ? [] : [line("API server", node?.agent?.isStarting ? "has not started yet" : problem)]),
     ...problems.slice(0, problemsShownMax).map((each) => `\n${formatProblem(catalog, each, nowMs)}`),
-    ...(more > 0 ? [`\n${more} more problems: ${asTyped("agent status -o yaml")}\n`] : []),
+    ...(more > 0 ? [`\n${more} more problems: ${formatUserCommand("agent status -o yaml")}\n`] : []),
     ...(cluster?.ready && problems.length === 0 ? [formatAllClear(cluster)] : []),
     ...(worker && healthy
       ? ["\nNo problems on this worker. Run this command on a server to see the cluster's problems.\n"]
@@ -390,7 +403,7 @@ function formatAllClear({ awaitingPeering, onlyVoter, unread }: ClusterStatus): 
   const cause = awaitingPeering
     ? ` ${formatNames(awaitingPeering)} can serve only when connections to port 2380/tcp pass to and from the servers; behind NAT, that also needs --node-external-ip.`
     : "";
-  return `\n${outcome}\n${onlyVoter === undefined ? "" : paragraph("", risk + cause)}`;
+  return `\n${outcome}\n${onlyVoter === undefined ? "" : wrapParagraph("", risk + cause)}`;
 }
 
 const namesShownMax = 5;
@@ -446,7 +459,7 @@ function formatReplica({ isRecovering, leader, members, revision, term, voters }
 
 function formatWorker({ pods, reachesApi, servers }: WorkerStatus, components: AgentStatus["components"] = []): string {
   const rows = components.map(({ name, runsIn, state, problems }) => [name, runsIn, state, problems ? "no" : "yes"]);
-  const reach = ({ name, address, problem = "answers" }: ServerLine) => `${name} at ${address} ${problem}`;
+  const reach = ({ name, address, problem = "answers" }: ServerStatusRow) => `${name} at ${address} ${problem}`;
   return (
     servers.map((server, index) => line(index === 0 ? "Servers" : "", reach(server))).join("") +
     line("API server", reachesApi ? "accepts this worker" : "NOT REACHED") +

@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import type { Client } from "#api/client/index.ts";
 import type { KubeList, KubeObject } from "#api/index.ts";
 import { coreSources, type CoreState, type ProblemCatalog } from "#api/problems/index.ts";
-import { limit, locateNode, openSession } from "#cli/connection/index.ts";
+import { withOptionalTimeout, locateNode, openSession } from "#cli/connection/index.ts";
 import {
   type CommandDefinition,
   defineCommand,
@@ -14,12 +14,12 @@ import {
   withProgress,
 } from "#cli/index.ts";
 import { formatData } from "#cli/output/index.ts";
-import { errorMessage, formatBytes, parseJson, Semaphore, shellWord } from "#lib/base/index.ts";
+import { errorMessage, formatBytes, parseJson, Semaphore, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { fileEntry, writeTar } from "#lib/tar/index.ts";
 import { writeFileDurably } from "#store/cluster-snapshot/index.ts";
 import { collectCheckResults } from "./check.ts";
-import { formatMemoryAccount } from "./memory-account.ts";
-import { Redaction, withoutCredentials } from "./redaction.ts";
+import { formatMemoryBreakdown } from "./memory-account.ts";
+import { Redactor, withoutCredentials } from "./redaction.ts";
 import { collectStatus } from "./status.ts";
 import { logSources, machineSources, objectSources } from "./support-files.ts";
 
@@ -61,7 +61,7 @@ async function support(
   io.out(
     `Wrote ${path} (${formatBytes(archive.length)}) with ${entries.length} files.${missing}\n` +
       "It has no keys, tokens, data of Secrets and ConfigMaps, variables, command lines, or logs of containers.\n" +
-      `It has names, labels, images and addresses.\n\nNext, read it before you pass it on:\n  tar -xzf ${shellWord(path)}\n`,
+      `It has names, labels, images and addresses.\n\nNext, read it before you pass it on:\n  tar -xzf ${shellQuoteIfNeeded(path)}\n`,
   );
 }
 
@@ -95,7 +95,8 @@ async function collect(
 
 /** Adds objects and metrics to the bundle, and returns the objects with sensitive values removed. */
 async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: boolean): Promise<CoreState> {
-  const read = async (path: string) => (await client.raw(path, { signal: limit(io.signal, 30_000) })).text();
+  const read = async (path: string) =>
+    (await client.raw(path, { signal: withOptionalTimeout(io.signal, 30_000) })).text();
   const readWithLeader = (path: string) =>
     isReady ? read(path) : Promise.reject(new Error("the API server is not ready"));
   const state: Record<string, readonly KubeObject[]> = {};
@@ -111,7 +112,7 @@ async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: b
   const metrics = await bundle.attempt("metrics/apiserver.txt", () => read("/metrics"));
   if (metrics !== undefined) {
     await bundle.addText("metrics/apiserver.txt", () => metrics);
-    await bundle.addText("memory.txt", () => formatMemoryAccount(metrics));
+    await bundle.addText("memory.txt", () => formatMemoryBreakdown(metrics));
   }
   const texts = [
     ["certificates.json", coreSources.certificates.path],
@@ -125,7 +126,7 @@ async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: b
 
 /** Redacts files when the archive is written, because only then are all secret values known. */
 class Bundle {
-  readonly redaction = new Redaction();
+  readonly redaction = new Redactor();
   readonly missing: string[] = [];
   readonly #files = new Map<string, () => string>();
 

@@ -1,10 +1,10 @@
 /** A worker's view of its connectivity to the servers. Needs no admin kubeconfig. */
 import { existsSync } from "node:fs";
-import { askAgent, type NodeFile, probePort, type WorkerConnection } from "#app/index.ts";
-import { findKubeconfig, listedKubeconfig } from "#cli/connection/index.ts";
+import { callAdminSocket, type NodeFile, probePort, type WorkerConnection } from "#app/index.ts";
+import { findKubeconfig, kubeconfigFromEnv } from "#cli/connection/index.ts";
 import { errorMessage, joinHostPort } from "#lib/base/index.ts";
 
-export interface ServerLine {
+export interface ServerStatusRow {
   readonly name: string;
   readonly address: string;
   /** Absent if the server accepts connections. */
@@ -21,7 +21,7 @@ export function hasKubeconfig(of: {
 }): boolean {
   if (of.chosen !== undefined) return true;
   if (of.implied !== undefined) return existsSync(of.implied);
-  if (listedKubeconfig() !== undefined) return existsSync(listedKubeconfig()!);
+  if (kubeconfigFromEnv() !== undefined) return existsSync(kubeconfigFromEnv()!);
   try {
     return findKubeconfig(undefined) !== "";
   } catch {
@@ -35,12 +35,12 @@ const portProblems = { accepted: undefined, refused: "refuses connections", none
 export async function readWorkerState(
   dataDirectory: string,
   { cluster }: NodeFile,
-): Promise<{ readonly servers: readonly ServerLine[]; readonly connection: WorkerConnection }> {
+): Promise<{ readonly servers: readonly ServerStatusRow[]; readonly connection: WorkerConnection }> {
   const lines = cluster.servers.map(async ({ name, address, port }) => {
     const problem = portProblems[await probePort({ address, port })];
     return { name, address: joinHostPort(address, port), ...(problem && { problem }) };
   });
-  const asked = askAgent({ dataDirectory, signal: AbortSignal.timeout(10_000) }, "workerConnection");
+  const asked = callAdminSocket({ dataDirectory, signal: AbortSignal.timeout(10_000) }, "workerConnection");
   const [servers, connection] = await Promise.all([
     Promise.all(lines),
     asked.catch((error: unknown) => ({ problem: errorMessage(error) })),

@@ -4,7 +4,7 @@
  */
 import {
   type ComponentProblemCode,
-  nodeDown,
+  nodeDownCodes,
   type ProblemDefinition,
   type ProblemReport,
 } from "#api/problems/index.ts";
@@ -51,7 +51,7 @@ export const healthProblemDefinitions = {
   },
   MemberDown: {
     severity: "warning",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "Server {name} is not responding to the leader. The store can tolerate {spare} more failures.",
     remedy:
       'Start the agent on {name}. If it is running, run "agent status" there. If the machine is permanently lost, run "agent member remove {name}".',
@@ -118,14 +118,14 @@ export const healthProblemDefinitions = {
   },
   WorkloadWaitsForNode: {
     severity: "critical",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "The {kind} {name} is waiting for node {node}, where a pod may still be running or writing to its volume.",
     remedy:
       "Bring {node} back, or make sure that its machine is off and then release it. Releasing a machine that is still running can corrupt data.",
   },
   VolumeNotFenceable: {
     severity: "critical",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "The {kind} {name} is waiting for node {node} despite its fence: the volume {volume} may still be mounted there, and a second mount would corrupt its {fileSystem} file system.",
     remedy: "Bring {node} back, or make sure that its machine is off and then release it.",
   },
@@ -136,32 +136,32 @@ export const healthProblemDefinitions = {
   },
   NodeMemoryPressure: {
     severity: "warning",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "Node {name} is low on memory and is evicting pods.",
     remedy: "Give the largest pods memory requests and limits, or add memory or nodes.",
   },
   NodeDiskPressure: {
     severity: "warning",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "Node {name} is low on disk space or inodes and is evicting pods.",
     remedy:
       'Run "df -h" and "df -i" for its data directory. Delete files, or enlarge the disk. The node accepts pods again five minutes later.',
   },
   NodePidPressure: {
     severity: "warning",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "Node {name} has too many processes and is evicting pods.",
     remedy: "Find the pod that starts them, or raise kernel.pid_max.",
   },
   CertificateExpiring: {
     severity: "critical",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "Certificates on node {name} have expired or will expire soon.",
     remedy: "Start the node. It renews them when it reaches a server.",
   },
   CertificateRenewalFailed: {
     severity: "warning",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "Node {name} could not renew its certificates.",
     remedy: 'Fix the cause, then run "agent certs rotate" on the node.',
   },
@@ -204,14 +204,14 @@ export const healthProblemDefinitions = {
   },
   ImageNotCopied: {
     severity: "warning",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "Only the node {node} can supply the loaded image {image}. The image is lost if that node fails.",
     remedy:
       'Fix the cause, and a second node copies it automatically. Until then, "agent image save" can save it to a file.',
   },
   ImageUnavailable: {
     severity: "critical",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "No ready node has the loaded image {image}, so new pods cannot start with it.",
     remedy:
       'Start a node that has it, or load it again with "agent image load". If it is no longer needed, run "agent delete clusterimage {name}".',
@@ -233,7 +233,7 @@ export const healthProblemDefinitions = {
   },
   VolumeNotDeleted: {
     severity: "warning",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "The volume {name} no longer has a claim, but its files cannot be deleted.",
     remedy: "Fix the cause. The cluster retries the deletion.",
   },
@@ -250,7 +250,7 @@ export const healthProblemDefinitions = {
   PodUnschedulable: {
     severity: "critical",
     dependsOn: [
-      ...nodeDown,
+      ...nodeDownCodes,
       "NodeDiskPressure",
       "NodeMemoryPressure",
       "NodePidPressure",
@@ -262,7 +262,7 @@ export const healthProblemDefinitions = {
   },
   PodPinned: {
     severity: "critical",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "The pod can run only on node {node}, which is cordoned or not ready.",
     remedy: "Bring the node back and uncordon it, or remove what pins the pod, as the message describes.",
   },

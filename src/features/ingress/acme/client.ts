@@ -33,7 +33,7 @@ export interface AccountKey {
 }
 
 /** How the server validates a host. */
-export type Challenge =
+export type AcmeChallenge =
   /** The server requests `challengePath` on port 80. */
   | { readonly type: "http-01" }
   /**
@@ -136,7 +136,7 @@ export class AcmeClient {
    *
    * @param request the certificate signing request (PKCS #10, DER)
    */
-  async order(hosts: readonly string[], request: Uint8Array, challenge: Challenge): Promise<string> {
+  async order(hosts: readonly string[], request: Uint8Array, challenge: AcmeChallenge): Promise<string> {
     await this.#register();
     const { newOrder } = await this.#directoryOnce();
     const identifiers = hosts.map((value) => ({ type: "dns", value }));
@@ -179,7 +179,7 @@ export class AcmeClient {
     this.#account = location;
   }
 
-  async #authorizeAll(urls: readonly string[], chosen: Challenge): Promise<void> {
+  async #authorizeAll(urls: readonly string[], chosen: AcmeChallenge): Promise<void> {
     const pending: Pending[] = [];
     for (const url of urls) {
       const { status, identifier, challenges } = (await this.#post<Authorization>(url, undefined)).body;
@@ -200,7 +200,7 @@ export class AcmeClient {
     for (const each of pending) await this.#authorize(each, chosen);
   }
 
-  async #authorize({ url, host, challenge }: Pending, chosen: Challenge): Promise<void> {
+  async #authorize({ url, host, challenge }: Pending, chosen: AcmeChallenge): Promise<void> {
     if (chosen.type === "tls-alpn-01") await chosen.prepare(host, challenge.token);
     await this.#post(challenge.url, {});
     const done = await this.#poll<Authorization>(url, ({ status }) => status !== "pending" && status !== "processing");

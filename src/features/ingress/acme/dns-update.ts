@@ -35,7 +35,7 @@ export function encodeTxtUpdate({ id, zone, action, name, value, key, nowMs }: T
     words(types.SOA, classes.IN),
     encodeName(name),
     words(types.TXT, recordClass, 0, ttl),
-    sized(label(value)),
+    lengthPrefixed(label(value)),
   ];
   const seconds = Math.floor(nowMs / 1000);
   const timed = Buffer.concat([
@@ -51,13 +51,13 @@ export function encodeTxtUpdate({ id, zone, action, name, value, key, nowMs }: T
     words(0, 0),
   ]);
   const mac = createHmac(key.algorithm.slice("hmac-".length), key.secret).update(signed).digest();
-  const signature = Buffer.concat([timed, sized(mac), words(id, 0, 0)]);
+  const signature = Buffer.concat([timed, lengthPrefixed(mac), words(id, 0, 0)]);
   return Buffer.concat([
     header(1),
     ...body,
     encodeName(key.name),
     words(types.TSIG, classes.ANY, 0, 0),
-    sized(signature),
+    lengthPrefixed(signature),
   ]);
 }
 
@@ -74,7 +74,7 @@ const refusals: Readonly<Record<number, string>> = {
  * Returns why the server rejected the update, or undefined on success. The response signature is not checked: the ACME
  * server verifies the record, so forging a response gains nothing.
  */
-export function updateErrorOf(answer: Uint8Array): string | undefined {
+export function dnsUpdateErrorOf(answer: Uint8Array): string | undefined {
   const code = (answer[3] ?? 1) & 15;
   return code === 0 ? undefined : (refusals[code] ?? `response code ${code}`);
 }
@@ -84,7 +84,7 @@ const words = (...numbers: readonly number[]): Buffer =>
   Buffer.from(numbers.flatMap((each) => [(each >> 8) & 255, each & 255]));
 
 /** Prefixes `bytes` with a 16-bit length, which is also the framing of DNS over TCP. */
-export const sized = (bytes: Uint8Array): Buffer => Buffer.concat([words(bytes.length), bytes]);
+export const lengthPrefixed = (bytes: Uint8Array): Buffer => Buffer.concat([words(bytes.length), bytes]);
 
 const label = (text: string): Buffer => Buffer.concat([Buffer.of(text.length), Buffer.from(text, "latin1")]);
 

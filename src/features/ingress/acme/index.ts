@@ -2,7 +2,7 @@ export {
   type AccountKey,
   AcmeClient,
   type AcmeOptions,
-  type Challenge,
+  type AcmeChallenge,
   createAccountKey,
   type ExternalAccount,
   thumbprintOf,

@@ -1,1 +1,1 @@
-export { encodeTxtUpdate, updateErrorOf, sized, tsigAlgorithms, type TsigKey } from "./dns-update.ts";
+export { encodeTxtUpdate, dnsUpdateErrorOf, lengthPrefixed, tsigAlgorithms, type TsigKey } from "./dns-update.ts";

@@ -6,7 +6,7 @@ import type { InformerSet } from "#api/client/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import type { Informer, InformerChange } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import { foreignRequests } from "#api/kubun/index.ts";
+import { thirdPartyKeys } from "#api/kubun/index.ts";
 import { gatewayResources } from "./kinds/gateway-api.ts";
 import type { ForeignPolicy } from "./routing/gateway/foreign-policies.ts";
 
@@ -76,7 +76,7 @@ export class GatewayInformers {
   }
 
   #followPolicies(definitionName: string): void {
-    const kind = foreignRequests.routePolicies.find(({ plural, group }) => `${plural}.${group}` === definitionName);
+    const kind = thirdPartyKeys.routePolicies.find(({ plural, group }) => `${plural}.${group}` === definitionName);
     if (kind === undefined || this.#foreignPolicies.has(definitionName)) return;
     const policies = this.#informers.informer<ForeignPolicy>({ ...kind, namespaced: true }, { isOptional: true });
     this.#foreignPolicies.set(definitionName, policies);

@@ -9,7 +9,7 @@ import type { Ingress } from "#api/types/networking.v1.ts";
 import { type AdmissionPlugin, forResource, type PluginContext, resourceName } from "#apiserver/index.ts";
 import { type HostClaim, hostClaims } from "../api/kinds/host-claim.ts";
 import {
-  conflictMessage,
+  hostConflictMessage,
   HostOwners,
   type HostUse,
   type HostUseFacts,
@@ -82,8 +82,8 @@ export function ingressHosts({ get, list }: PluginContext): AdmissionPlugin {
         if (rival === undefined) continue;
         // Do not reject a Gateway because of a tenant's route, unless that route could steal the host.
         const isRefused = !isYoungest && (plural !== "gateways" || rival.claim === undefined);
-        if (isRefused) throw forbidden(resourceName(definition), name, conflictMessage(host, rival));
-        warn(`${conflictMessage(host, rival)}, so this object gets no requests for it`);
+        if (isRefused) throw forbidden(resourceName(definition), name, hostConflictMessage(host, rival));
+        warn(`${hostConflictMessage(host, rival)}, so this object gets no requests for it`);
       }
     },
   };

@@ -3,17 +3,17 @@
  * classes without a controller. It rejects invalid HTTP proxy settings.
  */
 import { invalid, invalidValue, keyOf } from "#api/index.ts";
-import { ownClassName } from "#api/kubun/index.ts";
+import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginContext } from "#apiserver/index.ts";
 import type { AnnotationVerdict } from "../api/kinds/route-report.ts";
 import {
   annotationsOfIngress,
   annotationsOfRoute,
-  classNameOf,
-  isServed,
+  ingressClassNameOf,
+  isServedIngress,
   planRouting,
-  readSettings,
+  readProxySettings,
   verdictMessage,
 } from "../api/routing/index.ts";
 import { routingResources } from "./ingress-hosts.ts";
@@ -40,16 +40,17 @@ export function routeAnnotations({ get, list }: PluginContext): AdmissionPlugin 
       const object = { ...request.object! };
       if (definition.plural !== ingresses.resource) return warnOf(annotationsOfRoute(object).verdicts, warn);
       const ingress = object as Ingress;
-      if (isServed(ingress, classes)) {
+      if (isServedIngress(ingress, classes)) {
         const others = (list(ingresses, ingress.metadata.namespace!) as readonly Ingress[]).filter((each) =>
-          isServed(each, classes),
+          isServedIngress(each, classes),
         );
         warnOfPaths(ingress, others, warn);
         return warnOf(annotationsOfIngress(ingress).verdicts, warn);
       }
-      const name = classNameOf(ingress);
-      if (name === undefined || classes.get(name) !== undefined || classes.get(ownClassName) === undefined) return;
-      const remedy = `kubectl annotate ingressclass ${ownClassName} kubun.dev/class-aliases=${name}`;
+      const name = ingressClassNameOf(ingress);
+      if (name === undefined || classes.get(name) !== undefined || classes.get(builtInIngressClassName) === undefined)
+        return;
+      const remedy = `kubectl annotate ingressclass ${builtInIngressClassName} kubun.dev/class-aliases=${name}`;
       warn(
         `there is no IngressClass ${name}, so no controller serves this Ingress; to let kubun serve it, run "${remedy}"`,
       );
@@ -73,9 +74,9 @@ function warnOf(verdicts: readonly AnnotationVerdict[], warn: AdmissionRequest["
 }
 
 function checkSettings({ name, object, warn }: AdmissionRequest): void {
-  const { verdicts } = readSettings(object as IngressClass);
-  if (name !== ownClassName) {
-    const message = `proxy settings are read only from the IngressClass ${ownClassName}`;
+  const { verdicts } = readProxySettings(object as IngressClass);
+  if (name !== builtInIngressClassName) {
+    const message = `proxy settings are read only from the IngressClass ${builtInIngressClassName}`;
     const own = verdicts.filter((each) => each.name.startsWith("kubun.dev/"));
     return warnOf(
       own.map((each) => ({ ...each, outcome: "ignored", message })),

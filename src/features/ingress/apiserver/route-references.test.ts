@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { ingressController, nginxPrefix } from "../api/routing/index.ts";
+import { ingressControllerName, nginxPrefix } from "../api/routing/index.ts";
 import { routeReferences } from "./route-references.ts";
 
 const ingress = (ingressClassName: string, annotations: Readonly<Record<string, string>>, secretName = "") => ({
@@ -23,7 +23,7 @@ test("the proxy can read its routes' Secrets, and a tenant cannot reference Secr
   const objects: Readonly<
     Record<string, readonly { readonly metadata: { readonly namespace?: string; readonly name: string } }[]>
   > = {
-    ingressclasses: [{ metadata: { name: "kubun" }, spec: { controller: ingressController } } as never],
+    ingressclasses: [{ metadata: { name: "kubun" }, spec: { controller: ingressControllerName } } as never],
     ingresses: [
       ingress("kubun", basic("users"), "tls"),
       ingress("kubun", basic("kube-system/token")),

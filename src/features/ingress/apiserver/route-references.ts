@@ -6,9 +6,9 @@ import type { NodeReferences } from "#apiserver/index.ts";
 import type { BackendTlsPolicy, Gateway, ReferenceGrant } from "../api/kinds/gateway-api.ts";
 import {
   annotationsOfRoute,
-  isReferenceOf,
+  isReferencedByGateway,
   nameOfReference,
-  referencesOf,
+  routeDataReferencesOf,
   referencesOfIngress,
   referencesOfPolicy,
   servedIngresses,
@@ -29,13 +29,13 @@ export const routeReferences: NodeReferences = (list) => {
     const ingresses = servedIngresses({ list: () => ofIngresses<Ingress>("ingresses", namespace) }, classes);
     if (ingresses.some((each) => namesOf(each).has(name))) return true;
     const named = [
-      ...routes.flatMap((route) => referencesOf({ filters: annotationsOfRoute(route).filters, backends: [] })),
+      ...routes.flatMap((route) => routeDataReferencesOf({ filters: annotationsOfRoute(route).filters, backends: [] })),
       ...ofGateways<BackendTlsPolicy>("backendtlspolicies", namespace).flatMap(referencesOfPolicy),
     ];
     const grants = { list: () => ofGateways<ReferenceGrant>("referencegrants", namespace) };
     return (
       named.some((each) => nameOfReference(each) === name) ||
-      ofGateways<Gateway>("gateways").some((gateway) => isReferenceOf(gateway, grants, object))
+      ofGateways<Gateway>("gateways").some((gateway) => isReferencedByGateway(gateway, grants, object))
     );
   };
 };

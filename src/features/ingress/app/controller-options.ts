@@ -1,4 +1,4 @@
-import { localAddress, type NodeConfig, portUser } from "#app/config/index.ts";
+import { localAddress, type NodeConfig, reservedPortPurpose } from "#app/config/index.ts";
 import type { World } from "#lib/base/index.ts";
 import type { RoutingOptions } from "../controllers/index.ts";
 import { readDnsZones } from "./certificates/acme-dns-file.ts";
@@ -7,7 +7,9 @@ import { hostCertificateIssuer } from "./certificates/host-certificates.ts";
 /** Returns the options for the ingress controllers on this server, other than `certificateOptions`. */
 export function routingOptions(config: NodeConfig): Pick<RoutingOptions, "ingress"> {
   if (config.disabled.has("ingress")) return {};
-  return { ingress: { ports: [config.httpPort, config.httpsPort], userOfPort: (port) => portUser(config, port) } };
+  return {
+    ingress: { ports: [config.httpPort, config.httpsPort], userOfPort: (port) => reservedPortPurpose(config, port) },
+  };
 }
 
 /**

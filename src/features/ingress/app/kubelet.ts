@@ -3,6 +3,6 @@ import type { KubeletExtension } from "#node/kubelet/index.ts";
 import { readIngressMetrics } from "./state-socket.ts";
 
 /** The proxy has no credentials and no metrics port, so the kubelet serves its metrics. */
-export const ingressInKubelet = ({ paths }: KubeletEnvironment): KubeletExtension => ({
+export const ingressKubeletExtension = ({ paths }: KubeletEnvironment): KubeletExtension => ({
   metrics: () => readIngressMetrics(paths.ingressSocket),
 });

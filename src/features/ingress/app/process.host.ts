@@ -4,8 +4,8 @@
  */
 import { type Client, createInformerSet, resourceReferences } from "#api/client/index.ts";
 import { nodeAccess, startSubprocess, subprocesses, subprocessHealth } from "#app/common/index.ts";
-import { defineHostComponent, started } from "#app/components/index.ts";
-import { hasIngress, hasRealPods, type NodeConfig, portUser, proxyBindAddress } from "#app/config/index.ts";
+import { defineHostComponent, startedComponent } from "#app/components/index.ts";
+import { hasIngress, hasRealPods, type NodeConfig, reservedPortPurpose, proxyBindAddress } from "#app/config/index.ts";
 import { checkPort } from "#app/preflight/index.ts";
 import type { AgentMethods } from "#app/subprocesses/index.ts";
 import { cidrsOf, type World } from "#lib/base/index.ts";
@@ -13,7 +13,7 @@ import { LogFile, standardOutput } from "#lib/log-file/index.ts";
 import type { OfflineMode } from "#node/offline-mode/index.ts";
 import { gatewayResources } from "../api/kinds/gateway-api.ts";
 import { isServedGateway, servedIngresses } from "../api/routing/index.ts";
-import { openRelay } from "./relay.ts";
+import { openApiRelay } from "./relay.ts";
 import { pinSourceAddress } from "./source-address.ts";
 
 export const ingressProcess = defineHostComponent({
@@ -35,7 +35,7 @@ export const ingressProcess = defineHostComponent({
       const podCidrs = cidrsOf(config.podCidr).filter(({ family }) => probeNftables(family) === undefined);
       stack.defer(pinSourceAddress(world.clock, podCidrs, lifecycle.fail));
     }
-    const relay = stack.use(openRelay(await access.proxyTransport()));
+    const relay = stack.use(openApiRelay(await access.proxyTransport()));
     const accessLog = openAccessLog(world, config);
     stack.defer(() => accessLog?.close());
     const subprocess = subprocesses.open("ingress", {
@@ -54,7 +54,7 @@ export const ingressProcess = defineHostComponent({
         world.log.info("the HTTP proxy for Ingresses is ready", { at });
       }),
     );
-    return started(subprocess, stack.move());
+    return startedComponent(subprocess, stack.move());
   },
   health: subprocessHealth,
 });
@@ -77,7 +77,7 @@ const configOfProxy = (config: NodeConfig) =>
  * Opens a TCP port for the proxy, provided that a Gateway could use that port. Errors include the cause and a remedy.
  */
 function openPort(config: NodeConfig, { port }: { readonly port: number }, open: AgentMethods["openSocket"]): boolean {
-  const user = portUser(config, port);
+  const user = reservedPortPurpose(config, port);
   if (user === "SSH" || user === "the cluster") throw new Error(`the nodes use port ${port} for ${user}`);
   const address = proxyBindAddress(config, port);
   try {

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { cannotRun } from "#test/support/skip.ts";
-import { openRelay } from "./relay.ts";
+import { openApiRelay } from "./relay.ts";
 
 test.skipIf(cannotRun(process.platform !== "linux" && "only Linux has abstract sockets"))(
   "only the proxy's requests pass, without impersonation headers",
   async () => {
     const passed: string[] = [];
-    await using relay = openRelay(async ({ method, url, headers }) => {
+    await using relay = openApiRelay(async ({ method, url, headers }) => {
       passed.push(`${method} ${new URL(url).pathname} ${headers.has("impersonate-user")}`);
       return new Response("{}");
     });

@@ -3,7 +3,7 @@
  * that the proxy needs. The API server in turn limits the relay to the Secrets and ConfigMaps that routes reference.
  */
 import type { Transport } from "#api/client/index.ts";
-import { foreignRequests } from "#api/kubun/index.ts";
+import { thirdPartyKeys } from "#api/kubun/index.ts";
 import type { ApiAccess } from "#app/subprocesses/index.ts";
 
 const readable = [
@@ -13,23 +13,23 @@ const readable = [
   /^\/apis\/gateway\.networking\.k8s\.io\/\w+\/\w+$/,
   /^\/apis\/kubun\.dev\/v1alpha1\/(hostclaims|servicetraffic)$/,
   /^\/apis\/apiextensions\.k8s\.io\/v1\/customresourcedefinitions$/,
-  ...foreignRequests.routePolicies.map(
+  ...thirdPartyKeys.routePolicies.map(
     ({ group, version, plural }) => new RegExp(`^${RegExp.escape(`/apis/${group}/${version}/${plural}`)}$`),
   ),
 ];
 const patchable = /^\/apis\/kubun\.dev\/v1alpha1\/namespaces\/[^/]+\/servicetraffic\/[^/]+\/status$/;
 const bodyBytesMax = 64 * 1024;
 
-export const isRequestOfProxy = (method: string, path: string): boolean =>
+export const isAllowedProxyRequest = (method: string, path: string): boolean =>
   !path.includes("%") &&
   (method === "GET" ? readable.some((each) => each.test(path)) : method === "PATCH" && patchable.test(path));
 
-export interface Relay extends AsyncDisposable {
+export interface ApiRelay extends AsyncDisposable {
   readonly access: ApiAccess;
 }
 
 /** Uses an abstract socket, so that a process without access to the data directory can connect. */
-export function openRelay(transport: Transport): Relay {
+export function openApiRelay(transport: Transport): ApiRelay {
   const access = {
     type: "socket",
     path: `\0kubun-ingress-${crypto.randomUUID()}`,
@@ -42,7 +42,7 @@ export function openRelay(transport: Transport): Relay {
     async fetch(request, http) {
       const { method, url, signal } = request;
       if (request.headers.get("authorization") !== `Bearer ${access.token}`) return new Response(null, { status: 401 });
-      if (!isRequestOfProxy(method, new URL(url).pathname)) return new Response(null, { status: 403 });
+      if (!isAllowedProxyRequest(method, new URL(url).pathname)) return new Response(null, { status: 403 });
       // An idle watch must stay open.
       http.timeout(request, 0);
       const headers = [...request.headers].filter(([name]) => ["accept", "content-type", "user-agent"].includes(name));

@@ -17,7 +17,7 @@ import {
   repeat,
 } from "#lib/base/index.ts";
 import { nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
-import { proxyId } from "./proxy-user.ts";
+import { proxyUid } from "./proxy-user.ts";
 
 const table = "kubun-ingress";
 const chain = "postrouting";
@@ -58,7 +58,7 @@ function ensureRule(podCidr: Cidr): void {
   const { first } = nft.registers;
   const rule = [
     nft.loadMeta("skuid", first),
-    nft.compare(first, "==", nft.hostU32(proxyId)),
+    nft.compare(first, "==", nft.hostU32(proxyUid)),
     ...nft.inNetwork("destination", "==", podCidr),
     // A pod cannot reply to a loopback address, so such a connection must be masqueraded.
     ...nft.inNetwork("source", "!=", loopbackNetworks[family]),

@@ -5,11 +5,11 @@ import {
   type ComponentRunner,
   defineComponent,
   defineSlot,
-  type Environment,
-  type Started,
-  started,
+  type ComponentEnvironment,
+  type StartedComponent,
+  startedComponent,
 } from "#app/components/index.ts";
-import { portUser, proxyBindAddress } from "#app/config/index.ts";
+import { reservedPortPurpose, proxyBindAddress } from "#app/config/index.ts";
 import {
   agentLink,
   type AgentLink,
@@ -20,7 +20,7 @@ import {
   offlineCacheIn,
   type SubprocessMethods,
 } from "#app/subprocesses/index.ts";
-import { errorMessage, isLoopbackIp, within } from "#lib/base/index.ts";
+import { errorMessage, isLoopbackIp, raceTimeout } from "#lib/base/index.ts";
 import { ConnectionPool, createClientLimits, loadTlsContext } from "#lib/http/io.ts";
 import { confineProcess, limitReceiveWindow } from "#lib/linux/io.ts";
 import { createCa, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
@@ -28,11 +28,11 @@ import { type OfflineCache, withCache } from "#node/offline-mode/index.ts";
 import { TrafficReporter } from "#node/proxy/index.ts";
 import { GatewayInformers } from "../api/gateway-informers.ts";
 import { hostClaims } from "../api/kinds/host-claim.ts";
-import { AccessLog, followTlsChallenge, IngressProxy, MeasuredServices, watchWith } from "../proxy/index.ts";
-import { acceptConnections, machineParts } from "../proxy/io.ts";
+import { AccessLog, followTlsChallenge, IngressProxy, MeasuredServices, createDataWatcher } from "../proxy/index.ts";
+import { acceptConnections, nativeProxyOptions } from "../proxy/io.ts";
 import { OpenPorts } from "./open-ports.ts";
-import { proxyId } from "./proxy-user.ts";
-import { type IngressState, proofFor, serveIngressSocket } from "./state-socket.ts";
+import { proxyUid } from "./proxy-user.ts";
+import { type IngressState, probeProofFor, serveIngressSocket } from "./state-socket.ts";
 
 const ingressSetup = defineSlot<IngressSetup>("the setup of the HTTP proxy");
 
@@ -70,7 +70,7 @@ const routes = defineComponent({
   name: "routes",
   runsIn: "ingress",
   needs: { httpProxy },
-  start: ({ httpProxy: { ingress } }) => started(ingress, () => undefined),
+  start: ({ httpProxy: { ingress } }) => startedComponent(ingress, () => undefined),
   health: (ingress) => ingress.problems(),
 });
 
@@ -86,9 +86,11 @@ async function startHttpProxy({
   setup: { api },
   agent,
   cache,
-}: Environment & { readonly setup: IngressSetup; readonly agent: AgentLink; readonly cache: OfflineCache }): Promise<
-  Started<HttpProxy>
-> {
+}: ComponentEnvironment & {
+  readonly setup: IngressSetup;
+  readonly agent: AgentLink;
+  readonly cache: OfflineCache;
+}): Promise<StartedComponent<HttpProxy>> {
   const secret = world.random.uuid();
   const limits = createClientLimits();
   const report = { metrics: () => "", state: (): IngressState => ({ ports: [], secret }) };
@@ -116,13 +118,14 @@ async function startHttpProxy({
     async open(port, wanted) {
       const { fd } = await agent.openSocket(socketAt(port));
       // A tenant can choose the node port of a Gateway's Service, and must not receive loopback traffic on that port.
-      const acceptsClient = portUser(config, port) === "NodePorts" ? (from: string) => !isLoopbackIp(from) : undefined;
+      const acceptsClient =
+        reservedPortPurpose(config, port) === "NodePorts" ? (from: string) => !isLoopbackIp(from) : undefined;
       return acceptConnections(ingress, { ...wanted, at: { fd }, localPort: port, limits, acceptsClient });
     },
     release: (port) => agent.call("closeSocket", socketAt(port)),
   });
   const ingress: IngressProxy = new IngressProxy({
-    ...machineParts,
+    ...nativeProxyOptions,
     world,
     upstream: new ConnectionPool({ limitReceiveWindow }),
     classes,
@@ -138,7 +141,7 @@ async function startHttpProxy({
     services: informers.informer(resourceReferences.services),
     endpointSlices: informers.informer(resourceReferences.endpointSlices),
     claims: informers.informer(hostClaims),
-    watch: watchWith(world, client),
+    watch: createDataWatcher(world, client),
     defaultCertificate: await ownCertificate(world.clock.now()),
     findChallenge: followTlsChallenge({
       log: world.log,
@@ -153,9 +156,9 @@ async function startHttpProxy({
       },
     }),
     ports: [config.httpPort, config.httpsPort],
-    userOfPort: (port) => portUser(config, port),
+    userOfPort: (port) => reservedPortPurpose(config, port),
     measured: new MeasuredServices(informers.informer(serviceTraffic), reporter),
-    proofForProbe: (prober) => proofFor({ secret, client: prober }),
+    proofForProbe: (prober) => probeProofFor({ secret, client: prober }),
     onPorts(ofGateways, hasIngresses) {
       const wanted = webPorts.filter(([port]) => hasIngresses || ofGateways.has(port));
       ports.follow(new Map([...ofGateways, ...wanted]));
@@ -163,13 +166,13 @@ async function startHttpProxy({
     onRecord: accessLog && ((record) => accessLog.add(record)),
   });
   // Without the Gateway API CRDs, the informers never sync.
-  await within(world.clock, gatewaysMsMax, { result: gateways.synced(), late: undefined });
+  await raceTimeout(world.clock, gatewaysMsMax, { result: gateways.synced(), late: undefined });
   await Promise.all([policies.synced, ingress.start()]);
   await ports.settled;
   report.metrics = () => ingress.metrics.format(limits.usage);
   report.state = () => ({ ports: ports.list(), secret });
   await agent.call("completeHandover");
-  return started({ ingress, ports }, async () => {
+  return startedComponent({ ingress, ports }, async () => {
     ingress.stop();
     reporter.stop();
     informers.stop();
@@ -181,9 +184,9 @@ async function startHttpProxy({
 
 function confine(): void {
   try {
-    confineProcess(proxyId);
+    confineProcess(proxyUid);
   } catch (error) {
-    const remedy = `The kernel must support seccomp filters, and a container must map the user ${proxyId}.`;
+    const remedy = `The kernel must support seccomp filters, and a container must map the user ${proxyUid}.`;
     throw new Error(
       `the proxy serves nothing because it cannot drop its privileges: ${errorMessage(error)}. ${remedy}`,
       { cause: error },

@@ -18,7 +18,7 @@ export interface HttpsTarget {
 }
 
 /** Returns the status code of `HEAD /`. Rejects if the certificate is not valid for the host. */
-export function askHost({ address, port, host, ca }: HttpsTarget, signal: AbortSignal): Promise<number> {
+export function probeHttpsHost({ address, port, host, ca }: HttpsTarget, signal: AbortSignal): Promise<number> {
   const options = { host: address, port, servername: host, headers: { host }, method: "HEAD", signal };
   return new Promise((resolve, reject) => {
     request({ ...options, ...(ca && { ca }), agent: false }, (response) => resolve(response.resume().statusCode ?? 0))

@@ -3,11 +3,16 @@
  * Pure.
  */
 import { keyOf } from "#api/index.ts";
-import { ownClassName } from "#api/kubun/index.ts";
+import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { ConfigMap } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import type { CheckResult } from "#app/index.ts";
-import { annotationsOfIngress, classNameOf, planRouting, verdictMessage } from "#features/ingress/api/routing/index.ts";
+import {
+  annotationsOfIngress,
+  ingressClassNameOf,
+  planRouting,
+  verdictMessage,
+} from "#features/ingress/api/routing/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 
 type UnnamedResult = Omit<CheckResult, "check">;
@@ -48,11 +53,11 @@ export function checkIngresses(ingresses: readonly Ingress[], settings: readonly
 }
 
 function checkClasses(ingresses: readonly Ingress[]): readonly UnnamedResult[] {
-  const names = [...new Set(ingresses.flatMap((each) => classNameOf(each) ?? []))]
-    .filter((name) => name !== ownClassName)
+  const names = [...new Set(ingresses.flatMap((each) => ingressClassNameOf(each) ?? []))]
+    .filter((name) => name !== builtInIngressClassName)
     .toSorted();
   if (names.length === 0) return [];
-  const command = `agent annotate ingressclass ${ownClassName} kubun.dev/class-aliases=`;
+  const command = `agent annotate ingressclass ${builtInIngressClassName} kubun.dev/class-aliases=`;
   if (names.length === 1) {
     return [
       {
@@ -96,7 +101,7 @@ function checkSettings(settings: ConfigMap): readonly UnnamedResult[] {
         {
           status: "warning",
           message,
-          remedy: `Set kubun.dev/${counterparts[name]} on the IngressClass ${ownClassName}.`,
+          remedy: `Set kubun.dev/${counterparts[name]} on the IngressClass ${builtInIngressClassName}.`,
         },
       ];
     }

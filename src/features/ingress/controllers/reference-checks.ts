@@ -5,7 +5,13 @@ import { resourceReferences } from "#api/client/index.ts";
 import { keyOf } from "#api/index.ts";
 import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
 import { type ControllerContext, ifFound, type PolicyRule, type Watch, watch } from "#control/controllers/public.ts";
-import { type Data, dataOf, type DataReference, nameOfReference, problemOfData } from "../api/routing/index.ts";
+import {
+  type DecodedData,
+  decodedDataOf,
+  type DataReference,
+  nameOfReference,
+  validateReferencedData,
+} from "../api/routing/index.ts";
 import type { RoutingOptions } from "./options.ts";
 
 export const referencePermission: PolicyRule = {
@@ -50,10 +56,10 @@ export class ReferenceChecks {
       }
       const object =
         version && (await ifFound(this.#context.client.get<Secret | ConfigMap>(resources[kind], { namespace, name })));
-      const data = object ? dataOf(kind, object) : undefined;
+      const data = object ? decodedDataOf(kind, object) : undefined;
       checked.set(keyOfUse(reference), {
         version,
-        problem: problemOfData(use, data) ?? this.#problemOfTls(use, data!),
+        problem: validateReferencedData(use, data) ?? this.#problemOfTls(use, data!),
       });
     }
     this.#checked = checked;
@@ -63,7 +69,7 @@ export class ReferenceChecks {
   readonly problemOf = (reference: DataReference): string | undefined =>
     this.#checked.get(keyOfUse(reference))?.problem;
 
-  #problemOfTls(use: DataReference["use"], data: Data): string | undefined {
+  #problemOfTls(use: DataReference["use"], data: DecodedData): string | undefined {
     const { hostCertificates } = this.#context.options;
     if (use === "certificate")
       return hostCertificates?.problemOf({ cert: data["tls.crt"]!, key: data["tls.key"]! }, []);

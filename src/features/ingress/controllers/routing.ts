@@ -4,10 +4,10 @@
  */
 import { type InformerSet, resourceReferences } from "#api/client/index.ts";
 import type { ControllerContext, ControllerOptions, Watch } from "#control/controllers/public.ts";
-import { within } from "#lib/base/index.ts";
+import { raceTimeout } from "#lib/base/index.ts";
 import { GatewayInformers } from "../api/gateway-informers.ts";
 import { hostClaims } from "../api/kinds/host-claim.ts";
-import { IncrementalPlanner, memoizeByObject, RoutingSource, settingsOf } from "../api/routing/index.ts";
+import { IncrementalPlanner, memoizeByObject, RoutingSource, proxySettingsOf } from "../api/routing/index.ts";
 import type { RoutingOptions } from "./options.ts";
 
 /**
@@ -26,7 +26,7 @@ const plannerFor = memoizeByObject<InformerSet, IncrementalPlanner>(() => new In
  * The returned `watch` enqueues `keys` at startup and whenever the plan may have changed. Controllers that write a
  * status need `withStatus` to retry after conflicts.
  */
-export function followRouting(
+export function watchRouting(
   { informers, world }: Pick<ControllerContext, "informers" | "world">,
   keys: readonly string[],
   options: { readonly withStatus?: boolean } = {},
@@ -52,7 +52,7 @@ export function followRouting(
   let known: Promise<void> | undefined;
   /** Resolves once the Gateways that existed when this leader started are loaded, because they may own hosts. */
   const gatewaysKnown = (): Promise<void> =>
-    (known ??= within(world.clock, gatewaysMsMax, { result: gateways.synced(), late: undefined }));
+    (known ??= raceTimeout(world.clock, gatewaysMsMax, { result: gateways.synced(), late: undefined }));
   return { source, ingresses, classes, services, claims, gateways, gatewaysKnown, watch };
 }
 
@@ -62,7 +62,7 @@ export function followRouting(
 export const followProxyPorts =
   ({ ingress }: RoutingOptions): NonNullable<ControllerOptions["followProxyPorts"]> =>
   (context, key) => {
-    const { watch, source, gateways, classes } = followRouting(context, [key]);
+    const { watch, source, gateways, classes } = watchRouting(context, [key]);
     return {
       watch,
       current() {
@@ -70,7 +70,7 @@ export const followProxyPorts =
         const ofGateways = gateways.objects ? [...source.plan(ingress).gateways!.ports.keys()] : [];
         const hasIngresses = source.served.length > 0;
         const web = ingress.ports.filter((port) => hasIngresses || ofGateways.includes(port));
-        return { web, ofGateways, yieldsTo: settingsOf(classes).yieldsTo };
+        return { web, ofGateways, yieldsTo: proxySettingsOf(classes).yieldsTo };
       },
     };
   };

@@ -1,6 +1,12 @@
 /** Runs a node's HTTP proxy on Request and Response objects instead of sockets. Bodies are not streamed. */
 import { type Client, type InformerSet, resourceReferences } from "#api/client/index.ts";
-import { type Boot, NetworkError, type NodeListener, type PortHandler, settings } from "#lab/library/machine/index.ts";
+import {
+  type BootContext,
+  NetworkError,
+  type NodeListener,
+  type PortHandler,
+  simulatedNetworkSettings,
+} from "#lab/library/machine/index.ts";
 import { cidrsOf, concatBytes } from "#lib/base/index.ts";
 import {
   type BodyEvents,
@@ -11,14 +17,17 @@ import {
   type ResponseHead,
 } from "#lib/http/index.ts";
 import { GatewayInformers, hostClaims } from "../api/index.ts";
-import { type IngressOptions, IngressProxy, watchWith } from "../proxy/index.ts";
+import { type IngressOptions, IngressProxy, createDataWatcher } from "../proxy/index.ts";
 
-export const simulatedHttpProxy: NodeListener = { ports: settings.ingress.ports, start: startHttpProxy };
+export const simulatedHttpProxy: NodeListener = {
+  ports: simulatedNetworkSettings.ingress.ports,
+  start: startHttpProxy,
+};
 
 /** Reserved for documentation (RFC 5737). */
 const visitorAddress = "203.0.113.1";
 
-async function startHttpProxy(boot: Boot, client: Client, informers: InformerSet): Promise<PortHandler> {
+async function startHttpProxy(boot: BootContext, client: Client, informers: InformerSet): Promise<PortHandler> {
   const { world, machine } = boot;
   const gateways = new GatewayInformers(informers);
   const proxy = new IngressProxy({
@@ -31,17 +40,17 @@ async function startHttpProxy(boot: Boot, client: Client, informers: InformerSet
     claims: informers.informer(hostClaims),
     services: informers.informer(resourceReferences.services),
     endpointSlices: informers.informer(resourceReferences.endpointSlices),
-    watch: watchWith(world, client),
-    clusterDomain: settings.clusterDomain,
+    watch: createDataWatcher(world, client),
+    clusterDomain: simulatedNetworkSettings.clusterDomain,
     egress: {
       lookup: lacks("hosts outside the cluster"),
-      clusterRanges: cidrsOf(`${settings.podCidr},${settings.serviceCidr}`),
-      webPorts: settings.ingress.ports,
+      clusterRanges: cidrsOf(`${simulatedNetworkSettings.podCidr},${simulatedNetworkSettings.serviceCidr}`),
+      webPorts: simulatedNetworkSettings.ingress.ports,
       localAddresses: () => [],
       nodes: () => [],
       hasNetworkPolicies: () => false,
     },
-    ...settings.ingress,
+    ...simulatedNetworkSettings.ingress,
     onPorts: () => undefined,
     defaultCertificate: {},
     loadTlsContext: () => ({}),
@@ -86,7 +95,7 @@ async function exchange(request: Request, onRequest: OnRequest): Promise<Respons
   return promise;
 }
 
-const upstreamOf = ({ machine, network }: Boot): IngressOptions["upstream"] => ({
+const upstreamOf = ({ machine, network }: BootContext): IngressOptions["upstream"] => ({
   closeIfUnreachable: async () => undefined,
   request({ address, port }, { method, authority, target, headers, hasBody }, events) {
     const sent = Promise.withResolvers<Uint8Array | null>();

@@ -1,6 +1,13 @@
 /** Rules that detect problems with Ingresses, Gateways and their routes. */
 import { backendsOf, keyOf } from "#api/index.ts";
-import { commandFor, described, identityOf, lastSeen, type RuleContext, subjectOf } from "#api/problems/index.ts";
+import {
+  agentCommandFor,
+  withDescribeCommand,
+  namespacedUidOf,
+  eventLastSeen,
+  type RuleContext,
+  involvedObjectIdOf,
+} from "#api/problems/index.ts";
 import type { Event, Service } from "#api/types/core.v1.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import type { IngressFinding } from "./definitions.ts";
@@ -13,7 +20,7 @@ export function* ingressProblems(
   const byKey = new Map(services?.map((service) => [keyOf(service), service]));
   for (const ingress of ingresses) {
     const { metadata } = ingress;
-    const common = described("Ingress", metadata);
+    const common = withDescribeCommand("Ingress", metadata);
     if (services === undefined || !context.isOverdue(metadata.creationTimestamp)) continue;
     for (const { name: service = "", port: wanted } of backendsOf(ingress)) {
       const found = byKey.get(`${metadata.namespace}/${service}`);
@@ -44,7 +51,7 @@ const immediateReasons = new Set(["AnnotationRefused", "DataUnusable", "HostConf
 
 export function* routeProblems({ routeReports = [] }: IngressState, context: RuleContext): Iterable<IngressFinding> {
   for (const { metadata, spec } of routeReports) {
-    const common = described(spec.kind, { ...metadata, name: spec.name });
+    const common = withDescribeCommand(spec.kind, { ...metadata, name: spec.name });
     for (const { reason, message: detail, subject = "", startTime: since } of spec.problems ?? []) {
       if (!immediateReasons.has(reason) && !context.isOverdue(since)) continue;
       const code = reportedCodes[reason] ?? "RouteIncomplete";
@@ -71,7 +78,9 @@ function remedyOf(
     return { command: `agent annotate ingressclass kubun kubun.dev/class-aliases=${subject}` };
   }
   if (code !== "IngressClassMissing") return {};
-  return { command: commandFor(object, `patch ingress ${object.name} -p '{"spec":{"ingressClassName":"kubun"}}'`) };
+  return {
+    command: agentCommandFor(object, `patch ingress ${object.name} -p '{"spec":{"ingressClassName":"kubun"}}'`),
+  };
 }
 
 function offersPort({ spec }: Service, port: string | number): boolean {
@@ -91,13 +100,13 @@ export function* ingressCertificateProblems(state: IngressState, context: RuleCo
   const newest = new Map<string, Event>();
   // Timestamps have one-second resolution. An ACME order can fail in the same second in which the ingress CA signs a
   // certificate, so warnings win ties.
-  const order = (event: Event) => -context.ageMs(lastSeen(event)) + (event.type === "Warning" ? 0.5 : 0);
+  const order = (event: Event) => -context.ageMs(eventLastSeen(event)) + (event.type === "Warning" ? 0.5 : 0);
   for (const event of ingressEvents.toSorted((a, b) => order(a) - order(b))) {
-    if (certificateReasons.has(event.reason ?? "")) newest.set(subjectOf(event), event);
+    if (certificateReasons.has(event.reason ?? "")) newest.set(involvedObjectIdOf(event), event);
   }
   for (const { metadata, spec } of ingresses) {
-    const common = described("Ingress", metadata);
-    const event = newest.get(identityOf(metadata));
+    const common = withDescribeCommand("Ingress", metadata);
+    const event = newest.get(namespacedUidOf(metadata));
     if (event?.type === "Warning") {
       yield { code: "IngressCertificateFailed", ...common, since: event.firstTimestamp, detail: event.message };
     }

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { type BodyWriter, ConnectionError, type ConnectionFailure, type ResponseEvents } from "#lib/http/index.ts";
-import { Exchange, RetryBudget } from "./exchange.ts";
+import { ProxyExchange, RetryBudget } from "./exchange.ts";
 
 const nothing = (): void => undefined;
 const byte = Uint8Array.of(1);
@@ -19,7 +19,7 @@ function start(isHttp2: boolean, timeouts: { readonly readIdleMs?: number; reado
   });
   const server = writer("server");
   let events: ResponseEvents | undefined;
-  const exchange = new Exchange(
+  const exchange = new ProxyExchange(
     { method: "POST", authority: "a", target: "/", headers: [], hasBody: true },
     { ...writer("client"), inform: nothing, respond: ({ status }) => void seen.push(status) },
     {
@@ -108,7 +108,7 @@ test.each<[string, ConnectionFailure, number, string]>([
   const seen: (number | string)[] = [];
   const running: ResponseEvents[] = [];
   const writer = { write: nothing, end: nothing, consume: nothing, abort: nothing, isFull: false };
-  const exchange = new Exchange(
+  const exchange = new ProxyExchange(
     { method, authority: "a", target: "/", headers: [], hasBody: true },
     { ...writer, inform: nothing, respond: nothing },
     {

@@ -22,26 +22,26 @@ import {
   type RequestHead,
   type ResponseEvents,
   type ResponseHead,
-  type Server,
+  type UpstreamServer,
   type ServerStream,
 } from "#lib/http/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
-import { type FailureStatus, tooLarge } from "./local-replies.ts";
+import { type FailureStatus, bodyTooLargeMessage } from "./local-replies.ts";
 
 /** Sends requests to endpoints. Implemented by `ConnectionPool` in `lib/http`. */
 export interface Upstream {
   /** Never calls `events` synchronously. */
-  request(server: Server, head: RequestHead, events: ResponseEvents): BodyWriter;
+  request(server: UpstreamServer, head: RequestHead, events: ResponseEvents): BodyWriter;
   /** Fails a server's in-flight requests if it does not respond to a new connection. Never rejects. */
-  closeIfUnreachable(server: Pick<Server, "address" | "port">): Promise<void>;
+  closeIfUnreachable(server: Pick<UpstreamServer, "address" | "port">): Promise<void>;
 }
 
 /** Callbacks are listed in the order of a request's phases. */
-export interface ExchangeOptions {
+export interface ProxyExchangeOptions {
   readonly world: Pick<World, "clock">;
   readonly upstream: Pick<Upstream, "request">;
   /** Protocol and TLS settings for the endpoints. */
-  readonly server: Omit<Server, "address" | "port">;
+  readonly server: Omit<UpstreamServer, "address" | "port">;
   readonly retryBudget: RetryBudget;
   /** Measured from the last byte of the request to the response headers. */
   readonly responseTimeoutMs: number;
@@ -52,7 +52,7 @@ export interface ExchangeOptions {
   /** Returns the endpoint for the next attempt, if any. The endpoint must not be in `refused`. */
   readonly selectEndpoint: (refused: readonly Backend[]) => Backend | undefined;
   /** Called before the request is sent to `endpoint`. */
-  readonly onAttemptStart: (endpoint: Backend, exchange: Exchange) => void;
+  readonly onAttemptStart: (endpoint: Backend, exchange: ProxyExchange) => void;
   /** Called when connecting to `endpoint` fails. */
   readonly onConnectFailure: (endpoint: Backend) => void;
   /** Called when the request fails because no endpoint accepted a connection. `last` was tried last. */
@@ -61,7 +61,7 @@ export interface ExchangeOptions {
   /** Rewrites an endpoint's response headers for the client. */
   readonly filterResponseHeaders: (headers: readonly Header[]) => readonly Header[];
   /** Called exactly once for each `onAttemptStart`, however the attempt ends. */
-  readonly onAttemptEnd: (endpoint: Backend, exchange: Exchange) => void;
+  readonly onAttemptEnd: (endpoint: Backend, exchange: ProxyExchange) => void;
   /** Sends an error response from the proxy itself. Called last, and only if no response has started. */
   readonly sendLocalReply: (status: FailureStatus, message: string) => void;
 }
@@ -99,10 +99,10 @@ const safeMethods: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
 /** RFC 9110 §9.2.2 allows a retry of these methods. */
 const idempotentMethods: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS", "PUT", "DELETE", "TRACE"]);
 
-export class Exchange implements BodyEvents {
+export class ProxyExchange implements BodyEvents {
   readonly #head: RequestHead;
   readonly #downstream: ServerStream;
-  readonly #options: ExchangeOptions;
+  readonly #options: ProxyExchangeOptions;
   readonly #body: RequestBody;
   /** Endpoints that could not be connected to. */
   readonly #refused: Backend[] = [];
@@ -112,7 +112,7 @@ export class Exchange implements BodyEvents {
   /** When bytes last moved in either direction after the response started. */
   #relayedAtMs = 0;
 
-  constructor(head: RequestHead, downstream: ServerStream, options: ExchangeOptions) {
+  constructor(head: RequestHead, downstream: ServerStream, options: ProxyExchangeOptions) {
     this.#head = head;
     this.#downstream = downstream;
     this.#options = options;
@@ -152,7 +152,7 @@ export class Exchange implements BodyEvents {
     this.#body.idleSinceMs = this.#relayedAtMs = world.clock.monotonicMs();
     if (this.#body.length > bodyBytesMax) {
       this.#downstream.consume(bytes.length);
-      return this.#cancel(413, tooLarge(bodyBytesMax));
+      return this.#cancel(413, bodyTooLargeMessage(bodyBytesMax));
     }
     attempt.writer.write(bytes);
     if (attempt.writer.isFull) attempt.unconsumedRequestBytes += bytes.length;

@@ -2,4 +2,4 @@ export { type GatewayPort, IngressProxy, type IngressOptions } from "./ingress.t
 export { AccessLog } from "./telemetry/access-log.ts";
 export { followTlsChallenge } from "./listener/acme-answers.ts";
 export { MeasuredServices } from "./telemetry/measured-services.ts";
-export { watchWith } from "./filters/referenced-data.ts";
+export { createDataWatcher } from "./filters/referenced-data.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { mulberry32 } from "#lib/base/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
-import { hostOf, parseTarget } from "./request/request-target.ts";
-import { chooseEndpoint, chooseForClient } from "./upstream/load-balancer.ts";
+import { hostOfAuthority, parseRequestTarget } from "./request/request-target.ts";
+import { chooseEndpoint, chooseEndpointByHash } from "./upstream/load-balancer.ts";
 
 const endpoints: readonly Backend[] = Array.from({ length: 10 }, (_, index) => ({
   address: `10.42.0.${index}`,
@@ -27,11 +27,11 @@ test("routes match paths as servers interpret them", () => {
     ["/%zz", undefined],
     ["*", "*"],
   ];
-  for (const [target, path] of table) expect([target, parseTarget(target)?.path]).toEqual([target, path]);
+  for (const [target, path] of table) expect([target, parseRequestTarget(target)?.path]).toEqual([target, path]);
 });
 
 test("extracts the host from an HTTP authority", () => {
-  expect(["a.b", "a.b:80", "[::1]", "[::1]:80"].map(hostOf)).toEqual(["a.b", "a.b", "[::1]", "[::1]"]);
+  expect(["a.b", "a.b:80", "[::1]", "[::1]:80"].map(hostOfAuthority)).toEqual(["a.b", "a.b", "[::1]", "[::1]"]);
 });
 
 test("busy endpoints receive few additional requests", () => {
@@ -48,10 +48,10 @@ test("busy endpoints receive few additional requests", () => {
 
 test("with affinity, only clients of a removed endpoint move", () => {
   const clients = Array.from({ length: 1_000 }, (_, index) => `192.0.2.${index}`);
-  const before = clients.map((client) => chooseForClient(endpoints, client)!);
+  const before = clients.map((client) => chooseEndpointByHash(endpoints, client)!);
   const [gone, ...rest] = endpoints;
   clients.forEach((client, index) => {
-    const after = chooseForClient(rest, client)!;
+    const after = chooseEndpointByHash(rest, client)!;
     if (before[index] !== gone) expect(after).toBe(before[index]!);
   });
   for (const each of endpoints) {

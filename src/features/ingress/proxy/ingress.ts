@@ -6,7 +6,7 @@
  * Route table updates apply to new requests. In-flight exchanges are not affected.
  */
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { within } from "#lib/base/index.ts";
+import { raceTimeout } from "#lib/base/index.ts";
 import type {
   BodyEvents,
   ClientHello,
@@ -21,25 +21,32 @@ import {
   type HostOwners,
   probeHost,
   type ProxySettings,
-  referencesOf,
+  routeDataReferencesOf,
   type RoutingInformers,
   RouteTable,
   RoutingSource,
-  settingsOf,
-  TooMuchWorkError,
+  proxySettingsOf,
+  MatchBudgetError,
 } from "../api/routing/index.ts";
-import { AuthServices, type ForwardAuthOptions } from "./filters/forward-auth.ts";
+import { ForwardAuthClient, type ForwardAuthOptions } from "./filters/forward-auth.ts";
 import { ReferencedData, type ReferencedDataOptions } from "./filters/referenced-data.ts";
 import { RequestFilters, type RequestFiltersOptions } from "./filters/request-filters.ts";
 import { answerChallenge, isChallengePath } from "./listener/acme-answers.ts";
 import { CertificateTable, referenceOfCertificate } from "./listener/certificates.ts";
-import { failure, type LocalReply, notFound, probeReply, sendLocalReply, tooLong } from "./local-replies.ts";
-import { clientBehind, forwardedHeaders, isIn, nginxHeaders } from "./request/forwarded.ts";
-import { encodePath, hostOf, parseTarget } from "./request/request-target.ts";
-import type { Client, ProxyRequest } from "./request/request.ts";
+import {
+  errorReply,
+  type LocalReply,
+  notFoundReply,
+  probeReply,
+  sendLocalReply,
+  matchTooLongMessage,
+} from "./local-replies.ts";
+import { forwardedClientOf, forwardedHeaders, isInCidrs, nginxHeaders } from "./request/forwarded.ts";
+import { encodePath, hostOfAuthority, parseRequestTarget } from "./request/request-target.ts";
+import type { DownstreamClient, ProxyRequest } from "./request/request.ts";
 import { IngressMetrics } from "./telemetry/metrics.ts";
 import { RecentFailures } from "./telemetry/recent-failures.ts";
-import { RecordedStream, type Recording, type RequestRecord } from "./telemetry/recorded-stream.ts";
+import { RecordedStream, type RecordedStreamOptions, type RequestRecord } from "./telemetry/recorded-stream.ts";
 import { Forwarder, type ForwarderOptions } from "./upstream/forwarder.ts";
 
 export interface IngressOptions
@@ -86,7 +93,7 @@ export class IngressProxy {
   readonly metrics = new IngressMetrics();
   readonly #options: IngressOptions;
   readonly #source: RoutingSource;
-  readonly #recording: Recording;
+  readonly #recording: RecordedStreamOptions;
   readonly #data: ReferencedData;
   readonly #failures: RecentFailures;
   readonly #forwarder: Forwarder;
@@ -102,11 +109,11 @@ export class IngressProxy {
     const { clock } = options.world;
     this.#options = options;
     this.#source = new RoutingSource(options, { clock: options.world.clock, share: planShare });
-    this.#settings = settingsOf(options.classes);
+    this.#settings = proxySettingsOf(options.classes);
     const data = (this.#data = new ReferencedData(options));
     const failures = (this.#failures = new RecentFailures(clock));
     const forwarder = (this.#forwarder = new Forwarder({ ...options, data, failures }));
-    const services = new AuthServices({
+    const services = new ForwardAuthClient({
       ...options,
       data,
       failures,
@@ -135,7 +142,7 @@ export class IngressProxy {
     await Promise.all([this.#source.synced, endpointSlices.synced]);
     this.#forwarder.start();
     this.#plan();
-    await within(world.clock, dataMsMax, { result: this.#data.synced(), late: undefined });
+    await raceTimeout(world.clock, dataMsMax, { result: this.#data.synced(), late: undefined });
     this.#unsubscribe = this.#source.subscribe(() => this.#planSoon());
     this.#plan();
   }
@@ -159,16 +166,16 @@ export class IngressProxy {
   }
 
   sendsProxyHeader(address: string): boolean {
-    return isIn(this.#settings.proxyProtocolFrom, address);
+    return isInCidrs(this.#settings.proxyProtocolFrom, address);
   }
 
   isTrustedProxy(address: string): boolean {
-    return isIn(this.#settings.trustedProxies, address);
+    return isInCidrs(this.#settings.trustedProxies, address);
   }
 
   chooseTls({ serverName, protocols }: ClientHello, localPort: number): TlsChoice {
     const { findChallenge, defaultCertificate } = this.#options;
-    const host = hostOf(serverName);
+    const host = hostOfAuthority(serverName);
     const challenge = protocols.join() === "acme-tls/1" ? findChallenge?.(host) : undefined;
     if (challenge) return { type: "challenge", context: challenge };
     const port = this.#ports.get(localPort);
@@ -191,16 +198,18 @@ export class IngressProxy {
     return { type: "refuse" };
   }
 
-  onRequest(peer: Client): OnRequest {
+  onRequest(peer: DownstreamClient): OnRequest {
     let trust: { readonly settings: ProxySettings; readonly isTrusted: boolean } | undefined;
     return (head, stream) => {
       if (head.authority === probeHost)
         return sendLocalReply(stream, probeReply(this.#options.proofForProbe?.(peer.address) ?? ""));
       if (trust?.settings !== this.#settings)
         trust = { settings: this.#settings, isTrusted: this.isTrustedProxy(peer.address) };
-      const client = trust.isTrusted ? clientBehind(peer, head, this.#settings.trustedProxies) : peer;
+      const client = trust.isTrusted ? forwardedClientOf(peer, head, this.#settings.trustedProxies) : peer;
       const record = new RecordedStream(head, (client ?? peer).address, stream, this.#recording);
-      const found = client ? this.#route(head, client) : failure(head, 400, "The X-Forwarded-For header is not valid.");
+      const found = client
+        ? this.#route(head, client)
+        : errorReply(head, 400, "The X-Forwarded-For header is not valid.");
       if ("status" in found) record.handler = sendLocalReply(record, found);
       else {
         record.owner = found.route.owner;
@@ -214,15 +223,15 @@ export class IngressProxy {
   }
 
   /** Returns the request with its route, or a local reply if no route matches. */
-  #route(head: RequestHead, client: Client): ProxyRequest | LocalReply {
-    const host = hostOf(head.authority);
+  #route(head: RequestHead, client: DownstreamClient): ProxyRequest | LocalReply {
+    const host = hostOfAuthority(head.authority);
     // A backend may ignore extra trailing dots and serve a host that has a different owner.
-    if (host.endsWith(".")) return failure(head, 400, "The host is not valid.");
+    if (host.endsWith(".")) return errorReply(head, 400, "The host is not valid.");
     // An auth service and the backend might each read a different line. nginx rejects such a request too.
     if (head.headers.filter(([name]) => name === "authorization").length > 1)
-      return failure(head, 400, "The request has more than one Authorization header.");
-    const parsed = parseTarget(head.target);
-    if (parsed === undefined) return failure(head, 400, "The path is not valid.");
+      return errorReply(head, 400, "The request has more than one Authorization header.");
+    const parsed = parseRequestTarget(head.target);
+    if (parsed === undefined) return errorReply(head, 400, "The path is not valid.");
     const { path, query, otherReadings } = parsed;
     const table = this.#ports.get(client.localPort ?? client.port)?.routes;
     const find = (reading: string) =>
@@ -233,11 +242,11 @@ export class IngressProxy {
       const proof =
         route && isChallengePath(route.path.value) ? undefined : answerChallenge(path, this.#options.classes);
       if (proof !== undefined) return proof;
-      if (route === undefined) return notFound(head, { host, path, isKnownHost: table?.knows(host) ?? false });
+      if (route === undefined) return notFoundReply(head, { host, path, isKnownHost: table?.knows(host) ?? false });
       const target = otherReadings.every((each) => find(each) === route) ? parsed.target : encodePath(path) + query;
       return { head: target === head.target ? head : { ...head, target }, client, route, host, path, query };
     } catch (error) {
-      if (error instanceof TooMuchWorkError) return failure(head, 400, tooLong);
+      if (error instanceof MatchBudgetError) return errorReply(head, 400, matchTooLongMessage);
       throw error;
     }
   }
@@ -252,7 +261,7 @@ export class IngressProxy {
   }
 
   #sendSubrequest(about: ProxyRequest, subrequest: RequestHead, stream: ServerStream): BodyEvents | undefined {
-    const host = hostOf(subrequest.authority);
+    const host = hostOfAuthority(subrequest.authority);
     if (host !== about.host && this.#owners?.ownerOf(host)?.namespace !== about.route.namespace) return undefined;
     const found = this.#route(subrequest, { ...about.client, isSecure: true });
     // Any namespace can create a catch-all route, so do not trust a catch-all route from another namespace.
@@ -298,13 +307,13 @@ export class IngressProxy {
       ]),
     );
     this.#owners = owners;
-    this.#settings = settingsOf(classes);
+    this.#settings = proxySettingsOf(classes);
     const served = new Set(all.flatMap(({ routes }) => routes.map(({ owner }) => owner)));
     this.metrics.keep(served);
     this.#failures.keep(served);
     this.#data.follow(
       all.flatMap(({ routes, certificates }) => [
-        ...routes.flatMap(referencesOf),
+        ...routes.flatMap(routeDataReferencesOf),
         ...certificates.map(referenceOfCertificate),
       ]),
     );

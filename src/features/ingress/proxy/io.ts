@@ -5,7 +5,7 @@ import type { IngressOptions } from "./ingress.ts";
 export { acceptConnections } from "./listener/listener.ts";
 
 /** Proxy options that need native libraries, and so are unavailable in browsers. */
-export const machineParts = {
+export const nativeProxyOptions = {
   loadTlsContext,
   hashes: { digestOf, matchesHash },
   createGzipEncoder: () => new GzipEncoder(),

@@ -36,20 +36,20 @@ export function sendLocalReply(stream: ServerStream, { status, headers, body }: 
   return { onData: ({ length: count }) => stream.consume(count), onEnd() {}, onDrained() {}, onAborted() {} };
 }
 
-export function notFound(head: RequestHead, { host, path, isKnownHost }: NotFound): LocalReply {
+export function notFoundReply(head: RequestHead, { host, path, isKnownHost }: UnmatchedRequest): LocalReply {
   const what = isKnownHost ? `the path ${path} of the host ${host}` : `the host ${host} (path ${path})`;
   return page(head, 404, "Not Found", `This cluster has no rule for ${what}.`, `${host}${path}`);
 }
 
-export interface NotFound {
+export interface UnmatchedRequest {
   readonly host: string;
   readonly path: string;
   readonly isKnownHost: boolean;
 }
 
-export const tooLarge = (bytesMax: number): string => `The request body is limited to ${bytesMax} bytes.`;
+export const bodyTooLargeMessage = (bytesMax: number): string => `The request body is limited to ${bytesMax} bytes.`;
 
-export const tooLong = "The path or a header is too long to match against the routes' regular expressions.";
+export const matchTooLongMessage = "The path or a header is too long to match against the routes' regular expressions.";
 
 const titles = {
   400: "Bad Request",
@@ -66,7 +66,7 @@ const titles = {
 
 export type FailureStatus = keyof typeof titles;
 
-export function failure(head: RequestHead, status: FailureStatus, message: string): LocalReply {
+export function errorReply(head: RequestHead, status: FailureStatus, message: string): LocalReply {
   return page(head, status, titles[status], message, head.authority);
 }
 

@@ -1,16 +1,16 @@
 /** Shows the RouteReport of an Ingress, a Gateway or a route. */
 import type { KubeObject } from "#api/index.ts";
-import { Card, Status } from "#dashboard/browser/components/index.ts";
-import { OwnProblems, type View, type ViewProps } from "#dashboard/browser/object/index.ts";
+import { Card, StatusBadge } from "#dashboard/browser/components/index.ts";
+import { ObjectProblems, type KindView, type KindViewProps } from "#dashboard/browser/object/index.ts";
 import { t, useObjects } from "#dashboard/browser/state/index.ts";
 import { routeReportResource } from "./resources.ts";
 import type { IngressState } from "../problems/state.ts";
 
-export const reportedView: View<KubeObject> = { Summary: RouteReport };
+export const routeReportView: KindView<KubeObject> = { Summary: RouteReport };
 
 const tones = { honored: "good", ignored: "busy", refused: "bad" } as const;
 
-export function RouteReport({ resource: { kind }, object: { metadata } }: ViewProps) {
+export function RouteReport({ resource: { kind }, object: { metadata } }: KindViewProps) {
   const { namespace, name } = metadata;
   const report = useObjects(routeReportResource, { namespace }).items.find(
     ({ spec }) => spec.kind === kind && spec.name === name,
@@ -20,7 +20,7 @@ export function RouteReport({ resource: { kind }, object: { metadata } }: ViewPr
   const state: IngressState = { routeReports: [report] };
   return (
     <>
-      <OwnProblems key={report.metadata.resourceVersion} state={state} namespace={namespace} only={kind} />
+      <ObjectProblems key={report.metadata.resourceVersion} state={state} namespace={namespace} only={kind} />
       {annotations.length > 0 && (
         <Card title={t.proxyAnnotations}>
           <ul class="entries">
@@ -29,7 +29,7 @@ export function RouteReport({ resource: { kind }, object: { metadata } }: ViewPr
                 <div>
                   <code>{annotation}</code> <span class="muted">{message}</span>
                 </div>
-                <Status tone={tones[outcome]}>{t.annotationOutcomes[outcome]}</Status>
+                <StatusBadge tone={tones[outcome]}>{t.annotationOutcomes[outcome]}</StatusBadge>
               </li>
             ))}
           </ul>

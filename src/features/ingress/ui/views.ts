@@ -1,9 +1,9 @@
 import { ingressView } from "./ingress.tsx";
-import { reportedView } from "./route-report.tsx";
+import { routeReportView } from "./route-report.tsx";
 
 const gatewayResources = ["gateways", "httproutes", "grpcroutes", "tlsroutes", "backendtlspolicies"];
 
 export const ingressViews = [
   ["ingresses.networking.k8s.io", ingressView] as const,
-  ...gatewayResources.map((plural) => [`${plural}.gateway.networking.k8s.io`, reportedView] as const),
+  ...gatewayResources.map((plural) => [`${plural}.gateway.networking.k8s.io`, routeReportView] as const),
 ];

@@ -2,7 +2,7 @@ import { statSync } from "node:fs";
 import { resolve } from "node:path";
 import { resourceReferences } from "#api/client/index.ts";
 import { checkDns1123Label } from "#api/index.ts";
-import { release } from "#app/index.ts";
+import { releaseMetadata } from "#app/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import {
   defineCommand,
@@ -13,13 +13,19 @@ import {
   UsageError,
   withProgress,
 } from "#cli/index.ts";
-import { asTyped } from "#cli/output/index.ts";
+import { formatUserCommand } from "#cli/output/index.ts";
 import { announceRegistry } from "#features/registry/cli/announce-registry.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
-import { messageOf } from "#node/runtime/docker/io.ts";
+import { dockerErrorMessage } from "#node/runtime/docker/io.ts";
 import { DockerHost } from "./docker-host.ts";
-import { defaultName, removeFromKubeconfig, kubeconfigFlag, kubeconfigPathOf, readKubeconfig } from "./kubeconfig.ts";
-import { firstNodePatch, fullNameOf, type LocalCluster, parseKubeconfig, withCluster } from "./plan.ts";
+import {
+  defaultLocalClusterName,
+  removeFromKubeconfig,
+  kubeconfigFlag,
+  kubeconfigPathOf,
+  readKubeconfig,
+} from "./kubeconfig.ts";
+import { firstNodePatch, prefixedClusterName, type LocalCluster, parseKubeconfig, withCluster } from "./plan.ts";
 
 const syntax = defineCommand(
   "create [name]",
@@ -44,8 +50,8 @@ const nodesMax = 9;
 const startMsMax = 5 * 60_000;
 
 async function createLocal(io: Io, given: string | undefined, options: Options): Promise<void> {
-  const name = given ?? defaultName;
-  if (checkDns1123Label(`${fullNameOf(name)}-1`).length > 0)
+  const name = given ?? defaultLocalClusterName;
+  if (checkDns1123Label(`${prefixedClusterName(name)}-1`).length > 0)
     throw new UsageError("a cluster name may contain only a-z, 0-9 and -");
   const nodes = parseWholeNumber("--nodes", options.nodes ?? "1", { min: 1, max: nodesMax });
   const settings = { name, ...portsOf(options), sharedFolders: options.share.map(existingFolder) };
@@ -55,7 +61,7 @@ async function createLocal(io: Io, given: string | undefined, options: Options):
   const docker = await DockerHost.connect();
   if (await docker.has(name)) {
     throw new UsageError(
-      `the cluster ${name} exists; choose another name, or run "${asTyped(`agent local delete ${name}`)}"`,
+      `the cluster ${name} exists; choose another name, or run "${formatUserCommand(`agent local delete ${name}`)}"`,
     );
   }
   await withProgress(io, named ? `pulling ${named}` : "building the node image", async (progress) => {
@@ -65,20 +71,22 @@ async function createLocal(io: Io, given: string | undefined, options: Options):
       async (error: unknown) => {
         await docker.remove(name);
         removeFromKubeconfig(path, name);
-        throw error instanceof UsageError || io.signal.aborted ? error : new UsageError(explain(messageOf(error)));
+        throw error instanceof UsageError || io.signal.aborted
+          ? error
+          : new UsageError(explain(dockerErrorMessage(error)));
       },
     );
   });
   const url = `https://shop.localhost${settings.httpsPort === 443 ? "" : `:${settings.httpsPort}`}/`;
-  io.out(`The cluster ${name} is ready. ${fullNameOf(name)} is the current context of ${path}. Next:\n\n`);
-  io.out(`  ${asTyped("agent compose up")}    # in a folder with a compose.yaml\n`);
-  io.out(`  ${asTyped("agent deploy shop --image nginx --port 80")}    # serves ${url}\n`);
+  io.out(`The cluster ${name} is ready. ${prefixedClusterName(name)} is the current context of ${path}. Next:\n\n`);
+  io.out(`  ${formatUserCommand("agent compose up")}    # in a folder with a compose.yaml\n`);
+  io.out(`  ${formatUserCommand("agent deploy shop --image nginx --port 80")}    # serves ${url}\n`);
 }
 
 /** Returns undefined on Linux, where the image is built from this binary. */
 function usualImage(): string | undefined {
   if (process.platform === "linux") return undefined;
-  if (release.image !== undefined) return release.image;
+  if (releaseMetadata.image !== undefined) return releaseMetadata.image;
   throw new UsageError("this binary is not a release build, so it has no default node image; specify one with --image");
 }
 
@@ -104,11 +112,16 @@ async function start(io: Io, { docker, cluster, nodes, path, progress }: Start):
     });
   }
   replaceFileSync(path, withCluster(readKubeconfig(path), own, cluster));
-  const session = await openSession(io, { kubeconfig: path, context: fullNameOf(name) });
+  const session = await openSession(io, { kubeconfig: path, context: prefixedClusterName(name) });
   await announceRegistry(session, `127.0.0.1:${apiPort}`);
-  await session.client.patch(resourceReferences.nodes, { name: `${fullNameOf(name)}-1` }, firstNodePatch(cluster), {
-    type: "merge",
-  });
+  await session.client.patch(
+    resourceReferences.nodes,
+    { name: `${prefixedClusterName(name)}-1` },
+    firstNodePatch(cluster),
+    {
+      type: "merge",
+    },
+  );
 }
 
 function portsOf({ apiPort = "6443", httpPort = "80", httpsPort = "443", port }: Options) {

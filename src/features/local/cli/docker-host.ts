@@ -8,13 +8,19 @@ import { runProgram } from "#lib/base/io.ts";
 import {
   awaitProgress,
   connectDocker,
-  ignoring,
+  ignoreStatusCodes,
   importImage,
-  messageOf,
+  dockerErrorMessage,
   openStream,
-  selfTar,
+  agentRootfsTar,
 } from "#node/runtime/docker/io.ts";
-import { clusterLabel, containerOf, fullNameOf, type LocalCluster, socketOf } from "./plan.ts";
+import {
+  clusterLabel,
+  nodeContainerOptions,
+  prefixedClusterName,
+  type LocalCluster,
+  dockerSocketPath,
+} from "./plan.ts";
 
 export class DockerHost {
   readonly #api: Docker;
@@ -28,7 +34,7 @@ export class DockerHost {
     const api = await connectDocker(process.env.DOCKER_HOST ? undefined : await socketOfContext());
     await api.ping().catch((error: unknown) => {
       const remedy = "start it, join the docker group, or set DOCKER_HOST to its socket";
-      throw new UsageError(`Docker does not answer: ${messageOf(error)}; ${remedy}`);
+      throw new UsageError(`Docker does not answer: ${dockerErrorMessage(error)}; ${remedy}`);
     });
     return new DockerHost(api);
   }
@@ -58,7 +64,7 @@ export class DockerHost {
   async ensureOwnImage(): Promise<string> {
     const { size, mtimeMs } = statSync(process.execPath);
     const image = `kubun.local/node:${Bun.hash(`${size} ${mtimeMs}`).toString(36)}`;
-    if (!(await this.#hasImage(image))) await importImage(this.#api, image, selfTar(process.execPath));
+    if (!(await this.#hasImage(image))) await importImage(this.#api, image, agentRootfsTar(process.execPath));
     return image;
   }
 
@@ -69,13 +75,15 @@ export class DockerHost {
       await awaitProgress(this.#api, await this.#api.pull(image));
     } catch (error) {
       const remedy = 'fetch it with "docker pull" or "docker load", or specify another with --image';
-      throw new UsageError(`the image ${image} cannot be pulled: ${messageOf(error)}; ${remedy}`, { cause: error });
+      throw new UsageError(`the image ${image} cannot be pulled: ${dockerErrorMessage(error)}; ${remedy}`, {
+        cause: error,
+      });
     }
     return image;
   }
 
   async #hasImage(image: string): Promise<boolean> {
-    return (await ignoring([404], this.#api.getImage(image).inspect())) !== undefined;
+    return (await ignoreStatusCodes([404], this.#api.getImage(image).inspect())) !== undefined;
   }
 
   /**
@@ -83,7 +91,7 @@ export class DockerHost {
    * network to find a free subnet.
    */
   async createNetwork(name: string): Promise<string> {
-    const options = { Name: fullNameOf(name), CheckDuplicate: true, Labels: { [clusterLabel]: name } };
+    const options = { Name: prefixedClusterName(name), CheckDuplicate: true, Labels: { [clusterLabel]: name } };
     const trial = await this.#api.createNetwork(options);
     const { IPAM } = await trial.inspect();
     await trial.remove();
@@ -98,7 +106,7 @@ export class DockerHost {
     number: number,
     { token, signal }: { token?: string; signal: AbortSignal },
   ): Promise<void> {
-    const container = await this.#api.createContainer(containerOf(cluster, number, token));
+    const container = await this.#api.createContainer(nodeContainerOptions(cluster, number, token));
     await container.start();
     const logs = await openStream(this.#api, `/containers/${container.id}/logs?`, {
       follow: true,
@@ -112,7 +120,7 @@ export class DockerHost {
   /** Runs `agent` in the first node and returns its output. */
   async ask(name: string, words: readonly string[], signal: AbortSignal): Promise<string> {
     const options = { Cmd: ["/usr/bin/agent", ...words], AttachStdout: true, AttachStderr: true };
-    const exec = await this.#api.getContainer(`${fullNameOf(name)}-1`).exec(options);
+    const exec = await this.#api.getContainer(`${prefixedClusterName(name)}-1`).exec(options);
     let errors = "";
     const output = await this.#read(await exec.start({}), { signal, onError: (text) => (errors += text) });
     if ((await exec.inspect()).ExitCode)
@@ -150,10 +158,12 @@ export class DockerHost {
   /** Removes the nodes with all of their data. */
   async remove(name: string): Promise<void> {
     const { containers, volumes, networks } = await this.#partsOf(name);
-    await Promise.all(containers.map(({ Id }) => ignoring([404], this.#api.getContainer(Id).remove({ force: true }))));
+    await Promise.all(
+      containers.map(({ Id }) => ignoreStatusCodes([404], this.#api.getContainer(Id).remove({ force: true }))),
+    );
     await Promise.all([
-      ...volumes.map(({ Name }) => ignoring([404], this.#api.getVolume(Name).remove())),
-      ...networks.map(({ Id }) => ignoring([404], this.#api.getNetwork(Id).remove())),
+      ...volumes.map(({ Name }) => ignoreStatusCodes([404], this.#api.getVolume(Name).remove())),
+      ...networks.map(({ Id }) => ignoreStatusCodes([404], this.#api.getNetwork(Id).remove())),
     ]);
   }
 }
@@ -169,7 +179,7 @@ async function socketOfContext(): Promise<string | undefined> {
   const result = await runProgram(command, { timeoutMs: 10_000 }).catch(() => undefined);
   if (result === undefined) return undefined;
   const host = result.stdout.trim();
-  const socket = socketOf(host);
+  const socket = dockerSocketPath(host);
   if (socket !== undefined) return socket;
   throw new UsageError(`the Docker context points to ${host}; choose a local one with "docker context use"`);
 }

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
-import { listedKubeconfig } from "#cli/connection/index.ts";
+import { kubeconfigFromEnv } from "#cli/connection/index.ts";
 import { defineFlags, type OptionsOf } from "#cli/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { parseKubeconfig, withoutCluster } from "./plan.ts";
@@ -12,11 +12,11 @@ export const kubeconfigFlag = defineFlags().option(
   "kubeconfig to change (default: $KUBECONFIG, ~/.kube/config)",
 );
 
-export const defaultName = "local";
+export const defaultLocalClusterName = "local";
 
 /** Resolves symlinks, so that replacing the file keeps the link. */
 export function kubeconfigPathOf({ kubeconfig }: OptionsOf<typeof kubeconfigFlag>): string {
-  const path = resolve(kubeconfig ?? listedKubeconfig() ?? join(homedir(), ".kube", "config"));
+  const path = resolve(kubeconfig ?? kubeconfigFromEnv() ?? join(homedir(), ".kube", "config"));
   return existsSync(path) ? realpathSync(path) : path;
 }
 

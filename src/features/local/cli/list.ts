@@ -1,7 +1,7 @@
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
-import { asTyped, formatData, formatTable, isDataFormat } from "#cli/output/index.ts";
+import { formatUserCommand, formatData, formatTable, isDataFormat } from "#cli/output/index.ts";
 import { DockerHost } from "./docker-host.ts";
-import { clusterLabel, fullNameOf } from "./plan.ts";
+import { clusterLabel, prefixedClusterName } from "./plan.ts";
 
 const syntax = defineCommand("list", "list the local clusters")
   .outputs("table", "json", "yaml")
@@ -17,7 +17,7 @@ async function listLocal(io: Io, { output }: Options): Promise<void> {
     Map.groupBy(all, ({ Labels }) => Labels[clusterLabel]!),
     ([name, nodes]) => ({
       name,
-      context: fullNameOf(name),
+      context: prefixedClusterName(name),
       nodes: nodes.length,
       running: nodes.filter(({ State }) => State === "running").length,
       ports: nodes.flatMap(({ Ports }) => Ports.flatMap(({ PublicPort }) => PublicPort ?? [])).sort((a, b) => a - b),
@@ -25,7 +25,7 @@ async function listLocal(io: Io, { output }: Options): Promise<void> {
   ).sort((a, b) => a.name.localeCompare(b.name));
   if (isDataFormat(output)) return io.out(formatData(clusters, output));
   if (clusters.length === 0)
-    return io.error(`There is no local cluster. "${asTyped("agent local create")}" makes one.\n`);
+    return io.error(`There is no local cluster. "${formatUserCommand("agent local create")}" makes one.\n`);
   const cells = clusters.map(({ name, context, nodes, running, ports }) => [
     name,
     context,

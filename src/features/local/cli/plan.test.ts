@@ -1,5 +1,12 @@
 import { expect, test } from "bun:test";
-import { addressOf, containerOf, parseKubeconfig, socketOf, withCluster, withoutCluster } from "./plan.ts";
+import {
+  localNodeAddress,
+  nodeContainerOptions,
+  parseKubeconfig,
+  dockerSocketPath,
+  withCluster,
+  withoutCluster,
+} from "./plan.ts";
 
 const parse = (text: string) => parseKubeconfig("config", text);
 const own = parse(
@@ -26,13 +33,13 @@ test.each(["[", "a text", "contexts: 3", "a: 1\n---\nb: 2"])("never overwrites t
 test("only the first node publishes ports, and only on the loopback address", () => {
   const ports = { apiPort: 7443, httpPort: 80, httpsPort: 443, otherPorts: [] };
   const cluster = { name: "a", image: "i", subnet: "192.168.16.0/20", sharedFolders: [], ...ports };
-  expect(containerOf(cluster, 1).HostConfig!.PortBindings["6443/tcp"]).toEqual([
+  expect(nodeContainerOptions(cluster, 1).HostConfig!.PortBindings["6443/tcp"]).toEqual([
     { HostIp: "127.0.0.1", HostPort: "7443" },
   ]);
-  expect(containerOf(cluster, 2, "token").HostConfig!.PortBindings).toEqual({});
-  const { Cmd, Env } = containerOf(cluster, 2, "secret");
+  expect(nodeContainerOptions(cluster, 2, "token").HostConfig!.PortBindings).toEqual({});
+  const { Cmd, Env } = nodeContainerOptions(cluster, 2, "secret");
   expect([Cmd!.join().includes("secret"), Env]).toEqual([false, ["KUBUN_TOKEN=secret"]]);
-  expect(addressOf(cluster, 2)).toBe("192.168.16.3");
+  expect(localNodeAddress(cluster, 2)).toBe("192.168.16.3");
 });
 
 test("maps a shared Windows directory to a valid Linux path", () => {
@@ -44,7 +51,7 @@ test("maps a shared Windows directory to a valid Linux path", () => {
     sharedFolders: ["C:\\Users\\me", "/a\\b"],
     ...ports,
   };
-  expect(containerOf(cluster, 1).HostConfig!.Mounts!.slice(1)).toMatchObject([
+  expect(nodeContainerOptions(cluster, 1).HostConfig!.Mounts!.slice(1)).toMatchObject([
     { Source: "C:\\Users\\me", Target: "/c/Users/me" },
     { Source: "/a\\b", Target: "/a\\b" },
   ]);
@@ -52,5 +59,5 @@ test("maps a shared Windows directory to a valid Linux path", () => {
 
 test("the Docker context must point to a local socket", () => {
   const hosts = ["unix:///Users/me/.colima/docker.sock", "npipe:////./pipe/docker_engine", "ssh://me@far"];
-  expect(hosts.map(socketOf)).toEqual(["/Users/me/.colima/docker.sock", "//./pipe/docker_engine", undefined]);
+  expect(hosts.map(dockerSocketPath)).toEqual(["/Users/me/.colima/docker.sock", "//./pipe/docker_engine", undefined]);
 });

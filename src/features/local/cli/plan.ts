@@ -23,10 +23,10 @@ export interface LocalCluster {
 export const clusterLabel = "kubun.dev/local-cluster";
 
 /** Returns the name of the cluster's network and context. Node names append a number. */
-export const fullNameOf = (name: string): string => `kubun-${name}`;
+export const prefixedClusterName = (name: string): string => `kubun-${name}`;
 
 /** Addresses are static, so that servers find each other after Docker restarts. The gateway has the first address. */
-export function addressOf({ subnet }: Pick<LocalCluster, "subnet">, number: number): string {
+export function localNodeAddress({ subnet }: Pick<LocalCluster, "subnet">, number: number): string {
   return subnet.replace(/(\d+)\/\d+$/, (_, last: string) => String(Number(last) + 1 + number));
 }
 
@@ -34,14 +34,14 @@ export function addressOf({ subnet }: Pick<LocalCluster, "subnet">, number: numb
 const ownCgroups = { CgroupnsMode: "private" };
 
 /** Node 1 bootstraps the cluster and publishes the ports. The other nodes need a join token. */
-export function containerOf(cluster: LocalCluster, number: number, token?: string): ContainerCreateOptions {
+export function nodeContainerOptions(cluster: LocalCluster, number: number, token?: string): ContainerCreateOptions {
   const { apiPort, httpPort, httpsPort, otherPorts, sharedFolders } = cluster;
-  const network = fullNameOf(cluster.name);
+  const network = prefixedClusterName(cluster.name);
   const name = `${network}-${number}`;
   const Labels = { [clusterLabel]: cluster.name };
   const ports =
     number === 1 ? [[6443, apiPort], ...[httpPort, httpsPort, ...otherPorts].map((port) => [port, port])] : [];
-  const start = token === undefined ? ["up"] : ["join", addressOf(cluster, 1)];
+  const start = token === undefined ? ["up"] : ["join", localNodeAddress(cluster, 1)];
   return {
     name,
     Hostname: name,
@@ -71,7 +71,9 @@ export function containerOf(cluster: LocalCluster, number: number, token?: strin
         ports.map(([inner, outer]) => [`${inner}/tcp`, [{ HostIp: "127.0.0.1", HostPort: String(outer) }]]),
       ),
     },
-    NetworkingConfig: { EndpointsConfig: { [network]: { IPAMConfig: { IPv4Address: addressOf(cluster, number) } } } },
+    NetworkingConfig: {
+      EndpointsConfig: { [network]: { IPAMConfig: { IPv4Address: localNodeAddress(cluster, number) } } },
+    },
   };
 }
 
@@ -110,7 +112,7 @@ export function withCluster(
   own: Kubeconfig,
   { name, apiPort }: Pick<LocalCluster, "name" | "apiPort">,
 ): string {
-  const entry = fullNameOf(name);
+  const entry = prefixedClusterName(name);
   const others = withoutEntries(config, entry);
   const cluster = { ...(own.clusters![0]!["cluster"] as JsonObject), server: `https://127.0.0.1:${apiPort}` };
   return dumpYaml({
@@ -124,7 +126,7 @@ export function withCluster(
 
 /** Returns undefined if `config` lacks the cluster. Never selects another context, which could be production. */
 export function withoutCluster(config: Kubeconfig, name: string): string | undefined {
-  const entry = fullNameOf(name);
+  const entry = prefixedClusterName(name);
   if (!config.contexts?.some((each) => each["name"] === entry)) return undefined;
   return dumpYaml({
     ...withoutEntries(config, entry),
@@ -140,6 +142,6 @@ const withoutEntries = (config: Kubeconfig, entry: string): Kubeconfig => ({
 });
 
 /** Returns the socket path of a `docker context inspect` host, or undefined for a remote daemon. */
-export function socketOf(host: string): string | undefined {
+export function dockerSocketPath(host: string): string | undefined {
   return /^(?:unix|npipe):\/\/(.+)$/.exec(host)?.[1];
 }

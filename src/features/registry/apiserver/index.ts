@@ -1,6 +1,6 @@
 /** Mounts the OCI distribution API in the API server. Its clients, such as `docker push`, know nothing of Kubernetes. */
 import { ApiError, clusterImages } from "#api/index.ts";
-import { anonymous, type Handler, type MountedApi, type RequestContext } from "#apiserver/index.ts";
+import { anonymousUser, type Handler, type MountedApi, type RequestContext } from "#apiserver/index.ts";
 
 export const registryApi = (serve: MountedApi["serve"]): MountedApi => ({
   prefix: "/v2",
@@ -40,7 +40,7 @@ function basicPassword(authorization: string): string | undefined {
 async function challengeRegistryClients(context: RequestContext, next: Handler): Promise<Response> {
   const response = await next(context).catch((error: unknown) => {
     if (!(error instanceof ApiError) || (error.code !== 401 && error.code !== 403)) throw error;
-    const isUnauthenticated = error.code === 401 || context.user === anonymous;
+    const isUnauthenticated = error.code === 401 || context.user === anonymousUser;
     const message = isUnauthenticated
       ? 'log in with "agent image login", or with a cluster token as the password'
       : error.message;

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { createClient, type Transport } from "#api/client/index.ts";
 import { kubeletProcess, remoteImageCommands, subprocesses } from "#app/common/index.ts";
-import { defineHostComponent, started, whileRunning } from "#app/components/index.ts";
+import { defineHostComponent, startedComponent, whileRunning } from "#app/components/index.ts";
 import { architecture } from "#app/config/index.ts";
 import { diskReservesOf } from "#app/config/io.ts";
 import { registryApi } from "../apiserver/index.ts";
@@ -28,7 +28,7 @@ export const imageRegistry = defineHostComponent({
       const caller = createClient({ transport: sendAsCaller, userAgent: "registry" });
       return (await open())?.handle(request, caller) ?? withoutImages();
     };
-    return started(registryApi(handle), () => registry?.stop());
+    return startedComponent(registryApi(handle), () => registry?.stop());
   },
 });
 

@@ -1,7 +1,7 @@
 /** `agent image login` gives Docker, Podman and skopeo the kubeconfig's credentials for the cluster's registry. */
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { ifAbsent, resourceReferences } from "#api/client/index.ts";
+import { ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import { openSession, type Session } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { replaceFileSync, runProgram } from "#lib/base/io.ts";
@@ -55,8 +55,8 @@ async function loginDocker(io: Io, { client }: Session, host: string): Promise<v
   const account = { namespace: "kube-system", name: "image-pusher" };
   const role = { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "kubun:image-pusher" };
   const binding = { metadata: { name: role.name }, roleRef: role, subjects: [{ kind: "ServiceAccount", ...account }] };
-  await ifAbsent(client.create(resourceReferences.serviceAccounts, { metadata: account }));
-  await ifAbsent(client.create(resourceReferences.clusterRoleBindings, binding));
+  await ignoreAlreadyExists(client.create(resourceReferences.serviceAccounts, { metadata: account }));
+  await ignoreAlreadyExists(client.create(resourceReferences.clusterRoleBindings, binding));
   const body = JSON.stringify({ spec: { expirationSeconds: tokenDays * 86_400 } });
   const path = `/api/v1/namespaces/${account.namespace}/serviceaccounts/${account.name}/token`;
   const { status } = (await (await client.raw(path, { method: "POST", body })).json()) as { status: { token: string } };

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
-import { askAgent } from "#app/index.ts";
-import { agentOf } from "#cli/commands/index.ts";
+import { callAdminSocket } from "#app/index.ts";
+import { adminTargetOf } from "#cli/commands/index.ts";
 import { dataDirFlag, defineCommand, type Io, type OptionsOf, UsageError, withProgress } from "#cli/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import { receiveFromSocket } from "#node/images/io.ts";
@@ -23,7 +23,7 @@ async function saveImages(io: Io, images: readonly string[], options: Options): 
   }
   await withProgress(io, `saving ${images.join(", ")}`, async ({ update }) => {
     const send = (socket: string) =>
-      askAgent({ ...agentOf(options), signal: io.signal }, "saveImages", { images, socket });
+      callAdminSocket({ ...adminTargetOf(options), signal: io.signal }, "saveImages", { images, socket });
     let sizeBytes = 0;
     async function* counted(): AsyncIterable<Uint8Array> {
       for await (const chunk of receiveFromSocket(send, io.signal)) {

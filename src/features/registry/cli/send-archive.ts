@@ -7,7 +7,7 @@ import { temporaryDirectory } from "#lib/base/io.ts";
 import { imageNameHeader, manifestMediaTypes, type ParsedManifest, parseManifest } from "#node/runtime/images/index.ts";
 import { ImageArchive } from "#node/runtime/images/io.ts";
 
-export interface Sent {
+export interface ArchiveUploadResult {
   readonly names: readonly string[];
   readonly sentBytes: number;
 }
@@ -16,7 +16,7 @@ export interface Sent {
 const repository = "/v2/loads";
 const [indexType, manifestType] = manifestMediaTypes;
 
-export async function sendArchive(io: Io, { client }: Session, path: string): Promise<Sent> {
+export async function sendArchive(io: Io, { client }: Session, path: string): Promise<ArchiveUploadResult> {
   using folder = temporaryDirectory("kubun-image-");
   using archive = await ImageArchive.open(path, folder.path);
   const images = await archive.images();

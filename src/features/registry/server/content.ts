@@ -27,9 +27,9 @@ const tagSchema = v.object({
 export type Tag = Infer<typeof tagSchema>;
 
 /** How long an untagged blob is kept after its last use, because its manifest may still arrive. */
-export const looseBlobMs = 3_600_000;
+export const untaggedBlobTtlMs = 3_600_000;
 
-export class Content {
+export class RegistryContentStore {
   readonly uploadDir: string;
   /** Keyed by `repository:tag`. */
   readonly #tags: Map<string, Tag>;
@@ -111,7 +111,7 @@ export class Content {
     const needed = new Set([...this.#tags.values()].flatMap(({ blobs }) => blobs));
     for (const hex of readdirSync(this.blobDir)) {
       const digest = `sha256:${hex}`;
-      const isOld = this.#clock.now() - statSync(this.pathOf(digest)).mtimeMs > looseBlobMs;
+      const isOld = this.#clock.now() - statSync(this.pathOf(digest)).mtimeMs > untaggedBlobTtlMs;
       if (!needed.has(digest) && (isOld || adopted.includes(digest))) rmSync(this.pathOf(digest));
     }
   }

@@ -8,7 +8,7 @@ import {
   pushedIndexesAnnotation,
 } from "#api/index.ts";
 import { type Clock, errorMessage, Semaphore } from "#lib/base/index.ts";
-import { type ImageCommands, objectNameOf, writeEntry } from "#node/images/index.ts";
+import { type ImageCommands, clusterImageNameOf, upsertClusterImage } from "#node/images/index.ts";
 import {
   choosePlatform,
   type ImageManifest,
@@ -16,7 +16,7 @@ import {
   type ParsedManifest,
   parseManifest,
 } from "#node/runtime/images/index.ts";
-import type { Content, Tag } from "./content.ts";
+import type { RegistryContentStore, Tag } from "./content.ts";
 import { RegistryError } from "./errors.ts";
 
 export const manifestBytesMax = 4 * 1024 * 1024;
@@ -25,16 +25,16 @@ const tagsMax = 10_000;
 const childrenMax = 256;
 const imageConfigTypes = ["application/vnd.oci.image.config.v1+json", "application/vnd.docker.container.image.v1+json"];
 
-export interface ManifestsOptions {
+export interface ManifestServiceOptions {
   readonly clock: Pick<Clock, "now">;
   readonly nodeName: string;
-  readonly content: Content;
+  readonly content: RegistryContentStore;
   readonly images: ImageCommands;
   /** This server's architecture, as a GOARCH value. */
   readonly architecture: string;
 }
 
-export interface Push {
+export interface ManifestPush {
   /** Client that acts as the pushing user. */
   readonly caller: Client;
   readonly bytes: Uint8Array;
@@ -54,21 +54,21 @@ interface ChosenImage {
 
 export const digestOf = (bytes: Uint8Array): string => `sha256:${Bun.SHA256.hash(bytes, "hex")}`;
 
-export class Manifests {
-  readonly #of: ManifestsOptions;
+export class ManifestService {
+  readonly #of: ManifestServiceOptions;
   /** Serializes tag changes. */
   readonly #turn = new Semaphore(1);
 
-  constructor(of: ManifestsOptions) {
+  constructor(of: ManifestServiceOptions) {
     this.#of = of;
   }
 
   /** Returns warnings once the nodes can run the image. Rejects with RegistryError or the API server's error. */
-  put(push: Push): Promise<readonly string[]> {
+  put(push: ManifestPush): Promise<readonly string[]> {
     return this.#turn.run(() => this.#put(push));
   }
 
-  async #put(push: Push): Promise<readonly string[]> {
+  async #put(push: ManifestPush): Promise<readonly string[]> {
     const { caller, bytes, key, references } = push;
     const { content } = this.#of;
     const digest = digestOf(bytes);
@@ -101,7 +101,10 @@ export class Manifests {
    * Writes the ClusterImages as the caller. The image gets its names on this server only after the API server has
    * accepted the ClusterImages.
    */
-  async #publish({ caller, bytes, references }: Push, { digest, manifest, indexes }: ChosenImage): Promise<void> {
+  async #publish(
+    { caller, bytes, references }: ManifestPush,
+    { digest, manifest, indexes }: ChosenImage,
+  ): Promise<void> {
     const { clock, content, images, nodeName, architecture } = this.#of;
     const annotations = {
       [loadedAtAnnotation]: formatTime(clock.now()),
@@ -118,13 +121,13 @@ export class Manifests {
     } as const;
     const entries = references.map((reference) => ({ annotations, spec: { ...spec, reference } }));
     // Dry-run first, so that if one name is rejected, no other name changes and nothing is unpacked.
-    for (const entry of entries) await writeEntry(caller, entry, { dryRun: true });
+    for (const entry of entries) await upsertClusterImage(caller, entry, { dryRun: true });
     await images.stage({ folder: content.blobDir, digest }).catch((error: unknown) => {
       throw new RegistryError("MANIFEST_INVALID", errorMessage(error));
     });
     const written: ClusterImage[] = [];
     try {
-      for (const entry of entries) written.push(await writeEntry(caller, entry));
+      for (const entry of entries) written.push(await upsertClusterImage(caller, entry));
     } finally {
       await images.finishPush(written);
     }
@@ -226,7 +229,7 @@ export class Manifests {
     const { images, architecture } = this.#of;
     for (const { reference, digest } of await images.pushed()) {
       if (digest !== tag?.image?.digest || !tag.image.references.includes(reference)) continue;
-      await ifFound(caller.delete(clusterImages, { name: objectNameOf(reference, architecture) }));
+      await ifFound(caller.delete(clusterImages, { name: clusterImageNameOf(reference, architecture) }));
       await images.removeEnded(reference);
     }
   }

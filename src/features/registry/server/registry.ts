@@ -9,15 +9,15 @@ import { concatBytes, type DiskReserve, repeat, type World } from "#lib/base/ind
 import type { ImageCommands } from "#node/images/index.ts";
 import {
   digestPattern,
-  fullName,
+  normalizeImageName,
   imageNameHeader,
   localRegistry,
   manifestMediaTypes,
 } from "#node/runtime/images/index.ts";
-import { Content } from "./content.ts";
+import { RegistryContentStore } from "./content.ts";
 import { RegistryError } from "./errors.ts";
-import { digestOf, manifestBytesMax, Manifests } from "./manifests.ts";
-import { Uploads } from "./uploads.ts";
+import { digestOf, manifestBytesMax, ManifestService } from "./manifests.ts";
+import { BlobUploads } from "./uploads.ts";
 
 export interface RegistryOptions {
   readonly world: World;
@@ -56,15 +56,21 @@ export const registryRoutes = [
 ] as const;
 
 export class Registry {
-  readonly #content: Content;
-  readonly #uploads: Uploads;
-  readonly #manifests: Manifests;
+  readonly #content: RegistryContentStore;
+  readonly #uploads: BlobUploads;
+  readonly #manifests: ManifestService;
   readonly #stopCollecting: () => void;
 
   constructor({ world, folder, diskReserves, images, nodeName, architecture }: RegistryOptions) {
-    this.#content = new Content(folder, world.clock, images);
-    this.#uploads = new Uploads(world, this.#content.uploadDir, diskReserves);
-    this.#manifests = new Manifests({ clock: world.clock, content: this.#content, images, nodeName, architecture });
+    this.#content = new RegistryContentStore(folder, world.clock, images);
+    this.#uploads = new BlobUploads(world, this.#content.uploadDir, diskReserves);
+    this.#manifests = new ManifestService({
+      clock: world.clock,
+      content: this.#content,
+      images,
+      nodeName,
+      architecture,
+    });
     this.#stopCollecting = repeat(world.clock, collectMs, () =>
       this.#manifests
         .collect()
@@ -93,7 +99,7 @@ export class Registry {
     if (/^\/v2\/?$/.test(url.pathname)) return Response.json({});
     const [, repository, kind, last = ""] = pathPattern.exec(url.pathname.replace(/\/blobs\/uploads$/, "$&/")) ?? [];
     if (repository === undefined) throw new RegistryError("UNSUPPORTED", "the registry has no such path", 404);
-    if (!/^[\w./-]+$/.test(repository) || fullName(`${localRegistry}/${repository}`) === undefined) {
+    if (!/^[\w./-]+$/.test(repository) || normalizeImageName(`${localRegistry}/${repository}`) === undefined) {
       throw new RegistryError("NAME_INVALID", "a repository name must look like shop or team/shop");
     }
     const call = { request, caller, url, repository, last: last.replace(/%3A/i, ":") };
@@ -183,14 +189,14 @@ export class Registry {
     if (isByDigest && validDigest(last) !== digest)
       throw new RegistryError("DIGEST_INVALID", `the manifest has the digest ${digest}`);
     const key = isByDigest ? undefined : `${repository}:${last}`;
-    const ofHost = fullName(`${url.host}/${key}`);
+    const ofHost = normalizeImageName(`${url.host}/${key}`);
     // A host without a dot or a port would be parsed as a Docker Hub user.
     const hosts = ofHost?.startsWith(`${url.host}/`) ? [localRegistry, url.host] : [localRegistry];
     const names =
       key === undefined
         ? (request.headers.get(imageNameHeader)?.split(",") ?? [])
         : hosts.map((host) => `${host}/${key}`);
-    const references = names.flatMap((name) => fullName(name) ?? []);
+    const references = names.flatMap((name) => normalizeImageName(name) ?? []);
     if (references.length < names.length)
       throw new RegistryError("NAME_INVALID", `${names.join(", ")} is not a valid image name`);
     const warnings = await this.#manifests.put({ caller, bytes, key, references: [...new Set(references)] });

@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
-import { type Cancel, type DiskReserve, errorMessage, within, type World } from "#lib/base/index.ts";
+import { type Cancel, type DiskReserve, errorMessage, raceTimeout, type World } from "#lib/base/index.ts";
 import { findDiskShortage, renameDurablySync } from "#lib/base/io.ts";
 import { RegistryError } from "./errors.ts";
 
@@ -22,7 +22,7 @@ interface Upload {
   cancelExpiry: Cancel | undefined;
 }
 
-export class Uploads {
+export class BlobUploads {
   readonly #world: World;
   readonly #folder: string;
   readonly #diskReserves: () => readonly DiskReserve[];
@@ -78,7 +78,10 @@ export class Uploads {
     await using file = await open(upload.path, "a", 0o600);
     const reader = body?.getReader();
     for (let checkAt = 0; reader !== undefined;) {
-      const next = await within(this.#world.clock, uploadLimits.idleMs, { result: reader.read(), late: undefined });
+      const next = await raceTimeout(this.#world.clock, uploadLimits.idleMs, {
+        result: reader.read(),
+        late: undefined,
+      });
       if (next === undefined) throw new Error("the client stopped sending data");
       if (next.done) break;
       if (upload.sizeBytes >= checkAt) {

@@ -1,5 +1,5 @@
 /** The phases of a rotation that the nodes carry out: node keys, CAs and ServiceAccount tokens. */
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { awaitResult } from "#cli/connection/index.ts";
 import { type Io, UsageError } from "#cli/index.ts";
 import { formatTable } from "#cli/output/index.ts";
@@ -13,7 +13,7 @@ const stallMsMax = 180_000;
 const cancelMsMax = 5_000;
 
 /** Returns the nodes to remove. Throws if a new rotation would wait for a node that is down. */
-export function checkNodes(
+export function checkNodesForRotation(
   io: Io,
   nodes: UpgradeStatus["nodes"],
   { without, isResuming }: { readonly without: readonly string[]; readonly isResuming: boolean },
@@ -41,11 +41,13 @@ export async function startRotation(
 ): Promise<string | undefined> {
   const { io, agent } = context;
   await awaitBackups(context);
-  const id = await askAgent(agent, "startRotation");
+  const id = await callAdminSocket(agent, "startRotation");
   await using unapproved = new AsyncDisposableStack();
   // Also runs after Ctrl-C. If it fails, the leader cancels the rotation later.
   unapproved.defer(() =>
-    askAgent({ ...agent, signal: AbortSignal.timeout(cancelMsMax) }, "cancelRotation", { id }).catch(() => undefined),
+    callAdminSocket({ ...agent, signal: AbortSignal.timeout(cancelMsMax) }, "cancelRotation", { id }).catch(
+      () => undefined,
+    ),
   );
   const { fingerprints } = await awaitProgress(context, id, ({ waitingFor }) => waitingFor.length === 0);
   if (fingerprints.length > 1) {
@@ -62,7 +64,7 @@ export async function startRotation(
   }
   // One may have begun just before the rotation.
   await awaitBackups(context);
-  await askAgent(agent, "approveRotation", { id, fingerprints });
+  await callAdminSocket(agent, "approveRotation", { id, fingerprints });
   unapproved.move();
   return id;
 }
@@ -88,7 +90,7 @@ async function awaitProgress(
 ): Promise<RotationProgress> {
   const progress = await awaitResult(io, {
     activity: "replacing credentials",
-    read: () => askAgent(agent, "rotationProgress"),
+    read: () => callAdminSocket(agent, "rotationProgress"),
     pendingOf: (now) => (now?.id !== id || now.contested.length > 0 || isDone(now) ? undefined : describeProgress(now)),
     stallMsMax,
     advice: 'See "agent status" and the log of the node. To continue without a node, pass --without NODE.',

@@ -23,7 +23,7 @@ export interface ServerSettings {
   readonly encryptionConfigFile: string | undefined;
 }
 
-export function describePlan({ snapshotLocation }: ServerSettings): string {
+export function describeRotationPlan({ snapshotLocation }: ServerSettings): string {
   const snapshots =
     snapshotLocation === undefined
       ? ""
@@ -49,7 +49,7 @@ export interface RotationReport {
   readonly remaining: readonly Task[];
 }
 
-export async function collectReport(
+export async function collectRotationReport(
   client: Client,
   facts: ServerSettings & StoredSecretsOutcome & { readonly stalePods: readonly string[] },
 ): Promise<RotationReport> {
@@ -104,7 +104,7 @@ async function findLockedOutUsers(client: Client): Promise<readonly string[]> {
   return [...having("invalid").difference(having("active"))].sort();
 }
 
-export function formatReport({ backupPassword, remaining }: RotationReport): string {
+export function formatRotationReport({ backupPassword, remaining }: RotationReport): string {
   const backups =
     backupPassword === undefined
       ? 'Restoring an earlier snapshot brings the old keys back, so run "agent snapshot save" now.\n'

@@ -1,4 +1,4 @@
-import { askAgent, dataPaths } from "#app/index.ts";
+import { callAdminSocket, dataPaths } from "#app/index.ts";
 import { findDataDirectory, openSession } from "#cli/connection/index.ts";
 import {
   dataDirFlag,
@@ -11,9 +11,15 @@ import {
 } from "#cli/index.ts";
 import { formatData, isDataFormat } from "#cli/output/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { awaitClusterKeys, checkNodes, startRotation } from "./cluster-keys.ts";
+import { awaitClusterKeys, checkNodesForRotation, startRotation } from "./cluster-keys.ts";
 import type { RotationContext } from "./context.ts";
-import { collectReport, describePlan, formatReport, type RotationReport, type ServerSettings } from "./report.ts";
+import {
+  collectRotationReport,
+  describeRotationPlan,
+  formatRotationReport,
+  type RotationReport,
+  type ServerSettings,
+} from "./report.ts";
 import { replaceStoredSecrets } from "./stored-secrets.ts";
 
 const syntax = defineCommand(
@@ -42,27 +48,30 @@ async function rotateCredentials(io: Io, options: Options): Promise<number> {
   const agent = { dataDirectory, signal: io.signal };
   const connect = async () => (await openSession(io, { kubeconfig: dataPaths(dataDirectory).kubeconfig })).client;
   const context: RotationContext = { io, agent, connect };
-  const running = await withProgress(io, "checking the cluster", () => askAgent(agent, "rotationProgress"));
+  const running = await withProgress(io, "checking the cluster", () => callAdminSocket(agent, "rotationProgress"));
   if (options.dismiss) {
     if (running) throw new UsageError("cannot dismiss a rotation that has begun; to continue it, omit --dismiss");
     return dismissAdvice(context, options);
   }
 
-  const survey = await askAgent(agent, "surveyForRotation");
-  const removals = checkNodes(io, survey.nodes, { without: options.without ?? [], isResuming: running !== undefined });
+  const survey = await callAdminSocket(agent, "surveyForRotation");
+  const removals = checkNodesForRotation(io, survey.nodes, {
+    without: options.without ?? [],
+    isResuming: running !== undefined,
+  });
   const approved = running?.phase === "nodeKeys" ? undefined : running;
   io.error(
     approved
       ? `Continuing the rotation that began at ${new Date(approved.startedMs).toISOString()}. A later theft needs another run.\n`
-      : describePlan(survey),
+      : describeRotationPlan(survey),
   );
   const removal = removals.length === 0 ? "" : `This removes ${removals.join(", ")} from the cluster. `;
   const mustAsk = !options.yes && (!approved || removals.length > 0);
   if (mustAsk && !(await isConfirmed(io, `${removal}Continue?`))) return 1;
   for (const name of removals)
-    await withProgress(io, `removing ${name}`, () => askAgent(agent, "removeMember", { name }));
+    await withProgress(io, `removing ${name}`, () => callAdminSocket(agent, "removeMember", { name }));
   // Its node keys may have been stolen since.
-  if (running && !approved) await askAgent(agent, "cancelRotation", { id: running.id });
+  if (running && !approved) await callAdminSocket(agent, "cancelRotation", { id: running.id });
 
   try {
     for (let id = approved?.id; ; id = undefined) {
@@ -70,8 +79,9 @@ async function rotateCredentials(io: Io, options: Options): Promise<number> {
       if (id === undefined) return 1;
       const report = await completeRotation(context, id, survey);
       // Printed first, because a run that is interrupted before its end shows the new password again.
-      if (report) io.out(isDataFormat(options.output) ? formatData(report, options.output) : formatReport(report));
-      await askAgent(agent, "finishRotation", { id });
+      if (report)
+        io.out(isDataFormat(options.output) ? formatData(report, options.output) : formatRotationReport(report));
+      await callAdminSocket(agent, "finishRotation", { id });
       if (report) return 0;
       io.error("A removed server or a restored snapshot has the new keys too, so they are replaced once more.\n");
     }
@@ -91,7 +101,7 @@ async function completeRotation(
   const progress = await awaitClusterKeys(context, id);
   // Replaced in any case, because another round may never be approved.
   const stored = await replaceStoredSecrets(context, progress);
-  const report = await collectReport(await context.connect(), {
+  const report = await collectRotationReport(await context.connect(), {
     ...settings,
     ...stored,
     stalePods: progress.stalePods,
@@ -101,7 +111,7 @@ async function completeRotation(
 
 async function dismissAdvice({ io, agent }: RotationContext, { output, without }: Options): Promise<number> {
   if (without?.length) throw new UsageError("--dismiss removes no node; omit --without");
-  const dismissed = await askAgent(agent, "dismissRotationAdvice");
+  const dismissed = await callAdminSocket(agent, "dismissRotationAdvice");
   const text = dismissed
     ? "The advice was dismissed. No credential was replaced.\n"
     : "There is no advice to dismiss.\n";

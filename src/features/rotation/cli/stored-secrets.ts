@@ -1,7 +1,7 @@
 /** Replaces the secrets that are kept in the store. This runs last, when no old credential can read the store. */
 import type { Client } from "#api/client/index.ts";
 import { keyOf } from "#api/index.ts";
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { awaitReencryption } from "#cli/commands/index.ts";
 import { awaitResult } from "#cli/connection/index.ts";
 import { type Io, withProgress } from "#cli/index.ts";
@@ -33,10 +33,10 @@ export async function replaceStoredSecrets(
   const once = async (step: string, work?: () => Promise<unknown>): Promise<void> => {
     if (completedSteps.includes(step)) return;
     await work?.();
-    await askAgent(agent, "completeRotationStep", { id, step });
+    await callAdminSocket(agent, "completeRotationStep", { id, step });
   };
   // First, so that no new secret is stored under the old key.
-  await once("encryption", async () => awaitReencryption(io, agent, await askAgent(agent, "addEncryptionKey")));
+  await once("encryption", async () => awaitReencryption(io, agent, await callAdminSocket(agent, "addEncryptionKey")));
 
   const client = await connect();
   const backupPassword = await replaceBackupPassword(client, id);

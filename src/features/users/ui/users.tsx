@@ -3,33 +3,33 @@ import { useMemo, useState } from "preact/hooks";
 import { type RevocationResult, shortCredentialId, type UserCredential, usersPath } from "#api/kubun/index.ts";
 import {
   Age,
-  ask,
+  showConfirmation,
   Button,
   Card,
   type Column,
-  Command,
-  formatMoment,
+  CopyableCommand,
+  formatDateTime,
   Notice,
   Page,
-  Status,
+  StatusBadge,
   Table,
 } from "#dashboard/browser/components/index.ts";
-import { isPast, requestJson, t, useLoaded } from "#dashboard/browser/state/index.ts";
+import { isViewingHistory, requestJson, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
 
 export function Users() {
   const [result, setResult] = useState<RevocationResult>();
   const load = (signal: AbortSignal) => requestJson<readonly UserCredential[]>(usersPath, { signal });
   // Each revocation changes the key, which reloads the list.
-  const { value, error } = useLoaded(`users ${result?.revoked.join() ?? ""}`, load, 5_000);
+  const { value, error } = useAsyncResult(`users ${result?.revoked.join() ?? ""}`, load, 5_000);
   const columns = useMemo(credentialColumns, []);
   const askToRevoke = (name: string) => {
     const path = `${usersPath}?name=${encodeURIComponent(name)}`;
     const act = async () => setResult(await requestJson<RevocationResult>(path, { method: "DELETE" }));
-    ask({ title: t.revokeQuestion(name), text: t.revokeText, verb: t.revoke, isDangerous: true, act });
+    showConfirmation({ title: t.revokeQuestion(name), text: t.revokeText, verb: t.revoke, isDangerous: true, act });
   };
   return (
     <Page title={t.users}>
-      {isPast.value && <Notice tone="idle">{t.onlyPresent}</Notice>}
+      {isViewingHistory.value && <Notice tone="idle">{t.onlyPresent}</Notice>}
       {result && <Outcome {...result} />}
       <Card title={t.userCredentials}>
         <Table
@@ -39,7 +39,7 @@ export function Users() {
           keyOf={({ id }) => id}
           state={{ isComplete: value !== undefined, error }}
           actionsOf={({ name, status }) =>
-            !isPast.value &&
+            !isViewingHistory.value &&
             status !== "revoked" && (
               <Button look="quiet" icon="cordon" label={t.revoke} onClick={() => askToRevoke(name)} />
             )
@@ -47,7 +47,7 @@ export function Users() {
         />
       </Card>
       <div class="muted">
-        {t.addUserHint} <Command text="agent user add NAME --role edit -n NAMESPACE" />
+        {t.addUserHint} <CopyableCommand text="agent user add NAME --role edit -n NAMESPACE" />
       </div>
     </Page>
   );
@@ -83,7 +83,9 @@ const credentialColumns = (): readonly Column<UserCredential>[] => [
     width: 130,
     isEssential: true,
     value: ({ status }) => status,
-    cell: ({ status }) => <Status tone={status === "active" ? "good" : "idle"}>{t.credentialStates[status]}</Status>,
+    cell: ({ status }) => (
+      <StatusBadge tone={status === "active" ? "good" : "idle"}>{t.credentialStates[status]}</StatusBadge>
+    ),
   },
   { title: "ID", width: 130, value: ({ id }) => shortCredentialId(id) },
   {
@@ -95,7 +97,7 @@ const credentialColumns = (): readonly Column<UserCredential>[] => [
     title: t.credentialExpires,
     width: 210,
     value: ({ expires }) => expires,
-    cell: ({ expires }) => formatMoment(Date.parse(expires)),
+    cell: ({ expires }) => formatDateTime(Date.parse(expires)),
   },
   {
     title: t.credentialLastUsed,

@@ -1,6 +1,6 @@
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, isConfirmed, type OptionsOf, withProgress } from "#cli/index.ts";
-import { findUnknown, survey } from "./folders.ts";
+import { findUnknownDirectory, readVolumeOverview } from "./folders.ts";
 
 const syntax = defineCommand("delete <node/directory>", "delete a directory that belongs to no volume")
   .option("-y, --yes", "do not ask for confirmation")
@@ -14,11 +14,11 @@ export const volumeDeleteCommand = syntax.runs(deleteFolder);
 /** Returns the exit code. */
 async function deleteFolder(io: Io, location: string, options: Options): Promise<number> {
   const { client } = await openSession(io, options);
-  const { nodeName, kind, name, claim } = findUnknown(await survey(client), location);
+  const { nodeName, kind, name, claim } = findUnknownDirectory(await readVolumeOverview(client), location);
   const question = `This permanently deletes the files in ${location}${claim ? `. Their last claim was ${claim}` : ""}. Continue?`;
   if (!options.yes && !(await isConfirmed(io, question))) return 1;
   // A volume may have started to use the directory while the prompt was open.
-  findUnknown(await survey(client), location);
+  findUnknownDirectory(await readVolumeOverview(client), location);
   const path = `/api/v1/nodes/${encodeURIComponent(nodeName)}/proxy/${kind}/${encodeURIComponent(name)}`;
   await withProgress(io, `deleting ${location}`, async () => (await client.raw(path, { method: "DELETE" })).text());
   io.out(`${location} deleted\n`);

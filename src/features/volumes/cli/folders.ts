@@ -4,9 +4,10 @@ import { localVolumeInventories, snapshotResources, volumeMoves } from "#api/ind
 import { UsageError } from "#cli/index.ts";
 import { backups, restores } from "#features/backup/api/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
-import { directoryIdOf, surveyLocalVolumes, type UnknownFolder, type VolumeSurvey } from "../problems/survey.ts";
+import { directoryIdOf, volumeOverviewOf, type UnknownFolder, type VolumeOverview } from "../problems/survey.ts";
 
-export const survey = async (client: Client): Promise<VolumeSurvey> => surveyLocalVolumes(await readVolumes(client));
+export const readVolumeOverview = async (client: Client): Promise<VolumeOverview> =>
+  volumeOverviewOf(await readVolumes(client));
 
 /**
  * Reads the inventories first. A directory is created after the API object of its volume, move or restore, so this
@@ -34,7 +35,7 @@ export async function readVolumes(client: Client): Promise<BackupState> {
 }
 
 /** Throws unless `NODE/DIRECTORY` is a directory that belongs to no volume or snapshot. */
-export function findUnknown({ volumes, unknown }: VolumeSurvey, location: string): UnknownFolder {
+export function findUnknownDirectory({ volumes, unknown }: VolumeOverview, location: string): UnknownFolder {
   const folder = unknown.find((each) => directoryIdOf(each) === location);
   if (folder !== undefined) return folder;
   const owner = volumes.find(({ nodeName, directory: name }) => directoryIdOf({ nodeName, name }) === location);

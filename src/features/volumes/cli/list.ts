@@ -6,7 +6,7 @@ import { formatData, formatTable, isDataFormat } from "#cli/output/index.ts";
 import { backupRules, isInFuture } from "#features/backup/api/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
-import { type ListedFolder, listLocalFolders } from "../problems/survey.ts";
+import { type VolumeListRow, volumeListRows } from "../problems/survey.ts";
 import { readVolumes } from "./folders.ts";
 
 const syntax = defineCommand("list", "list volumes and host paths with their last backup")
@@ -21,7 +21,7 @@ export const volumeListCommand = syntax.runs(listVolumes);
 async function listVolumes(io: Io, options: Options): Promise<void> {
   const { client } = await openSession(io, options);
   const { namespace } = options;
-  const listed = listLocalFolders({ ...(await readVolumes(client)), ...(await readUsers(client)) }).filter(
+  const listed = volumeListRows({ ...(await readVolumes(client)), ...(await readUsers(client)) }).filter(
     ({ claim }) => namespace === undefined || claim?.startsWith(`${namespace}/`),
   );
   if (isDataFormat(options.output)) return io.out(formatData(listed, options.output));
@@ -39,13 +39,13 @@ async function listVolumes(io: Io, options: Options): Promise<void> {
     io.error('\nBackups skip undecided volumes. Decide with "agent volume include" or "agent volume exclude".\n');
 }
 
-function backupOf({ backup, backupTime, volume }: ListedFolder): string {
+function backupOf({ backup, backupTime, volume }: VolumeListRow): string {
   if (backup === "Excluded" || backup === "Undecided") return backup.toLowerCase();
   if (backupTime === undefined) return (backup ?? volume) ? "none" : "-";
   return isInFuture(backupTime, Date.now()) ? "in the future" : `${formatAge(backupTime, Date.now())} old`;
 }
 
-function locationOf({ state, node, directory }: ListedFolder): string {
+function locationOf({ state, node, directory }: VolumeListRow): string {
   if (state === "HostPath") return hostPathId(node || "?", directory);
   return state === "Mounted" || state === "Block" ? directory : `${node}/${directory}`;
 }

@@ -6,13 +6,13 @@ import {
   formatTime,
   isConditionTrue,
   keyOf,
-  localAnnotations,
+  localVolumeAnnotations,
   localFolderOf,
-  localNodeOf,
+  localVolumeNodeOf,
   type LocalVolumeLocation,
   locationPatchOf,
   mustRestartFor,
-  newFolderOf,
+  newVolumeDirectoryName,
   newLocalVolume,
   usesVolume,
 } from "#api/index.ts";
@@ -25,7 +25,7 @@ import { restoreSource } from "#features/backup/cli/restore/claim-or-path.ts";
 import { newClaim } from "#features/backup/cli/restore/new-claim.ts";
 import { sourceIdOf } from "#features/backup/cli/volume/rules.ts";
 import type { UnknownFolder } from "../problems/index.ts";
-import { findUnknown, survey } from "./folders.ts";
+import { findUnknownDirectory, readVolumeOverview } from "./folders.ts";
 
 const syntax = defineCommand(
   "restore <claim>",
@@ -73,14 +73,16 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
     throw new UsageError("--directory already specifies the node; omit --node");
   const { client, namespace } = await openSession(io, options);
   if (options.empty && (await acceptEmptyHostPath(io, client, sourceIdOf(claimName, namespace, options)))) return 0;
-  const surveyed = await survey(client);
+  const surveyed = await readVolumeOverview(client);
   const claim = await ifFound(client.get(claimResource, { namespace, name: claimName }));
   const volume = claim && (await localVolumeOf(client, claim));
   // An interrupted run may have switched the volume already, without restarting its pods.
-  const isSwitched = volume !== undefined && options.directory === `${localNodeOf(volume)}/${localFolderOf(volume)}`;
-  const folder = options.directory === undefined || isSwitched ? undefined : findUnknown(surveyed, options.directory);
+  const isSwitched =
+    volume !== undefined && options.directory === `${localVolumeNodeOf(volume)}/${localFolderOf(volume)}`;
+  const folder =
+    options.directory === undefined || isSwitched ? undefined : findUnknownDirectory(surveyed, options.directory);
   if (folder?.kind === "localSnapshots") throw new UsageError(`${options.directory} holds a snapshot, not a volume`);
-  await checkNodeIsReady(client, isSwitched ? localNodeOf(volume) : folder?.nodeName);
+  await checkNodeIsReady(client, isSwitched ? localVolumeNodeOf(volume) : folder?.nodeName);
   if (volume === undefined) {
     if (folder === undefined)
       throw new UsageError(`there is no claim ${claimName} with a volume in the namespace ${namespace}`);
@@ -98,7 +100,7 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
     nodeName: oldNode,
     directory: oldFolder,
   } = surveyed.volumes.find((each) => each.volume.metadata.uid === volume.metadata.uid)!;
-  if (volume.metadata.annotations?.[localAnnotations.moving])
+  if (volume.metadata.annotations?.[localVolumeAnnotations.moving])
     throw new UsageError("the volume is being moved; wait until the move finishes");
   const directory = isSwitched ? { nodeName: oldNode, name: oldFolder } : folder;
   const location = directory ? locationOfDirectory(directory) : await emptyLocation(client, volume, options.node);
@@ -159,7 +161,7 @@ async function acceptEmptyHostPath(io: Io, client: Client, id: string): Promise<
 const locationOfDirectory = ({ nodeName, name }: Pick<UnknownFolder, "nodeName" | "name">): LocalVolumeLocation => ({
   nodeName,
   folder: name,
-  annotations: { [localAnnotations.used]: formatTime(Date.now()) },
+  annotations: { [localVolumeAnnotations.used]: formatTime(Date.now()) },
 });
 
 /** Uses a new directory name, so that old files that reappear are reported instead of being mounted. */
@@ -168,15 +170,15 @@ async function emptyLocation(
   volume: PersistentVolume,
   chosen: string | undefined,
 ): Promise<LocalVolumeLocation> {
-  const nodeName = chosen ?? localNodeOf(volume);
+  const nodeName = chosen ?? localVolumeNodeOf(volume);
   const node = await ifFound(client.get(resourceReferences.nodes, { name: nodeName }));
   if (!isConditionTrue(node?.status?.conditions, "Ready")) {
     throw new UsageError(
       `the node ${nodeName} is ${node ? "not ready" : "not in the cluster"}; name another one with --node`,
     );
   }
-  const folder = newFolderOf(volume, crypto.randomUUID().slice(0, 8));
-  return { nodeName, folder, annotations: { [localAnnotations.used]: null } };
+  const folder = newVolumeDirectoryName(volume, crypto.randomUUID().slice(0, 8));
+  return { nodeName, folder, annotations: { [localVolumeAnnotations.used]: null } };
 }
 
 /** The files are older than this claim, so they are retained when the claim is deleted. */
@@ -186,7 +188,7 @@ async function createVolume(client: Client, claim: PersistentVolumeClaim, folder
     name: claim.spec?.volumeName || `pvc-${claim.metadata.uid}`,
     nodeName,
     reclaimPolicy: "Retain",
-    annotations: { ...(annotations as Record<string, string>), [localAnnotations.folder]: folder.name },
+    annotations: { ...(annotations as Record<string, string>), [localVolumeAnnotations.folder]: folder.name },
   });
   await client.create(volumeResource, volume);
 }

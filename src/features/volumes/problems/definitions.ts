@@ -1,5 +1,5 @@
 /** Declares the problems of local volumes. `src/api/problems/README.md` explains how to add a problem. */
-import { nodeDown, type ProblemDefinition, type ProblemReport } from "#api/problems/index.ts";
+import { nodeDownCodes, type ProblemDefinition, type ProblemReport } from "#api/problems/index.ts";
 
 export type VolumeFinding = ProblemReport<keyof typeof volumeProblemDefinitions>;
 
@@ -17,7 +17,7 @@ export const volumeProblemDefinitions = {
   },
   VolumeNodeLostWithBackup: {
     severity: "critical",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "The volume is on node {node}, which is not ready or was deleted. The newest backup is {age} old.",
     remedy:
       'Bring the node back. Or start the pods elsewhere from the backup, losing what they wrote since: "agent volume restore {claim}".',
@@ -30,7 +30,7 @@ export const volumeProblemDefinitions = {
   },
   VolumeNodeLost: {
     severity: "critical",
-    dependsOn: nodeDown,
+    dependsOn: nodeDownCodes,
     what: "The volume is on node {node}, which is not ready or was deleted. The cluster has no other copy of it.",
     remedy:
       'Bring the node back, or rejoin it with its data directory. If its disk is permanently lost, accept an empty volume elsewhere: "agent volume restore {claim} --empty --node NODE".',

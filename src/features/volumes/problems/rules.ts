@@ -1,13 +1,13 @@
 /** Rules for local volumes: missing or unreachable files, files without a volume, and failed moves. */
 import { inventoryFoldersMax } from "#api/bundled/index.ts";
-import { formatAge, isConditionTrue, localAnnotations, localVolumeDriver } from "#api/index.ts";
-import { commandFor, described, type ProblemObject, type RuleContext } from "#api/problems/index.ts";
+import { formatAge, isConditionTrue, localVolumeAnnotations, localVolumeDriver } from "#api/index.ts";
+import { agentCommandFor, withDescribeCommand, type ProblemObject, type RuleContext } from "#api/problems/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import type { VolumeFinding } from "./definitions.ts";
-import { directoryIdOf, type SurveyedVolume, surveyLocalVolumes } from "./survey.ts";
+import { directoryIdOf, type InspectedVolume, volumeOverviewOf } from "./survey.ts";
 
 export function* localVolumeProblems(state: BackupState, context: RuleContext): Iterable<VolumeFinding> {
-  const { volumes, unknown } = surveyLocalVolumes(state);
+  const { volumes, unknown } = volumeOverviewOf(state);
   const command = "agent volume list";
   for (const each of volumes.filter((volume) => isUnavailable(volume, context))) {
     const { volume, nodeName: node, nodeLostAt: since } = each;
@@ -23,7 +23,7 @@ export function* localVolumeProblems(state: BackupState, context: RuleContext): 
     } else if (each.state === "NodeLost") {
       yield { code: "VolumeNodeLost", ...common, since, parameters: { node, claim } };
     } else {
-      const usedSince = volume.metadata.annotations![localAnnotations.used]!;
+      const usedSince = volume.metadata.annotations![localVolumeAnnotations.used]!;
       yield { code: "VolumeMissing", ...common, parameters: { node, claim, directory: each.directory, usedSince } };
     }
   }
@@ -43,7 +43,7 @@ export function* localVolumeProblems(state: BackupState, context: RuleContext): 
     if (status?.phase !== "Failed" && status?.phase !== "RollingBack") continue;
     yield {
       code: "VolumeMoveFailed",
-      ...described("VolumeMove", metadata, "kubun.dev"),
+      ...withDescribeCommand("VolumeMove", metadata, "kubun.dev"),
       since: status.lastTransitionTime,
       parameters: { volume: spec.volumeName, node: spec.sourceNodeName },
       detail: status.message,
@@ -72,19 +72,19 @@ function* missingSnapshots(state: BackupState, { isOverdue }: RuleContext): Iter
     if (metadata.deletionTimestamp !== undefined || !isOverdue(metadata.creationTimestamp)) continue;
     const { namespace = "", name = "" } = spec.volumeSnapshotRef;
     const object = { kind: "VolumeSnapshot", namespace, name };
-    const command = commandFor(object, `delete volumesnapshot ${name}`);
+    const command = agentCommandFor(object, `delete volumesnapshot ${name}`);
     yield { code: "SnapshotMissing", object, parameters: { node, content: metadata.name! }, command };
   }
 }
 
 /** Returns the bound volumes whose problem explains why their pods do not start. */
 export function unavailableVolumes(state: BackupState, context: RuleContext) {
-  return surveyLocalVolumes(state)
+  return volumeOverviewOf(state)
     .volumes.filter((each) => isUnavailable(each, context))
     .map(({ volume }) => volume);
 }
 
-function isUnavailable({ volume, state, nodeLostAt }: SurveyedVolume, context: RuleContext): boolean {
+function isUnavailable({ volume, state, nodeLostAt }: InspectedVolume, context: RuleContext): boolean {
   if (volume.status?.phase !== "Bound") return false;
   return (
     state === "Missing" ||
@@ -93,7 +93,7 @@ function isUnavailable({ volume, state, nodeLostAt }: SurveyedVolume, context: R
   );
 }
 
-function claimOf({ volume }: SurveyedVolume): ProblemObject {
+function claimOf({ volume }: InspectedVolume): ProblemObject {
   const { namespace = "", name = "" } = volume.spec?.claimRef ?? {};
   return { kind: "PersistentVolumeClaim", namespace, name };
 }

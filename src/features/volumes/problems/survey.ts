@@ -4,18 +4,18 @@ import {
   findCondition,
   isLocalVolume,
   isLocalVolumeUsed,
-  localAnnotations,
+  localVolumeAnnotations,
   localFolderOf,
-  localNodeOf,
+  localVolumeNodeOf,
 } from "#api/index.ts";
 import type { Node, PersistentVolume } from "#api/types/core.v1.ts";
 import type { BackupSource } from "#features/backup/api/backup-sources.ts";
-import { hasRestoreEnded, newestCopies, timeOfBackup } from "#features/backup/api/backups.ts";
+import { isRestoreFinished, newestCopies, timeOfBackup } from "#features/backup/api/backups.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
-import { surveyBackupSources } from "#features/backup/problems/survey.ts";
+import { backupSourcesOf } from "#features/backup/problems/survey.ts";
 import { getKey } from "#lib/base/index.ts";
 
-export interface SurveyedVolume {
+export interface InspectedVolume {
   readonly volume: PersistentVolume;
   readonly nodeName: string;
   readonly directory: string;
@@ -37,8 +37,8 @@ export interface UnknownFolder extends LocalFolder {
   readonly nodeName: string;
 }
 
-export interface VolumeSurvey {
-  readonly volumes: readonly SurveyedVolume[];
+export interface VolumeOverview {
+  readonly volumes: readonly InspectedVolume[];
   readonly unknown: readonly UnknownFolder[];
 }
 
@@ -46,7 +46,7 @@ export interface VolumeSurvey {
  * Returns an empty survey if a required list is missing from `state`. Snapshots are omitted if `volumeSnapshotContents`
  * is missing.
  */
-export function surveyLocalVolumes(state: BackupState): VolumeSurvey {
+export function volumeOverviewOf(state: BackupState): VolumeOverview {
   const { persistentVolumes, localVolumeInventories, volumeMoves, nodes, volumeSnapshotContents } = state;
   if (!persistentVolumes || !localVolumeInventories || !volumeMoves || !nodes) return { volumes: [], unknown: [] };
   const directories = localVolumeInventories.flatMap(({ metadata, spec }) =>
@@ -55,14 +55,14 @@ export function surveyLocalVolumes(state: BackupState): VolumeSurvey {
   const present = new Set(directories.filter(({ kind }) => kind === "localVolumes").map(directoryIdOf));
   const nodesByName = new Map(nodes.map((node) => [node.metadata.name, node]));
   const copies = newestCopies(state.backups ?? []);
-  const restores = (state.restores ?? []).filter((each) => !hasRestoreEnded(each));
+  const restores = (state.restores ?? []).filter((each) => !isRestoreFinished(each));
   const restoring = new Set(
     restores
       .filter(({ status }) => status?.phase === "Restoring")
       .flatMap(({ spec }) => (spec.volumes ?? []).map(({ volumeName }) => volumeName)),
   );
-  const volumes = persistentVolumes.filter(isLocalVolume).map((volume): SurveyedVolume => {
-    const nodeName = localNodeOf(volume);
+  const volumes = persistentVolumes.filter(isLocalVolume).map((volume): InspectedVolume => {
+    const nodeName = localVolumeNodeOf(volume);
     const directory = localFolderOf(volume);
     const isPresent = present.has(directoryIdOf({ nodeName, name: directory }));
     const found = stateOf(volume, nodesByName.get(nodeName), isPresent);
@@ -106,7 +106,7 @@ export function surveyLocalVolumes(state: BackupState): VolumeSurvey {
 }
 
 /** A row in `agent volume list` and on the dashboard. */
-export interface ListedFolder {
+export interface VolumeListRow {
   /** `namespace/name`. */
   readonly claim: string | undefined;
   /** Absent for an unknown directory. */
@@ -120,19 +120,19 @@ export interface ListedFolder {
    * `HostPath`, `Mounted` and `Block` are BackupSource types. For these, `directory` is the path, or the volume name if
    * there is no path.
    */
-  readonly state: SurveyedVolume["state"] | "Unknown" | "UnknownSnapshot" | "HostPath" | "Mounted" | "Block";
+  readonly state: InspectedVolume["state"] | "Unknown" | "UnknownSnapshot" | "HostPath" | "Mounted" | "Block";
   /** The argument for `agent volume include` and `exclude`. Absent for an unknown directory. */
   readonly source?: string | undefined;
   readonly backup?: BackupSource["decision"] | undefined;
 }
 
 /** Returns local volumes, unknown directories and all other storage that pods write to, sorted by claim. */
-export function listLocalFolders(state: BackupState): readonly ListedFolder[] {
-  const { volumes, unknown } = surveyLocalVolumes(state);
-  const sources = surveyBackupSources(state);
+export function volumeListRows(state: BackupState): readonly VolumeListRow[] {
+  const { volumes, unknown } = volumeOverviewOf(state);
+  const sources = backupSourcesOf(state);
   const sourcesByName = new Map(sources.map((source) => [source.name, source]));
   const copies = newestCopies(state.backups ?? []);
-  const others = sources.flatMap(({ id, name, type, decision, nodeName, path, volume }): readonly ListedFolder[] => {
+  const others = sources.flatMap(({ id, name, type, decision, nodeName, path, volume }): readonly VolumeListRow[] => {
     if (type === "Local") return [];
     const copy = copies.get(name);
     const row = { claim: volume && id, volume: volume && name, node: nodeName, directory: path ?? name, state: type };
@@ -141,7 +141,7 @@ export function listLocalFolders(state: BackupState): readonly ListedFolder[] {
   });
   const rows = [
     ...others,
-    ...volumes.map(({ volume: { metadata, spec }, nodeName, directory, state, backupTime }): ListedFolder => ({
+    ...volumes.map(({ volume: { metadata, spec }, nodeName, directory, state, backupTime }): VolumeListRow => ({
       claim: spec!.claimRef && `${spec!.claimRef.namespace}/${spec!.claimRef.name}`,
       volume: metadata.name,
       node: nodeName,
@@ -152,7 +152,7 @@ export function listLocalFolders(state: BackupState): readonly ListedFolder[] {
       source: sourcesByName.get(metadata.name!)?.id,
       backup: sourcesByName.get(metadata.name!)?.decision,
     })),
-    ...unknown.map(({ claim, nodeName, name, capacityBytes, kind }): ListedFolder => ({
+    ...unknown.map(({ claim, nodeName, name, capacityBytes, kind }): VolumeListRow => ({
       claim,
       node: nodeName,
       directory: name,
@@ -171,12 +171,12 @@ function stateOf(
   volume: PersistentVolume,
   node: Node | undefined,
   isPresent: boolean,
-): Pick<SurveyedVolume, "state" | "nodeLostAt"> {
+): Pick<InspectedVolume, "state" | "nodeLostAt"> {
   const ready = findCondition(node?.status?.conditions, "Ready");
   if (ready?.status !== "True") {
     return { state: "NodeLost", nodeLostAt: ready?.lastTransitionTime ?? node?.metadata.creationTimestamp };
   }
-  if (volume.metadata.annotations?.[localAnnotations.moving] !== undefined) return { state: "Moving" };
+  if (volume.metadata.annotations?.[localVolumeAnnotations.moving] !== undefined) return { state: "Moving" };
   if (isPresent) return { state: "Present" };
   return { state: isLocalVolumeUsed(volume) ? "Missing" : "New" };
 }

@@ -4,13 +4,22 @@
  */
 import { useMemo } from "preact/hooks";
 import { coreSources } from "#api/problems/index.ts";
-import { Age, ask, Button, type Column, ObjectLink, Page, Status, Table } from "#dashboard/browser/components/index.ts";
-import { isPast, request, t, useList } from "#dashboard/browser/state/index.ts";
-import { amountOf, type Tone } from "#dashboard/model/index.ts";
+import {
+  Age,
+  showConfirmation,
+  Button,
+  type Column,
+  ObjectLink,
+  Page,
+  StatusBadge,
+  Table,
+} from "#dashboard/browser/components/index.ts";
+import { isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
+import { quantityToNumber, type Tone } from "#dashboard/model/index.ts";
 import { type BackupRule, excludeFromBackupLabel, newBackupRule } from "#features/backup/api/index.ts";
 import { backupSources, type BackupState } from "#features/backup/problems/index.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
-import { type ListedFolder, listLocalFolders } from "../problems/survey.ts";
+import { type VolumeListRow, volumeListRows } from "../problems/survey.ts";
 
 const sources = { ...coreSources, ...backupSources };
 const sourceNames = [
@@ -26,7 +35,7 @@ const sourceNames = [
   "volumeSnapshotContents",
 ] as const;
 
-const tones: Readonly<Record<ListedFolder["state"], Tone>> = {
+const tones: Readonly<Record<VolumeListRow["state"], Tone>> = {
   Present: "good",
   New: "idle",
   Moving: "busy",
@@ -44,20 +53,20 @@ export function Volumes() {
   const lists = sourceNames.map((name) => useList(sources[name].path));
   const known = lists.map(({ isComplete, items }) => (isComplete ? items : undefined));
   const rows = useMemo(
-    () => listLocalFolders(Object.fromEntries(sourceNames.map((name, index) => [name, known[index]])) as BackupState),
+    () => volumeListRows(Object.fromEntries(sourceNames.map((name, index) => [name, known[index]])) as BackupState),
     known,
   );
   // A cluster may not have the snapshot API, so the page does not wait for the last list.
   const state = lists.slice(0, -1).find(({ isComplete, error }) => !isComplete || error) ?? lists[0]!;
   const columns = useMemo(
-    (): readonly Column<ListedFolder>[] => [
+    (): readonly Column<VolumeListRow>[] => [
       { title: t.claim, width: 2, isEssential: true, value: ({ claim }) => claim },
       {
         title: t.status,
         width: 170,
         isEssential: true,
         value: (row) => row.state,
-        cell: (row) => <Status tone={tones[row.state]}>{t.volumeStates[row.state]}</Status>,
+        cell: (row) => <StatusBadge tone={tones[row.state]}>{t.volumeStates[row.state]}</StatusBadge>,
       },
       {
         title: t.node,
@@ -68,8 +77,8 @@ export function Volumes() {
       {
         title: t.capacity,
         width: 110,
-        value: ({ capacity }) => amountOf(capacity),
-        cell: ({ capacity }) => capacity !== undefined && formatBinaryBytes(amountOf(capacity)),
+        value: ({ capacity }) => quantityToNumber(capacity),
+        cell: ({ capacity }) => capacity !== undefined && formatBinaryBytes(quantityToNumber(capacity)),
       },
       {
         title: t.lastBackup,
@@ -90,7 +99,7 @@ export function Volumes() {
         keyOf={({ node, directory }) => `${node}/${directory}`}
         state={state}
         actionsOf={(row) =>
-          !isPast.value && (
+          !isViewingHistory.value && (
             <>
               {row.state === "Present" && (
                 <Button look="quiet" icon="nodes" label={t.move} onClick={() => askToMove(row)} />
@@ -119,14 +128,14 @@ export function Volumes() {
   );
 }
 
-function LastBackup({ backup, backupTime, volume }: ListedFolder) {
+function LastBackup({ backup, backupTime, volume }: VolumeListRow) {
   if (backup === "Excluded" || backup === "Undecided")
-    return <Status tone={backup === "Excluded" ? "idle" : "busy"}>{t.backupDecisions[backup]}</Status>;
+    return <StatusBadge tone={backup === "Excluded" ? "idle" : "busy"}>{t.backupDecisions[backup]}</StatusBadge>;
   if (backupTime) return <Age time={backupTime} />;
-  return (backup ?? volume) ? <Status tone="busy">{t.noBackup}</Status> : null;
+  return (backup ?? volume) ? <StatusBadge tone="busy">{t.noBackup}</StatusBadge> : null;
 }
 
-function askToDecide({ source = "", claim }: ListedFolder, action: BackupRule["spec"]["action"]): void {
+function askToDecide({ source = "", claim }: VolumeListRow, action: BackupRule["spec"]["action"]): void {
   const act = async () => {
     if (action === "Include" && claim !== undefined) {
       const [namespace, name] = claim.split("/");
@@ -145,10 +154,10 @@ function askToDecide({ source = "", claim }: ListedFolder, action: BackupRule["s
     return t.backupDecided;
   };
   const verb = action === "Include" ? t.includeInBackups : t.excludeFromBackups;
-  ask({ title: `${verb}: ${source}`, text: t.backupDecisionText, verb, act });
+  showConfirmation({ title: `${verb}: ${source}`, text: t.backupDecisionText, verb, act });
 }
 
-function askToMove({ claim, volume: volumeName, node: sourceNodeName }: ListedFolder): void {
+function askToMove({ claim, volume: volumeName, node: sourceNodeName }: VolumeListRow): void {
   const act = async () => {
     const move = { apiVersion: "kubun.dev/v1alpha1", kind: "VolumeMove", metadata: { generateName: `${volumeName}-` } };
     await request(sources.volumeMoves.path, {
@@ -157,5 +166,5 @@ function askToMove({ claim, volume: volumeName, node: sourceNodeName }: ListedFo
     });
     return t.moveBegun;
   };
-  ask({ title: t.moveQuestion(claim ?? volumeName!), text: t.moveText, verb: t.move, act });
+  showConfirmation({ title: t.moveQuestion(claim ?? volumeName!), text: t.moveText, verb: t.move, act });
 }

@@ -1,20 +1,20 @@
 /** Workloads with node affinity, pod affinity and pod anti-affinity. */
 import type { PodAffinityTerm, PodSpec } from "#api/types/core.v1.ts";
 import {
-  before,
+  initPodBatch,
   container,
   hostKey,
   inZone,
-  measured,
-  nodeForAll,
-  ordinary,
+  measuredPodBatch,
+  largeFirstNode,
+  defaultBenchPod,
   type PodTemplate,
-  requesting,
-  sameInBoth,
-  setUp,
-  size,
-  test,
-  type Workload,
+  podRequestingCpu,
+  initAndMeasuredBatches,
+  initPodsNamespace,
+  workloadSize,
+  measuredPodsNamespace,
+  type SchedulerWorkload,
   zoneKey,
 } from "./workload.ts";
 
@@ -23,7 +23,7 @@ const preferred = "preferredDuringSchedulingIgnoredDuringExecution";
 
 type Among = Pick<PodAffinityTerm, "namespaces" | "namespaceSelector">;
 
-const inBoth: Among = { namespaces: [setUp, test] };
+const inBoth: Among = { namespaces: [initPodsNamespace, measuredPodsNamespace] };
 const teamLabels = { team: "devops" };
 const ofTeam: Among = { namespaceSelector: { matchLabels: teamLabels } };
 
@@ -34,7 +34,7 @@ const pods = (color: string, topologyKey: string, among: Among): PodAffinityTerm
 });
 const some = (podAffinityTerm: PodAffinityTerm) => [{ weight: 1, podAffinityTerm }];
 
-const affine = (color: string, affinity: PodSpec["affinity"]) => requesting("100m", { affinity }, { color });
+const affine = (color: string, affinity: PodSpec["affinity"]) => podRequestingCpu("100m", { affinity }, { color });
 
 const nearBlue = (among: Among) => affine("blue", { podAffinity: { [required]: [pods("blue", zoneKey, among)] } });
 const farFromGreen = (among: Among) =>
@@ -44,7 +44,7 @@ const ratherNearRed = (among: Among) =>
 const ratherFarFrom = (color: string, among: Among) =>
   affine(color, { podAntiAffinity: { [preferred]: some(pods(color, hostKey, among)) } });
 
-const inOneOfTwoZones = requesting("100m", {
+const inOneOfTwoZones = podRequestingCpu("100m", {
   affinity: {
     nodeAffinity: {
       [required]: {
@@ -57,8 +57,8 @@ const inOneOfTwoZones = requesting("100m", {
 const namespacesOfTeam = 100;
 const inManyNamespaces = (template: PodTemplate) => ({
   namespaceLabels: teamLabels,
-  before: [before(template, { namespace: "init-ns", namespaces: namespacesOfTeam })],
-  measured: measured(template, { namespace: "measure-ns" }),
+  before: [initPodBatch(template, { namespace: "init-ns", namespaces: namespacesOfTeam })],
+  measured: measuredPodBatch(template, { namespace: "measure-ns" }),
 });
 
 const labels = { app: "scheduler-perf" };
@@ -74,91 +74,91 @@ const gatedNearLike: PodTemplate = () => ({
   },
 });
 
-export const affinityWorkloads: readonly Workload[] = [
+export const affinityWorkloads: readonly SchedulerWorkload[] = [
   {
     name: "SchedulingNodeAffinity",
-    size: size(5_000, 5_000, 10_000),
+    size: workloadSize(5_000, 5_000, 10_000),
     floorPodsPerSecond: 220,
     node: inZone("zone1"),
-    ...sameInBoth(inOneOfTwoZones),
+    ...initAndMeasuredBatches(inOneOfTwoZones),
   },
   {
     name: "SchedulingPodAffinity",
-    size: size(5_000, 5_000, 5_000),
+    size: workloadSize(5_000, 5_000, 5_000),
     floorPodsPerSecond: 35,
     node: inZone("zone1"),
-    ...sameInBoth(nearBlue(inBoth)),
+    ...initAndMeasuredBatches(nearBlue(inBoth)),
   },
   {
     name: "SchedulingPodAntiAffinity",
-    size: size(5_000, 1_000, 2_000),
+    size: workloadSize(5_000, 1_000, 2_000),
     floorPodsPerSecond: 60,
-    ...sameInBoth(farFromGreen(inBoth)),
+    ...initAndMeasuredBatches(farFromGreen(inBoth)),
   },
   {
     name: "SchedulingPodMatchingAntiAffinity",
-    size: size(5_000, 1_000, 5_000),
+    size: workloadSize(5_000, 1_000, 5_000),
     floorPodsPerSecond: 595,
-    before: [before(farFromGreen(inBoth))],
-    measured: measured(requesting("100m", {}, { color: "green" })),
+    before: [initPodBatch(farFromGreen(inBoth))],
+    measured: measuredPodBatch(podRequestingCpu("100m", {}, { color: "green" })),
   },
   {
     name: "SchedulingPreferredPodAffinity",
-    size: size(5_000, 5_000, 5_000),
+    size: workloadSize(5_000, 5_000, 5_000),
     floorPodsPerSecond: 90,
-    ...sameInBoth(ratherNearRed(inBoth)),
+    ...initAndMeasuredBatches(ratherNearRed(inBoth)),
   },
   {
     name: "SchedulingPreferredPodAntiAffinity",
-    size: size(5_000, 5_000, 5_000),
+    size: workloadSize(5_000, 5_000, 5_000),
     floorPodsPerSecond: 90,
-    ...sameInBoth(ratherFarFrom("yellow", inBoth)),
+    ...initAndMeasuredBatches(ratherFarFrom("yellow", inBoth)),
   },
   {
     name: "MixedSchedulingBasePod",
-    size: size(5_000, 10_000, 5_000),
+    size: workloadSize(5_000, 10_000, 5_000),
     floorPodsPerSecond: 140,
     node: inZone("zone1"),
     before: [
-      ordinary,
+      defaultBenchPod,
       nearBlue(inBoth),
       farFromGreen(inBoth),
       ratherNearRed(inBoth),
       ratherFarFrom("yellow", inBoth),
-    ].map((template, index) => before(template, { name: `before-${index}`, share: 5 })),
-    measured: measured(ordinary),
+    ].map((template, index) => initPodBatch(template, { name: `before-${index}`, share: 5 })),
+    measured: measuredPodBatch(defaultBenchPod),
   },
   {
     name: "SchedulingRequiredPodAntiAffinityWithNSSelector",
-    size: size(6_000, 4_000, 2_000),
+    size: workloadSize(6_000, 4_000, 2_000),
     floorPodsPerSecond: 24,
     ...inManyNamespaces(farFromGreen(ofTeam)),
   },
   {
     name: "SchedulingPreferredAntiAffinityWithNSSelector",
-    size: size(5_000, 4_000, 2_000),
+    size: workloadSize(5_000, 4_000, 2_000),
     floorPodsPerSecond: 55,
     ...inManyNamespaces(ratherFarFrom("green", ofTeam)),
   },
   {
     name: "SchedulingRequiredPodAffinityWithNSSelector",
-    size: size(5_000, 5_000, 2_000),
+    size: workloadSize(5_000, 5_000, 2_000),
     floorPodsPerSecond: 35,
     node: inZone("zone1"),
     ...inManyNamespaces(nearBlue(ofTeam)),
   },
   {
     name: "SchedulingPreferredAffinityWithNSSelector",
-    size: size(5_000, 5_000, 5_000),
+    size: workloadSize(5_000, 5_000, 5_000),
     floorPodsPerSecond: 90,
     ...inManyNamespaces(ratherNearRed(ofTeam)),
   },
   {
     name: "SchedulingGatedPodsWithPodAffinityImpactForThroughput",
-    size: size(1, 10_000, 20_000),
+    size: workloadSize(1, 10_000, 20_000),
     floorPodsPerSecond: 110,
-    node: nodeForAll,
-    before: [before(gatedNearLike, { name: "gated", staysPending: true })],
-    measured: measured(() => ({ metadata: { labels }, spec: { containers: [container()] } })),
+    node: largeFirstNode,
+    before: [initPodBatch(gatedNearLike, { name: "gated", staysPending: true })],
+    measured: measuredPodBatch(() => ({ metadata: { labels }, spec: { containers: [container()] } })),
   },
 ];

@@ -1,12 +1,12 @@
 /** Workloads with ResourceClaims. */
-import { container, sameInBoth, size, type Workload } from "./workload.ts";
+import { container, initAndMeasuredBatches, workloadSize, type SchedulerWorkload } from "./workload.ts";
 
-export const deviceWorkloads: readonly Workload[] = [
+export const deviceWorkloads: readonly SchedulerWorkload[] = [
   {
     name: "SchedulingWithResourceClaimTemplate",
-    size: size(500, 2_500, 2_500),
+    size: workloadSize(500, 2_500, 2_500),
     floorPodsPerSecond: 56,
     devicesPerNode: 10,
-    ...sameInBoth(() => ({ spec: { containers: [container()] } }), { claimsDevice: true }),
+    ...initAndMeasuredBatches(() => ({ spec: { containers: [container()] } }), { claimsDevice: true }),
   },
 ];

@@ -1,43 +1,43 @@
 /** Workloads with plain pods, preemption, gates, and pods that are created and deleted during the measurement. */
 import {
-  before,
+  initPodBatch,
   container,
-  highPriority,
-  lowPriority,
-  measured,
-  nodeForAll,
-  onlyNodeForAll,
-  ordinary,
+  highPriorityPod,
+  lowPriorityPod,
+  measuredPodBatch,
+  largeFirstNode,
+  largeNodeSelectorTerm,
+  defaultBenchPod,
   type PodTemplate,
-  requesting,
-  sameInBoth,
-  size,
-  type Workload,
+  podRequestingCpu,
+  initAndMeasuredBatches,
+  workloadSize,
+  type SchedulerWorkload,
 } from "./workload.ts";
 
-const tooLarge = requesting("9", { priorityClassName: "high" });
+const tooLarge = podRequestingCpu("9", { priorityClassName: "high" });
 const light: PodTemplate = () => ({ spec: { containers: [container()], terminationGracePeriodSeconds: 0 } });
 const gated: PodTemplate = () => ({
   spec: { containers: [container()], schedulingGates: [{ name: "example.com/wait" }] },
 });
 
-export const miscWorkloads: readonly Workload[] = [
+export const miscWorkloads: readonly SchedulerWorkload[] = [
   {
     name: "SchedulingBasic",
-    size: size(5_000, 1_000, 10_000),
+    size: workloadSize(5_000, 1_000, 10_000),
     floorPodsPerSecond: 680,
-    ...sameInBoth(ordinary),
+    ...initAndMeasuredBatches(defaultBenchPod),
   },
   {
     name: "SchedulingDaemonset",
-    size: size(15_000, 0, 30_000),
+    size: workloadSize(15_000, 0, 30_000),
     floorPodsPerSecond: 1_100,
-    node: nodeForAll,
-    measured: measured(() => ({
+    node: largeFirstNode,
+    measured: measuredPodBatch(() => ({
       spec: {
         affinity: {
           nodeAffinity: {
-            requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [onlyNodeForAll] },
+            requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [largeNodeSelectorTerm] },
           },
         },
         containers: [container()],
@@ -46,64 +46,64 @@ export const miscWorkloads: readonly Workload[] = [
   },
   {
     name: "PreemptionBasic",
-    size: size(1_000, 4_000, 1_000),
-    before: [before(lowPriority)],
-    measured: measured(highPriority),
+    size: workloadSize(1_000, 4_000, 1_000),
+    before: [initPodBatch(lowPriorityPod)],
+    measured: measuredPodBatch(highPriorityPod),
   },
   {
     name: "PreemptionAsync",
-    size: size(5_000, 20_000, 5_000),
+    size: workloadSize(5_000, 20_000, 5_000),
     floorPodsPerSecond: 570,
-    before: [before(lowPriority)],
-    measured: measured(ordinary),
-    churn: { everyMs: 200, template: highPriority },
+    before: [initPodBatch(lowPriorityPod)],
+    measured: measuredPodBatch(defaultBenchPod),
+    churn: { everyMs: 200, template: highPriorityPod },
   },
   {
     name: "Unschedulable",
-    size: size(5_000, 100, 10_000),
+    size: workloadSize(5_000, 100, 10_000),
     floorPodsPerSecond: 590,
-    before: [before(ordinary)],
-    measured: measured(ordinary),
+    before: [initPodBatch(defaultBenchPod)],
+    measured: measuredPodBatch(defaultBenchPod),
     churn: { everyMs: 200, template: tooLarge },
   },
   {
     name: "SchedulingWithMixedChurn",
-    size: size(5_000, 0, 10_000),
+    size: workloadSize(5_000, 0, 10_000),
     floorPodsPerSecond: 710,
-    measured: measured(ordinary),
+    measured: measuredPodBatch(defaultBenchPod),
     churn: { everyMs: 1_000, template: tooLarge, isRecreated: true },
   },
   {
     name: "SchedulingWhileGated",
-    size: size(1, 30_000, 20_000),
+    size: workloadSize(1, 30_000, 20_000),
     floorPodsPerSecond: 910,
-    node: nodeForAll,
+    node: largeFirstNode,
     before: [
-      before(gated, { name: "gated", share: 3, staysPending: true }),
-      before(light, { share: 1.5, deletedPerSecond: 50 }),
+      initPodBatch(gated, { name: "gated", share: 3, staysPending: true }),
+      initPodBatch(light, { share: 1.5, deletedPerSecond: 50 }),
     ],
-    measured: measured(light),
+    measured: measuredPodBatch(light),
   },
   {
     name: "SchedulingDeletedPodsWithFinalizers",
-    size: size(5_000, 1_000, 10_000),
+    size: workloadSize(5_000, 1_000, 10_000),
     floorPodsPerSecond: 830,
     before: [
-      before(() => ({ ...light(0), metadata: { finalizers: ["example.com/finalizer"] } }), {
+      initPodBatch(() => ({ ...light(0), metadata: { finalizers: ["example.com/finalizer"] } }), {
         staysPending: true,
         deletedPerSecond: 100,
       }),
     ],
-    measured: measured(light),
+    measured: measuredPodBatch(light),
   },
   {
     name: "SchedulingWithExtendedResource",
-    size: size(5_000, 0, 5_000),
+    size: workloadSize(5_000, 0, 5_000),
     floorPodsPerSecond: 180,
     node: (index) => ({
       resources: { cpu: "4", memory: "32Gi", pods: "110", [`example.com/bar-${index}`]: "1" },
     }),
-    measured: measured((index) => {
+    measured: measuredPodBatch((index) => {
       const amounts = { [`example.com/bar-${index}`]: "1" };
       return { spec: { containers: [container({ requests: amounts, limits: amounts })] } };
     }),

@@ -3,15 +3,15 @@ import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/co
 import type { DeviceClass, ResourceClaimTemplate, ResourceSlice } from "#api/types/resource.v1.ts";
 import type { CSINode } from "#api/types/storage.v1.ts";
 import type { HollowNode } from "#lab/hollow/index.ts";
-import type { Attachable, Group, Workload } from "./workload.ts";
+import type { CsiAttachLimit, PodBatch, SchedulerWorkload } from "./workload.ts";
 
 const nodeDefaults: HollowNode = { name: "", resources: { cpu: "4", memory: "32Gi", pods: "110" } };
 
-export function nodeOf({ node }: Workload, index: number): HollowNode {
+export function nodeOf({ node }: SchedulerWorkload, index: number): HollowNode {
   return { ...nodeDefaults, name: `node-${index}`, ...node?.(index) };
 }
 
-export function csiNodeOf({ driver, count, replaces }: Attachable, nodeName: string): CSINode {
+export function csiNodeOf({ driver, count, replaces }: CsiAttachLimit, nodeName: string): CSINode {
   return {
     metadata: {
       name: nodeName,
@@ -21,26 +21,26 @@ export function csiNodeOf({ driver, count, replaces }: Attachable, nodeName: str
   };
 }
 
-export function namespacesOf({ namespace, namespaces }: Group): readonly string[] {
+export function namespacesOf({ namespace, namespaces }: PodBatch): readonly string[] {
   return namespaces === undefined
     ? [namespace]
     : Array.from({ length: namespaces }, (_, index) => `${namespace}-${index}`);
 }
 
 /** Returns the prefix of the group's pod names. Groups in the same namespace need different prefixes. */
-export function prefixOf({ name }: Group): string {
+export function podNamePrefixOf({ name }: PodBatch): string {
   return `${name}-`;
 }
 
-function objectKeyOf(group: Group, index: number) {
+function objectKeyOf(group: PodBatch, index: number) {
   const { namespace, namespaces } = group;
   return {
-    name: `${prefixOf(group)}${index}`,
+    name: `${podNamePrefixOf(group)}${index}`,
     namespace: namespaces === undefined ? namespace : `${namespace}-${index % namespaces}`,
   };
 }
 
-export function podOf(group: Group, index: number): Pod {
+export function podOf(group: PodBatch, index: number): Pod {
   const { metadata, spec } = group.template(index);
   const place = objectKeyOf(group, index);
   const claim = { name: "data", persistentVolumeClaim: { claimName: place.name } };
@@ -67,15 +67,15 @@ export function claimTemplateIn(namespace: string): ResourceClaimTemplate {
   return { metadata: { name: templateName, namespace }, spec: { spec: { devices: { requests } } } };
 }
 
-export function sliceOf(nodeName: string, count: number): ResourceSlice {
+export function resourceSliceOf(nodeName: string, count: number): ResourceSlice {
   const pool = { name: nodeName, generation: 1, resourceSliceCount: 1 };
   const devices = Array.from({ length: count }, (_, index) => ({ name: `device-${index}` }));
   return { metadata: { name: nodeName }, spec: { driver, nodeName, pool, devices } };
 }
 
 /** Returns a claim and a volume that are bound to each other. */
-export function storageOf(
-  group: Group,
+export function boundClaimAndVolume(
+  group: PodBatch,
   index: number,
 ): { readonly claim: PersistentVolumeClaim; readonly volume: PersistentVolume } | undefined {
   const spec = group.volume?.(index);

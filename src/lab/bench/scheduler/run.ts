@@ -4,8 +4,8 @@ import { findCondition } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { nodeObject } from "#lab/hollow/index.ts";
 import { type ControlPlaneOptions, type ControlPlane, startControlPlane } from "../control-plane.ts";
-import { watchUsage } from "../usage.ts";
-import { perInterval, quantile, round } from "../figures.ts";
+import { trackProcessUsage } from "../usage.ts";
+import { countPerInterval, quantile, round } from "../figures.ts";
 import { inParallel } from "../in-parallel.ts";
 import { findViolations } from "../invariants.ts";
 import {
@@ -15,20 +15,20 @@ import {
   namespacesOf,
   nodeOf,
   podOf,
-  prefixOf,
-  sliceOf,
-  storageOf,
+  podNamePrefixOf,
+  resourceSliceOf,
+  boundClaimAndVolume,
 } from "./objects.ts";
-import type { Churn, Group, Size, Workload } from "./workload.ts";
+import type { Churn, PodBatch, WorkloadSize, SchedulerWorkload } from "./workload.ts";
 
-export interface SchedulerRunOptions extends ControlPlaneOptions {
-  readonly workload: Workload;
-  readonly size: Size;
+export interface SchedulerBenchOptions extends ControlPlaneOptions {
+  readonly workload: SchedulerWorkload;
+  readonly size: WorkloadSize;
   readonly onProgress: (what: string, done: number, of: number) => void;
 }
 
 /** The output of `-o json`. Field names include the unit. */
-export interface SchedulerFigures extends Size {
+export interface SchedulerBenchResults extends WorkloadSize {
   readonly workload: string;
   readonly members: number;
   readonly batches: boolean;
@@ -58,7 +58,7 @@ const { persistentVolumes, persistentVolumeClaims, csiNodes } = resourceReferenc
 const { deviceClasses, resourceClaims, resourceClaimTemplates, resourceSlices } = resourceReferences;
 const churnNamespace = "churn";
 
-export async function runScheduler(options: SchedulerRunOptions): Promise<SchedulerFigures> {
+export async function runSchedulerBench(options: SchedulerBenchOptions): Promise<SchedulerBenchResults> {
   const { workload, size, members, batches, onProgress } = options;
   const plane = await startControlPlane(options);
   const run = new Run(options, plane);
@@ -66,13 +66,15 @@ export async function runScheduler(options: SchedulerRunOptions): Promise<Schedu
     await run.prepare();
     for (const group of workload.before ?? []) await run.fill(group);
     const churn = run.churn();
-    const usage = watchUsage(options.world.clock);
+    const usage = trackProcessUsage(options.world.clock);
     const measured = await run.measure(workload.measured, size.pods, (done) => onProgress("pods", done, size.pods));
     const { cpuMicroseconds, peakRssMegabytes } = usage.stop();
     churn.stop();
     const { startMs, endMs, boundMs, latenciesMs } = measured;
-    const perSecond = perInterval(boundMs, startMs);
-    const isUpstreams = Object.entries(workload.size).every(([key, value]) => size[key as keyof Size] === value);
+    const perSecond = countPerInterval(boundMs, startMs);
+    const isUpstreams = Object.entries(workload.size).every(
+      ([key, value]) => size[key as keyof WorkloadSize] === value,
+    );
     return {
       workload: workload.name,
       ...size,
@@ -106,14 +108,14 @@ interface Measured {
 }
 
 class Run {
-  readonly #options: SchedulerRunOptions;
+  readonly #options: SchedulerBenchOptions;
   readonly #plane: ControlPlane;
   readonly #client: Client;
   #isStopped = false;
   /** Creations and deletions that run during the measurement. */
   readonly #background: Promise<void>[] = [];
 
-  constructor(options: SchedulerRunOptions, plane: ControlPlane) {
+  constructor(options: SchedulerBenchOptions, plane: ControlPlane) {
     this.#options = options;
     this.#plane = plane;
     this.#client = plane.client;
@@ -139,7 +141,7 @@ class Run {
       const node = nodeOf(workload, index);
       await this.#client.create(nodes, nodeObject(node, world.clock.now()));
       if (attachable) await this.#client.create(csiNodes, csiNodeOf(attachable, node.name));
-      if (devicesPerNode) await this.#client.create(resourceSlices, sliceOf(node.name, devicesPerNode));
+      if (devicesPerNode) await this.#client.create(resourceSlices, resourceSliceOf(node.name, devicesPerNode));
       onProgress("nodes", index + 1, size.nodes);
     });
     if (devicesPerNode) {
@@ -154,7 +156,7 @@ class Run {
   }
 
   /** Creates the pods of a group. Resolves when they are bound, or when they are created if `staysPending` is set. */
-  async fill(group: Group): Promise<void> {
+  async fill(group: PodBatch): Promise<void> {
     const { size, onProgress } = this.#options;
     const count = Math.floor(size.initPods / (group.share ?? 1));
     const progress = (done: number) => onProgress(`pods in ${group.namespace}`, done, count);
@@ -164,9 +166,9 @@ class Run {
     if (deletedPerSecond !== undefined) this.#background.push(this.#deleteSlowly(group, count, deletedPerSecond));
   }
 
-  async measure(group: Group, count: number, onProgress: (done: number) => void): Promise<Measured> {
+  async measure(group: PodBatch, count: number, onProgress: (done: number) => void): Promise<Measured> {
     const { clock } = this.#options.world;
-    const prefix = prefixOf(group);
+    const prefix = podNamePrefixOf(group);
     const createdMs = new Float64Array(count);
     const boundMs: number[] = [];
     const latenciesMs: number[] = [];
@@ -210,7 +212,7 @@ class Run {
   }
 
   /** Calls `fail` if no pod was bound for a minute. Otherwise a pod that fits on no node would block the benchmark. */
-  #failWhenStuck(group: Group, count: number, bound: () => number, fail: (error: Error) => void): () => void {
+  #failWhenStuck(group: PodBatch, count: number, bound: () => number, fail: (error: Error) => void): () => void {
     let cancel = () => {};
     const check = (before: number) => {
       cancel = this.#options.world.clock.after(stuckMs, () => {
@@ -290,7 +292,7 @@ class Run {
   }
 
   #create(
-    group: Group,
+    group: PodBatch,
     count: number,
     onProgress: (done: number) => void,
     onStart: (index: number) => void = () => {},
@@ -307,8 +309,8 @@ class Run {
    * Creates the PVC and its volume before the pod. As in upstream's benchmark, that time is included in the
    * measurement. Their status needs a second write, because the API server drops the status at creation.
    */
-  async #createStorage(group: Group, index: number): Promise<void> {
-    const storage = storageOf(group, index);
+  async #createStorage(group: PodBatch, index: number): Promise<void> {
+    const storage = boundClaimAndVolume(group, index);
     if (!storage) return;
     const client = this.#client;
     const toStatus = { subresource: "status" } as const;
@@ -318,7 +320,7 @@ class Run {
     await client.update(persistentVolumeClaims, { ...claim, status: { phase: "Bound" } }, toStatus);
   }
 
-  async #deleteSlowly(group: Group, count: number, perSecond: number): Promise<void> {
+  async #deleteSlowly(group: PodBatch, count: number, perSecond: number): Promise<void> {
     for (let index = 0; index < count && !this.#isStopped; index++) {
       const { name, namespace } = podOf(group, index).metadata;
       await this.#client.delete(pods, { name: name!, namespace }, { gracePeriodSeconds: 0 });

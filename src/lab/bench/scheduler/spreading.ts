@@ -1,20 +1,20 @@
 /** Workloads with topology spread constraints. */
 import type { TopologySpreadConstraint } from "#api/types/core.v1.ts";
 import {
-  before,
+  initPodBatch,
   container,
   hostKey,
   inZone,
-  measured,
-  ordinary,
-  requesting,
-  size,
-  type Workload,
+  measuredPodBatch,
+  defaultBenchPod,
+  podRequestingCpu,
+  workloadSize,
+  type SchedulerWorkload,
   zoneKey,
 } from "./workload.ts";
 
 const spread = (labels: Record<string, string>, constraint: TopologySpreadConstraint) =>
-  requesting(
+  podRequestingCpu(
     "100m",
     { topologySpreadConstraints: [{ labelSelector: { matchLabels: labels }, ...constraint }] },
     labels,
@@ -37,41 +37,41 @@ const overNodes = spread(
 const threeZones = inZone("moon-1", "moon-2", "moon-3");
 const labels = { app: "scheduler-perf" };
 
-export const spreadingWorkloads: readonly Workload[] = [
+export const spreadingWorkloads: readonly SchedulerWorkload[] = [
   {
     name: "TopologySpreading",
-    size: size(5_000, 5_000, 5_000),
+    size: workloadSize(5_000, 5_000, 5_000),
     floorPodsPerSecond: 460,
     node: threeZones,
-    before: [before(ordinary)],
-    measured: measured(overZones("DoNotSchedule")),
+    before: [initPodBatch(defaultBenchPod)],
+    measured: measuredPodBatch(overZones("DoNotSchedule")),
   },
   {
     name: "PreferredTopologySpreading",
-    size: size(5_000, 5_000, 5_000),
+    size: workloadSize(5_000, 5_000, 5_000),
     floorPodsPerSecond: 340,
     node: threeZones,
-    before: [before(ordinary)],
-    measured: measured(overZones("ScheduleAnyway")),
+    before: [initPodBatch(defaultBenchPod)],
+    measured: measuredPodBatch(overZones("ScheduleAnyway")),
   },
   {
     // The pods have no spread constraints of their own, so the default constraints apply, with the selector of the
     // pods' Service.
     name: "DefaultTopologySpreading",
-    size: size(5_000, 5_000, 50_000),
+    size: workloadSize(5_000, 5_000, 50_000),
     floorPodsPerSecond: 160,
     node: threeZones,
     service: { selector: labels, ports: [{ protocol: "TCP", port: 80, targetPort: 8_000 }] },
-    before: [before(ordinary)],
-    measured: measured(() => ({ metadata: { labels }, spec: { containers: [container()] } })),
+    before: [initPodBatch(defaultBenchPod)],
+    measured: measuredPodBatch(() => ({ metadata: { labels }, spec: { containers: [container()] } })),
   },
   {
     name: "SchedulingWithNodeInclusionPolicy",
-    size: size(5_000, 0, 4_000),
+    size: workloadSize(5_000, 0, 4_000),
     floorPodsPerSecond: 270,
     // Every fifth node has a taint and stays empty. If topology spread counted those nodes, their zero pods would make
     // the skew block all other nodes.
     node: (index) => (index % 5 === 0 ? { taints: [{ key: "foo", effect: "NoSchedule" }] } : {}),
-    measured: measured(overNodes),
+    measured: measuredPodBatch(overNodes),
   },
 ];

@@ -9,7 +9,7 @@ import type {
 } from "#api/types/core.v1.ts";
 import type { HollowNode } from "#lab/hollow/index.ts";
 
-export interface Size {
+export interface WorkloadSize {
   readonly nodes: number;
   /** Number of pods created before the measurement. */
   readonly initPods: number;
@@ -20,7 +20,7 @@ export interface Size {
 export type PodTemplate = (index: number) => { readonly metadata?: Pod["metadata"]; readonly spec: PodSpec };
 
 /** Pods that share a template. */
-export interface Group {
+export interface PodBatch {
   /** Pods are named `<name>-<index>`. */
   readonly name: string;
   readonly template: PodTemplate;
@@ -40,7 +40,7 @@ export interface Group {
 }
 
 /** A CSI driver's attach limit per node. */
-export interface Attachable {
+export interface CsiAttachLimit {
   readonly driver: string;
   readonly count: number;
   /** The in-tree volume plugin that this driver replaces. */
@@ -57,18 +57,18 @@ export interface Churn {
   readonly isRecreated?: true;
 }
 
-export interface Workload {
+export interface SchedulerWorkload {
   readonly name: string;
-  readonly size: Size;
+  readonly size: WorkloadSize;
   readonly floorPodsPerSecond?: number;
   readonly node?: (index: number) => Partial<HollowNode>;
-  readonly attachable?: Attachable;
+  readonly attachable?: CsiAttachLimit;
   readonly devicesPerNode?: number;
   readonly namespaceLabels?: Readonly<Record<string, string>>;
   /** A Service to create in the measured pods' namespace. */
   readonly service?: ServiceSpec;
-  readonly before?: readonly Group[];
-  readonly measured: Group;
+  readonly before?: readonly PodBatch[];
+  readonly measured: PodBatch;
   /** Objects created and deleted during the measurement. */
   readonly churn?: Churn;
 }
@@ -79,7 +79,11 @@ export const container = (resources?: Container["resources"]): Container => ({
   ...(resources ? { ports: [{ containerPort: 80 }], resources } : {}),
 });
 
-export function requesting(cpu: string, spec: Partial<PodSpec> = {}, labels?: Record<string, string>): PodTemplate {
+export function podRequestingCpu(
+  cpu: string,
+  spec: Partial<PodSpec> = {},
+  labels?: Record<string, string>,
+): PodTemplate {
   const amounts = { cpu, memory: "500Mi" };
   const made = {
     ...(labels ? { metadata: { labels } } : {}),
@@ -88,9 +92,9 @@ export function requesting(cpu: string, spec: Partial<PodSpec> = {}, labels?: Re
   return () => made;
 }
 
-export const ordinary = requesting("100m");
-export const lowPriority = requesting("900m", { terminationGracePeriodSeconds: 0 });
-export const highPriority = requesting("3", { priorityClassName: "high" });
+export const defaultBenchPod = podRequestingCpu("100m");
+export const lowPriorityPod = podRequestingCpu("900m", { terminationGracePeriodSeconds: 0 });
+export const highPriorityPod = podRequestingCpu("3", { priorityClassName: "high" });
 
 export const zoneKey = "topology.kubernetes.io/zone";
 export const hostKey = "kubernetes.io/hostname";
@@ -105,32 +109,36 @@ const oneNode = "scheduler-perf-node";
  * The first node is large enough for all pods, and has the same name as in upstream's benchmark. The scheduler must
  * skip the other nodes.
  */
-export const nodeForAll = (index: number): Partial<HollowNode> =>
+export const largeFirstNode = (index: number): Partial<HollowNode> =>
   index === 0 ? { name: oneNode, resources: { cpu: "4", memory: "32Gi", pods: "90000" } } : {};
 
-export const onlyNodeForAll: NodeSelectorTerm = {
+export const largeNodeSelectorTerm: NodeSelectorTerm = {
   matchFields: [{ key: "metadata.name", operator: "In", values: [oneNode] }],
 };
 
 /** The initial pods and the measured pods each have a namespace. */
-export const setUp = "sched-0";
-export const test = "sched-1";
+export const initPodsNamespace = "sched-0";
+export const measuredPodsNamespace = "sched-1";
 
-export const before = (template: PodTemplate, more: Partial<Group> = {}): Group => ({
+export const initPodBatch = (template: PodTemplate, more: Partial<PodBatch> = {}): PodBatch => ({
   name: "before",
   template,
-  namespace: setUp,
+  namespace: initPodsNamespace,
   ...more,
 });
-export const measured = (template: PodTemplate, more: Partial<Group> = {}): Group => ({
+export const measuredPodBatch = (template: PodTemplate, more: Partial<PodBatch> = {}): PodBatch => ({
   name: "measured",
   template,
-  namespace: test,
+  namespace: measuredPodsNamespace,
   ...more,
 });
-export const sameInBoth = (template: PodTemplate, more: Partial<Group> = {}) => ({
-  before: [before(template, more)],
-  measured: measured(template, more),
+export const initAndMeasuredBatches = (template: PodTemplate, more: Partial<PodBatch> = {}) => ({
+  before: [initPodBatch(template, more)],
+  measured: measuredPodBatch(template, more),
 });
 
-export const size = (nodes: number, initPods: number, pods: number): Size => ({ nodes, initPods, pods });
+export const workloadSize = (nodes: number, initPods: number, pods: number): WorkloadSize => ({
+  nodes,
+  initPods,
+  pods,
+});

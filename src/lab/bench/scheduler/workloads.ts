@@ -8,9 +8,9 @@ import { deviceWorkloads } from "./dra.ts";
 import { miscWorkloads } from "./misc.ts";
 import { spreadingWorkloads } from "./spreading.ts";
 import { volumeWorkloads } from "./volumes.ts";
-import type { Workload } from "./workload.ts";
+import type { SchedulerWorkload } from "./workload.ts";
 
-export const workloads: readonly Workload[] = [
+export const schedulerWorkloads: readonly SchedulerWorkload[] = [
   ...miscWorkloads,
   ...affinityWorkloads,
   ...spreadingWorkloads,

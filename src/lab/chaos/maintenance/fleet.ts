@@ -3,12 +3,12 @@ import { copyFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage, sleep, type World } from "#lib/base/index.ts";
 import { Agent } from "../agent.ts";
-import { requestsOf } from "../api-request.ts";
-import type { Segment } from "../segment.ts";
+import { adminRequesterOf } from "../api-request.ts";
+import type { NetworkSegment } from "../segment.ts";
 
 export interface FleetOptions {
   readonly world: World;
-  readonly segment: Segment;
+  readonly segment: NetworkSegment;
   readonly directory: string;
   readonly logDirectory: string;
   /** Path of the binary under test. */
@@ -125,7 +125,7 @@ export class Fleet {
     const [agent] = this.running;
     if (agent === undefined) throw new Error("no member is running");
     const get = async <T>(path: string): Promise<T> => {
-      const response = await requestsOf(agent)(agent.machine.address, path, { method: "GET" });
+      const response = await adminRequesterOf(agent)(agent.machine.address, path, { method: "GET" });
       if (!response.ok)
         throw new Error(`${agent.name} answered ${response.status} for ${path}: ${await response.text()}`);
       return (await response.json()) as T;

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { sleep, type World } from "#lib/base/index.ts";
-import { object, podsOf, readinessProbe, volumeClaim } from "../application.ts";
+import { buildManifest, chaosWorkloadSpec, readinessProbe, volumeClaim } from "../application.ts";
 import { podPort, post, volumePath } from "../requests.ts";
 import type { Fleet } from "./fleet.ts";
 
@@ -17,7 +17,7 @@ const writeEveryMs = 200;
 /** The pod with the volume, and a stateless replica. */
 export const podCount = 2;
 
-export class Ledger {
+export class LedgerWorkload {
   /** The row count that the pod last acknowledged. */
   rows = 0;
   acknowledgedWrites = 0;
@@ -34,19 +34,19 @@ export class Ledger {
   }
 
   async deploy(directory: string): Promise<void> {
-    const data = podsOf("data", {
+    const data = chaosWorkloadSpec("data", {
       container: { readinessProbe, volumeMounts: [{ name: "data", mountPath: volumePath }] },
       pod: { volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }] },
     });
     const items = [
       volumeClaim,
-      object("v1", "Service", "data", {
+      buildManifest("v1", "Service", "data", {
         type: "NodePort",
         selector: { app: "data" },
         ports: [{ port: podPort, nodePort }],
       }),
-      object("apps/v1", "StatefulSet", "data", data),
-      object("apps/v1", "Deployment", "web", podsOf("web", { container: {}, pod: {} })),
+      buildManifest("apps/v1", "StatefulSet", "data", data),
+      buildManifest("apps/v1", "Deployment", "web", chaosWorkloadSpec("web", { container: {}, pod: {} })),
     ];
     const path = join(directory, "application.json");
     writeFileSync(path, JSON.stringify({ apiVersion: "v1", kind: "List", items }));

@@ -1,26 +1,26 @@
 /** The administrator's commands, and the state that each of them promises when it exits with 0. */
 import { appendFileSync, copyFileSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { demand, type SeededRandom } from "#lab/sim/index.ts";
+import { assertInvariant, type SeededRandom } from "#lab/sim/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { isAlive } from "#lib/linux/io.ts";
+import { isProcessAlive } from "#lib/linux/io.ts";
 import type { Agent } from "../agent.ts";
 import { findProcessesOf } from "../machine-processes.ts";
 import type { ClusterState, CommandResult, Fleet } from "./fleet.ts";
-import type { Ledger, RowRange } from "./ledger.ts";
+import type { LedgerWorkload, RowRange } from "./ledger.ts";
 import type { Users } from "./users.ts";
 
-export interface Operation {
+export interface MaintenanceOperation {
   readonly name: string;
   /** Relative frequency. */
   readonly weight: number;
   /** Returns undefined if the operation makes no sense in this state. */
-  readonly draw: (context: OperationContext) => Step | undefined | Promise<Step | undefined>;
+  readonly draw: (context: OperationContext) => MaintenanceStep | undefined | Promise<MaintenanceStep | undefined>;
 }
 
 export interface OperationContext {
   readonly fleet: Fleet;
-  readonly ledger: Ledger;
+  readonly ledger: LedgerWorkload;
   readonly users: Users;
   readonly random: SeededRandom;
   /** The state of the healthy cluster before the step. */
@@ -33,7 +33,7 @@ export interface OperationContext {
   readonly backups: Map<string, RowRange>;
 }
 
-export interface Step {
+export interface MaintenanceStep {
   readonly title: string;
   /** The machine on which the command runs. */
   readonly on: Agent;
@@ -49,7 +49,7 @@ export interface Step {
   readonly followUp?: () => Promise<unknown>;
 }
 
-export const operations: readonly Operation[] = [
+export const maintenanceOperations: readonly MaintenanceOperation[] = [
   { name: "join", weight: 3, draw: joinNode },
   { name: "leave", weight: 4, draw: leave },
   { name: "remove", weight: 2, draw: removeLostNode },
@@ -68,7 +68,7 @@ export const operations: readonly Operation[] = [
   { name: "rotate-credentials", weight: 1, draw: rotateCredentials },
 ];
 
-function commandStep(fleet: Fleet, on: Agent, words: readonly string[]): Pick<Step, "title" | "on" | "run"> {
+function commandStep(fleet: Fleet, on: Agent, words: readonly string[]): Pick<MaintenanceStep, "title" | "on" | "run"> {
   return { title: `agent ${words.join(" ")}`, on, run: (signal) => fleet.command(on, words, signal) };
 }
 
@@ -78,7 +78,7 @@ const isMember = ({ members }: ClusterState, { name }: Agent): boolean => member
 const isIndispensable = ({ members }: ClusterState, { name }: Agent): boolean =>
   members.every((each) => each.name === name || each.requestedRole === "learner");
 
-async function joinNode({ fleet, here }: OperationContext): Promise<Step | undefined> {
+async function joinNode({ fleet, here }: OperationContext): Promise<MaintenanceStep | undefined> {
   const agent = fleet.machines.find((each) => !fleet.members.has(each));
   if (agent === undefined) return undefined;
   const peer = { peer: here.machine.address, token: await here.createToken() };
@@ -101,11 +101,11 @@ async function joinNode({ fleet, here }: OperationContext): Promise<Step | undef
         signal.removeEventListener("abort", kill);
       }
     },
-    verify: (state) => demand(isMember(state, agent), () => `${agent.name} is not a member`),
+    verify: (state) => assertInvariant(isMember(state, agent), () => `${agent.name} is not a member`),
   };
 }
 
-function leave({ fleet, state: before, target }: OperationContext): Step {
+function leave({ fleet, state: before, target }: OperationContext): MaintenanceStep {
   const step = commandStep(fleet, target, ["leave", "--yes", "--timeout", "30s", "--data-dir", target.dataDirectory]);
   return {
     ...step,
@@ -125,7 +125,7 @@ function leave({ fleet, state: before, target }: OperationContext): Step {
     verify(state) {
       const names = [...state.members, ...state.nodes].map(({ name }) => name);
       const remains = [...names, ...state.pods.map(({ node }) => node), state.volumeNode].includes(target.name);
-      demand(!remains, () => `the cluster still refers to ${target.name}`);
+      assertInvariant(!remains, () => `the cluster still refers to ${target.name}`);
     },
     followUp: () => confirmWipe(fleet),
   };
@@ -138,14 +138,19 @@ const confirmWipe = (fleet: Fleet): Promise<void> =>
   );
 
 /** Destroys a machine, and then runs the command that `agent status` prints as the remedy. */
-async function removeLostNode({ fleet, state: before, here, target }: OperationContext): Promise<Step | undefined> {
+async function removeLostNode({
+  fleet,
+  state: before,
+  here,
+  target,
+}: OperationContext): Promise<MaintenanceStep | undefined> {
   const keepsQuorum = !before.voters.includes(target.name) || before.voters.length > 1;
   if (here === target || !keepsQuorum || before.volumeNode === target.name) return undefined;
   await fleet.erase(target);
   const step = commandStep(fleet, here, ["member", "remove", target.name]);
   await fleet.eventually(`the status does not suggest "${step.title}"`, 60_000, async () => {
     const problems = (await fleet.problems(here)).flatMap((root) => [root, ...(root.consequences ?? [])]);
-    demand(
+    assertInvariant(
       problems.some(({ remedy }) => remedy.includes(`"${step.title}"`)),
       () => JSON.stringify(problems),
     );
@@ -153,40 +158,43 @@ async function removeLostNode({ fleet, state: before, here, target }: OperationC
   return {
     ...step,
     isOutage: true,
-    verify: (state) => demand(!isMember(state, target), () => `${target.name} is still a member`),
+    verify: (state) => assertInvariant(!isMember(state, target), () => `${target.name} is still a member`),
     followUp: () => fleet.must(here, ["delete", "node", target.name]).then(() => confirmWipe(fleet)),
   };
 }
 
-function changeRole({ fleet, state, here, target }: OperationContext, verb: "promote" | "demote"): Step {
+function changeRole({ fleet, state, here, target }: OperationContext, verb: "promote" | "demote"): MaintenanceStep {
   return {
     ...commandStep(fleet, here, ["member", verb, target.name]),
     isImpossible: verb === "demote" && isIndispensable(state, target),
     verify: ({ voters }) =>
-      demand(voters.includes(target.name) === (verb === "promote"), () => `the voters are ${voters.join(", ")}`),
+      assertInvariant(
+        voters.includes(target.name) === (verb === "promote"),
+        () => `the voters are ${voters.join(", ")}`,
+      ),
   };
 }
 
-function drain({ fleet, here, target: { name } }: OperationContext): Step {
+function drain({ fleet, here, target: { name } }: OperationContext): MaintenanceStep {
   return {
     ...commandStep(fleet, here, ["drain", name, "--timeout", "30s"]),
     verify({ nodes, pods, volumeNode }) {
-      demand(
+      assertInvariant(
         nodes.some((node) => node.name === name && node.isCordoned),
         () => `${name} is not cordoned`,
       );
-      demand(
+      assertInvariant(
         pods.every(({ node }) => node !== name),
         () => `${name} still has pods`,
       );
-      demand(volumeNode !== name || nodes.length === 1, () => `${name} still has the volume`);
+      assertInvariant(volumeNode !== name || nodes.length === 1, () => `${name} still has the volume`);
     },
     followUp: () => fleet.must(here, ["uncordon", name]),
   };
 }
 
 /** `agent stop` does what a shutdown under systemd does. The machine then loses power, and boots again. */
-function shutDown({ fleet, state: before, target }: OperationContext): Step {
+function shutDown({ fleet, state: before, target }: OperationContext): MaintenanceStep {
   const step = commandStep(fleet, target, ["stop", "--data-dir", target.dataDirectory]);
   const containers = findProcessesOf(target, "chaos-pod");
   return {
@@ -195,7 +203,7 @@ function shutDown({ fleet, state: before, target }: OperationContext): Step {
     async run(signal) {
       const result = await step.run(signal);
       if (!result.isSuccess) return result;
-      demand(!containers.some(isAlive), () => "containers are still running");
+      assertInvariant(!containers.some(isProcessAlive), () => "containers are still running");
       await target.powerOff();
       await fleet.startMembers();
       return result;
@@ -204,20 +212,20 @@ function shutDown({ fleet, state: before, target }: OperationContext): Step {
       const roles = [before.members, members].map((each) =>
         each.map(({ name, requestedRole }) => `${name}=${requestedRole}`).join(),
       );
-      demand(roles[0] === roles[1], () => `the assigned roles changed from ${roles.join(" to ")}`);
+      assertInvariant(roles[0] === roles[1], () => `the assigned roles changed from ${roles.join(" to ")}`);
     },
   };
 }
 
-function moveVolume({ fleet, state, here, target: { name } }: OperationContext): Step | undefined {
+function moveVolume({ fleet, state, here, target: { name } }: OperationContext): MaintenanceStep | undefined {
   if (state.volumeNode === name) return undefined;
   return {
     ...commandStep(fleet, here, ["volume", "move", "data", "--to", name]),
-    verify: ({ volumeNode }) => demand(volumeNode === name, () => `the volume is on ${volumeNode}`),
+    verify: ({ volumeNode }) => assertInvariant(volumeNode === name, () => `the volume is on ${volumeNode}`),
   };
 }
 
-function backUp({ fleet, ledger, state: before, here, backups }: OperationContext): Step | undefined {
+function backUp({ fleet, ledger, state: before, here, backups }: OperationContext): MaintenanceStep | undefined {
   if (fleet.members.size < 2) return undefined;
   const least = ledger.rows;
   return {
@@ -226,14 +234,20 @@ function backUp({ fleet, ledger, state: before, here, backups }: OperationContex
       const created = state.backups.findLast(
         ({ name, isIntact }) => isIntact && before.backups.every((each) => each.name !== name),
       );
-      demand(created !== undefined, () => "there is no new, complete backup");
+      assertInvariant(created !== undefined, () => "there is no new, complete backup");
       // One write may be in flight.
       backups.set(created!.name, { least, most: ledger.rows + 1 });
     },
   };
 }
 
-async function restore({ fleet, ledger, state, here, backups }: OperationContext): Promise<Step | undefined> {
+async function restore({
+  fleet,
+  ledger,
+  state,
+  here,
+  backups,
+}: OperationContext): Promise<MaintenanceStep | undefined> {
   const backup = state.backups.findLast(({ name, isIntact }) => isIntact && backups.has(name))?.name;
   if (backup === undefined) return undefined;
   const { least, most } = backups.get(backup)!;
@@ -247,20 +261,20 @@ async function restore({ fleet, ledger, state, here, backups }: OperationContext
       const rows = await fleet.eventually("the restored volume accepts no write", 60_000, () =>
         ledger.write(here.machine.address),
       );
-      demand(rows - 1 <= most, () => `the volume has ${rows - 1} rows, but the backup had at most ${most}`);
+      assertInvariant(rows - 1 <= most, () => `the volume has ${rows - 1} rows, but the backup had at most ${most}`);
     },
   };
 }
 
-function renewCertificates({ fleet, here }: OperationContext): Step {
+function renewCertificates({ fleet, here }: OperationContext): MaintenanceStep {
   const before = here.pem("admin.crt");
   return {
     ...commandStep(fleet, here, ["certs", "rotate"]),
-    verify: () => demand(here.pem("admin.crt") !== before, () => "the certificate is unchanged"),
+    verify: () => assertInvariant(here.pem("admin.crt") !== before, () => "the certificate is unchanged"),
   };
 }
 
-function rotateCa({ fleet, users, random, here }: OperationContext): Step {
+function rotateCa({ fleet, users, random, here }: OperationContext): MaintenanceStep {
   const ca = random.pick(["ca", "peer-ca", "kubelet-client-ca"]);
   const old = here.pem(`${ca}.crt`).trim();
   return {
@@ -268,13 +282,13 @@ function rotateCa({ fleet, users, random, here }: OperationContext): Step {
     verify() {
       if (ca === "ca") users.revoke();
       for (const agent of fleet.members)
-        demand(!agent.pem(`${ca}.crt`).includes(old), () => `${agent.name} still trusts the old CA`);
+        assertInvariant(!agent.pem(`${ca}.crt`).includes(old), () => `${agent.name} still trusts the old CA`);
     },
   };
 }
 
 /** There are few names, so that revoked names are added again. */
-function addUser({ fleet, users, random, here }: OperationContext): Step {
+function addUser({ fleet, users, random, here }: OperationContext): MaintenanceStep {
   const name = random.pick(["jane", "ci"]);
   const step = commandStep(fleet, here, ["user", "add", name, "--role", "view"]);
   return {
@@ -288,7 +302,7 @@ function addUser({ fleet, users, random, here }: OperationContext): Step {
   };
 }
 
-function revokeUser({ fleet, users, random, here }: OperationContext): Step | undefined {
+function revokeUser({ fleet, users, random, here }: OperationContext): MaintenanceStep | undefined {
   if (users.names.length === 0) return undefined;
   const name = random.pick(users.names);
   return {
@@ -301,7 +315,7 @@ function revokeUser({ fleet, users, random, here }: OperationContext): Step | un
 }
 
 /** The keys of `target` count as stolen. */
-function rotateCredentials({ fleet, users, here, target }: OperationContext): Step {
+function rotateCredentials({ fleet, users, here, target }: OperationContext): MaintenanceStep {
   const names = ["node", "service-account", "ca", "peer-ca", "etcd-ca", "kubelet-client-ca", "front-proxy-ca"];
   const stolen = names.map((name) => ({ file: `${name}.key`, key: target.pem(`${name}.key`) }));
   const kubeconfig = readFileSync(target.kubeconfig, "utf8");
@@ -310,7 +324,7 @@ function rotateCredentials({ fleet, users, here, target }: OperationContext): St
     verify() {
       for (const agent of fleet.members) {
         for (const { file, key } of stolen)
-          demand(!agent.pem(file).includes(key), () => `${agent.name} still has the old ${file}`);
+          assertInvariant(!agent.pem(file).includes(key), () => `${agent.name} still has the old ${file}`);
       }
       users.add("the thief", kubeconfig);
       users.revoke();
@@ -320,7 +334,7 @@ function rotateCredentials({ fleet, users, here, target }: OperationContext): St
 }
 
 /** The new release is the same code with one more byte. */
-function upgrade({ fleet, here, directory }: OperationContext): Step {
+function upgrade({ fleet, here, directory }: OperationContext): MaintenanceStep {
   const release = join(directory, fleet.release.endsWith("release-a") ? "release-b" : "release-a");
   copyFileSync(fleet.release, release);
   appendFileSync(release, "\n");
@@ -330,7 +344,7 @@ function upgrade({ fleet, here, directory }: OperationContext): Step {
     verify() {
       fleet.release = release;
       for (const agent of fleet.members)
-        demand(
+        assertInvariant(
           statSync(fleet.binaryOf(agent)).size === statSync(release).size,
           () => `${agent.name} has the old binary`,
         );

@@ -5,15 +5,15 @@
 import { mkdirSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { demand, SeededRandom } from "#lab/sim/index.ts";
-import { equalJson, errorMessage, within, type World } from "#lib/base/index.ts";
+import { assertInvariant, SeededRandom } from "#lab/sim/index.ts";
+import { equalJson, errorMessage, raceTimeout, type World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import { hasProgram } from "../programs.ts";
-import { Segment } from "../segment.ts";
+import { NetworkSegment } from "../segment.ts";
 import { type ClusterState, type CommandResult, Fleet, type ReportedProblem } from "./fleet.ts";
-import { Ledger, podCount, type RowRange } from "./ledger.ts";
-import { type Operation, operations, type Step } from "./operations.ts";
+import { LedgerWorkload, podCount, type RowRange } from "./ledger.ts";
+import { type MaintenanceOperation, maintenanceOperations, type MaintenanceStep } from "./operations.ts";
 import { Users } from "./users.ts";
 
 export interface MaintenanceOptions {
@@ -65,16 +65,16 @@ export async function runMaintenance(options: MaintenanceOptions): Promise<Maint
   const { nodes, binary, only, onProgress } = options;
   const unavailable = hasProgram("restic") ? [] : backupOperations;
   for (const name of unavailable) onProgress(`skipping "${name}" because restic is not installed on this machine`);
-  const chosen = operations.filter(
+  const chosen = maintenanceOperations.filter(
     ({ name }) => (only.length === 0 || only.includes(name)) && !unavailable.includes(name),
   );
   const world = createSystemWorld({ level: "error" });
   const directory = mkdtempSync(join(tmpdir(), "kubun-chaos-"));
   const logDirectory = options.logDirectory ?? directory;
   mkdirSync(logDirectory, { recursive: true });
-  using segment = new Segment(nodes);
+  using segment = new NetworkSegment(nodes);
   const fleet = new Fleet({ world, segment, directory, logDirectory, binary });
-  const ledger = new Ledger(world, fleet);
+  const ledger = new LedgerWorkload(world, fleet);
   try {
     onProgress("starting the first node and the application");
     const first = fleet.machines[0]!;
@@ -95,8 +95,8 @@ interface RunOptions extends MaintenanceOptions {
   readonly world: World;
   readonly directory: string;
   readonly fleet: Fleet;
-  readonly ledger: Ledger;
-  readonly chosen: readonly Operation[];
+  readonly ledger: LedgerWorkload;
+  readonly chosen: readonly MaintenanceOperation[];
 }
 
 class Run {
@@ -165,12 +165,12 @@ class Run {
     return { operation, nodes, condition, outcome };
   }
 
-  async #draw(random: SeededRandom, state: ClusterState): Promise<{ operation: string; step: Step }> {
+  async #draw(random: SeededRandom, state: ClusterState): Promise<{ operation: string; step: MaintenanceStep }> {
     const { fleet, chosen } = this.#options;
     // Small clusters grow faster, so that a run visits all sizes.
     const spareMachines = fleet.machines.length - fleet.members.size;
-    const weightOf = ({ name, weight }: Operation) => (name === "join" ? weight * spareMachines : weight);
-    const weighted = chosen.flatMap((operation) => Array<Operation>(weightOf(operation)).fill(operation));
+    const weightOf = ({ name, weight }: MaintenanceOperation) => (name === "join" ? weight * spareMachines : weight);
+    const weighted = chosen.flatMap((operation) => Array<MaintenanceOperation>(weightOf(operation)).fill(operation));
     const pickMember = () => random.pick([...fleet.members]);
     for (let draws = 0; draws < 1_000 && weighted.length > 0; draws++) {
       const { name, draw } = random.pick(weighted);
@@ -188,20 +188,25 @@ class Run {
     throw new Error("none of the chosen operations is possible; add join and leave to --only");
   }
 
-  async #runHealthy(step: Step, before: ClusterState): Promise<StepReport["outcome"]> {
+  async #runHealthy(step: MaintenanceStep, before: ClusterState): Promise<StepReport["outcome"]> {
     const { isSuccess, output } = await this.#execute(step);
-    demand(
+    assertInvariant(
       isSuccess === !step.isImpossible,
       () => `the command ${isSuccess ? "must not succeed" : "failed"}: ${output}`,
     );
     const after = await this.#observe();
     if (isSuccess) await step.verify(after);
-    else demand(!hasChanged(before, after), () => `the command was refused, but changed the cluster: ${output}`);
+    else
+      assertInvariant(!hasChanged(before, after), () => `the command was refused, but changed the cluster: ${output}`);
     return isSuccess ? "succeeded" : "refused";
   }
 
   /** The command may fail, but it must not cost the quorum, and a failure must either change nothing or say so. */
-  async #runDegraded(step: Step, before: ClusterState, random: SeededRandom): Promise<StepReport["outcome"]> {
+  async #runDegraded(
+    step: MaintenanceStep,
+    before: ClusterState,
+    random: SeededRandom,
+  ): Promise<StepReport["outcome"]> {
     const { fleet, onProgress } = this.#options;
     const victim = random.pick([...fleet.members].filter((agent) => agent !== step.on));
     const hasQuorum = !before.voters.includes(victim.name) || before.voters.length > 1;
@@ -211,7 +216,7 @@ class Run {
     if (random.chance(0.7)) {
       await fleet.eventually(`the status does not report that ${victim.name} is down`, 60_000, async () => {
         const problems = await fleet.problems(step.on);
-        demand(
+        assertInvariant(
           problems.some(({ what }) => what.includes(victim.name)),
           () => JSON.stringify(problems),
         );
@@ -219,7 +224,7 @@ class Run {
     }
     // A command may also wait for the node, as long as it completes when the node returns.
     const running = this.#execute(step);
-    const early = await within(this.#options.world.clock, electionMsMax, { result: running, late: undefined });
+    const early = await raceTimeout(this.#options.world.clock, electionMsMax, { result: running, late: undefined });
     const degraded = early && hasQuorum ? await this.#observe() : undefined;
     await fleet.startMembers();
     const { isSuccess, output } = await running;
@@ -229,7 +234,7 @@ class Run {
     }
     const after = await this.#awaitNodes();
     const claimsNoChange = /nothing was changed|\(Conflict\)/i.test(output);
-    demand(
+    assertInvariant(
       !(claimsNoChange && hasChanged(before, after)),
       () => `the command changed the cluster, but said: ${output}`,
     );
@@ -237,14 +242,14 @@ class Run {
   }
 
   async #runInterrupted(
-    step: Step,
+    step: MaintenanceStep,
     before: ClusterState,
     { condition, afterMs }: { readonly condition: Condition; readonly afterMs: number },
   ): Promise<StepReport["outcome"]> {
     const { world, fleet } = this.#options;
     const interruption = new AbortController();
     const running = this.#execute(step, interruption.signal);
-    const hasEnded = (await within(world.clock, afterMs, { result: running, late: undefined })) !== undefined;
+    const hasEnded = (await raceTimeout(world.clock, afterMs, { result: running, late: undefined })) !== undefined;
     if (!hasEnded && condition === "agent killed") await step.on.signal("SIGKILL");
     interruption.abort();
     const { isSuccess } = await running;
@@ -255,11 +260,11 @@ class Run {
     return "succeeded";
   }
 
-  async #repeat(step: Step, before: ClusterState): Promise<StepReport["outcome"]> {
+  async #repeat(step: MaintenanceStep, before: ClusterState): Promise<StepReport["outcome"]> {
     return (await this.#runHealthy(step, before)) === "succeeded" ? "repeated" : "refused";
   }
 
-  async #execute(step: Step, signal = new AbortController().signal): Promise<CommandResult> {
+  async #execute(step: MaintenanceStep, signal = new AbortController().signal): Promise<CommandResult> {
     const timeout = AbortSignal.timeout(commandMsMax);
     const result = await step.run(AbortSignal.any([signal, timeout])).catch((error: unknown) => {
       if (!signal.aborted) throw timeout.aborted ? new Error("the command hangs") : error;
@@ -279,7 +284,7 @@ class Run {
     return fleet.eventually("the nodes are not ready", settleMsMax, async () => {
       const state = await fleet.state();
       const ready = state.nodes.filter(({ isReady }) => isReady).map(({ name }) => name);
-      demand(
+      assertInvariant(
         [...fleet.members].every(({ name }) => ready.includes(name)),
         () => JSON.stringify(state.nodes),
       );
@@ -307,10 +312,10 @@ class Run {
         pods.length === podCount &&
         pods.every(({ isReady }) => isReady) &&
         activities.length === 0;
-      demand(isSettled, () => JSON.stringify(state));
+      assertInvariant(isSettled, () => JSON.stringify(state));
       for (const { machine } of fleet.members) await ledger.write(machine.address);
     });
-    demand(ledger.loss === undefined, () => ledger.loss!);
+    assertInvariant(ledger.loss === undefined, () => ledger.loss!);
   }
 
   /** The cluster is healthy, so each problem must go away, either by itself or through the commands in its remedy. */
@@ -320,7 +325,7 @@ class Run {
     const awaitAbsence = (failure: string, withinMs: number, isMeant: (problem: ReportedProblem) => boolean) =>
       fleet.eventually(failure, withinMs, async () => {
         const problems = (await fleet.problems(agent)).filter(isMeant);
-        demand(problems.length === 0, () => JSON.stringify(problems));
+        assertInvariant(problems.length === 0, () => JSON.stringify(problems));
       });
     if (
       await awaitAbsence("", alarmMsMax, () => true).then(

@@ -1,5 +1,5 @@
 /** The kubeconfigs that a maintenance run has issued, and whether each should still work. */
-import { demand } from "#lab/sim/index.ts";
+import { assertInvariant } from "#lab/sim/index.ts";
 import type { Agent } from "../agent.ts";
 
 interface Kubeconfig {
@@ -38,7 +38,7 @@ export class Users {
         };
         const { status } = await fetch(`https://${machine.address}:6443/api/v1/pods`, request as BunFetchRequestInit);
         const state = isRevoked ? "revoked" : "valid";
-        demand(
+        assertInvariant(
           status === (isRevoked ? 401 : 200),
           () => `${server} answered ${status} to a ${state} kubeconfig of ${name}`,
         );

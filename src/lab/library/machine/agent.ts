@@ -1,14 +1,14 @@
 /** Runs the production component lists on a simulated machine, as `app/node.ts` does on a real one. */
 import {
   adminSocketServer,
-  catchingEscapedErrors,
+  withUncaughtErrorHandler,
   type Component,
   type ComponentList,
   ComponentRunner,
   dataPaths,
   defineComponent,
   endNode,
-  finished,
+  completedOneShot,
   isHostFunction,
   nodeIdentity,
   type NodeIdentity,
@@ -16,25 +16,25 @@ import {
   quorum,
   serverComposition,
   store,
-  withStandIns,
+  withComponentStubs,
 } from "#app/public.ts";
 import { assert } from "#lib/base/index.ts";
-import { encodeRecord, nodeKey, type NodeRecord } from "#store/cluster/index.ts";
-import type { Boot } from "./boot.ts";
-import { configOf } from "./config.ts";
-import { peerAddressOf, provideHostFunctions, type Serving, standInsOf } from "./stand-ins.ts";
-import { type Peer, settings } from "./surroundings.ts";
+import { encodeRecord, nodeRecordKey, type NodeRecord } from "#store/cluster/index.ts";
+import type { BootContext } from "./boot.ts";
+import { simulatedNodeConfig } from "./config.ts";
+import { peerAddressOf, provideHostFunctions, type MachineServers, componentStubsOf } from "./stand-ins.ts";
+import { type Peer, simulatedNetworkSettings } from "./surroundings.ts";
 import type { SimulationComposition } from "./composition.ts";
 
 export function createRunner(
-  boot: Boot,
+  boot: BootContext,
   { server, listeners }: SimulationComposition,
   identity: NodeIdentity,
-  serving: Serving,
+  serving: MachineServers,
 ): ComponentRunner {
   const { world, machine, options, surroundings } = boot;
-  const config = configOf(machine, options.labels);
-  const simulated = withStandIns(standInsOf(boot, listeners, serving));
+  const config = simulatedNodeConfig(machine, options.labels);
+  const simulated = withComponentStubs(componentStubsOf(boot, listeners, serving));
   const fail = (error: unknown) => surroundings.timeline.fail(error);
   const runner: ComponentRunner = new ComponentRunner({
     scope: "agent",
@@ -55,13 +55,13 @@ export function createRunner(
   runner.provide(endNode, (why) => fail(new Error(`the agent on ${machine.name} has exited: ${why}`)));
   runner.provide(onStartedOffline, () => undefined);
   // An error that escapes a component must fail the test instead of restarting the component.
-  runner.provide(catchingEscapedErrors, (_, work) => work());
+  runner.provide(withUncaughtErrorHandler, (_, work) => work());
   provideHostFunctions(runner, boot);
   return runner;
 }
 
 export function componentsOf(
-  { machine, surroundings }: Boot,
+  { machine, surroundings }: BootContext,
   { server, workerComponents }: SimulationComposition,
 ): ComponentList {
   if (!machine.isServer) return workerComponents;
@@ -80,14 +80,14 @@ const joinRecords = (servers: readonly Peer[]): Component =>
     needs: { identity: nodeIdentity, store },
     async start({ identity, store }) {
       // A server requests its pod CIDR only after this step, so the records already exist.
-      if (identity.podCidr !== undefined) return finished;
-      const records = servers.map((each) => ({ key: nodeKey(each.name), value: encodeRecord(recordOf(each)) }));
+      if (identity.podCidr !== undefined) return completedOneShot;
+      const records = servers.map((each) => ({ key: nodeRecordKey(each.name), value: encodeRecord(recordOf(each)) }));
       await store.storage.txn({
         compare: records.map(({ key }) => ({ key, target: "version", result: "=", value: 0 })),
         success: records.map((record) => ({ type: "put", ...record })),
         failure: [],
       });
-      return finished;
+      return completedOneShot;
     },
   });
 
@@ -99,7 +99,7 @@ const recordOf = (server: Peer): NodeRecord => ({
   peerAddress: peerAddressOf(server),
   address: server.address,
   endpoint: "",
-  apiPort: settings.apiPort,
+  apiPort: simulatedNetworkSettings.apiPort,
   etcdAddress: "",
   zone: "",
   isEligible: true,

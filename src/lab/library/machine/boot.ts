@@ -9,15 +9,15 @@ import type { Runtime } from "#node/runtime/index.ts";
 import type { Disk } from "#store/member/index.ts";
 import type { NodeOptions } from "../types.ts";
 import type { Network } from "./network.ts";
-import type { Peer, Surroundings } from "./surroundings.ts";
+import type { Peer, SimulationContext } from "./surroundings.ts";
 
-export interface Boot {
+export interface BootContext {
   readonly process: SimProcess;
   /** Its timers are canceled when the run ends. */
   readonly world: World;
   readonly machine: Peer;
   readonly options: NodeOptions;
-  readonly surroundings: Surroundings;
+  readonly surroundings: SimulationContext;
   readonly network: Network;
   readonly disk: Disk;
   readonly host: KubeletHost;

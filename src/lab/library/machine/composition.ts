@@ -1,6 +1,6 @@
 import type { Client, InformerSet } from "#api/client/index.ts";
 import type { ComponentList, ServerComposition } from "#app/public.ts";
-import type { Boot } from "./boot.ts";
+import type { BootContext } from "./boot.ts";
 
 /** What simulated machines run. */
 export interface SimulationComposition {
@@ -16,5 +16,5 @@ export type PortHandler = (request: Request, port: number) => Promise<Response>;
 export interface NodeListener {
   readonly ports: readonly number[];
   /** The client and informers are shared with the node's Service proxy. */
-  start(boot: Boot, client: Client, informers: InformerSet): Promise<PortHandler>;
+  start(boot: BootContext, client: Client, informers: InformerSet): Promise<PortHandler>;
 }

@@ -1,7 +1,7 @@
 /** The configuration and the `node.json` of a simulated machine. */
 import type { NodeConfig, NodeFile } from "#app/public.ts";
-import { formats } from "#lib/base/index.ts";
-import { type Peer, settings } from "./surroundings.ts";
+import { formatVersions } from "#lib/base/index.ts";
+import { type Peer, simulatedNetworkSettings } from "./surroundings.ts";
 
 /** The defaults of `agent up`, limited to the settings that simulated components read. */
 export const defaultConfig = {
@@ -10,13 +10,13 @@ export const defaultConfig = {
   isApiOnly: false,
   datastore: undefined,
   scheduler: undefined,
-  podCidr: settings.podCidr,
-  serviceCidr: settings.serviceCidr,
-  dnsAddress: settings.dnsAddress,
-  clusterDomain: settings.clusterDomain,
-  nodePorts: settings.nodePorts,
-  apiPort: settings.apiPort,
-  kubeletPort: settings.kubeletPort,
+  podCidr: simulatedNetworkSettings.podCidr,
+  serviceCidr: simulatedNetworkSettings.serviceCidr,
+  dnsAddress: simulatedNetworkSettings.dnsAddress,
+  clusterDomain: simulatedNetworkSettings.clusterDomain,
+  nodePorts: simulatedNetworkSettings.nodePorts,
+  apiPort: simulatedNetworkSettings.apiPort,
+  kubeletPort: simulatedNetworkSettings.kubeletPort,
   peerPort: 2380,
   httpPort: 80,
   httpsPort: 443,
@@ -36,7 +36,7 @@ export const defaultConfig = {
 } satisfies Partial<NodeConfig>;
 
 /** Reading a setting that the simulation lacks throws, because `undefined` would silently change behavior. */
-export function configOf({ name, address }: Peer, labels: NodeConfig["labels"] = {}): NodeConfig {
+export function simulatedNodeConfig({ name, address }: Peer, labels: NodeConfig["labels"] = {}): NodeConfig {
   const config: Partial<NodeConfig> = {
     ...defaultConfig,
     nodeName: name,
@@ -63,7 +63,7 @@ export function configOf({ name, address }: Peer, labels: NodeConfig["labels"] =
 export function firstNodeFile(machine: Peer, serverCount: number): NodeFile {
   const { podCidr, serviceCidr, dnsAddress, clusterDomain, nodePorts, apiPort, runtime } = defaultConfig;
   return {
-    format: formats.dataDirectory.writes,
+    format: formatVersions.dataDirectory.writes,
     nodeName: machine.name,
     podCidr,
     serviceCidr,

@@ -1,17 +1,17 @@
 /** The kubelet of a simulated machine. Its probes use the simulated network. */
 import type { Client } from "#api/client/index.ts";
 import { kubernetesTag, serverLabel } from "#api/index.ts";
-import { within } from "#lib/base/index.ts";
+import { raceTimeout } from "#lib/base/index.ts";
 import { createKubelet, type Kubelet, type KubeletHost, testMachine } from "#node/kubelet/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
-import type { Boot } from "./boot.ts";
+import type { BootContext } from "./boot.ts";
 import { portOfUrl } from "./routing.ts";
-import { settings } from "./surroundings.ts";
+import { simulatedNetworkSettings } from "./surroundings.ts";
 
 export const simulatedVersion = `${kubernetesTag}+kubun.simulated`;
 const grpcServing = 1;
 
-export function createSimulatedKubelet(boot: Boot, client: Client): Promise<Kubelet> {
+export function createSimulatedKubelet(boot: BootContext, client: Client): Promise<Kubelet> {
   const { world, machine, options, runtime } = boot;
   return createKubelet({
     world,
@@ -25,15 +25,15 @@ export function createSimulatedKubelet(boot: Boot, client: Client): Promise<Kube
       { type: "Hostname", address: machine.name },
     ],
     labels: { ...(machine.isServer && { [serverLabel]: "" }), ...options.labels },
-    clusterDns: [settings.dnsAddress],
-    clusterDomain: settings.clusterDomain,
+    clusterDns: [simulatedNetworkSettings.dnsAddress],
+    clusterDomain: simulatedNetworkSettings.clusterDomain,
     version: simulatedVersion,
-    port: settings.kubeletPort,
+    port: simulatedNetworkSettings.kubeletPort,
     leaseDurationSeconds: 4,
   });
 }
 
-function hostOf({ world, machine, network, options, host, runtime }: Boot): KubeletHost {
+function hostOf({ world, machine, network, options, host, runtime }: BootContext): KubeletHost {
   const { cpus = testMachine.cpus, memoryBytes = testMachine.memoryBytes } = options;
   const bootId = world.random.uuid();
   const machineId = machine.id.toString(16).padStart(32, "0");
@@ -52,7 +52,7 @@ function hostOf({ world, machine, network, options, host, runtime }: Boot): Kube
         signal: giveUp.signal,
       });
       const result = network.connect(machine, parsed.hostname, portOfUrl(parsed))(request);
-      const response = await within(world.clock, timeoutMs, { result, late: undefined });
+      const response = await raceTimeout(world.clock, timeoutMs, { result, late: undefined });
       if (response)
         return {
           status: response.status,
@@ -67,7 +67,7 @@ function hostOf({ world, machine, network, options, host, runtime }: Boot): Kube
 }
 
 /** Reports the machine's usage as the sum of its containers' usage. */
-function usageMeter({ clock }: Boot["world"], host: KubeletHost, runtime: Runtime): KubeletHost["usage"] {
+function usageMeter({ clock }: BootContext["world"], host: KubeletHost, runtime: Runtime): KubeletHost["usage"] {
   const bootedAtMs = clock.now();
   let counted = new Map<string, number>();
   let totalNs = 0;

@@ -8,14 +8,20 @@ import { createMemoryHost } from "#node/kubelet/index.ts";
 import { FaultyDisk, type Member } from "#store/member/index.ts";
 import type { ClusterNode, Handler, NodeOptions, Participant } from "../types.ts";
 import { componentsOf, createRunner } from "./agent.ts";
-import type { Boot } from "./boot.ts";
+import type { BootContext } from "./boot.ts";
 import { firstNodeFile } from "./config.ts";
-import { observeRequests, type Parties } from "./messages.ts";
+import { observeRequests, type RequestParticipants } from "./messages.ts";
 import type { Network } from "./network.ts";
-import { Programs } from "./programs.ts";
+import { SimulatedContainers } from "./programs.ts";
 import type { NodeRouting } from "./routing.ts";
-import type { Serving } from "./stand-ins.ts";
-import { areLinked, never, type Peer, settings, type Surroundings } from "./surroundings.ts";
+import type { MachineServers } from "./stand-ins.ts";
+import {
+  areLinked,
+  pendingForever,
+  type Peer,
+  simulatedNetworkSettings,
+  type SimulationContext,
+} from "./surroundings.ts";
 import type { SimulationComposition } from "./composition.ts";
 
 export interface MachineOptions extends NodeOptions {
@@ -24,7 +30,7 @@ export interface MachineOptions extends NodeOptions {
   readonly isServer: boolean;
 }
 
-interface Run extends Serving {
+interface Run extends MachineServers {
   readonly process: SimProcess;
   runner?: ComponentRunner;
 }
@@ -50,11 +56,11 @@ export class Machine implements Peer {
   /** The agent's most recent startup error. */
   failure: unknown;
   readonly #options: MachineOptions;
-  readonly #surroundings: Surroundings;
+  readonly #surroundings: SimulationContext;
   readonly #composition: SimulationComposition;
   readonly #network: Network;
   readonly #host = createMemoryHost();
-  readonly #programs: Programs;
+  readonly #programs: SimulatedContainers;
   readonly #cutLinks = new Set<ClusterNode>();
   #disk: FaultyDisk;
   #nodeFile: NodeFile | undefined;
@@ -63,7 +69,7 @@ export class Machine implements Peer {
   #isPartitioned = false;
 
   constructor(
-    surroundings: Surroundings,
+    surroundings: SimulationContext,
     network: Network,
     composition: SimulationComposition,
     options: MachineOptions,
@@ -75,10 +81,10 @@ export class Machine implements Peer {
     this.id = options.id;
     this.name = options.name;
     this.isServer = options.isServer;
-    this.address = addressAt(cidrOf(settings.nodeCidr), options.id);
+    this.address = addressAt(cidrOf(simulatedNetworkSettings.nodeCidr), options.id);
     const { world } = this.#newProcess("kernel");
     this.#disk = new FaultyDisk({ random: () => world.random.float() });
-    this.#programs = new Programs({
+    this.#programs = new SimulatedContainers({
       world,
       images: surroundings.images,
       defaultImage: surroundings.defaultImage,
@@ -180,7 +186,9 @@ export class Machine implements Peer {
 
   #listenerOfNode(port: number): Handler | undefined {
     const { api, routing } = this;
-    return api && port === settings.apiPort ? (request) => api.handle(request) : routing?.listenerAt(port);
+    return api && port === simulatedNetworkSettings.apiPort
+      ? (request) => api.handle(request)
+      : routing?.listenerAt(port);
   }
 
   #updateLinks(): void {
@@ -196,7 +204,7 @@ export class Machine implements Peer {
   async #boot(run: Run): Promise<void> {
     const { process } = run;
     const surroundings = this.#surroundings;
-    const boot: Boot = {
+    const boot: BootContext = {
       process,
       world: process.world,
       machine: this,
@@ -229,7 +237,7 @@ export class Machine implements Peer {
     const send: Transport = api
       ? (request) => api.handle(request, user, leaderKey)
       : this.#network.transportToApi(this, user);
-    const transport: Transport = (request) => (process.isDead ? never() : send(request));
+    const transport: Transport = (request) => (process.isDead ? pendingForever() : send(request));
     const { onMessage } = this.#surroundings;
     const component = components[userAgent];
     if (onMessage === undefined || component === undefined)
@@ -239,12 +247,12 @@ export class Machine implements Peer {
         batches: leaderKey && ((callback) => void process.after(0, callback)),
       });
     // Disable batching, so that each write is a separate message.
-    const parties: Parties = {
+    const parties: RequestParticipants = {
       client: { component, node: this.name, username: user.username },
       serverName: () => (api ? this : this.#network.serverFor(this)).name,
     };
     const observed = observeRequests(transport, parties, onMessage);
-    return createClient({ userAgent, transport: (request) => (process.isDead ? never() : observed(request)) });
+    return createClient({ userAgent, transport: (request) => (process.isDead ? pendingForever() : observed(request)) });
   }
 
   #newProcess(name: string): SimProcess {
@@ -269,7 +277,7 @@ function whileAlive<T extends object>(process: SimProcess, target: T): T {
     get(_, name) {
       const value: unknown = Reflect.get(target, name);
       if (typeof value !== "function") return value;
-      return (...values: unknown[]) => (process.isDead ? never() : value.apply(target, values));
+      return (...values: unknown[]) => (process.isDead ? pendingForever() : value.apply(target, values));
     },
   });
 }

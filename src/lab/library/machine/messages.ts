@@ -1,19 +1,23 @@
 /** Reports messages between components to `onMessage`, and delays each message until that callback resolves. */
 import type { Transport } from "#api/client/index.ts";
-import { type LocalEvent, resources } from "#api/index.ts";
+import { type LocalWatchEvent, resources } from "#api/index.ts";
 import { registryPrefix, requestInfo } from "#apiserver/index.ts";
 import type { Op, Storage } from "#store/mvcc/index.ts";
 import type { ClusterOptions, Message, Participant } from "../types.ts";
 
 type OnMessage = NonNullable<ClusterOptions["onMessage"]>;
 
-export interface Parties {
+export interface RequestParticipants {
   readonly client: Participant;
   /** Returns the node name of the API server that the client currently uses. */
   readonly serverName: () => string;
 }
 
-export function observeRequests(send: Transport, { client, serverName }: Parties, onMessage: OnMessage): Transport {
+export function observeRequests(
+  send: Transport,
+  { client, serverName }: RequestParticipants,
+  onMessage: OnMessage,
+): Transport {
   return async (request) => {
     const info = requestInfo(request.method, new URL(request.url));
     if (info?.type !== "resource" || info.verb === "get" || info.verb === "list") return send(request);
@@ -26,7 +30,7 @@ export function observeRequests(send: Transport, { client, serverName }: Parties
     }
     const response = await send(request);
     if (!response.ok || !response.body) return response;
-    const onEvent = ({ type, object: { metadata } }: LocalEvent) => {
+    const onEvent = ({ type, object: { metadata } }: LocalWatchEvent) => {
       if (type === "BOOKMARK" || type === "ERROR") return undefined;
       const { namespace = "", name = "", resourceVersion } = metadata;
       return onMessage({ from: server, to: client, verb: type, resource, namespace, name, resourceVersion });
@@ -36,9 +40,9 @@ export function observeRequests(send: Transport, { client, serverName }: Parties
 }
 
 /** Components receive events as objects. The library's user receives bytes, which pass through unobserved. */
-function observeEvents(body: ReadableStream, onEvent: (event: LocalEvent) => unknown): ReadableStream {
+function observeEvents(body: ReadableStream, onEvent: (event: LocalWatchEvent) => unknown): ReadableStream {
   return body.pipeThrough(
-    new TransformStream<Uint8Array | readonly LocalEvent[]>({
+    new TransformStream<Uint8Array | readonly LocalWatchEvent[]>({
       async transform(chunk, controller) {
         if (chunk instanceof Uint8Array) return controller.enqueue(chunk);
         for (const event of chunk) {
@@ -53,7 +57,7 @@ function observeEvents(body: ReadableStream, onEvent: (event: LocalEvent) => unk
 export function observeWrites(storage: Storage, node: string, onMessage: OnMessage): Storage {
   const server: Participant = { component: "apiserver", node };
   const store: Participant = { component: "store", node };
-  return replacing(storage, {
+  return withMethodOverrides(storage, {
     async txn(request) {
       const writes = request.success.flatMap(writesOf);
       for (const write of writes) await onMessage({ from: server, to: store, ...write });
@@ -78,7 +82,7 @@ function writesOf(operation: Op): Pick<Message, "verb" | "resource" | "namespace
 const isGroup = (segment: string): boolean => segment.includes(".") || resources.some(({ group }) => group === segment);
 
 /** Returns a proxy for `target` that overrides the given methods. */
-export function replacing<T extends object>(target: T, methods: Partial<T>): T {
+export function withMethodOverrides<T extends object>(target: T, methods: Partial<T>): T {
   return new Proxy(target, {
     get(_, name) {
       const value: unknown = Reflect.get(methods, name) ?? Reflect.get(target, name);

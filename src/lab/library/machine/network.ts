@@ -3,7 +3,7 @@ import type { Transport } from "#api/client/index.ts";
 import type { Tunnel, UserInfo } from "#apiserver/index.ts";
 import { joinHostPort, untilAborted } from "#lib/base/index.ts";
 import type { Handler } from "../types.ts";
-import { type Peer, reaches, type Surroundings } from "./surroundings.ts";
+import { type Peer, canReachPeer, type SimulationContext } from "./surroundings.ts";
 
 /** Extends TypeError to match `fetch`. Messages use Go's wording, because the kubelet copies them into Events. */
 export class NetworkError extends TypeError {}
@@ -23,7 +23,7 @@ export class Network {
   readonly #machines: readonly Peer[];
   readonly #connections = new Set<Connection>();
 
-  constructor({ machines, timeline }: Pick<Surroundings, "machines" | "timeline">) {
+  constructor({ machines, timeline }: Pick<SimulationContext, "machines" | "timeline">) {
     this.#machines = machines;
     const check = (): void => {
       this.breakLostConnections();
@@ -65,25 +65,25 @@ export class Network {
     const answer = await api!.upgrade(request, user);
     if (answer instanceof Response) return answer;
     const { readable, writable } = answer.stream;
-    const isIntact = () => to.api === api && reaches(undefined, to);
+    const isIntact = () => to.api === api && canReachPeer(undefined, to);
     return { ...answer, stream: { readable: this.#carryStream(readable, isIntact), writable } };
   }
 
   /** Connects to the listener at a machine or pod address. Throws NetworkError if `from` cannot reach it. */
   connect(from: Peer, address: string, port: number): Transport {
     for (const to of this.#machines) {
-      const listener = reaches(from, to) ? to.listenerAt(address, port) : undefined;
+      const listener = canReachPeer(from, to) ? to.listenerAt(address, port) : undefined;
       if (listener) return (request) => this.send(from, to, listener, request);
     }
     throw new NetworkError(`dial tcp ${joinHostPort(address, port)}: connect: connection refused`);
   }
 
   async send(from: Peer, to: Peer, handler: Handler, request: Request): Promise<Response> {
-    return this.#carry(request, Promise.resolve(handler(request)), () => reaches(from, to));
+    return this.#carry(request, Promise.resolve(handler(request)), () => canReachPeer(from, to));
   }
 
   #serversOf(from: Peer | undefined): readonly Peer[] {
-    const reached = this.#machines.filter((each) => each.api && reaches(from, each));
+    const reached = this.#machines.filter((each) => each.api && canReachPeer(from, each));
     if (reached.length < 2) return reached;
     const led = reached.filter(({ member }) => member!.status().leader !== 0);
     return led.length > 0 ? led : reached;

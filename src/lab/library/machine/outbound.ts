@@ -1,17 +1,17 @@
 /** Outbound calls from an API server to kubelets, pods and webhooks. */
 import type { KubeletConnector, KubeletTarget, OutboundTransport } from "#apiserver/index.ts";
 import { splitHostPort } from "#lib/base/index.ts";
-import { tunnelOf } from "#node/kubelet/index.ts";
-import type { Boot } from "./boot.ts";
+import { openSessionTunnel } from "#node/kubelet/index.ts";
+import type { BootContext } from "./boot.ts";
 import { NetworkError } from "./network.ts";
-import { type Peer, reaches } from "./surroundings.ts";
+import { type Peer, canReachPeer } from "./surroundings.ts";
 
 const asApiServer = { type: "apiServer" } as const;
 
-export function kubeletConnector({ machine, surroundings, network }: Boot): KubeletConnector {
+export function kubeletConnector({ machine, surroundings, network }: BootContext): KubeletConnector {
   const find = ({ address, port }: KubeletTarget): Peer => {
     const found = surroundings.machines.find((each) => each.address === address);
-    if (found?.kubelet && reaches(machine, found)) return found;
+    if (found?.kubelet && canReachPeer(machine, found)) return found;
     throw new NetworkError(`dial tcp ${address}:${port}: connect: no route to host`);
   };
   return {
@@ -23,7 +23,7 @@ export function kubeletConnector({ machine, surroundings, network }: Boot): Kube
     async upgrade(target, path, headers) {
       const { address, kubelet } = find(target);
       const answer = await kubelet!.upgrade(new Request(`https://${address}${path}`, { headers }), asApiServer);
-      return "serve" in answer ? tunnelOf(answer) : answer;
+      return "serve" in answer ? openSessionTunnel(answer) : answer;
     },
   };
 }
@@ -31,7 +31,7 @@ export function kubeletConnector({ machine, surroundings, network }: Boot): Kube
 /**
  * Calls to Services and pods are simulated, without TLS. Calls to a URL leave the cluster, to reach a test's webhook.
  */
-export function outboundTransport({ machine, surroundings: { outside }, network }: Boot): OutboundTransport {
+export function outboundTransport({ machine, surroundings: { outside }, network }: BootContext): OutboundTransport {
   return {
     async send(request) {
       const { address, target, query, method, headers, body, trust, signal } = request;

@@ -10,17 +10,17 @@ import {
   type SandboxConfig,
   type ScriptedProcess,
   type SimulatedRuntime,
-  standInScripts,
+  stubScripts,
 } from "#node/runtime/index.ts";
 import { millisecondsOf } from "../duration.ts";
 import type { ClusterOptions, Container, Handler, Image } from "../types.ts";
 import { containerFiles } from "./container-files.ts";
-import { replacing } from "./messages.ts";
+import { withMethodOverrides } from "./messages.ts";
 import { NetworkError } from "./network.ts";
 import { type NodeRouting, portOfUrl } from "./routing.ts";
-import { never } from "./surroundings.ts";
+import { pendingForever } from "./surroundings.ts";
 
-export interface ProgramsOptions extends Pick<ClusterOptions, "images" | "defaultImage" | "onMessage"> {
+export interface SimulatedContainersOptions extends Pick<ClusterOptions, "images" | "defaultImage" | "onMessage"> {
   readonly world: World;
   readonly host: MemoryHost;
   readonly node: { readonly name: string; readonly address: string };
@@ -44,20 +44,20 @@ interface Launch {
   readonly handlers: Handlers;
 }
 
-export class Programs {
+export class SimulatedContainers {
   readonly runtime: SimulatedRuntime;
-  readonly #options: ProgramsOptions;
+  readonly #options: SimulatedContainersOptions;
   /** Keyed by `address:port`. Only the port `any` can have several listeners. */
   readonly #listeners = new Map<string, Set<Handler>>();
   readonly #sandboxes = new WeakMap<ContainerConfig, SandboxConfig>();
 
-  constructor(options: ProgramsOptions) {
+  constructor(options: SimulatedContainersOptions) {
     this.#options = options;
     this.runtime = createSimulatedRuntime({
       world: options.world,
       podCidr: options.podCidr,
       registry: (reference) =>
-        this.#imageOf(reference) ? standInScripts.registry() : { error: `${reference}: not found` },
+        this.#imageOf(reference) ? stubScripts.registry() : { error: `${reference}: not found` },
       script: (config, sandbox) => this.#scriptOf(config, sandbox),
     });
   }
@@ -75,7 +75,7 @@ export class Programs {
       const from = { component: "kubelet", node: node.name } as const;
       await onMessage({ from, to: { ...from, component: "runtime" }, verb, resource: "pods", namespace, name });
     };
-    return replacing(runtime, {
+    return withMethodOverrides(runtime, {
       startContainer: (id) => announce("start", id).then(() => runtime.startContainer(id)),
       stopContainer: (id, graceSeconds) => announce("stop", id).then(() => runtime.stopContainer(id, graceSeconds)),
     });
@@ -184,9 +184,9 @@ export class Programs {
           held.add(cancel);
         }),
       fetch: async (input, init) => {
-        if (signal.aborted) return never();
+        if (signal.aborted) return pendingForever();
         const response = this.#fetch(new Request(input as string, init), address, sandbox.dns.searches);
-        return response.finally(() => signal.aborted && never());
+        return response.finally(() => signal.aborted && pendingForever());
       },
       serve: whileAlive((port, handler) => {
         const answer = async (request: Request): Promise<Response> => {

@@ -5,10 +5,10 @@ import type { Node } from "#api/types/core.v1.ts";
 import { isIp } from "#lib/base/index.ts";
 import { createLiveZone, type LiveZone, recordTypes, resolveName } from "#node/dns/index.ts";
 import { createProxy, type Dataplane, EndpointChooser, type Frontend } from "#node/proxy/index.ts";
-import type { Boot } from "./boot.ts";
+import type { BootContext } from "./boot.ts";
 import { NetworkError } from "./network.ts";
 import type { NodeListener, PortHandler } from "./composition.ts";
-import { settings } from "./surroundings.ts";
+import { simulatedNetworkSettings } from "./surroundings.ts";
 
 interface Rule {
   readonly frontend: Frontend;
@@ -20,16 +20,16 @@ const aliasesMax = 8;
 
 export class NodeRouting {
   readonly nodes: Informer<Node>;
-  readonly #boot: Boot;
+  readonly #boot: BootContext;
   readonly #listeners: readonly NodeListener[];
   readonly #rules = new Map<string, Rule>();
   readonly #start: (listener: NodeListener) => Promise<PortHandler>;
   readonly #started = new Map<NodeListener, Promise<PortHandler>>();
   readonly #zone: LiveZone;
 
-  constructor(boot: Boot, listeners: readonly NodeListener[]) {
+  constructor(boot: BootContext, listeners: readonly NodeListener[]) {
     const { world, machine, clientFor, surroundings } = boot;
-    const { dnsAddress: address, clusterDomain: domain } = settings;
+    const { dnsAddress: address, clusterDomain: domain } = simulatedNetworkSettings;
     this.#boot = boot;
     this.#listeners = listeners;
     const client = clientFor({ user: systemUser("system:kube-proxy"), userAgent: "kube-proxy" });
@@ -46,7 +46,7 @@ export class NodeRouting {
       nodeName: machine.name,
       dataplanes: [this.#dataplane()],
       servedAddresses: [address],
-      reserved: { nodes: this.nodes, ports: [settings.apiPort, settings.kubeletPort] },
+      reserved: { nodes: this.nodes, ports: [simulatedNetworkSettings.apiPort, simulatedNetworkSettings.kubeletPort] },
     }).start();
     informers
       .informer(resourceReferences.networkPolicies)

@@ -3,23 +3,29 @@ import * as app from "#app/public.ts";
 import { kubernetesRelease, unknownPath } from "#api/index.ts";
 import { heartbeatPath, nodeUser } from "#api/kubun/index.ts";
 import type { ApiServer } from "#apiserver/index.ts";
-import { type ComponentRunner, finished, type StandIn, standIn, started } from "#app/public.ts";
-import { takeHeartbeat } from "#cluster/api/index.ts";
+import {
+  type ComponentRunner,
+  completedOneShot,
+  type ComponentStub,
+  stubComponent,
+  startedComponent,
+} from "#app/public.ts";
+import { handleNodeHeartbeat } from "#cluster/api/index.ts";
 import { readMemberInfos } from "#cluster/membership/index.ts";
 import { joinHostPort, sleep } from "#lib/base/index.ts";
 import type { Kubelet } from "#node/kubelet/index.ts";
-import { clusterPaths, type ProbeAnswer, type ProbeTarget } from "#store/cluster/index.ts";
-import type { Boot } from "./boot.ts";
+import { clusterApiPaths, type TcpProbeResult, type ProbeTarget } from "#store/cluster/index.ts";
+import type { BootContext } from "./boot.ts";
 import { defaultConfig } from "./config.ts";
 import { createSimulatedKubelet, simulatedVersion } from "./kubelet.ts";
 import { observeWrites } from "./messages.ts";
 import { kubeletConnector, outboundTransport } from "./outbound.ts";
 import { NodeRouting } from "./routing.ts";
-import { never, type Peer, reaches, settings } from "./surroundings.ts";
+import { pendingForever, type Peer, canReachPeer, simulatedNetworkSettings } from "./surroundings.ts";
 import type { NodeListener } from "./composition.ts";
 
 /** What the machine serves to the network. The fields are set as the stand-ins start. */
-export interface Serving {
+export interface MachineServers {
   api?: ApiServer;
   routing?: NodeRouting;
   kubelet?: Kubelet;
@@ -28,21 +34,25 @@ export interface Serving {
 const nothing = () => undefined;
 
 /** Host components that have no stand-in here are skipped. */
-export function standInsOf(boot: Boot, listeners: readonly NodeListener[], serving: Serving): readonly StandIn[] {
+export function componentStubsOf(
+  boot: BootContext,
+  listeners: readonly NodeListener[],
+  serving: MachineServers,
+): readonly ComponentStub[] {
   const { machine, surroundings } = boot;
   const { onMessage } = surroundings;
   return [
     // A simulated node has no offline cache, so it starts no pods while its servers are unreachable.
-    standIn(app.offlineMode, () => started({ use: nothing, canStart: never })),
-    standIn(app.subprocesses, () => started({ metricsSources: new Map() })),
-    standIn(app.certificates, () => started({ follow: () => nothing })),
-    standIn(app.firstAddresses, () => started(addressesOf(machine))),
-    standIn(app.nodeConnections, () => started({ probe: (target: ProbeTarget) => probe(boot, target) })),
-    standIn(app.snapshotWatch, () => started({ status: async () => ({ schedules: [], warnings: [] }) })),
-    standIn(
+    stubComponent(app.offlineMode, () => startedComponent({ use: nothing, canStart: pendingForever })),
+    stubComponent(app.subprocesses, () => startedComponent({ metricsSources: new Map() })),
+    stubComponent(app.certificates, () => startedComponent({ follow: () => nothing })),
+    stubComponent(app.firstAddresses, () => startedComponent(addressesOf(machine))),
+    stubComponent(app.nodeConnections, () => startedComponent({ probe: (target: ProbeTarget) => probe(boot, target) })),
+    stubComponent(app.snapshotWatch, () => startedComponent({ status: async () => ({ schedules: [], warnings: [] }) })),
+    stubComponent(
       app.encryption,
       ({ store: { storage } }) =>
-        started({
+        startedComponent({
           storage: onMessage ? observeWrites(storage, machine.name, onMessage) : storage,
           lead: () => nothing,
           unreadable: async () => [],
@@ -50,28 +60,28 @@ export function standInsOf(boot: Boot, listeners: readonly NodeListener[], servi
         }),
       { store: app.store },
     ),
-    standIn(
+    stubComponent(
       app.apiListeners,
       ({ apiServer }) => {
         serving.api = apiServer;
-        return finished;
+        return completedOneShot;
       },
       { apiServer: app.apiServer },
     ),
-    standIn(app.clientOfWorker, () => started(kubeletClient(boot))),
-    standIn(app.servicesProcess, () => {
+    stubComponent(app.clientOfWorker, () => startedComponent(kubeletClient(boot))),
+    stubComponent(app.servicesProcess, () => {
       serving.routing = new NodeRouting(boot, listeners);
-      return finished;
+      return completedOneShot;
     }),
-    standIn(app.kubeletProcess, async () => {
+    stubComponent(app.kubeletProcess, async () => {
       serving.kubelet = await createSimulatedKubelet(boot, kubeletClient(boot));
       await serving.kubelet.start();
-      return finished;
+      return completedOneShot;
     }),
   ];
 }
 
-function kubeletClient({ machine, clientFor }: Boot) {
+function kubeletClient({ machine, clientFor }: BootContext) {
   const user = nodeUser(machine.name);
   return clientFor({
     user: machine.isServer ? user : { ...user, groups: ["system:nodes", "system:authenticated"] },
@@ -80,7 +90,7 @@ function kubeletClient({ machine, clientFor }: Boot) {
 }
 
 /** Provides the host functions that components list in `needs`, and the slots that host components would fill. */
-export function provideHostFunctions(runner: ComponentRunner, boot: Boot): void {
+export function provideHostFunctions(runner: ComponentRunner, boot: BootContext): void {
   const { machine, surroundings } = boot;
   const { rootCa, certificateSigner, tokenKeys } = surroundings.credentials;
   if (!machine.isServer) runner.provide(app.nodeClient, kubeletClient(boot));
@@ -114,14 +124,17 @@ export function provideHostFunctions(runner: ComponentRunner, boot: Boot): void 
   runner.provide(app.localClient, (api, caller) => boot.clientFor(caller, api));
   runner.provide(app.controllerHostOptions, () => ({ rootCa, certificateSigner }));
   runner.provide(app.apiServerHostOptions, ({ store: { storage, member } }) => ({
-    serviceAccounts: { issuer: `https://kubernetes.default.svc.${settings.clusterDomain}`, ...tokenKeys },
+    serviceAccounts: {
+      issuer: `https://kubernetes.default.svc.${simulatedNetworkSettings.clusterDomain}`,
+      ...tokenKeys,
+    },
     version,
     kubelet: kubeletConnector(boot),
     transport: outboundTransport(boot),
     extension: () => async (request) => {
       const route = `${request.method} ${request.url.pathname}`;
-      if (route === `POST ${heartbeatPath}`) return takeHeartbeat({ request, storage });
-      if (route === `GET ${clusterPaths.members}`) return Response.json(await readMemberInfos(storage, member));
+      if (route === `POST ${heartbeatPath}`) return handleNodeHeartbeat({ request, storage });
+      if (route === `GET ${clusterApiPaths.members}`) return Response.json(await readMemberInfos(storage, member));
       throw unknownPath();
     },
   }));
@@ -129,8 +142,8 @@ export function provideHostFunctions(runner: ComponentRunner, boot: Boot): void 
 
 export const peerAddressOf = ({ address }: Peer): string => joinHostPort(address, defaultConfig.peerPort);
 
-const addressesOf = ({ address }: Peer): app.Addresses => ({
-  server: `https://${joinHostPort(address, settings.apiPort)}`,
+const addressesOf = ({ address }: Peer): app.NodeAddressPlan => ({
+  server: `https://${joinHostPort(address, simulatedNetworkSettings.apiPort)}`,
   advertise: address,
   internal: [address],
   node: address,
@@ -150,9 +163,9 @@ const version = {
 
 const connectMsMax = 1_000;
 
-async function probe({ world, machine, surroundings }: Boot, { address }: ProbeTarget): Promise<ProbeAnswer> {
+async function probe({ world, machine, surroundings }: BootContext, { address }: ProbeTarget): Promise<TcpProbeResult> {
   const target = surroundings.machines.find((each) => each.address === address);
-  if (target && reaches(machine, target)) return target.kubelet ? "accepted" : "refused";
+  if (target && canReachPeer(machine, target)) return target.kubelet ? "accepted" : "refused";
   await sleep(world.clock, connectMsMax);
   return "none";
 }

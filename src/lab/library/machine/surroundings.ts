@@ -7,7 +7,7 @@ import type { Credentials } from "../platform.ts";
 import type { ClusterNode, ClusterOptions, Handler, LogRecord } from "../types.ts";
 
 /** The defaults of `agent up`. Node addresses are in the range reserved for benchmarks (RFC 2544). */
-export const settings = {
+export const simulatedNetworkSettings = {
   nodeCidr: "198.18.0.0/16",
   podCidr: "10.42.0.0/16",
   serviceCidr: "10.43.0.0/16",
@@ -19,7 +19,7 @@ export const settings = {
   nodePorts: { first: 30_000, last: 32_767 },
 };
 
-export interface Surroundings extends Pick<ClusterOptions, "images" | "defaultImage" | "onMessage"> {
+export interface SimulationContext extends Pick<ClusterOptions, "images" | "defaultImage" | "onMessage"> {
   readonly timeline: Timeline;
   readonly startMs: number;
   readonly random: SeededRandom;
@@ -47,11 +47,11 @@ export interface Peer extends ClusterNode {
 }
 
 /** `from` is undefined for the library's user, who can reach every running machine that is not cut off. */
-export const reaches = (from: Peer | undefined, to: Peer): boolean =>
+export const canReachPeer = (from: Peer | undefined, to: Peer): boolean =>
   to.isUp && (from === undefined ? !to.isPartitioned : from.isUp && areLinked(from, to));
 
 export const areLinked = (one: Peer, other: Peer): boolean =>
   one === other || !(one.hasCutLinkTo(other) || other.hasCutLinkTo(one));
 
 /** Never settles. Code that awaits it hangs forever, as if its process had died. */
-export const never = (): Promise<never> => new Promise(() => undefined);
+export const pendingForever = (): Promise<never> => new Promise(() => undefined);

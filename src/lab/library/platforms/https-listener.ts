@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Duplex, Writable } from "node:stream";
 import { dumpYaml } from "#api/index.ts";
-import { administrator } from "#api/kubun/index.ts";
+import { systemAdminUser } from "#api/kubun/index.ts";
 import type { ApiServer, Tunnel } from "#apiserver/index.ts";
 import { type ByteStream, joinStreams, streamOf } from "#lib/base/index.ts";
 import { keepHeaderLines } from "#lib/http/index.ts";
@@ -42,7 +42,7 @@ export async function listenWithTls(
     const shown = Buffer.from(message.headers.authorization ?? "");
     const isAdministrator = shown.length === expected.length && timingSafeEqual(shown, expected);
     if (isAdministrator) request.headers.delete("authorization");
-    return [request, isAdministrator ? administrator : undefined] as const;
+    return [request, isAdministrator ? systemAdminUser : undefined] as const;
   };
 
   const sockets = new Set<Duplex>();

@@ -4,7 +4,7 @@ import { httpTransport } from "#apiserver/index.ts";
 import { createCa, createKey, type KeyPair, signCertificateRequest } from "#lib/pki/index.ts";
 import type { Platform } from "../platform.ts";
 import { listenWithTls } from "./https-listener.ts";
-import { webParts } from "./web-parts.ts";
+import { webPlatformDefaults } from "./web-parts.ts";
 
 // Capture the real timer now, because a test may install fake timers later.
 const { setImmediate } = timers;
@@ -14,7 +14,7 @@ let authority: Promise<KeyPair> | undefined;
 const sharedCa = () => (authority ??= createCa({ commonName: "kubun simulated", nowMs: Date.now(), validDays: 3650 }));
 
 export const nodePlatform: Platform = {
-  ...webParts,
+  ...webPlatformDefaults,
   nextTurn: (callback) => void setImmediate(callback),
   outside: httpTransport,
   listen: async (api, port) => listenWithTls(api, port, await sharedCa()),

@@ -4,7 +4,7 @@ import type { Platform } from "../platform.ts";
 // Capture the real timers now, because a test may install fake timers later.
 const { setTimeout, clearTimeout } = globalThis;
 
-export const webParts: Pick<Platform, "realClock" | "randomSeed" | "warn"> = {
+export const webPlatformDefaults: Pick<Platform, "realClock" | "randomSeed" | "warn"> = {
   realClock: {
     now: Date.now,
     monotonicMs: performance.now.bind(performance),

@@ -4,10 +4,10 @@ import type { KeyValue, StorageEvent, TxnRequest, WatchRequest } from "#store/mv
 import { StoreModel } from "./store-model.ts";
 import { checkLeases } from "./leases.ts";
 import { checkOperations } from "./operations.ts";
-import type { Answer, Asked, Operation } from "./operations.ts";
+import type { OperationResponse, OperationRequest, Operation } from "./operations.ts";
 import { RaftChecker } from "./raft.ts";
 import { checkWatch } from "./watches.ts";
-import type { Delivery } from "./watches.ts";
+import type { WatchDelivery } from "./watches.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -29,15 +29,19 @@ function historyOf(): StoreModel {
   return model;
 }
 
-const put = (key: string, value: string): Asked => {
+const put = (key: string, value: string): OperationRequest => {
   const request: TxnRequest = { compare: [], success: [{ type: "put", key, value: bytes(value) }], failure: [] };
   return { type: "txn", request };
 };
-const done = (revision: number): Answer => ({
+const done = (revision: number): OperationResponse => ({
   type: "txn",
   response: { succeeded: true, responses: [{ type: "put" }], revision },
 });
-const operation = (asked: Asked, [invokedMs, returnedMs]: readonly [number, number], answer: Answer): Operation => ({
+const operation = (
+  asked: OperationRequest,
+  [invokedMs, returnedMs]: readonly [number, number],
+  answer: OperationResponse,
+): Operation => ({
   client: "c",
   member: 1,
   asked,
@@ -45,7 +49,11 @@ const operation = (asked: Asked, [invokedMs, returnedMs]: readonly [number, numb
   returnedMs,
   answer,
 });
-const get = (key: string, revision: number, ...kvs: readonly KeyValue[]): readonly [Asked, Answer] => [
+const get = (
+  key: string,
+  revision: number,
+  ...kvs: readonly KeyValue[]
+): readonly [OperationRequest, OperationResponse] => [
   { type: "range", request: { key } },
   { type: "range", response: { kvs, count: kvs.length, more: false, revision } },
 ];
@@ -54,8 +62,10 @@ const writes = (): Operation[] => [
   operation(put("a", "2"), [25, 31], done(3)),
   operation(put("b", "3"), [35, 41], done(4)),
 ];
-const read = (times: readonly [number, number], ...[asked, answer]: readonly [Asked, Answer]): Operation =>
-  operation(asked, times, answer);
+const read = (
+  times: readonly [number, number],
+  ...[asked, answer]: readonly [OperationRequest, OperationResponse]
+): Operation => operation(asked, times, answer);
 
 describe("operations", () => {
   const check = (...operations: readonly Operation[]) => checkOperations(operations, historyOf());
@@ -70,7 +80,7 @@ describe("operations", () => {
   });
 
   test("allows a stale serializable read", () => {
-    const [{ request }, answer] = get("a", 2, a1) as readonly [Asked & { type: "range" }, Answer];
+    const [{ request }, answer] = get("a", 2, a1) as readonly [OperationRequest & { type: "range" }, OperationResponse];
     check(...writes(), read([60, 61], { type: "range", request: { ...request, serializable: true } }, answer));
   });
 
@@ -124,14 +134,14 @@ describe("the model", () => {
 describe("watches", () => {
   const check = (
     request: Partial<WatchRequest>,
-    told: readonly Delivery[],
+    told: readonly WatchDelivery[],
     isCurrent = false,
     compacted?: number,
   ): void => {
     const whole = { key: "a", startRevision: 2, ...request };
     checkWatch({ name: "w", request: whole, told: [...told], compacted, isCurrent }, historyOf());
   };
-  const tell = (revision: number, ...of: readonly StorageEvent[]): Delivery => {
+  const tell = (revision: number, ...of: readonly StorageEvent[]): WatchDelivery => {
     return { type: "events", events: of, revision, compactRevision: 0 };
   };
   const [put1, put2, putB, deletion] = events as readonly [StorageEvent, StorageEvent, StorageEvent, StorageEvent];
@@ -145,7 +155,7 @@ describe("watches", () => {
     check({ key: "\0", rangeEnd: "\0", startRevision: 4 }, [tell(5, putB, bare(deletion))], true);
   });
 
-  const bad: readonly (readonly [what: string, request: Partial<WatchRequest>, told: readonly Delivery[]])[] = [
+  const bad: readonly (readonly [what: string, request: Partial<WatchRequest>, told: readonly WatchDelivery[]])[] = [
     ["a gap", {}, [tell(2, put1), tell(5, bare(deletion))]],
     ["events twice", {}, [tell(3, put1, bare(put2)), tell(3, bare(put2))]],
     ["events in another order", {}, [tell(3, bare(put2), put1)]],

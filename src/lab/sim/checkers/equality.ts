@@ -58,7 +58,7 @@ export function isSameResponse(left: OpResponse, right: OpResponse): boolean {
 const shownBytes = 60;
 
 /** Values in simulations are text, possibly with padding. */
-export function show(value: unknown): string {
+export function formatForDebug(value: unknown): string {
   return JSON.stringify(value, (_, each: unknown) =>
     each instanceof Uint8Array ? new TextDecoder().decode(each.subarray(0, shownBytes)) : each,
   );

@@ -1,6 +1,6 @@
 /** Checks that no lease expires early. A lease may outlive its TTL, because a new leader resets every lease's TTL. */
 import type { StoreModel } from "./store-model.ts";
-import { demand } from "./violation.ts";
+import { assertInvariant } from "./violation.ts";
 
 export interface LeaseRecord {
   readonly id: number;
@@ -26,7 +26,7 @@ export function checkLeases(leases: readonly LeaseRecord[], model: StoreModel, c
       for (const { invokedMs, returnedMs } of lease.renewals) {
         if (returnedMs > endedMs) continue;
         const livedMs = endedMs - invokedMs;
-        demand(
+        assertInvariant(
           livedMs >= shortestMs,
           () =>
             `lease ${lease.id} of ${lease.ttlSeconds} s was kept alive at ${invokedMs.toFixed(1)} ms (answered at ` +

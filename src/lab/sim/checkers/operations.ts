@@ -4,14 +4,14 @@
  * request sent after a response must not observe an older state.
  */
 import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "#store/mvcc/index.ts";
-import { isSameEvent, isSameList, isSameResponse, show } from "./equality.ts";
+import { isSameEvent, isSameList, isSameResponse, formatForDebug } from "./equality.ts";
 import type { StoreModel } from "./store-model.ts";
-import { demand } from "./violation.ts";
+import { assertInvariant } from "./violation.ts";
 
-export type Asked =
+export type OperationRequest =
   { readonly type: "txn"; readonly request: TxnRequest } | { readonly type: "range"; readonly request: RangeRequest };
 
-export type Answer =
+export type OperationResponse =
   | { readonly type: "txn"; readonly response: TxnResponse }
   | { readonly type: "range"; readonly response: RangeResponse }
   /** Nothing was written. */
@@ -22,11 +22,11 @@ export type Answer =
 export interface Operation {
   readonly client: string;
   readonly member: number;
-  readonly asked: Asked;
+  readonly asked: OperationRequest;
   readonly invokedMs: number;
   /** Undefined until a response arrives. */
   returnedMs: number | undefined;
-  answer: Answer;
+  answer: OperationResponse;
 }
 
 interface Placed {
@@ -48,27 +48,36 @@ export function checkOperations(
 /** Checks one response and returns its position in the linearization order. */
 function place(operation: Operation, model: StoreModel): Placed[] {
   const { asked, answer } = operation;
-  const what = (): string => describe(operation);
+  const what = (): string => describeStoreOperation(operation);
   if (answer.type === "range" && asked.type === "range") {
     const { response } = answer;
-    demand(response.revision <= model.last, () => `${what()}: a revision that no member has`);
+    assertInvariant(response.revision <= model.last, () => `${what()}: a revision that no member has`);
     const expected = { type: "range", ...model.range(asked.request, response.revision) } as const;
-    demand(isSameResponse({ type: "range", ...response }, expected), () => `${what()}: expected ${show(expected)}`);
+    assertInvariant(
+      isSameResponse({ type: "range", ...response }, expected),
+      () => `${what()}: expected ${formatForDebug(expected)}`,
+    );
     return asked.request.serializable ? [] : [{ operation, revision: response.revision, isWrite: false }];
   }
   if (answer.type !== "txn" || asked.type !== "txn") return [];
   const { revision } = answer.response;
-  demand(revision <= model.last, () => `${what()}: the write is gone`);
+  assertInvariant(revision <= model.last, () => `${what()}: the write is gone`);
   const told = { type: "txn", ...answer.response } as const;
   const written = model.evaluate(asked.request, revision - 1);
   if (written.events.length > 0 && isSameResponse(told, { type: "txn", ...written.response })) {
     const isThere = isSameList(model.events(revision), written.events, isSameEvent);
-    demand(isThere, () => `${what()}: the write is not in the model, which has ${show(model.events(revision))}`);
+    assertInvariant(
+      isThere,
+      () => `${what()}: the write is not in the model, which has ${formatForDebug(model.events(revision))}`,
+    );
     return [{ operation, revision, isWrite: true }];
   }
   const read = model.evaluate(asked.request, revision);
   const isRead = read.events.length === 0 && isSameResponse(told, { type: "txn", ...read.response });
-  demand(isRead, () => `${what()}: expected ${show(written.response)} or ${show(read.response)}`);
+  assertInvariant(
+    isRead,
+    () => `${what()}: expected ${formatForDebug(written.response)} or ${formatForDebug(read.response)}`,
+  );
   return [{ operation, revision, isWrite: false }];
 }
 
@@ -77,7 +86,10 @@ function checkOrder(placed: readonly Placed[]): void {
   for (const { operation, revision, isWrite } of placed) {
     if (!isWrite) continue;
     const other = byRevision.get(revision);
-    demand(other === undefined, () => `one revision for two writes: ${describe(operation)} and ${describe(other!)}`);
+    assertInvariant(
+      other === undefined,
+      () => `one revision for two writes: ${describeStoreOperation(operation)} and ${describeStoreOperation(other!)}`,
+    );
     byRevision.set(revision, operation);
   }
   const byInvocation = placed.toSorted((l, r) => l.operation.invokedMs - r.operation.invokedMs);
@@ -91,9 +103,10 @@ function checkOrder(placed: readonly Placed[]): void {
     }
     const seen = newest;
     if (seen === undefined) continue;
-    demand(
+    assertInvariant(
       later.revision > seen.revision || (later.revision === seen.revision && !later.isWrite),
-      () => `${describe(later.operation)} is stale: it came after ${describe(seen.operation)}`,
+      () =>
+        `${describeStoreOperation(later.operation)} is stale: it came after ${describeStoreOperation(seen.operation)}`,
     );
   }
 }
@@ -110,26 +123,35 @@ function checkValues(operations: readonly Operation[], model: StoreModel, isOurs
       if (type !== "put" || !isOurs(kv.key)) continue;
       const value = decoder.decode(kv.value);
       const writer = writers.get(value);
-      demand(writer !== undefined, () => `revision ${revision} has ${kv.key} = ${value}, which no client wrote`);
+      assertInvariant(
+        writer !== undefined,
+        () => `revision ${revision} has ${kv.key} = ${value}, which no client wrote`,
+      );
       const { operation } = writer;
       const isTwice = writer.revision !== undefined && writer.revision !== revision;
-      demand(!isTwice, () => `${describe(operation)} was applied twice, at ${writer.revision} and ${revision}`);
+      assertInvariant(
+        !isTwice,
+        () => `${describeStoreOperation(operation)} was applied twice, at ${writer.revision} and ${revision}`,
+      );
       writer.revision = revision;
       const { answer } = operation;
-      demand(answer.type !== "refused", () => `${describe(operation)} was refused, yet revision ${revision} has it`);
+      assertInvariant(
+        answer.type !== "refused",
+        () => `${describeStoreOperation(operation)} was refused, yet revision ${revision} has it`,
+      );
       const isEarly = model.firstMs(revision) < operation.invokedMs;
-      demand(!isEarly, () => `${describe(operation)} was in the model before it was asked for`);
+      assertInvariant(!isEarly, () => `${describeStoreOperation(operation)} was in the model before it was asked for`);
     }
   }
 }
 
-function valuesOf(asked: Asked): string[] {
+function valuesOf(asked: OperationRequest): string[] {
   if (asked.type !== "txn") return [];
   const ops = [...asked.request.success, ...asked.request.failure];
   return ops.flatMap((op) => (op.type === "put" ? [new TextDecoder().decode(op.value)] : []));
 }
 
-export function describe({ client, member, asked, answer, invokedMs, returnedMs }: Operation): string {
+export function describeStoreOperation({ client, member, asked, answer, invokedMs, returnedMs }: Operation): string {
   const when = `${invokedMs.toFixed(1)}–${returnedMs?.toFixed(1) ?? "?"} ms`;
-  return `${client} at m${member} (${when}): ${show(asked.request)} → ${show(answer)}`;
+  return `${client} at m${member} (${when}): ${formatForDebug(asked.request)} → ${formatForDebug(answer)}`;
 }

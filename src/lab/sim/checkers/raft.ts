@@ -1,9 +1,9 @@
 /** Raft invariants, checked on every message and every applied entry. */
 import type { CommittedEntry, PeerMessage } from "#store/member/index.ts";
-import { members } from "#store/raft/index.ts";
+import { memberIdsOf } from "#store/raft/index.ts";
 import type { Configuration, MemberId } from "#store/raft/index.ts";
-import { isSameBytes, show } from "./equality.ts";
-import { demand } from "./violation.ts";
+import { isSameBytes, formatForDebug } from "./equality.ts";
+import { assertInvariant } from "./violation.ts";
 
 export class RaftChecker {
   readonly #leaders = new Map<number, MemberId>();
@@ -32,7 +32,10 @@ export class RaftChecker {
 
   leads(member: MemberId, term: number): void {
     const other = this.#leaders.get(term);
-    demand(other === undefined || other === member, () => `m${member} and m${other} both lead in term ${term}`);
+    assertInvariant(
+      other === undefined || other === member,
+      () => `m${member} and m${other} both lead in term ${term}`,
+    );
     this.#leaders.set(term, member);
   }
 
@@ -45,7 +48,7 @@ export class RaftChecker {
     if (message.type !== "voteResponse" || !message.granted || message.isPreVote) return;
     const vote = `${from} in ${message.term}`;
     const other = this.#votes.get(vote);
-    demand(
+    assertInvariant(
       other === undefined || other === to,
       () => `m${from} votes for m${to} and m${other} in term ${message.term}`,
     );
@@ -65,7 +68,10 @@ export class RaftChecker {
 
   /** Checks that a reported loss is real. A false report would make an operator replace a good disk. */
   hasLost(member: MemberId): void {
-    demand(this.#forgetful.has(member), () => `m${member} is said to have lost entries, and its disk has kept all`);
+    assertInvariant(
+      this.#forgetful.has(member),
+      () => `m${member} is said to have lost entries, and its disk has kept all`,
+    );
   }
 
   /** Checks that the state recovered from disk includes everything that the member acknowledged. */
@@ -73,11 +79,17 @@ export class RaftChecker {
     const promised = this.#promises.get(member);
     if (promised === undefined) return;
     const isTermKept = term >= promised.term;
-    demand(isTermKept, () => `m${member} is in term ${term} after a restart, and has spoken in ${promised.term}`);
+    assertInvariant(
+      isTermKept,
+      () => `m${member} is in term ${term} after a restart, and has spoken in ${promised.term}`,
+    );
     // In a later term, another leader may have replaced the end of the log.
     if (term > promised.ackTerm) return;
     const { ackIndex } = promised;
-    demand(lastIndex >= ackIndex, () => `m${member} has entries up to ${lastIndex}, and acknowledged ${ackIndex}`);
+    assertInvariant(
+      lastIndex >= ackIndex,
+      () => `m${member} has entries up to ${lastIndex}, and acknowledged ${ackIndex}`,
+    );
   }
 
   #promise(member: MemberId, term: number, index: number): void {
@@ -92,8 +104,8 @@ export class RaftChecker {
 
   /** Checks that the member really was removed, because it now stops permanently. */
   isToldRemoved(member: MemberId): void {
-    const isMember = this.#configuration !== undefined && members(this.#configuration).includes(member);
-    demand(!isMember, () => `m${member} is told that it was removed, and is a member`);
+    const isMember = this.#configuration !== undefined && memberIdsOf(this.#configuration).includes(member);
+    assertInvariant(!isMember, () => `m${member} is told that it was removed, and is a member`);
   }
 
   /** Records the index after which a process applies entries: at startup, or after installing a snapshot. */
@@ -105,7 +117,7 @@ export class RaftChecker {
     for (const entry of entries) {
       const { index, term } = entry;
       const before = this.#applied.get(member) ?? 0;
-      demand(index === before + 1, () => `m${member} applies entry ${index} behind ${before}`);
+      assertInvariant(index === before + 1, () => `m${member} applies entry ${index} behind ${before}`);
       this.#applied.set(member, index);
       const known = this.#entries.get(index);
       if (known === undefined) {
@@ -113,7 +125,7 @@ export class RaftChecker {
         if (entry.configuration !== undefined) this.#configuration = entry.configuration;
         continue;
       }
-      demand(
+      assertInvariant(
         known.term === term && isSameEntry(known, entry),
         () => `m${member} applies another entry ${index}: ${showEntry(entry)}, not ${showEntry(known)}`,
       );
@@ -122,7 +134,7 @@ export class RaftChecker {
 }
 
 function showEntry({ data, ...rest }: CommittedEntry): string {
-  return `${show(rest)} with ${data.length} bytes`;
+  return `${formatForDebug(rest)} with ${data.length} bytes`;
 }
 
 function isSameEntry(left: CommittedEntry, right: CommittedEntry): boolean {

@@ -5,8 +5,8 @@
  */
 import type { KeyValue, Op, OpResponse, RangeRequest, RangeResponse, StorageEvent } from "#store/mvcc/index.ts";
 import type { Compare, TxnRequest, TxnResponse } from "#store/mvcc/index.ts";
-import { isSameBytes, isSameEvent, isSameList, show } from "./equality.ts";
-import { demand } from "./violation.ts";
+import { isSameBytes, isSameEvent, isSameList, formatForDebug } from "./equality.ts";
+import { assertInvariant } from "./violation.ts";
 
 interface Revision {
   readonly events: readonly StorageEvent[];
@@ -15,7 +15,7 @@ interface Revision {
 }
 
 /** The expected response and events of a transaction. */
-export interface Evaluation {
+export interface ExpectedTxnResult {
   readonly response: TxnResponse;
   readonly events: readonly StorageEvent[];
 }
@@ -36,13 +36,16 @@ export class StoreModel {
   applied(who: string, revision: number, events: readonly StorageEvent[], atMs: number): void {
     const known = this.#revisions[revision - firstRevision - 1];
     if (known !== undefined) {
-      demand(
+      assertInvariant(
         isSameList(known.events, events, isSameEvent),
-        () => `${who} has another revision ${revision}: ${show(events)}, not ${show(known.events)}`,
+        () => `${who} has another revision ${revision}: ${formatForDebug(events)}, not ${formatForDebug(known.events)}`,
       );
       return;
     }
-    demand(revision === this.last + 1, () => `${who} is at revision ${revision}, which skips some behind ${this.last}`);
+    assertInvariant(
+      revision === this.last + 1,
+      () => `${who} is at revision ${revision}, which skips some behind ${this.last}`,
+    );
     this.#revisions.push({ events, firstMs: atMs });
     for (const event of events) this.#note(event);
   }
@@ -70,7 +73,7 @@ export class StoreModel {
   }
 
   /** Evaluates a transaction on the state at `before`. The simulated clients use no nested transactions. */
-  evaluate(request: TxnRequest, before: number): Evaluation {
+  evaluate(request: TxnRequest, before: number): ExpectedTxnResult {
     const succeeded = request.compare.every((compare) => this.#holds(compare, before));
     const after = before + 1;
     const events: StorageEvent[] = [];
@@ -84,7 +87,7 @@ export class StoreModel {
   #run(op: Op, before: number, after: number, events: StorageEvent[]): OpResponse {
     switch (op.type) {
       case "range": {
-        demand(events.length === 0, () => "sim: a range behind a write is not part of the simulated work");
+        assertInvariant(events.length === 0, () => "sim: a range behind a write is not part of the simulated work");
         return { type: "range", ...this.range(op, before) };
       }
       case "put": {

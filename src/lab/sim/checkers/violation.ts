@@ -1,8 +1,8 @@
 /** A rule was violated. Finding these is the purpose of a simulation. */
-export class Violation extends Error {
+export class InvariantViolation extends Error {
   override readonly name = "Violation";
 }
 
-export function demand(condition: boolean, message: () => string): asserts condition {
-  if (!condition) throw new Violation(message());
+export function assertInvariant(condition: boolean, message: () => string): asserts condition {
+  if (!condition) throw new InvariantViolation(message());
 }

@@ -4,22 +4,22 @@
  * notification must not be ahead of the events.
  */
 import type { StorageEvent, WatchRequest } from "#store/mvcc/index.ts";
-import { isSameKeyValue, isSameList, show } from "./equality.ts";
+import { isSameKeyValue, isSameList, formatForDebug } from "./equality.ts";
 import type { StoreModel } from "./store-model.ts";
-import { demand } from "./violation.ts";
+import { assertInvariant } from "./violation.ts";
 
 /** The full history of one watch on one member. */
 export interface WatchRecord {
   readonly name: string;
   readonly request: WatchRequest & { readonly startRevision: number };
-  readonly told: Delivery[];
+  readonly told: WatchDelivery[];
   /** The compact revision, if the watch was canceled by compaction. */
   compacted: number | undefined;
   /** The watch was open at the end, on a member that was up to date. */
   isCurrent: boolean;
 }
 
-export type Delivery =
+export type WatchDelivery =
   /**
    * `compactRevision` is the member's compact revision at delivery. Events at that revision have no previous values.
    */
@@ -37,25 +37,29 @@ export function checkWatch(watch: WatchRecord, model: StoreModel): void {
   let next = request.startRevision;
   for (const each of told) {
     const isAhead = each.revision > model.last;
-    demand(!isAhead, () => `${name} was told of revision ${each.revision}, which no member has`);
+    assertInvariant(!isAhead, () => `${name} was told of revision ${each.revision}, which no member has`);
     const expected = expectedBetween(request, next, each.revision, model);
     const events = each.type === "events" ? each.events : [];
     const compactRevision = each.type === "events" ? each.compactRevision : 0;
     const isSame = (got: StorageEvent, want: StorageEvent): boolean =>
       isSameAsTold(got, want, request, compactRevision);
-    demand(
+    assertInvariant(
       isSameList(events, expected, isSame),
-      () => `${name} (${show(request)}) in ${next}–${each.revision}: ${show(events)}, expected ${show(expected)}`,
+      () =>
+        `${name} (${formatForDebug(request)}) in ${next}–${each.revision}: ${formatForDebug(events)}, expected ${formatForDebug(expected)}`,
     );
     next = Math.max(next, each.revision + 1);
   }
   const { compacted } = watch;
   if (compacted !== undefined) {
-    demand(compacted > next, () => `${name} was closed as compacted (${compacted}), and wanted ${next}`);
+    assertInvariant(compacted > next, () => `${name} was closed as compacted (${compacted}), and wanted ${next}`);
   }
   if (watch.isCurrent) {
     const missing = expectedBetween(request, next, model.last, model);
-    demand(missing.length === 0, () => `${name} (${show(request)}) was never told of ${show(missing)}`);
+    assertInvariant(
+      missing.length === 0,
+      () => `${name} (${formatForDebug(request)}) was never told of ${formatForDebug(missing)}`,
+    );
   }
 }
 

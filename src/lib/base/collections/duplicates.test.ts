@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { firstIndexes, repeatsIn } from "./duplicates.ts";
+import { firstIndexes, duplicateChecker } from "./duplicates.ts";
 
 test("an element counts as a duplicate if it equals an earlier element", () => {
   const list = ["a", "b", "a", "", "", "b"];
-  const isRepeated = repeatsIn(list);
+  const isRepeated = duplicateChecker(list);
   expect(list.map((_, index) => isRepeated(index))).toEqual([false, false, true, false, true, true]);
   expect([...firstIndexes(list)]).toEqual([
     ["a", 0],

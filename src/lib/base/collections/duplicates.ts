@@ -2,7 +2,7 @@
  * Returns a predicate that reports whether the element at an index duplicates an earlier one. Equivalent to
  * `list.indexOf(each) < index`, but not quadratic.
  */
-export function repeatsIn(list: readonly unknown[]): (index: number) => boolean {
+export function duplicateChecker(list: readonly unknown[]): (index: number) => boolean {
   if (new Set(list).size === list.length) return () => false;
   const first = firstIndexes(list);
   return (index) => first.get(list[index])! < index;

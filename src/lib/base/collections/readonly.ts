@@ -10,14 +10,14 @@ export type DeepReadonly<T> = T extends (...parameters: never[]) => unknown
 let isFreezing = false;
 
 /**
- * Makes `shared` freeze its argument, so that mutating a shared object throws in tests. Too expensive for production.
+ * Makes `markShared` freeze its argument, so that mutating a shared object throws in tests. Too expensive for production.
  */
 export function freezeShared(): void {
   isFreezing = true;
 }
 
 /** Marks `value` as shared from now on. */
-export function shared<T>(value: T): DeepReadonly<T> {
+export function markShared<T>(value: T): DeepReadonly<T> {
   if (isFreezing) freeze(value);
   return value as DeepReadonly<T>;
 }

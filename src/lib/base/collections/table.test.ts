@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { Table } from "./table.ts";
+import { CompactHashMap } from "./table.ts";
 
 interface Entry {
   readonly key: string;
   readonly version: number;
 }
 
-const emptyTable = () => new Table<Entry>((entry, key) => entry.key === key);
+const emptyTable = () => new CompactHashMap<Entry>((entry, key) => entry.key === key);
 const sorted = (entries: Iterable<Entry>) => [...entries].sort((a, b) => (a.key < b.key ? -1 : 1));
 
 test("behaves like a Map under any sequence of inserts and deletes", () => {

@@ -4,7 +4,7 @@
  * arrays, which the collector does not scan. It stores the objects in chunks, and the collector rescans only the
  * modified chunks. The table never shrinks.
  */
-export class Table<V extends object> {
+export class CompactHashMap<V extends object> {
   readonly #hasKey: (value: V, key: string) => boolean;
   readonly #chunks: (V | undefined)[][] = [];
   /** Slots of deleted objects, which are reused first. */

@@ -1,7 +1,7 @@
 /** A component that runs until it is stopped. */
-export interface Running {
+export interface Stoppable {
   stop(): Promise<void> | void;
 }
 
 /** Starts a component, and restarts it after an unhandled error. Rejects if the first start fails. */
-export type KeepRunning = (name: string, start: () => Promise<Running>) => Promise<Running>;
+export type KeepRunning = (name: string, start: () => Promise<Stoppable>) => Promise<Stoppable>;

@@ -5,7 +5,7 @@ export function sleep(clock: Pick<Clock, "after">, ms: number): Promise<void> {
 }
 
 /** Returns `result`, or `late` if it does not settle within `ms`. */
-export async function within<T, Late>(
+export async function raceTimeout<T, Late>(
   clock: Pick<Clock, "after">,
   ms: number,
   { result, late }: { readonly result: Promise<T>; readonly late: Late },

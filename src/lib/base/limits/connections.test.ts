@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Connections, ConnectionsByAddress } from "./connections.ts";
+import { ConnectionLimiter, ConnectionsByAddress } from "./connections.ts";
 import { createFakeWorld, mulberry32 } from "../fake-world.ts";
 
 /** In these tests, a connection's address is the first letter of its name. */
@@ -8,7 +8,7 @@ function limited(openFilesMax = 1000) {
   const closed: string[] = [];
   const close = (connection: string) => void closed.push(connection);
   const limits = { firstRequestMs: 1000, openFilesMax, filesPerConnection: 2 };
-  const connections = new Connections<string>({ clock: world.clock, close, ...limits });
+  const connections = new ConnectionLimiter<string>({ clock: world.clock, close, ...limits });
   const add = (...added: readonly string[]) => {
     for (const each of added) connections.add(each[0]!, each);
   };

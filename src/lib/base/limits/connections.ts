@@ -7,7 +7,7 @@
 import { networkOfClient } from "./largest-client.ts";
 import type { Cancel, Clock } from "../world.ts";
 
-export interface ConnectionsOptions<T> {
+export interface ConnectionLimiterOptions<T> {
   readonly clock: Clock;
   readonly close: (connection: T) => void;
   /** Timeout for the handshake and the first request's headers, however slowly they arrive. `handshaking` restarts it. */
@@ -35,15 +35,15 @@ interface Entry {
 }
 
 /** All methods except `add` ignore unknown and closed connections. */
-export class Connections<T> {
-  readonly #options: ConnectionsOptions<T>;
+export class ConnectionLimiter<T> {
+  readonly #options: ConnectionLimiterOptions<T>;
   readonly #entries = new Map<T, Entry>();
   readonly #new = new ConnectionsByAddress<T>();
   readonly #authenticated = new ConnectionsByAddress<T>();
   readonly #newMax: number;
   readonly #authenticatedMax: number;
 
-  constructor(options: ConnectionsOptions<T>) {
+  constructor(options: ConnectionLimiterOptions<T>) {
     this.#options = options;
     const possible = Math.floor(options.openFilesMax / options.filesPerConnection);
     this.#newMax = Math.min(options.newMax ?? 5_000, possible >> 2);

@@ -1,5 +1,5 @@
 /** Counts concurrent usage per client. Idle clients use no memory. */
-export class Counts {
+export class PerClientCounter {
   readonly #counts = new Map<string, number>();
 
   /** Increments the client's count and returns true, or returns false if it is already at `max`. */

@@ -3,12 +3,12 @@
  * new address per connection, so counting by address is not enough. Counting only by /64 is not enough either, because
  * all pods of a node share one. Clients are therefore ranked by network first, then by address.
  */
-import { formatIp, networkOf, parseIp, withoutMapping } from "../net/ip.ts";
+import { formatIp, maskedCidr, parseIp, unmapIpv4 } from "../net/ip.ts";
 
 /** Returns the /64 of an IPv6 address. An IPv4 address is returned unchanged. */
 export function networkOfClient(address: string): string {
-  const ip = withoutMapping(address).includes(":") ? parseIp(address) : undefined;
-  return ip === undefined ? address : formatIp(networkOf({ ...ip, prefixLength: 64 }));
+  const ip = unmapIpv4(address).includes(":") ? parseIp(address) : undefined;
+  return ip === undefined ? address : formatIp(maskedCidr({ ...ip, prefixLength: 64 }));
 }
 
 /** Returns the largest client in the largest network, or the first in a tie. `clients` must not be empty. */

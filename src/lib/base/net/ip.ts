@@ -27,7 +27,7 @@ export function parseIp(text: string): IpAddress | undefined {
 export const isIp = (text: string): boolean => parseIp(text) !== undefined;
 
 /** Returns the family of a valid address or CIDR. */
-export const familyOf = (text: string): IpFamily => (text.includes(":") ? "IPv6" : "IPv4");
+export const ipFamilyOf = (text: string): IpFamily => (text.includes(":") ? "IPv6" : "IPv4");
 
 /** Returns the canonical form for comparing addresses, or undefined if `text` is not an address. */
 export function canonicalIp(text: string): string | undefined {
@@ -38,7 +38,7 @@ export function canonicalIp(text: string): string | undefined {
 
 /** Returns the canonical form of each valid address of `family` in `texts`. */
 export const canonicalIpsOf = (texts: readonly string[], family: IpFamily): string[] =>
-  texts.flatMap((text) => (familyOf(text) === family ? (canonicalIp(text) ?? []) : []));
+  texts.flatMap((text) => (ipFamilyOf(text) === family ? (canonicalIp(text) ?? []) : []));
 
 export const loopbackNetworks: Readonly<Record<IpFamily, Cidr>> = {
   IPv4: { family: "IPv4", value: 127n << 24n, prefixLength: 8 },
@@ -48,14 +48,14 @@ export const loopbackNetworks: Readonly<Record<IpFamily, Cidr>> = {
 export const isLoopbackIp = (text: string): boolean => text.startsWith("127.") || text === "::1";
 
 /** Unmaps an IPv4-mapped address. A dual-stack socket reports the IPv4 client 192.0.2.1 as `::ffff:192.0.2.1`. */
-export const withoutMapping = (text: string): string => text.replace(/^::ffff:(?=\d+\.)/, "");
+export const unmapIpv4 = (text: string): string => text.replace(/^::ffff:(?=\d+\.)/, "");
 
 /**
  * Returns a socket's client address. Call it when the socket opens. Returns "" if the client reset the connection
  * before it was accepted, as port scanners do: Bun then has no address, despite its types.
  */
 export const clientAddressOf = (socket: { readonly remoteAddress?: string | undefined }): string =>
-  withoutMapping(socket.remoteAddress ?? "");
+  unmapIpv4(socket.remoteAddress ?? "");
 
 /** Formats a host and port as in a URL: `192.0.2.1:80`, `[2001:db8::1]:80` or `example.com:80`. */
 export const joinHostPort = (host: string, port: number | string): string =>
@@ -99,13 +99,13 @@ export function cidrHas(block: Cidr, text: string): boolean {
 export const cidrSize = ({ family, prefixLength }: Cidr): bigint => 1n << BigInt(addressBits[family] - prefixLength);
 
 /** Returns the block with its first address as `value`. */
-export const networkOf = (block: Cidr): Cidr => ({ ...block, value: block.value - (block.value % cidrSize(block)) });
+export const maskedCidr = (block: Cidr): Cidr => ({ ...block, value: block.value - (block.value % cidrSize(block)) });
 
 /** Returns the block with its first address as `value`. Throws unless `text` is a CIDR. */
 export function cidrOf(text: string): Cidr {
   const block = parseCidr(text);
   if (block === undefined) throw new TypeError(`not a CIDR: ${text}`);
-  return networkOf(block);
+  return maskedCidr(block);
 }
 
 /** Like `cidrOf`, for a comma-separated list such as `10.42.0.0/16,fd00:42::/56`. */
@@ -114,7 +114,7 @@ export const cidrsOf = (text: string): readonly Cidr[] => text.split(",").map(ci
 export const formatCidr = (block: Cidr): string => `${formatIp(block)}/${block.prefixLength}`;
 
 /** Returns the single-address CIDR, such as `10.42.0.1/32`. */
-export const hostCidr = (address: string): string => `${address}/${addressBits[familyOf(address)]}`;
+export const hostCidr = (address: string): string => `${address}/${addressBits[ipFamilyOf(address)]}`;
 
 /** Returns the address at `offset` from `value`: offset 10 in 10.43.0.0/16 is 10.43.0.10. */
 export const addressAt = ({ family, value }: IpAddress, offset: number): string =>

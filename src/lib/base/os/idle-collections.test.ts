@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { IdleCollections } from "./idle-collections.ts";
+import { IdleGcPolicy } from "./idle-collections.ts";
 
 function createThread() {
-  const collections = new IdleCollections();
+  const collections = new IdleGcPolicy();
   /** Returns the number of collections in half an hour. */
   return (megabytes: number, { heapMegabytes = 30, busyShare = 0.02 } = {}): number => {
     const usage = { processBytes: megabytes * 2 ** 20, heapBytes: heapMegabytes * 2 ** 20, busyShare };

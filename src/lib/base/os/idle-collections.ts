@@ -11,7 +11,7 @@ export interface ThreadUsage {
   readonly busyShare: number;
 }
 
-export const checkIntervalMs = 60_000;
+export const idleGcIntervalMs = 60_000;
 const growthBytesMin = 16 * 1024 * 1024;
 /**
  * Number of collections to run after memory has grown. They span the seven minutes within which all data from a burst
@@ -22,11 +22,11 @@ const busyShareMax = 0.1;
 /** A collection pauses the thread, for about 100 ms at this heap size. */
 const heapBytesMax = 256 * 1024 * 1024;
 
-export class IdleCollections {
+export class IdleGcPolicy {
   #leastBytes = 0;
   #left = 0;
 
-  /** Call every `checkIntervalMs`. Returns true if the thread should collect garbage now. */
+  /** Call every `idleGcIntervalMs`. Returns true if the thread should collect garbage now. */
   isDue({ processBytes, heapBytes, busyShare }: ThreadUsage): boolean {
     const hasGrown = processBytes > this.#leastBytes + growthBytesMin;
     if (hasGrown) this.#left = collectionsAfterGrowth;

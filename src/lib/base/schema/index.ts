@@ -6,7 +6,7 @@
  * the bytes that it was read from. Schema transformations and defaults have no effect.
  */
 import * as v from "valibot";
-import { checkFormat, type formats } from "../formats.ts";
+import { checkFormat, type formatVersions } from "../formats.ts";
 import { isJsonObject } from "../encoding/json.ts";
 
 export type Schema<T = unknown> = v.GenericSchema<unknown, T>;
@@ -70,7 +70,7 @@ export function tryDecodeJson<S extends v.GenericSchema>(schema: S, json: Json |
  * @throws UnreadableFormatError or SchemaError
  */
 export function decodeVersionedJson<S extends v.GenericSchema>(
-  format: keyof typeof formats,
+  format: keyof typeof formatVersions,
   schema: S,
   json: Json,
   what: string,
@@ -86,7 +86,7 @@ export function decodeVersionedJson<S extends v.GenericSchema>(
 }
 
 /** Reads and validates a JSON response body. Rejects with a SchemaError that mentions `peer`. */
-export async function readJsonAnswer<S extends v.GenericSchema>(
+export async function readJsonResponse<S extends v.GenericSchema>(
   schema: S,
   response: Response,
   peer: string,
@@ -112,6 +112,6 @@ export const dictionary = <S extends v.GenericSchema>(valueSchema: S) =>
   );
 
 /** An object whose fields are not checked, such as a Kubernetes object or data that is only forwarded. */
-export const opaque = <T extends object>() => v.custom<T>(isJsonObject);
+export const opaqueObject = <T extends object>() => v.custom<T>(isJsonObject);
 
 export const bytesSchema = v.custom<Uint8Array>((value) => value instanceof Uint8Array);

@@ -18,7 +18,7 @@ export function dueAtMs(
 }
 
 /** Returns when a run that was due at `dueMs` counts as late: after `graceMs`, or twice the duration of the last run. */
-export function lateAtMs(
+export function overdueAtMs(
   dueMs: number,
   { graceMs, lastDurationMs = 0 }: { readonly graceMs: number; readonly lastDurationMs?: number },
 ): number {
@@ -48,7 +48,10 @@ const monthOf = (ms: number): number => new Date(ms).getUTCFullYear() * 12 + new
  *
  * @see https://restic.readthedocs.io/en/stable/060_forget.html#removing-snapshots-according-to-a-policy
  */
-export function retained<T>(newestFirst: readonly T[], { last, calendar }: RetentionPolicy<T>): ReadonlySet<T> {
+export function applyRetentionPolicy<T>(
+  newestFirst: readonly T[],
+  { last, calendar }: RetentionPolicy<T>,
+): ReadonlySet<T> {
   const newest = newestFirst.slice(0, last);
   if (calendar === undefined) return new Set(newest);
   const newestOfEach = (periodOf: (ms: number) => number, count: number): readonly T[] => {

@@ -1,7 +1,7 @@
 /** Calls plugins that listen on a Unix socket. */
 import { untilAborted, type World } from "#lib/base/index.ts";
 import type { ClientMethod } from "../client-connection.ts";
-import type { Init } from "../proto.ts";
+import type { MessageInit } from "../proto.ts";
 import { RpcError } from "../status.ts";
 import { connectGrpc } from "./connect.ts";
 
@@ -18,7 +18,7 @@ export async function callSocket<Request, Response>(
   world: Pick<World, "clock">,
   { path, timeoutMs }: SocketCall,
   method: ClientMethod<Request, Response>,
-  request: Init<Request>,
+  request: MessageInit<Request>,
 ): Promise<Response> {
   const gone = Promise.withResolvers<never>();
   // Ignore the connection closing after the response.
@@ -52,7 +52,7 @@ export async function watchSocket<Request, Response>(
   world: Pick<World, "clock">,
   { path, onMessage, signal }: SocketWatch<Response>,
   method: ClientMethod<Request, Response>,
-  request: Init<Request>,
+  request: MessageInit<Request>,
 ): Promise<void> {
   const { promise: ended, resolve, reject } = Promise.withResolvers<void>();
   const address = { hostname: "localhost", port: 0, path, tls: undefined };

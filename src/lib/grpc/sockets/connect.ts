@@ -6,7 +6,7 @@ import { joinHostPort, type World } from "#lib/base/index.ts";
 import { alpnList, SocketWriter } from "#lib/socket/io.ts";
 import { ClientConnection } from "../client-connection.ts";
 import type { CallEvents, ClientCall, ClientMethod } from "../client-connection.ts";
-import type { Init } from "../proto.ts";
+import type { MessageInit } from "../proto.ts";
 import type { RpcError } from "../status.ts";
 
 export interface ClientTls {
@@ -31,7 +31,7 @@ export interface GrpcConnection {
   call<Request, Response>(method: ClientMethod<Request, Response>, events: CallEvents<Response>): ClientCall<Request>;
   unary<Request, Response>(
     method: ClientMethod<Request, Response>,
-    request: Init<Request>,
+    request: MessageInit<Request>,
     onDone: (error: RpcError | undefined, response: Response | undefined) => void,
   ): () => void;
   /** Closes the connection once all its calls have ended. Start no new calls afterwards. Idempotent. */

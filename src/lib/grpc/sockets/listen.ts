@@ -1,10 +1,17 @@
 /** Accepts gRPC connections on a Unix socket or a TCP port. TCP is either plaintext or mutual TLS. */
 import type { Socket } from "bun";
 import type { X509Certificate } from "node:crypto";
-import { type Cancel, clientAddressOf, type Clock, Connections, type Logger, tlsCiphers } from "#lib/base/index.ts";
+import {
+  type Cancel,
+  clientAddressOf,
+  type Clock,
+  ConnectionLimiter,
+  type Logger,
+  tlsCiphers,
+} from "#lib/base/index.ts";
 import { type ListenAddress, openFilesMax, reopenListener, systemClock } from "#lib/base/io.ts";
 import { alpnList, isIssuedBy, SocketWriter } from "#lib/socket/io.ts";
-import type { Method } from "../method.ts";
+import type { GrpcMethod } from "../method.ts";
 import { ServerConnection } from "../server-connection.ts";
 import { RpcError } from "../status.ts";
 
@@ -16,7 +23,7 @@ export interface GrpcServerOptions {
   readonly path?: string;
   /** PEM-encoded. Clients must present a certificate signed by `clientCa`. If undefined, there is no authentication. */
   readonly tls: { readonly key: string; readonly cert: string; readonly clientCa: string } | undefined;
-  readonly methods: ReadonlyMap<string, Method>;
+  readonly methods: ReadonlyMap<string, GrpcMethod>;
   readonly log: Logger;
   /** Defaults to the system clock. */
   readonly clock?: Clock;
@@ -62,7 +69,7 @@ export function listenGrpc(options: GrpcServerOptions): GrpcServer {
   const { clock = systemClock } = options;
   let clientCa = options.tls?.clientCa ?? "";
   const clients = new Set<Socket<Client>>();
-  const handshakes = new Connections<Socket<Client>>({
+  const handshakes = new ConnectionLimiter<Socket<Client>>({
     clock,
     close: (socket) => socket.terminate(),
     firstRequestMs: handshakeMs,

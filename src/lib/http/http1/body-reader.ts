@@ -4,7 +4,7 @@ import type { Header } from "../http2/hpack.ts";
 import { type Framing, parseTrailers } from "./head.ts";
 import { type HeadLimits, headLength } from "./head-parser.ts";
 
-export interface BodyParts {
+export interface BodyReaderEvents {
   onData(bytes: Uint8Array): void;
   onEnd(trailers: readonly Header[]): void;
 }
@@ -30,7 +30,7 @@ export class BodyReader {
    * Returns the number of bytes consumed. The caller must pass the rest again with later input. After `onEnd`, the rest
    * belongs to the next message.
    */
-  read(bytes: Uint8Array, parts: BodyParts): number {
+  read(bytes: Uint8Array, parts: BodyReaderEvents): number {
     switch (this.#framing.type) {
       case "none":
         parts.onEnd([]);
@@ -50,7 +50,7 @@ export class BodyReader {
     return this.#framing.type === "untilClose";
   }
 
-  #readLength(bytes: Uint8Array, parts: BodyParts): number {
+  #readLength(bytes: Uint8Array, parts: BodyReaderEvents): number {
     const count = Math.min(this.#bytesLeft, bytes.length);
     this.#bytesLeft -= count;
     if (count > 0) parts.onData(count === bytes.length ? bytes : bytes.subarray(0, count));
@@ -58,7 +58,7 @@ export class BodyReader {
     return count;
   }
 
-  #readChunks(bytes: Uint8Array, parts: BodyParts): number {
+  #readChunks(bytes: Uint8Array, parts: BodyReaderEvents): number {
     let at = 0;
     while (at < bytes.length) {
       const rest = bytes.subarray(at);
@@ -92,7 +92,7 @@ export class BodyReader {
     return end + 2;
   }
 
-  #readChunk(bytes: Uint8Array, parts: BodyParts): number {
+  #readChunk(bytes: Uint8Array, parts: BodyReaderEvents): number {
     const count = Math.min(bytes.length, this.#bytesLeft);
     const left = this.#bytesLeft - count;
     // The last two bytes are the CRLF, which must be read as a unit.

@@ -11,8 +11,8 @@ import {
   type RequestHead,
   type ResponseEvents,
 } from "../message.ts";
-import { type BodyParts, BodyReader } from "./body-reader.ts";
-import { BodyFormat, formatRequest } from "./format.ts";
+import { type BodyReaderEvents, BodyReader } from "./body-reader.ts";
+import { BodyEncoder, formatRequest } from "./format.ts";
 import { parseResponse } from "./head.ts";
 import { findResponseHead, type HeadLimits } from "./head-parser.ts";
 import { headLimitsDefault, queueBytesMax, unreadBytesMax } from "./limits.ts";
@@ -32,7 +32,7 @@ interface ClientExchange {
   readonly method: string;
   readonly wantsUpgrade: boolean;
   readonly events: ResponseEvents;
-  readonly request: BodyFormat;
+  readonly request: BodyEncoder;
   /** The request is complete. */
   hasSent: boolean;
   /** Undefined until the response head arrives. */
@@ -88,7 +88,7 @@ export class Http1ClientConnection implements ClientConnection {
     const exchange: ClientExchange = {
       method: head.method,
       events,
-      request: this.#isTunnel ? new BodyFormat({ type: "untilClose" }, false) : formatRequest(this.#out, head),
+      request: this.#isTunnel ? new BodyEncoder({ type: "untilClose" }, false) : formatRequest(this.#out, head),
       hasSent: !head.hasBody,
       wantsUpgrade: head.upgrade !== undefined,
       body: undefined,
@@ -144,7 +144,7 @@ export class Http1ClientConnection implements ClientConnection {
     return exchange.body.read(bytes, this.#parts);
   }
 
-  readonly #parts: BodyParts = {
+  readonly #parts: BodyReaderEvents = {
     onData: (data) => {
       this.#unread += data.length;
       this.#exchange?.events.onData(data);

@@ -5,7 +5,7 @@ import type { OutputBuffer } from "./output-buffer.ts";
 type Body = { readonly type: "none" | "chunked" | "untilClose" } | { readonly type: "length"; bytesLeft: number };
 
 /** Writes the body that follows a head. */
-export class BodyFormat {
+export class BodyEncoder {
   readonly #body: Body;
   #isKept: boolean;
 
@@ -47,13 +47,13 @@ export interface ResponseContext {
   readonly isKept: boolean;
 }
 
-export function formatResponse(out: OutputBuffer, head: ResponseHead, context: ResponseContext): BodyFormat {
+export function formatResponse(out: OutputBuffer, head: ResponseHead, context: ResponseContext): BodyEncoder {
   const { status, headers, hasBody, upgrade } = head;
   const { minor, method } = context;
   const start = `HTTP/1.1 ${status} ${reasons[status] ?? ""}\r\n${linesOf(headers)}`;
   if (status === 101) {
     out.text(`${start}connection: upgrade\r\nupgrade: ${upgrade ?? ""}\r\n\r\n`);
-    return new BodyFormat({ type: "untilClose" }, false);
+    return new BodyEncoder({ type: "untilClose" }, false);
   }
   const length = lengthOf(headers);
   const body = bodyOf(hasBody && method !== "HEAD", length, minor === 1);
@@ -62,7 +62,7 @@ export function formatResponse(out: OutputBuffer, head: ResponseHead, context: R
     !hasBody && length === undefined && method !== "HEAD" && status >= 200 && ![204, 304].includes(status);
   const connection = isKept ? (minor === 0 ? "connection: keep-alive\r\n" : "") : "connection: close\r\n";
   out.text(`${start}${needsLength ? "content-length: 0\r\n" : ""}${linesOfBody(body)}${connection}\r\n`);
-  return new BodyFormat(body, isKept);
+  return new BodyEncoder(body, isKept);
 }
 
 export function formatInterim(out: OutputBuffer, { status, headers }: InterimHead): void {
@@ -74,7 +74,7 @@ const withBody: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH"]);
 /** Methods whose body has no defined meaning (RFC 9110 §9.3). Some servers read it as the next request. */
 const withoutBody: ReadonlySet<string> = new Set(["GET", "HEAD", "DELETE", "OPTIONS", "TRACE"]);
 
-export function formatRequest(out: OutputBuffer, head: RequestHead): BodyFormat {
+export function formatRequest(out: OutputBuffer, head: RequestHead): BodyEncoder {
   const { method, target, authority, headers, hasBody, upgrade } = head;
   const length = lengthOf(headers);
   const body = bodyOf(hasBody, length, true);
@@ -86,7 +86,7 @@ export function formatRequest(out: OutputBuffer, head: RequestHead): BodyFormat 
     `${start}${needsLength ? "content-length: 0\r\n" : ""}${linesOfBody(body)}${change}${isLast ? "connection: close\r\n" : ""}\r\n`,
   );
   // A server that declines an upgrade may have stopped parsing HTTP.
-  return new BodyFormat(body, !isLast && upgrade === undefined);
+  return new BodyEncoder(body, !isLast && upgrade === undefined);
 }
 
 function bodyOf(hasBody: boolean, length: number | undefined, canChunk: boolean): Body {

@@ -21,7 +21,7 @@ import {
   type Header,
 } from "../message.ts";
 import { BodyReader } from "./body-reader.ts";
-import { BodyFormat, formatInterim, formatResponse } from "./format.ts";
+import { BodyEncoder, formatInterim, formatResponse } from "./format.ts";
 import { parseRequest, type ReceivedHead } from "./head.ts";
 import { headLength, type HeadLimits } from "./head-parser.ts";
 import { headLimitsDefault, queueBytesMax, unreadBytesMax } from "./limits.ts";
@@ -51,7 +51,7 @@ interface ServerExchange {
   readonly heldBytes: number;
   readonly body: BodyReader;
   events: BodyEvents;
-  response: BodyFormat | undefined;
+  response: BodyEncoder | undefined;
   isTunnel: boolean;
   /** The request is complete. */
   hasReceived: boolean;
@@ -129,7 +129,7 @@ export class Http1ServerConnection implements ServerConnection {
   openTunnel(head: RequestHead): void {
     const framing = { type: "none" } as const;
     const exchange = this.#begin({ head, framing, minor: 1, isKept: false }, 0);
-    exchange.response = new BodyFormat({ type: "untilClose" }, false);
+    exchange.response = new BodyEncoder({ type: "untilClose" }, false);
     exchange.isTunnel = true;
     exchange.hasReceived = false;
     exchange.events = this.#options.onRequest(head, new ExchangeStream(this, exchange));

@@ -11,7 +11,7 @@ import { Http2Connection } from "./connection.ts";
 import type { Header } from "./hpack.ts";
 import { errorCodes } from "./http2-error.ts";
 import type { Http2Limits } from "./limits.ts";
-import { areValidFields, headersOfRequest, responseOf } from "./message-head.ts";
+import { areValidFields, headersOfRequest, decodeResponseHead } from "./message-head.ts";
 
 export interface Http2ClientOptions {
   /** Called when `output`, `isPaused` or `isOver` may have changed outside a call by the socket's owner. */
@@ -132,7 +132,7 @@ export class Http2ClientConnection implements ClientConnection {
         this.#finish(stream);
         return exchange.events.onEnd(headers);
       }
-      const head = responseOf(headers, !isEnd);
+      const head = decodeResponseHead(headers, !isEnd);
       if (head.status < 200) return exchange.events.onInterim?.(head);
       exchange.hasResponse = true;
       if (isEnd) this.#finish(stream);

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { mulberry32 } from "#lib/base/fake-world.ts";
-import { flags, frameTypes, FrameWriter, preface, uint32At } from "./frames.ts";
+import { frameFlags, frameTypes, FrameWriter, connectionPreface, uint32At } from "./frames.ts";
 import { HpackDecoder, HpackEncoder } from "./hpack.ts";
 import type { Header } from "./hpack.ts";
 import { Http2Connection } from "./connection.ts";
@@ -47,7 +47,7 @@ class Wire {
     );
     this.read();
     this.lines.length = 0;
-    if (role === "server") this.end.receive(preface);
+    if (role === "server") this.end.receive(connectionPreface);
     this.send((writer) => writer.settings([]));
     this.read();
     this.lines.length = 0;
@@ -63,12 +63,12 @@ class Wire {
 
   headers(stream: number, headers: readonly Header[], isEnd = false): this {
     const block = this.#encoder.encode(headers, true);
-    const end = isEnd ? flags.endStream : 0;
-    return this.send((writer) => writer.frame(frameTypes.headers, end | flags.endHeaders, stream, block));
+    const end = isEnd ? frameFlags.endStream : 0;
+    return this.send((writer) => writer.frame(frameTypes.headers, end | frameFlags.endHeaders, stream, block));
   }
 
   data(stream: number, count: number, isEnd = false): this {
-    return this.send((writer) => writer.frame(frameTypes.data, isEnd ? flags.endStream : 0, stream, bytes(count)));
+    return this.send((writer) => writer.frame(frameTypes.data, isEnd ? frameFlags.endStream : 0, stream, bytes(count)));
   }
 
   window(stream: number, increment: number): this {
@@ -86,14 +86,15 @@ class Wire {
   }
 
   #note(output: Uint8Array): void {
-    const hasPreface = this.#role === "client" && output[0] === preface[0] && output[1] === preface[1];
-    let at = hasPreface ? preface.length : 0;
+    const hasPreface =
+      this.#role === "client" && output[0] === connectionPreface[0] && output[1] === connectionPreface[1];
+    let at = hasPreface ? connectionPreface.length : 0;
     while (at < output.length) {
       const length = (output[at]! << 16) | (output[at + 1]! << 8) | output[at + 2]!;
       const payload = output.subarray(at + 9, at + 9 + length);
       const type = output[at + 3]!;
       const stream = uint32At(output, at + 5);
-      const isEnd = (type === frameTypes.data || type === frameTypes.headers) && output[at + 4]! & flags.endStream;
+      const isEnd = (type === frameTypes.data || type === frameTypes.headers) && output[at + 4]! & frameFlags.endStream;
       const what =
         type === frameTypes.headers
           ? this.#decoder
@@ -284,13 +285,13 @@ describe("http2", () => {
       frameTypes.headers,
       0,
       frameTypes.continuation,
-      flags.endHeaders,
+      frameFlags.endHeaders,
     ]);
     const block = new HpackEncoder().encode([...request, long], false);
     const other = new Wire("server");
     other.send(
-      (writer) => writer.frame(frameTypes.headers, flags.endStream, 1, block, 0, 10_000),
-      (writer) => writer.frame(frameTypes.continuation, flags.endHeaders, 1, block, 10_000),
+      (writer) => writer.frame(frameTypes.headers, frameFlags.endStream, 1, block, 0, 10_000),
+      (writer) => writer.frame(frameTypes.continuation, frameFlags.endHeaders, 1, block, 10_000),
     );
     expect(other.take()).toEqual([`  headers 1 :method=POST :path=/s/m x=${long[1]} end`]);
   });
@@ -302,7 +303,7 @@ describe("http2", () => {
     wire.headers(1, request).take();
     wire.send(
       (writer) => writer.frame(frameTypes.priority, 0, 1, bytes(5)),
-      (writer) => writer.frame(frameTypes.data, flags.padded, 1, Uint8Array.from([2, 65, 65, 65, 0, 0])),
+      (writer) => writer.frame(frameTypes.data, frameFlags.padded, 1, Uint8Array.from([2, 65, 65, 65, 0, 0])),
     );
     expect(wire.take()).toEqual(["  data 1 3 bytes"]);
   });
@@ -319,7 +320,7 @@ describe("http2", () => {
     ["an initial window beyond 2^31", (wire) => wire.send((w) => w.settings([[4, 2 ** 31]])), 3],
     ["a push", (wire) => wire.send((w) => w.numbers(frameTypes.pushPromise, 1, 0)), 1],
     ["a ping of the wrong size", (wire) => wire.send((w) => w.numbers(frameTypes.ping, 0, 1)), 6],
-    ["a broken header block", (wire) => wire.send((w) => w.frame(1, flags.endHeaders, 1, bytes(1).fill(0xff))), 9],
+    ["a broken header block", (wire) => wire.send((w) => w.frame(1, frameFlags.endHeaders, 1, bytes(1).fill(0xff))), 9],
     [
       "a header block interrupted by another frame",
       (wire) =>
@@ -377,10 +378,10 @@ describe("http2", () => {
       const writer = new FrameWriter();
       const encoder = new HpackEncoder();
       for (const stream of [1, 3, 5]) {
-        writer.frame(frameTypes.headers, flags.endHeaders, stream, encoder.encode(request, true));
+        writer.frame(frameTypes.headers, frameFlags.endHeaders, stream, encoder.encode(request, true));
         writer.frame(frameTypes.data, 0, stream, bytes(100 * stream));
         writer.numbers(frameTypes.ping, 0, stream, 0);
-        writer.frame(frameTypes.data, flags.endStream, stream, bytes(1));
+        writer.frame(frameTypes.data, frameFlags.endStream, stream, bytes(1));
       }
       const wire = new Wire("server");
       for (const part of cut(writer.view())) wire.end.receive(part);

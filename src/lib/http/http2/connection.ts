@@ -15,15 +15,15 @@
  */
 import { FrameReader } from "./frame-reader.ts";
 import {
-  flags,
+  frameFlags,
   frameSizeDefault,
   frameTypes,
   FrameWriter,
-  preface,
+  connectionPreface,
   settingIds,
   uint32At,
-  windowDefault,
-  windowMax,
+  windowSizeDefault,
+  windowSizeMax,
 } from "./frames.ts";
 import { HeaderBlockReader, HeaderBlockWriter, type ReceivedHeaders } from "./header-blocks.ts";
 import { type Header, HpackError, tableBytesDefault } from "./hpack.ts";
@@ -84,11 +84,11 @@ export class Http2Connection {
   #hasSettings = false;
   #lastTheirs = 0;
   #nextOurs: number;
-  #sendWindow = windowDefault;
+  #sendWindow = windowSizeDefault;
   #receiveWindow: number;
   #credit = 0;
   #controlFrames = 0;
-  #peerWindow = windowDefault;
+  #peerWindow = windowSizeDefault;
   #peerFrameSize = frameSizeDefault;
   #peerStreamsMax = Number.POSITIVE_INFINITY;
   #isGoingAway = false;
@@ -107,13 +107,13 @@ export class Http2Connection {
     this.#headerReader = new HeaderBlockReader(this.#limits);
     this.#nextOurs = role === "client" ? 1 : 2;
     this.#receiveWindow = connectionWindowBytes;
-    if (role === "client") this.#out.raw(preface);
+    if (role === "client") this.#out.raw(connectionPreface);
     this.#out.settings([
       role === "client" ? [settingIds.enablePush, 0] : [settingIds.maxConcurrentStreams, streamsMax],
       [settingIds.initialWindowSize, streamWindowBytes],
       [settingIds.maxHeaderListSize, headerListBytesMax],
     ]);
-    this.#windowUpdate(0, connectionWindowBytes - windowDefault);
+    this.#windowUpdate(0, connectionWindowBytes - windowSizeDefault);
   }
 
   /** Pending output. The owner calls `sent` with the number of bytes that the socket accepted. */
@@ -199,7 +199,7 @@ export class Http2Connection {
       length <= Math.min(this.#peerFrameSize, state.sendWindow, this.#sendWindow) &&
       this.#out.length < this.#limits.outputBytesHigh
     ) {
-      this.#out.frame(frameTypes.data, flags.endStream, stream, bytes);
+      this.#out.frame(frameTypes.data, frameFlags.endStream, stream, bytes);
       state.sendWindow -= length;
       this.#sendWindow -= length;
       this.#endLocal(state);
@@ -253,7 +253,7 @@ export class Http2Connection {
    */
   announceGoAway(): void {
     if (this.#isGoingAway || this.#error !== undefined) return;
-    this.#out.numbers(frameTypes.goAway, 0, windowMax, errorCodes.noError);
+    this.#out.numbers(frameTypes.goAway, 0, windowSizeMax, errorCodes.noError);
   }
 
   /** Tells the peer to open no more streams. Open streams continue. */
@@ -344,7 +344,7 @@ export class Http2Connection {
     if (stream.isRemoteEnded) return this.#streamError(stream, errorCodes.streamClosed);
     if (stream.receiveWindow < 0) return this.#streamError(stream, errorCodes.flowControlError);
     const payload = withoutPadding(frame, flagBits);
-    const isEnd = (flagBits & flags.endStream) !== 0;
+    const isEnd = (flagBits & frameFlags.endStream) !== 0;
     if (isEnd) stream.isRemoteEnded = true;
     this.consume(id, frame.length - payload.length);
     if (stream.isLocalEnded) stream.unwantedBytes += frame.length;
@@ -369,7 +369,7 @@ export class Http2Connection {
   #onHeaders(stream: number, flagBits: number, frame: Uint8Array): void {
     if (stream === 0) throw new Http2Error(errorCodes.protocolError, "headers on stream 0");
     let payload = withoutPadding(frame, flagBits);
-    if (flagBits & flags.priority) {
+    if (flagBits & frameFlags.priority) {
       checkPriority(stream, payload.subarray(0, priorityBytes));
       payload = payload.subarray(priorityBytes);
     }
@@ -410,12 +410,12 @@ export class Http2Connection {
   #onSettings(stream: number, flagBits: number, payload: Uint8Array): void {
     if (stream !== 0) throw new Http2Error(errorCodes.protocolError, "SETTINGS on a stream other than 0");
     this.#hasSettings = true;
-    if (flagBits & flags.ack) return expectSize(payload, 0);
+    if (flagBits & frameFlags.ack) return expectSize(payload, 0);
     if (payload.length % 6 !== 0) throw new Http2Error(errorCodes.frameSizeError, "SETTINGS with an invalid length");
     for (let at = 0; at < payload.length; at += 6) {
       this.#onSetting((payload[at]! << 8) | payload[at + 1]!, uint32At(payload, at + 2));
     }
-    this.#out.frame(frameTypes.settings, flags.ack, 0, nothing);
+    this.#out.frame(frameTypes.settings, frameFlags.ack, 0, nothing);
     this.#pumpAll();
   }
 
@@ -425,7 +425,7 @@ export class Http2Connection {
         this.#peerStreamsMax = value;
         break;
       case settingIds.initialWindowSize:
-        if (value > windowMax) throw new Http2Error(errorCodes.flowControlError, "a window is too large");
+        if (value > windowSizeMax) throw new Http2Error(errorCodes.flowControlError, "a window is too large");
         for (const stream of this.#streams.values()) stream.sendWindow += value - this.#peerWindow;
         this.#peerWindow = value;
         break;
@@ -449,14 +449,14 @@ export class Http2Connection {
   #onPing(stream: number, flagBits: number, payload: Uint8Array): void {
     if (stream !== 0) throw new Http2Error(errorCodes.protocolError, "a ping on a stream");
     expectSize(payload, 8);
-    if (flagBits & flags.ack) this.#events.onPong();
-    else this.#out.frame(frameTypes.ping, flags.ack, 0, payload);
+    if (flagBits & frameFlags.ack) this.#events.onPong();
+    else this.#out.frame(frameTypes.ping, frameFlags.ack, 0, payload);
   }
 
   #onGoAway(stream: number, payload: Uint8Array): void {
     if (stream !== 0 || payload.length < 8) throw new Http2Error(errorCodes.protocolError, "a malformed GOAWAY");
     this.#isGoingAway = true;
-    const last = uint32At(payload, 0) & windowMax;
+    const last = uint32At(payload, 0) & windowSizeMax;
     for (const each of [...this.#streams.values()]) {
       // The peer did not process streams after `last`, so their requests can be retried.
       if (this.#isTheirs(each.id) || each.id <= last) continue;
@@ -468,11 +468,11 @@ export class Http2Connection {
 
   #onWindowUpdate(id: number, payload: Uint8Array): void {
     expectSize(payload, 4);
-    const increment = uint32At(payload, 0) & windowMax;
+    const increment = uint32At(payload, 0) & windowSizeMax;
     if (id === 0) {
       if (increment === 0) throw new Http2Error(errorCodes.protocolError, "WINDOW_UPDATE with an increment of 0");
       this.#sendWindow += increment;
-      if (this.#sendWindow > windowMax) throw new Http2Error(errorCodes.flowControlError, "a window is too large");
+      if (this.#sendWindow > windowSizeMax) throw new Http2Error(errorCodes.flowControlError, "a window is too large");
       return this.#pumpAll();
     }
     const stream = this.#streams.get(id);
@@ -483,7 +483,7 @@ export class Http2Connection {
     }
     if (increment === 0) return this.#streamError(stream, errorCodes.protocolError);
     stream.sendWindow += increment;
-    if (stream.sendWindow > windowMax) return this.#streamError(stream, errorCodes.flowControlError);
+    if (stream.sendWindow > windowSizeMax) return this.#streamError(stream, errorCodes.flowControlError);
     this.#pump(stream);
   }
 
@@ -629,7 +629,7 @@ const priorityBytes = 5;
 const pingPayload = new Uint8Array(8);
 
 function withoutPadding(frame: Uint8Array, flagBits: number): Uint8Array {
-  if (!(flagBits & flags.padded)) return frame;
+  if (!(flagBits & frameFlags.padded)) return frame;
   const padding = frame[0];
   if (padding === undefined || padding >= frame.length) {
     throw new Http2Error(errorCodes.protocolError, "the padding is longer than the frame");
@@ -640,7 +640,7 @@ function withoutPadding(frame: Uint8Array, flagBits: number): Uint8Array {
 /** Priorities have no effect, but must be well-formed (RFC 9113 §6.3). */
 function checkPriority(stream: number, payload: Uint8Array): void {
   expectSize(payload, priorityBytes);
-  if (stream === 0 || (uint32At(payload, 0) & windowMax) === stream) {
+  if (stream === 0 || (uint32At(payload, 0) & windowSizeMax) === stream) {
     throw new Http2Error(errorCodes.protocolError, "a priority for stream 0, or a stream that depends on itself");
   }
 }

@@ -1,5 +1,5 @@
 /** Splits socket input into frames. A client's input starts with the connection preface. */
-import { frameHeadBytes, frameSizeDefault, preface, uint32At, windowMax } from "./frames.ts";
+import { frameHeadBytes, frameSizeDefault, connectionPreface, uint32At, windowSizeMax } from "./frames.ts";
 import { errorCodes, Http2Error } from "./http2-error.ts";
 
 /** `payload` is valid only during the call. Return false to stop reading frames. */
@@ -13,7 +13,7 @@ export class FrameReader {
 
   constructor(from: "client" | "server", onFrame: OnFrame) {
     this.#onFrame = onFrame;
-    this.#prefaceBytesLeft = from === "client" ? preface.length : 0;
+    this.#prefaceBytesLeft = from === "client" ? connectionPreface.length : 0;
   }
 
   /** Throws Http2Error. */
@@ -30,7 +30,7 @@ export class FrameReader {
       if (length > frameSizeDefault) throw new Http2Error(errorCodes.frameSizeError, "a frame is too large");
       const end = at + frameHeadBytes + length;
       if (end > bytes.length) break;
-      const stream = uint32At(bytes, at + 5) & windowMax;
+      const stream = uint32At(bytes, at + 5) & windowSizeMax;
       if (!this.#onFrame(bytes[at + 3]!, bytes[at + 4]!, stream, bytes.subarray(at + frameHeadBytes, end))) return;
       at = end;
     }
@@ -39,9 +39,9 @@ export class FrameReader {
 
   #readPreface(bytes: Uint8Array): number {
     const count = Math.min(this.#prefaceBytesLeft, bytes.length);
-    const from = preface.length - this.#prefaceBytesLeft;
+    const from = connectionPreface.length - this.#prefaceBytesLeft;
     for (let i = 0; i < count; i++) {
-      if (bytes[i] !== preface[from + i]) {
+      if (bytes[i] !== connectionPreface[from + i]) {
         throw new Http2Error(errorCodes.protocolError, "the client does not speak HTTP/2");
       }
     }

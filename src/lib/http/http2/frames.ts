@@ -13,7 +13,7 @@ export const frameTypes = {
   continuation: 9,
 } as const;
 
-export const flags = { endStream: 1, ack: 1, endHeaders: 4, padded: 8, priority: 32 } as const;
+export const frameFlags = { endStream: 1, ack: 1, endHeaders: 4, padded: 8, priority: 32 } as const;
 
 export const settingIds = {
   headerTableSize: 1,
@@ -24,12 +24,12 @@ export const settingIds = {
   maxHeaderListSize: 6,
 } as const;
 
-export const preface = new TextEncoder().encode("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+export const connectionPreface = new TextEncoder().encode("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 export const frameHeadBytes = 9;
 /** Maximum frame size until the peer's SETTINGS arrive. */
 export const frameSizeDefault = 16_384;
-export const windowDefault = 65_535;
-export const windowMax = 2 ** 31 - 1;
+export const windowSizeDefault = 65_535;
+export const windowSizeMax = 2 ** 31 - 1;
 
 interface DataPart {
   readonly payload: Uint8Array;
@@ -103,8 +103,8 @@ export class FrameWriter {
 
   /** Sets END_STREAM on the stream's last DATA frame, or adds an empty frame if that one was already sent. */
   endData(stream: number): void {
-    if (this.#growingStream === stream) this.#bytes[this.#growing + 4] = flags.endStream;
-    else this.#head(frameTypes.data, flags.endStream, stream, 0);
+    if (this.#growingStream === stream) this.#bytes[this.#growing + 4] = frameFlags.endStream;
+    else this.#head(frameTypes.data, frameFlags.endStream, stream, 0);
     this.#growingStream = 0;
   }
 

@@ -2,7 +2,7 @@
  * A header block (RFC 9113 §4.3) is a HEADERS frame, followed by CONTINUATION frames when the block is larger than a
  * frame.
  */
-import { flags, frameHeadBytes, frameTypes, type FrameWriter } from "./frames.ts";
+import { frameFlags, frameHeadBytes, frameTypes, type FrameWriter } from "./frames.ts";
 import { type Header, HpackDecoder, HpackEncoder, tableBytesDefault } from "./hpack.ts";
 import { errorCodes, Http2Error } from "./http2-error.ts";
 
@@ -59,7 +59,7 @@ export class HeaderBlockReader {
 
   /** Starts a block with the unpadded payload of a HEADERS frame. Returns the headers if the block is complete. */
   begin(stream: number, flagBits: number, payload: Uint8Array): ReceivedHeaders | undefined {
-    this.#block = { stream, isEnd: (flagBits & flags.endStream) !== 0, buffer: nothing, length: 0, size: 0 };
+    this.#block = { stream, isEnd: (flagBits & frameFlags.endStream) !== 0, buffer: nothing, length: 0, size: 0 };
     return this.#add(this.#block, flagBits, payload);
   }
 
@@ -74,7 +74,7 @@ export class HeaderBlockReader {
     if (block.size > this.#blockBytesMax) {
       throw new Http2Error(errorCodes.enhanceYourCalm, "a header block is too long");
     }
-    if (!(flagBits & flags.endHeaders)) {
+    if (!(flagBits & frameFlags.endHeaders)) {
       append(block, payload);
       return undefined;
     }
@@ -108,15 +108,15 @@ export class HeaderBlockWriter {
   }
 
   write(stream: number, headers: readonly Header[], { isEnd, isConstant, frameSize }: HeaderOptions): void {
-    const end = isEnd ? flags.endStream : 0;
+    const end = isEnd ? frameFlags.endStream : 0;
     const block = isConstant ? this.#constantBlock(headers) : this.#encoder.encode(headers, false);
     if (block.length <= frameSize) {
-      this.#out.frame(frameTypes.headers, end | flags.endHeaders, stream, block);
+      this.#out.frame(frameTypes.headers, end | frameFlags.endHeaders, stream, block);
       return;
     }
     for (let at = 0; at < block.length; at += frameSize) {
       const to = Math.min(block.length, at + frameSize);
-      const last = to === block.length ? flags.endHeaders : 0;
+      const last = to === block.length ? frameFlags.endHeaders : 0;
       const type = at === 0 ? frameTypes.headers : frameTypes.continuation;
       this.#out.frame(type, (at === 0 ? end : 0) | last, stream, block, at, to);
     }

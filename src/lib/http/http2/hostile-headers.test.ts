@@ -1,13 +1,13 @@
 /** Tests header blocks that cost the server much more than their sender. */
 import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
-import { flags, frameTypes, FrameWriter, preface } from "./frames.ts";
+import { frameFlags, frameTypes, FrameWriter, connectionPreface } from "./frames.ts";
 import { HpackDecoder } from "./hpack.ts";
 import { Http2ServerConnection } from "./server-connection.ts";
 
 /** `GET http://a/` in HPACK. */
 const request = Buffer.from([0x82, 0x86, 0x84, 1, 1, 97]);
-const complete = flags.endHeaders | flags.endStream;
+const complete = frameFlags.endHeaders | frameFlags.endStream;
 
 function setUp() {
   let requests = 0;
@@ -24,7 +24,7 @@ function setUp() {
     writer.frame(type, flagBits, stream, payload);
     server.receive(writer.view());
   };
-  server.receive(preface);
+  server.receive(connectionPreface);
   send(frameTypes.settings, 0, 0, new Uint8Array());
   return { server, send, requests: () => requests };
 }
@@ -34,10 +34,10 @@ test("an unfinished header block counts as held memory", () => {
   const before = server.heldBytes;
   // Each frame has one field `x` with a value of 100 bytes.
   const field = Buffer.concat([Buffer.from([0, 1, 120, 100]), Buffer.alloc(100, 97)]);
-  send(frameTypes.headers, flags.endStream, 1, request);
+  send(frameTypes.headers, frameFlags.endStream, 1, request);
   for (let sent = 0; sent < 1_000; sent++) send(frameTypes.continuation, 0, 1, field);
   expect(server.heldBytes - before).toBeGreaterThanOrEqual(1_000 * field.length);
-  send(frameTypes.continuation, flags.endHeaders, 1, field);
+  send(frameTypes.continuation, frameFlags.endHeaders, 1, field);
   expect(requests()).toBe(1);
   expect(server.heldBytes - before).toBeLessThan(10_000);
 });

@@ -15,7 +15,7 @@ const pseudoHeaders: ReadonlySet<string> = new Set([":method", ":scheme", ":auth
 const controls = /[\0-\x08\n-\x1f\x7f]/;
 
 /** Throws HttpError. */
-export function requestOf(received: readonly Header[], hasBody: boolean): RequestHead {
+export function decodeRequestHead(received: readonly Header[], hasBody: boolean): RequestHead {
   const pseudo = new Map<string, string>();
   const headers: Header[] = [];
   const cookies: string[] = [];
@@ -46,12 +46,12 @@ export function requestOf(received: readonly Header[], hasBody: boolean): Reques
   if (authority === "" || !isAuthority(authority)) throw new HttpError(400, "the name of the host is not valid");
   // Reject a Content-Length without a body. An HTTP/1.1 backend would read the next request on its connection as the
   // missing body.
-  if ((lengthOf(headers) ?? 0) > 0 && !hasBody) throw invalid();
+  if ((contentLengthOf(headers) ?? 0) > 0 && !hasBody) throw invalid();
   return { method, authority, target, headers, hasBody, expectsContinue };
 }
 
 /** Returns the Content-Length. Throws HttpError if it is repeated or not a number. */
-export function lengthOf(headers: readonly Header[]): number | undefined {
+export function contentLengthOf(headers: readonly Header[]): number | undefined {
   const [first, second] = headers.filter(([name]) => name === "content-length");
   if (first === undefined) return undefined;
   if (second !== undefined || !/^\d{1,15}$/.test(first[1])) throw new HttpError(400, "the Content-Length is not valid");
@@ -79,11 +79,11 @@ export const headersOfRequest = ({ method, authority, target, headers }: Request
 ];
 
 /** Throws HttpError. */
-export function responseOf(received: readonly Header[], hasBody: boolean): ResponseHead {
+export function decodeResponseHead(received: readonly Header[], hasBody: boolean): ResponseHead {
   const [first, ...headers] = received;
   if (first?.[0] !== ":status" || !/^[1-9]\d\d$/.test(first[1])) throw new HttpError(502, "the status is not valid");
   if (!areValidFields(headers)) throw new HttpError(502, "the headers of the response are not valid");
-  lengthOf(headers);
+  contentLengthOf(headers);
   return { status: Number(first[1]), headers, hasBody };
 }
 

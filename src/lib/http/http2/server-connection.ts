@@ -14,7 +14,7 @@ import {
 import { Http2Connection } from "./connection.ts";
 import { errorCodes, Http2Error } from "./http2-error.ts";
 import type { Http2Limits } from "./limits.ts";
-import { areValidFields, headersOfResponse, lengthOf, requestOf } from "./message-head.ts";
+import { areValidFields, headersOfResponse, contentLengthOf, decodeRequestHead } from "./message-head.ts";
 
 export interface Http2ServerOptions {
   readonly onRequest: OnRequest;
@@ -157,7 +157,7 @@ export class Http2ServerConnection implements ServerConnection {
       return;
     }
     try {
-      this.#open(stream, requestOf(headers, !isEnd));
+      this.#open(stream, decodeRequestHead(headers, !isEnd));
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;
       this.#refuse(stream);
@@ -169,7 +169,7 @@ export class Http2ServerConnection implements ServerConnection {
       stream,
       method: head.method,
       events: starting,
-      bytesLeft: lengthOf(head.headers),
+      bytesLeft: contentLengthOf(head.headers),
       unconsumedBytes: 0,
       hasReceived: !head.hasBody,
       hasResponse: false,

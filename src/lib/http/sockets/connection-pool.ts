@@ -14,11 +14,11 @@ import {
   type RequestHead,
   type ResponseEvents,
   type ResponseHead,
-  type Server,
-  type ServerTls,
+  type UpstreamServer,
+  type UpstreamTlsOptions,
   type TlsContext,
 } from "../message.ts";
-import { turns } from "./fair-turns.ts";
+import { fairScheduler } from "./fair-turns.ts";
 import { HttpSocket } from "./http-socket.ts";
 
 interface UpstreamConnection {
@@ -73,7 +73,7 @@ export class ConnectionPool {
     this.#options = options;
   }
 
-  request(server: Server, head: RequestHead, events: ResponseEvents): BodyWriter {
+  request(server: UpstreamServer, head: RequestHead, events: ResponseEvents): BodyWriter {
     const key = keyOf(server);
     const kept = this.#take(key);
     const connection = kept ?? this.#connect(server, key);
@@ -131,7 +131,7 @@ export class ConnectionPool {
     if (connections?.length === 0) this.#free.delete(connection.key);
   }
 
-  #connect(server: Server, key: string): UpstreamConnection {
+  #connect(server: UpstreamServer, key: string): UpstreamConnection {
     const { address, port, protocol, tls } = server;
     const onChange = (): void => connection.http.changed();
     const codec =
@@ -167,7 +167,7 @@ export class ConnectionPool {
       connection.socket?.terminate();
     };
     // Closing a socket with a lot of unread data is slow, and a client can abandon thousands at once.
-    const closeInTurn = (): void => turns.run(abandoned, () => close(serverGone));
+    const closeInTurn = (): void => fairScheduler.run(abandoned, () => close(serverGone));
     let timer: Timer | undefined;
     const begin = (socket: Socket<UpstreamConnection>): void => {
       clearTimeout(timer);
@@ -215,8 +215,8 @@ export class ConnectionPool {
       Bun.connect<UpstreamConnection>(options).catch(close);
     };
     // Dial later, because the client may cancel the request within the same read. No connection is opened in that case.
-    const client = turns.current;
-    queueMicrotask(() => turns.run(client, dial, connectionWorkMs));
+    const client = fairScheduler.current;
+    queueMicrotask(() => fairScheduler.run(client, dial, connectionWorkMs));
     return connection;
   }
 }
@@ -265,7 +265,7 @@ class PooledEvents implements ResponseEvents {
 
 const serverGone = new Error("the server closed the connection");
 
-const tlsOptionsOf = ({ context, serverName = "" }: ServerTls, protocol = "http/1.1") => ({
+const tlsOptionsOf = ({ context, serverName = "" }: UpstreamTlsOptions, protocol = "http/1.1") => ({
   // Bun supports `secureContext` for node:tls, but omits it from its types.
   ...(context && { secureContext: context }),
   // Unless the name is explicitly empty, Bun sends the IP address as SNI, which RFC 6066 §3 forbids and Jetty rejects.
@@ -276,7 +276,11 @@ const tlsOptionsOf = ({ context, serverName = "" }: ServerTls, protocol = "http/
 });
 
 /** Returns why requests must not be sent to this server, or undefined. */
-function refusalOf(socket: Socket<UpstreamConnection>, { names }: ServerTls, error: Error | null): string | undefined {
+function refusalOf(
+  socket: Socket<UpstreamConnection>,
+  { names }: UpstreamTlsOptions,
+  error: Error | null,
+): string | undefined {
   const certificate = socket.getPeerX509Certificate();
   if (!certificate) return `the TLS handshake has failed: ${error?.message ?? "no certificate"}`;
   if (names === undefined) return undefined;
@@ -292,7 +296,7 @@ const contextNumbers = new WeakMap<TlsContext, number>();
 let lastContextNumber = 0;
 
 /** Requests share a connection only if they would have verified its server in the same way. */
-function keyOf({ address, port, protocol = "http/1.1", tls }: Server): string {
+function keyOf({ address, port, protocol = "http/1.1", tls }: UpstreamServer): string {
   const plain = `${address}:${port}/${protocol}`;
   if (tls === undefined) return plain;
   const { context, serverName, names } = tls;
@@ -300,7 +304,7 @@ function keyOf({ address, port, protocol = "http/1.1", tls }: Server): string {
   return JSON.stringify([plain, context && contextNumbers.get(context), serverName, names]);
 }
 
-type Address = Pick<Server, "address" | "port">;
+type Address = Pick<UpstreamServer, "address" | "port">;
 
 const addressOf = ({ address, port }: Address): string => `${address}:${port}`;
 

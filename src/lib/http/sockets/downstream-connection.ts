@@ -10,7 +10,7 @@
  * Only connections from a load balancer that must send a PROXY protocol header start in `proxyHeader`.
  */
 import type { Socket, SocketHandler } from "bun";
-import { clientAddressOf, concatBytes, type Counts, networkOfClient, TokenBucket } from "#lib/base/index.ts";
+import { clientAddressOf, concatBytes, type PerClientCounter, networkOfClient, TokenBucket } from "#lib/base/index.ts";
 import { alpnList } from "#lib/socket/io.ts";
 import { type ClientHello, readClientHello } from "../client-hello.ts";
 import type { ClientCertificate, HttpClient, TlsChoice } from "../client.ts";
@@ -19,7 +19,7 @@ import { Http1ServerConnection, type Http1ServerOptions } from "../http1/server-
 import { Http2ServerConnection, type Http2ServerOptions } from "../http2/server-connection.ts";
 import type { OnRequest, ServerConnection } from "../message.ts";
 import { readProxyHeader } from "../proxy-protocol.ts";
-import { turns, unauthenticatedClient } from "./fair-turns.ts";
+import { fairScheduler, unauthenticatedClient } from "./fair-turns.ts";
 import { HttpSocket } from "./http-socket.ts";
 
 export interface DownstreamTimeouts {
@@ -43,7 +43,7 @@ export interface DownstreamOptions {
   readonly isShared?: ((address: string) => boolean) | undefined;
   readonly limits: ConnectionLimits;
   /** HTTP/2 stream counts by client network. */
-  readonly streams: Counts;
+  readonly streams: PerClientCounter;
   readonly streamsOfClientMax: number;
   readonly onClose: (connection: DownstreamConnection) => void;
 }
@@ -201,12 +201,12 @@ export class DownstreamConnection implements LimitedConnection {
     this.#isDeferred = false;
     for (let canContinue = true; canContinue && this.#input !== undefined;) {
       const client = this.#isUnauthenticated ? unauthenticatedClient(this.#network) : this.#network;
-      if (!turns.hasTime(client)) {
+      if (!fairScheduler.hasTime(client)) {
         this.#isDeferred = true;
-        turns.defer(client, this.#read);
+        fairScheduler.defer(client, this.#read);
         break;
       }
-      canContinue = turns.charge(client, () => this.#readPiece(this.#input!));
+      canContinue = fairScheduler.charge(client, () => this.#readPiece(this.#input!));
     }
     this.#throttle();
     if (this.#hasInputEnded && !this.#isDeferred) this.#ended();

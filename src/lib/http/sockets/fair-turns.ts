@@ -87,4 +87,4 @@ class FairTurns {
 }
 
 /** All sockets of a thread share its time. */
-export const turns = new FairTurns();
+export const fairScheduler = new FairTurns();

@@ -1,6 +1,6 @@
 /** Connects an I/O-free HTTP connection to its socket. The socket's callbacks call the methods of this class. */
 import { SocketWriter } from "#lib/socket/io.ts";
-import type { Connection } from "../message.ts";
+import type { HttpConnection } from "../message.ts";
 
 /** Time for the peer to read what the kernel still buffers. A shorter time would truncate responses to slow clients. */
 const lingerMs = 30_000;
@@ -19,10 +19,10 @@ let isFlushDueInMicrotask = false;
 let isFlushDueAfterReads = false;
 
 export class HttpSocket extends SocketWriter {
-  readonly #connection: Connection;
+  readonly #connection: HttpConnection;
   #isDue = false;
 
-  constructor(connection: Connection, onFlushed?: () => void) {
+  constructor(connection: HttpConnection, onFlushed?: () => void) {
     super(connection, { lingerMs, onFlushed });
     this.#connection = connection;
   }

@@ -1,5 +1,5 @@
 /** Accepts HTTP connections on a TCP port, with or without TLS. Clients choose between HTTP/1.1 and HTTP/2. */
-import { clientAddressOf, Counts } from "#lib/base/index.ts";
+import { clientAddressOf, PerClientCounter } from "#lib/base/index.ts";
 import { type ListenAddress, openFilesMax } from "#lib/base/io.ts";
 import { ClientLimits, type ConnectionLimits } from "../client-limits.ts";
 import { exchangeBytes } from "../message.ts";
@@ -63,7 +63,7 @@ export function listenHttp({
     limits.delete(connection);
     if (connections.size === 0) onEmpty();
   };
-  const options = { ...given, limits, streams: new Counts(), streamsOfClientMax, onClose };
+  const options = { ...given, limits, streams: new PerClientCounter(), streamsOfClientMax, onClose };
   const listener = Bun.listen<DownstreamConnection>({
     // Bun's type definitions lack the `fd` option.
     ...(at as ListenAddress),

@@ -4,10 +4,14 @@ import { keepHeaderLines } from "../header-lines.ts";
 import type { BodyEvents, Header, OpenExchange, RequestHead, ServerStream, Tunnel } from "../message.ts";
 
 /** A rejection aborts the exchange. Only an upgrade request may return a tunnel. */
-export type Serve = (request: Request, isUpgrade: boolean, exchange: OpenExchange) => Promise<Response | Tunnel>;
+export type ExchangeHandler = (
+  request: Request,
+  isUpgrade: boolean,
+  exchange: OpenExchange,
+) => Promise<Response | Tunnel>;
 
 export interface ExchangeOptions {
-  readonly serve: Serve;
+  readonly serve: ExchangeHandler;
   readonly log: Logger;
   /** Charges the client for additional memory that the exchange holds. A negative count releases it. */
   readonly hold: (bytes: number) => void;

@@ -4,16 +4,16 @@
  * of the process's ports (decision 0136).
  */
 import { X509Certificate } from "node:crypto";
-import { type Clock, Connections, type ConnectionUsage, type Logger, networkOfClient } from "#lib/base/index.ts";
+import { type Clock, ConnectionLimiter, type ConnectionUsage, type Logger, networkOfClient } from "#lib/base/index.ts";
 import { openFilesMax } from "#lib/base/io.ts";
 import { isIssuedBy } from "#lib/socket/io.ts";
 import type { HttpClient } from "../client.ts";
 import { ClientLimits, type LimitedConnection } from "../client-limits.ts";
 import type { OnRequest, RequestHead, TlsMaterial } from "../message.ts";
-import { turns, unauthenticatedClient } from "./fair-turns.ts";
+import { fairScheduler, unauthenticatedClient } from "./fair-turns.ts";
 import { countGarbage } from "./garbage.ts";
 import { listenHttp } from "./listen.ts";
-import { Exchange, type Serve } from "./request-exchange.ts";
+import { Exchange, type ExchangeHandler } from "./request-exchange.ts";
 import { loadTlsContext } from "./tls-context.ts";
 
 export interface RequestClient {
@@ -53,10 +53,10 @@ export interface RequestServerOptions {
   readonly headBytesMax: number;
   /** Memory limit for all authenticated connections. One address may use half of it. */
   readonly heldBytesMax: number;
-  /** See `ConnectionsOptions`. */
+  /** See `ConnectionLimiterOptions`. */
   readonly firstRequestMs?: number | undefined;
   /** Called once per connection, after the handshake. */
-  readonly onClient: (client: RequestClient) => Serve;
+  readonly onClient: (client: RequestClient) => ExchangeHandler;
 }
 
 export interface RequestServer {
@@ -94,7 +94,7 @@ export function serveRequests(options: RequestServerOptions): RequestServer {
     return (head, stream) => {
       limits.connections.requested(connection);
       if (limits.isUnauthenticated(connection)) {
-        turns.chargeMs(turnsKey, unauthenticatedRequestMs);
+        fairScheduler.chargeMs(turnsKey, unauthenticatedRequestMs);
         if (head.hasBody) countGarbage(parsedBytesOf(head));
       }
       return new Exchange(head, stream, exchangeOptions);
@@ -159,14 +159,14 @@ const certificatesIn = (bundle: string): readonly string[] =>
 
 /** Keeps separate limits for unauthenticated clients, so that they cannot displace users' connections. */
 class PortLimits {
-  readonly connections: Connections<LimitedConnection>;
+  readonly connections: ConnectionLimiter<LimitedConnection>;
   readonly #users: ClientLimits;
   /** Bytes held by each connection's buffers and by its exchanges. */
   readonly #held = new Map<LimitedConnection, { buffers: number; exchanges: number }>();
 
   constructor({ clock, firstRequestMs, heldBytesMax }: RequestServerOptions) {
     this.#users = new ClientLimits({ connectionsMax: Infinity, heldBytesMax });
-    this.connections = new Connections({
+    this.connections = new ConnectionLimiter({
       clock,
       close: (connection) => connection.terminate(),
       firstRequestMs,

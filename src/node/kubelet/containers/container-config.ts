@@ -25,28 +25,34 @@ import type {
   SandboxConfig,
 } from "#node/runtime/index.ts";
 import type { DeviceInjection } from "../devices/cdi.ts";
-import { isCritical } from "../eviction/ranking.ts";
+import { isCriticalPod } from "../eviction/ranking.ts";
 import { stopAnnotationOf } from "../shutdown/stop-annotation.ts";
-import { type ClusterNames, dnsConfigOf, dockerDnsOf, fqdnOf, hostnameOf } from "./dns.ts";
+import { type ClusterDnsSettings, dnsConfigOf, dockerDnsOf, fqdnOf, hostnameOf } from "./dns.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 import type { EnvironmentVariable } from "./environment.ts";
-import { Expander } from "./expansion.ts";
+import { VariableExpander } from "./expansion.ts";
 import { appArmorProfileOf } from "../pod/apparmor.ts";
 import { noAppArmorMessage } from "../pod/supported-fields.ts";
 import { containerHashAnnotation } from "../pod/plan.ts";
-import type { Machine } from "../host.ts";
+import type { MachineInfo } from "../host.ts";
 import { hugePageLimits } from "../node/huge-pages.ts";
 import {
   containerHash,
   describePod,
   isStaticPod,
   qosClassOf,
-  sourceAnnotation,
+  configSourceAnnotation,
   specOf,
-  units,
+  parseQuantityValue,
 } from "../pod/pod-spec.ts";
-import { roundAnnotation } from "../pod/rounds.ts";
-import { containerCgroupOf, containerSizeOf, podCgroupOf, sizeAnnotation, sizesOf } from "../resize/sizes.ts";
+import { restartRoundAnnotation } from "../pod/rounds.ts";
+import {
+  containerCgroupOf,
+  containerAllocationOf,
+  podCgroupOf,
+  initialResourcesAnnotation,
+  podAllocationOf,
+} from "../resize/sizes.ts";
 
 /** Labels by which a restarted kubelet finds a pod's containers. */
 export const podLabels = (pod: Pod): Record<string, string> => ({
@@ -61,7 +67,7 @@ export const podLogDirectory = (root: string, pod: Pod): string =>
 export interface SandboxConfigInput {
   readonly pod: Pod;
   readonly attempt: number;
-  readonly names: ClusterNames;
+  readonly names: ClusterDnsSettings;
   readonly machineDns: DnsConfig;
   readonly logRoot: string;
   /** Process limit for the whole pod. */
@@ -101,7 +107,10 @@ export function sandboxConfigOf(input: SandboxConfigInput): SandboxConfig {
     portMappings,
     ...bandwidthOf(pod),
     labels: { ...pod.metadata.labels, ...podLabels(pod) },
-    annotations: { ...sizeAnnotations(pod, sizesOf(pod)), ...(isStaticPod(pod) ? { [sourceAnnotation]: "file" } : {}) },
+    annotations: {
+      ...sizeAnnotations(pod, podAllocationOf(pod)),
+      ...(isStaticPod(pod) ? { [configSourceAnnotation]: "file" } : {}),
+    },
     hostNetwork: spec.hostNetwork ?? false,
     hostPid: spec.hostPID ?? false,
     hostIpc: spec.hostIPC ?? false,
@@ -130,7 +139,7 @@ function runsToCompletion(pod: Pod, containerName: string): boolean {
 
 const kernelHostnameMax = 64;
 
-function kernelHostnameOf(pod: Pod, names: ClusterNames): string {
+function kernelHostnameOf(pod: Pod, names: ClusterDnsSettings): string {
   const fqdn = specOf(pod).setHostnameAsFQDN ? fqdnOf(pod, names) : undefined;
   if (fqdn === undefined || fqdn.length <= kernelHostnameMax) return fqdn ?? hostnameOf(pod);
   throw new Error(
@@ -141,7 +150,7 @@ function kernelHostnameOf(pod: Pod, names: ClusterNames): string {
 
 /** BestEffort pods get no annotation, because they cannot be resized. */
 const sizeAnnotations = (pod: Pod, size: unknown): Record<string, string> =>
-  qosClassOf(pod) === "BestEffort" ? {} : { [sizeAnnotation]: JSON.stringify(size) };
+  qosClassOf(pod) === "BestEffort" ? {} : { [initialResourcesAnnotation]: JSON.stringify(size) };
 
 /** As upstream, Guaranteed pods have no QoS-level cgroup. */
 function cgroupParentOf(pod: Pod): string {
@@ -163,7 +172,7 @@ export interface ContainerConfigInput {
   readonly targetContainerId: string | undefined;
   /** What the container's devices need. Their mounts are already in `mounts`. */
   readonly injection: Omit<DeviceInjection, "mounts">;
-  readonly machine: Pick<Machine, "memoryBytes" | "hugePages" | "thermalThrottlePaths">;
+  readonly machine: Pick<MachineInfo, "memoryBytes" | "hugePages" | "thermalThrottlePaths">;
   readonly seccomp: NodeSeccomp;
   readonly hasAppArmor?: boolean | undefined;
 }
@@ -177,9 +186,9 @@ export interface NodeSeccomp {
 
 export function containerConfigOf(input: ContainerConfigInput): ContainerConfig {
   const { pod, container, attempt, env, injection } = input;
-  const size = containerSizeOf(pod, container);
+  const size = containerAllocationOf(pod, container);
   const values = new Map(env.map(({ name, value }) => [name, value]));
-  const expander = new Expander();
+  const expander = new VariableExpander();
   const expanded = (texts: readonly string[] | undefined) =>
     (texts ?? []).map((text) => expander.expand(text, (name) => values.get(name)));
   return {
@@ -201,7 +210,7 @@ export function containerConfigOf(input: ContainerConfigInput): ContainerConfig 
     annotations: {
       [containerHashAnnotation]: containerHash(container),
       "io.kubernetes.container.restartCount": String(attempt),
-      ...(input.round > 0 ? { [roundAnnotation]: String(input.round) } : {}),
+      ...(input.round > 0 ? { [restartRoundAnnotation]: String(input.round) } : {}),
       ...sizeAnnotations(pod, size),
       ...stopAnnotationOf(pod, container),
     },
@@ -224,7 +233,7 @@ export function containerConfigOf(input: ContainerConfigInput): ContainerConfig 
  * memory request gives more protection.
  */
 function oomScoreAdj({ pod, container, machine }: ContainerConfigInput): number {
-  if (isCritical(pod) && specOf(pod).priorityClassName === "system-node-critical") return -997;
+  if (isCriticalPod(pod) && specOf(pod).priorityClassName === "system-node-critical") return -997;
   const qos = qosClassOf(pod);
   if (qos === "Guaranteed") return -997;
   if (qos === "BestEffort") return 1000;
@@ -238,7 +247,7 @@ function oomScoreAdj({ pod, container, machine }: ContainerConfigInput): number 
  */
 function protectedBytes(pod: Pod, container: Container): number {
   const spec = specOf(pod);
-  const requestOf = ({ resources }: Pick<Container, "resources">) => units(resources?.requests?.memory);
+  const requestOf = ({ resources }: Pick<Container, "resources">) => parseQuantityValue(resources?.requests?.memory);
   const isInit = spec.initContainers?.some(({ name }) => name === container.name);
   const least = isInit && isSidecar(container) ? Math.min(...spec.containers.map(requestOf)) : 0;
   const claimed = Number(quantityValue(aggregateRequests(spec).get("memory") ?? zeroQuantity));

@@ -4,24 +4,24 @@
  */
 import { aliasesOf, type ContainerOptions, ulimitNames } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
-import { familyOf } from "#lib/base/index.ts";
+import { ipFamilyOf } from "#lib/base/index.ts";
 import type { ContainerConfig, ImageStatus, Mount, RuntimeVersion } from "#node/runtime/index.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import { healthcheckAnnotations } from "../probes/healthcheck.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
-import { type ClusterNames, dockerDnsOf } from "./dns.ts";
+import { type ClusterDnsSettings, dockerDnsOf } from "./dns.ts";
 
-export interface OptionsInput {
+export interface ContainerOptionsInput {
   readonly pod: Pod;
   readonly container: Container;
   readonly options: ContainerOptions;
   readonly image: ImageStatus;
   readonly features: RuntimeVersion;
-  readonly names: ClusterNames;
+  readonly names: ClusterDnsSettings;
 }
 
 /** @throws ContainerConfigError if the runtime cannot honor an option */
-export function withOptions(config: ContainerConfig, input: OptionsInput): ContainerConfig {
+export function withContainerOptions(config: ContainerConfig, input: ContainerOptionsInput): ContainerConfig {
   const { container, options, image, features } = input;
   const { user, groups, without, ulimits, pidsLimit = 0 } = options;
   const needed = (["user", "groups", "without", "ulimits"] as const).find((key) => options[key] !== undefined);
@@ -53,7 +53,7 @@ export function withOptions(config: ContainerConfig, input: OptionsInput): Conta
   };
 }
 
-function sourceOf({ pod, container }: OptionsInput, { containerPath }: Mount) {
+function sourceOf({ pod, container }: ContainerOptionsInput, { containerPath }: Mount) {
   const name = container.volumeMounts?.find(({ mountPath }) => mountPath === containerPath)?.name;
   return specOf(pod).volumes?.find((volume) => volume.name === name);
 }
@@ -62,17 +62,17 @@ function sourceOf({ pod, container }: OptionsInput, { containerPath }: Mount) {
  * Only these volumes are populated from the image, because populating any other volume could let a pod write to a
  * volume that it may only read.
  */
-function isOwnVolume(input: OptionsInput, mount: Mount): boolean {
+function isOwnVolume(input: ContainerOptionsInput, mount: Mount): boolean {
   const { emptyDir, persistentVolumeClaim: claim } = sourceOf(input, mount) ?? {};
   return emptyDir !== undefined || (claim !== undefined && claim.readOnly !== true);
 }
 
 /** Returns a warning for each difference between the container's behavior on this node and under Docker. */
-export function differencesFromDocker(config: ContainerConfig, input: OptionsInput): readonly string[] {
+export function differencesFromDocker(config: ContainerConfig, input: ContainerOptionsInput): readonly string[] {
   const { pod, names } = input;
   const lacksVirtualIps = names.hasVirtualIps === false && aliasesOf(pod).length > 0;
   const { dockerDns } = dockerDnsOf(pod, names);
-  const lacksDockerDns = dockerDns !== undefined && familyOf(dockerDns.address) === "IPv6";
+  const lacksDockerDns = dockerDns !== undefined && ipFamilyOf(dockerDns.address) === "IPv6";
   return [
     ...differencesOfImage(config, input),
     ...config.mounts
@@ -92,7 +92,10 @@ const withoutVirtualIps =
   "Its node runs without kubun's DNS or kernel Service proxy, so service names resolve to pod addresses, which change " +
   "(endpoint_mode: dnsrr). If it resolves a name only once, set restart: true in its depends_on.";
 
-function differencesOfImage(config: ContainerConfig, { options, image, features }: OptionsInput): readonly string[] {
+function differencesOfImage(
+  config: ContainerConfig,
+  { options, image, features }: ContainerOptionsInput,
+): readonly string[] {
   if (!features.imageOverrides) {
     const isAffected = options.fillFromImage !== undefined || options.healthcheck?.fromImage === true;
     return isAffected

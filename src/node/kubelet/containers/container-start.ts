@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/kuberuntime
  */
-import { containerOptionsOf, imageInspected } from "#api/index.ts";
+import { containerOptionsOf, imageInspectedReason } from "#api/index.ts";
 import type { Container, EphemeralContainer, Pod, Service } from "#api/types/core.v1.ts";
 import { errorMessage, untilAborted, type World } from "#lib/base/index.ts";
 import {
@@ -17,9 +17,9 @@ import {
 } from "#node/runtime/index.ts";
 import type { PodDevices } from "../devices/pod-devices.ts";
 import type { KubeletEvents } from "../events.ts";
-import type { KubeletHost, Machine } from "../host.ts";
+import type { KubeletHost, MachineInfo } from "../host.ts";
 import { generatedPathsOf } from "../layout/volume-paths.ts";
-import { containerHashAnnotation, instancesOf, reportedStatus, type StopRequest } from "../pod/plan.ts";
+import { containerHashAnnotation, containerInstancesOf, reportedStatus, type StopRequest } from "../pod/plan.ts";
 import { containerHash, graceSecondsOf, specOf } from "../pod/pod-spec.ts";
 import type { StartFailure } from "../pod/start-history.ts";
 import { runHook } from "../probes/handlers.ts";
@@ -30,11 +30,11 @@ import type { VolumeManager } from "../volumes/volume-manager.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 import { containerConfigOf, type NodeSeccomp } from "./container-config.ts";
 import { checkMountsSupported, imageVolumeMountsOf } from "./container-mounts.ts";
-import { describeImage, differencesFromDocker, withOptions } from "./container-options.ts";
-import { type ClusterNames, hostsFileOf } from "./dns.ts";
-import type { DownwardFacts } from "./downward-api.ts";
+import { describeImage, differencesFromDocker, withContainerOptions } from "./container-options.ts";
+import { type ClusterDnsSettings, hostsFileOf } from "./dns.ts";
+import type { DownwardApiInput } from "./downward-api.ts";
 import { readEnvFiles } from "./env-file.ts";
-import { environmentOf } from "./environment.ts";
+import { containerEnvOf } from "./environment.ts";
 import { type ImageManager, isStartFailure } from "./images.ts";
 import type { PodLogs } from "./pod-logs.ts";
 import { terminationMessageFile } from "./termination-message.ts";
@@ -50,8 +50,8 @@ export interface ContainerStarterOptions {
   readonly devices: PodDevices;
   readonly references: ReferenceCache;
   readonly services: () => Iterable<Service>;
-  readonly names: ClusterNames;
-  readonly machine: Machine;
+  readonly names: ClusterDnsSettings;
+  readonly machine: MachineInfo;
   readonly seccomp: NodeSeccomp;
   readonly podDirectory: (podUid: string) => string;
   readonly logs: PodLogs;
@@ -65,12 +65,12 @@ export interface StartRequest {
   readonly sandboxId: string;
   readonly instances: readonly ContainerStatus[];
   readonly leftover?: string;
-  readonly facts: DownwardFacts;
+  readonly facts: DownwardApiInput;
   /** Resolves to undefined once the pod's network allows the start, or to the reason why it does not. */
   readonly network: Promise<string | undefined>;
   /** Aborted when the pod terminates. */
   readonly signal: AbortSignal;
-  /** See `ContainerStops.stop`. */
+  /** See `ContainerStopper.stop`. */
   readonly stop: (request: StopRequest) => Promise<void> | undefined;
 }
 
@@ -98,7 +98,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     if (mismatch !== undefined) return mismatch;
     if (containerOptionsOf(pod, container.name)?.inspectImage) {
       const retryAtMs = world.clock.now() + retryMs;
-      return { step: "create", reason: imageInspected, message: describeImage(image), retryAtMs };
+      return { step: "create", reason: imageInspectedReason, message: describeImage(image), retryAtMs };
     }
 
     // Create by ID, because the tag may move to another image in the meantime.
@@ -177,7 +177,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     const { pod, container, attempt, round, sandboxId, leftover, facts } = request;
     const features = options.features;
     checkMountsSupported(pod, container, features);
-    const env = environmentOf({
+    const env = containerEnvOf({
       pod,
       container,
       references: references.in(pod.metadata.namespace!),
@@ -225,7 +225,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     for (const message of differencesFromDocker(config, input)) {
       events.container(pod, container, "Warning", "DiffersFromDocker", message);
     }
-    return withOptions(config, input);
+    return withContainerOptions(config, input);
   }
 
   /**
@@ -252,7 +252,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     return mounts;
   }
 
-  async function writeHosts(pod: Pod, { podIps }: DownwardFacts, path: string): Promise<void> {
+  async function writeHosts(pod: Pod, { podIps }: DownwardApiInput, path: string): Promise<void> {
     const machine = specOf(pod).hostNetwork ? await host.readFile("/etc/hosts") : undefined;
     const machineHosts = machine ? new TextDecoder().decode(machine) : "";
     await host.writeFileInPlace(path, hostsFileOf(pod, options.names, { podIps, machineHosts }), 0o644);
@@ -291,7 +291,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
 }
 
 function previousImageIdOf({ pod, container, instances }: StartRequest): string | undefined {
-  const [latest] = instancesOf(instances, container.name);
+  const [latest] = containerInstancesOf(instances, container.name);
   if (latest)
     return latest.annotations[containerHashAnnotation] === containerHash(container) ? latest.imageId : undefined;
   // A power cut can lose the runtime's records.

@@ -3,16 +3,16 @@ import { createInformer, type Informer, isOffline, resourceReferences } from "#a
 import type { Service } from "#api/types/core.v1.ts";
 import type { KubeletBase } from "../base.ts";
 import type { HostInfo } from "../node/host-info.ts";
-import type { NodePart } from "../node/node-part.ts";
+import type { NodeSubsystem } from "../node/node-part.ts";
 import type { AdmitToNetwork, KubeletOptions } from "../options.ts";
-import type { VolumesPart } from "../volumes/volumes-part.ts";
+import type { VolumeSubsystem } from "../volumes/volumes-part.ts";
 import { type ContainerStarter, createContainerStarter } from "./container-start.ts";
-import type { ClusterNames } from "./dns.ts";
+import type { ClusterDnsSettings } from "./dns.ts";
 import { createImageManager, type ImageManager } from "./images.ts";
 import { createPodLogs, type PodLogs } from "./pod-logs.ts";
 import { PrivateImages } from "./private-images.ts";
 
-export interface ContainersPart extends Disposable {
+export interface ContainerSubsystem extends Disposable {
   readonly start: ContainerStarter;
   readonly admitToNetwork: AdmitToNetwork;
   /** Maximum restart backoff. Defaults to 5 minutes. */
@@ -21,7 +21,7 @@ export interface ContainersPart extends Disposable {
   readonly logs: PodLogs;
   /** Root directory of the pod logs. */
   readonly logRoot: string;
-  readonly names: ClusterNames;
+  readonly names: ClusterDnsSettings;
   readonly services: Informer<Service>;
   /** Waits for the Service informer, which is needed for the containers' Service environment variables. */
   loadServices(): Promise<void>;
@@ -39,17 +39,17 @@ type ContainerSettings = Pick<
   | "sharedImages"
 >;
 
-export interface ContainersPartOptions {
+export interface ContainerSubsystemOptions {
   readonly hostInfo: HostInfo;
-  readonly node: Pick<NodePart, "refresh">;
-  readonly volumes: Pick<VolumesPart, "volumes" | "devices" | "references">;
+  readonly node: Pick<NodeSubsystem, "refresh">;
+  readonly volumes: Pick<VolumeSubsystem, "volumes" | "devices" | "references">;
   readonly settings: ContainerSettings;
 }
 
-export function createContainersPart(
+export function createContainerSubsystem(
   base: KubeletBase,
-  { hostInfo, node, volumes, settings }: ContainersPartOptions,
-): ContainersPart {
+  { hostInfo, node, volumes, settings }: ContainerSubsystemOptions,
+): ContainerSubsystem {
   const { world, client, runtime, host, events, directory, podDirectory, driverDirectory } = base;
   const names = {
     clusterDns: settings.clusterDns,

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Pod, PodSpec } from "#api/types/core.v1.ts";
-import { dnsConfigOf, omittedSearches } from "./dns.ts";
+import { dnsConfigOf, omittedSearchDomains } from "./dns.ts";
 
 const names = { clusterDns: ["10.43.0.10"], clusterDomain: "cluster.local" };
 const machine = { servers: ["127.0.0.53"], searches: ["lan"], options: ["edns0"] };
@@ -27,7 +27,7 @@ test("the host's search domains are cut to fit musl's limit, after the pod's own
   const own = pod({ dnsConfig: { searches: ["own.example"] } });
   const cluster = ["b.svc.cluster.local", "svc.cluster.local", "cluster.local"];
   expect(dnsConfigOf(own, names, many).searches).toEqual([...cluster, ...many.searches.slice(0, 10), "own.example"]);
-  expect(omittedSearches(own, names, many)).toEqual(many.searches.slice(10));
+  expect(omittedSearchDomains(own, names, many)).toEqual(many.searches.slice(10));
   expect(dnsConfigOf(pod({ dnsPolicy: "Default" }), names, many).searches).toEqual(many.searches.slice(0, 32));
-  expect(omittedSearches(own, names, machine)).toEqual([]);
+  expect(omittedSearchDomains(own, names, machine)).toEqual([]);
 });

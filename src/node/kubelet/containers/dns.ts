@@ -8,7 +8,7 @@ import type { HostAlias, Pod } from "#api/types/core.v1.ts";
 import type { DnsConfig, SandboxConfig } from "#node/runtime/index.ts";
 import { specOf } from "../pod/pod-spec.ts";
 
-export interface ClusterNames {
+export interface ClusterDnsSettings {
   readonly clusterDns: readonly string[];
   readonly clusterDomain: string;
   /** False if Service names on this node never resolve to virtual IPs. Defaults to true. */
@@ -26,7 +26,7 @@ export function hostnameOf(pod: Pod): string {
  * Returns `hostname.subdomain.namespace.svc.domain`, or undefined for a pod without a subdomain or with
  * `hostnameOverride`.
  */
-export function fqdnOf(pod: Pod, { clusterDomain }: ClusterNames): string | undefined {
+export function fqdnOf(pod: Pod, { clusterDomain }: ClusterDnsSettings): string | undefined {
   const { subdomain, hostnameOverride } = specOf(pod);
   return subdomain && !hostnameOverride
     ? `${hostnameOf(pod)}.${subdomain}.${pod.metadata.namespace}.svc.${clusterDomain}`
@@ -37,7 +37,7 @@ export function fqdnOf(pod: Pod, { clusterDomain }: ClusterNames): string | unde
 const serversMax = 3;
 const searchesMax = 32;
 
-export function dnsConfigOf(pod: Pod, names: ClusterNames, machine: DnsConfig): DnsConfig {
+export function dnsConfigOf(pod: Pod, names: ClusterDnsSettings, machine: DnsConfig): DnsConfig {
   const spec = specOf(pod);
   const base = baseDnsConfig(pod, names, machine);
   const { nameservers = [], searches = [], options = [] } = spec.dnsConfig ?? {};
@@ -52,18 +52,18 @@ export function dnsConfigOf(pod: Pod, names: ClusterNames, machine: DnsConfig): 
 
 export function dockerDnsOf(
   { metadata }: Pod,
-  { clusterDns: [address] }: ClusterNames,
+  { clusterDns: [address] }: ClusterDnsSettings,
 ): Pick<SandboxConfig, "dockerDns"> {
   if (metadata.annotations?.[dockerDnsAnnotation] !== "true" || address === undefined) return {};
   return { dockerDns: { address, namespace: metadata.namespace! } };
 }
 
-function baseDnsConfig(pod: Pod, names: ClusterNames, machine: DnsConfig): DnsConfig {
+function baseDnsConfig(pod: Pod, names: ClusterDnsSettings, machine: DnsConfig): DnsConfig {
   const { dnsPolicy, hostNetwork } = specOf(pod);
   if (dnsPolicy === "None") return { servers: [], searches: [], options: [] };
-  const omitted = omittedSearches(pod, names, machine);
+  const omitted = omittedSearchDomains(pod, names, machine);
   const searches = [...clusterSearches(pod, names), ...machine.searches.filter((each) => !omitted.includes(each))];
-  if (!usesMachineServers(pod, names)) return { servers: names.clusterDns, searches, options: ["ndots:5"] };
+  if (!usesHostNameservers(pod, names)) return { servers: names.clusterDns, searches, options: ["ndots:5"] };
   // A loopback name server, such as systemd-resolved at 127.0.0.53, is unreachable from the pod network. Use cluster
   // DNS instead, which forwards queries to that name server.
   const reachable = machine.servers.filter((server) => !/^(127\.|::1$|0\.0\.0\.0$|fe80:)/i.test(server));
@@ -71,15 +71,15 @@ function baseDnsConfig(pod: Pod, names: ClusterNames, machine: DnsConfig): DnsCo
   return { servers, searches, options: machine.options };
 }
 
-export function usesMachineServers(pod: Pod, { clusterDns }: ClusterNames): boolean {
+export function usesHostNameservers(pod: Pod, { clusterDns }: ClusterDnsSettings): boolean {
   const { dnsPolicy = "ClusterFirst", hostNetwork } = specOf(pod);
   const isCluster = dnsPolicy === "ClusterFirstWithHostNet" || (dnsPolicy === "ClusterFirst" && !hostNetwork);
   return dnsPolicy !== "None" && (!isCluster || clusterDns.length === 0);
 }
 
-function clusterSearches(pod: Pod, names: ClusterNames): readonly string[] {
+function clusterSearches(pod: Pod, names: ClusterDnsSettings): readonly string[] {
   const { clusterDomain } = names;
-  if (usesMachineServers(pod, names)) return [];
+  if (usesHostNameservers(pod, names)) return [];
   return [`${pod.metadata.namespace}.svc.${clusterDomain}`, `svc.${clusterDomain}`, clusterDomain];
 }
 
@@ -89,13 +89,13 @@ const searchLineMax = 254;
 /**
  * Returns the host's search domains that do not fit in the pod's resolv.conf. The pod's own domains take precedence.
  */
-export function omittedSearches(pod: Pod, names: ClusterNames, machine: DnsConfig): readonly string[] {
+export function omittedSearchDomains(pod: Pod, names: ClusterDnsSettings, machine: DnsConfig): readonly string[] {
   const { dnsPolicy, dnsConfig } = specOf(pod);
   if (dnsPolicy === "None") return [];
   const kept = new Set([...clusterSearches(pod, names), ...(dnsConfig?.searches ?? [])]);
   const lineLength = () => ["search", ...kept].join(" ").length;
   // If the line is too long for musl anyway, use upstream's limit.
-  const lengthMax = usesMachineServers(pod, names) || lineLength() > searchLineMax ? 2048 : searchLineMax;
+  const lengthMax = usesHostNameservers(pod, names) || lineLength() > searchLineMax ? 2048 : searchLineMax;
   return machine.searches.filter((domain) => {
     const fits = kept.has(domain) || (kept.size < searchesMax && lineLength() + 1 + domain.length <= lengthMax);
     if (fits) kept.add(domain);
@@ -114,7 +114,7 @@ fe00::2\tip6-allrouters
 /** Returns the file that the kubelet mounts over /etc/hosts. */
 export function hostsFileOf(
   pod: Pod,
-  names: ClusterNames,
+  names: ClusterDnsSettings,
   options: { readonly podIps: readonly string[]; readonly machineHosts: string },
 ): string {
   const spec = specOf(pod);

@@ -5,7 +5,7 @@ import { getKey } from "#lib/base/index.ts";
 import { specOf } from "../pod/pod-spec.ts";
 
 /** Values that the downward API needs in addition to the Pod object. */
-export interface DownwardFacts {
+export interface DownwardApiInput {
   readonly nodeName: string;
   readonly hostIps: readonly string[];
   readonly podIps: readonly string[];
@@ -13,7 +13,7 @@ export interface DownwardFacts {
 }
 
 /** Returns undefined for an unknown field path. */
-export function fieldValue(pod: Pod, fieldPath: string, facts: DownwardFacts): string | undefined {
+export function podFieldValue(pod: Pod, fieldPath: string, facts: DownwardApiInput): string | undefined {
   const { metadata } = pod;
   const keyed = /^metadata\.(labels|annotations)\['(.*)'\]$/.exec(fieldPath);
   if (keyed) return getKey(metadata[keyed[1] as "labels" | "annotations"], keyed[2]!) ?? "";
@@ -63,7 +63,7 @@ export function resourceFieldValue(
   pod: Pod,
   own: Container | undefined,
   selector: ResourceFieldSelector,
-  facts: DownwardFacts,
+  facts: DownwardApiInput,
 ): string {
   const spec = specOf(pod);
   const all = [...spec.containers, ...(spec.initContainers ?? [])];

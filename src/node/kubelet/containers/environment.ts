@@ -5,13 +5,13 @@
  */
 import type { ConfigMap, Container, EnvFromSource, EnvVar, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
-import { fieldValue, type DownwardFacts, resourceFieldValue } from "./downward-api.ts";
+import { podFieldValue, type DownwardApiInput, resourceFieldValue } from "./downward-api.ts";
 import { envFileKey, envFileValue } from "./env-file.ts";
-import { Expander } from "./expansion.ts";
+import { VariableExpander } from "./expansion.ts";
 import { specOf } from "../pod/pod-spec.ts";
 
 /** Looks up the objects that environment variables and volumes refer to. Returns undefined for a missing object. */
-export interface References {
+export interface ConfigSourceLookup {
   configMap(name: string): ConfigMap | undefined;
   secret(name: string): Secret | undefined;
 }
@@ -19,10 +19,10 @@ export interface References {
 export interface EnvironmentInput {
   readonly pod: Pod;
   readonly container: Container;
-  readonly references: References;
+  readonly references: ConfigSourceLookup;
   /** All Services known to this node. */
   readonly services: Iterable<Service>;
-  readonly facts: DownwardFacts;
+  readonly facts: DownwardApiInput;
   /** Contents of env files, keyed by `envFileKey`. */
   readonly files?: ReadonlyMap<string, string>;
 }
@@ -32,11 +32,11 @@ export interface EnvironmentVariable {
   readonly value: string;
 }
 
-export function environmentOf(input: EnvironmentInput): readonly EnvironmentVariable[] {
+export function containerEnvOf(input: EnvironmentInput): readonly EnvironmentVariable[] {
   const { container } = input;
   const result = new Map<string, string>();
   const serviceVariables = serviceEnvironment(input);
-  const expander = new Expander();
+  const expander = new VariableExpander();
   // Process one source at a time, so that the size limit applies before thousands of sources are decoded.
   for (const source of container.envFrom ?? []) {
     for (const [name, value] of envFromVariables(input, source)) result.set(expander.take(name), expander.take(value));
@@ -70,7 +70,7 @@ function envFromVariables(
     if (!secret && !secretRef.optional) throw missing(pod, "secret", secretRef.name!);
     return Object.entries(secret?.data ?? {}).map(([key, value]): [string, string] => [
       prefix + key,
-      decodeText(value),
+      decodeBase64Text(value),
     ]);
   }
   return [];
@@ -80,7 +80,7 @@ function valueFrom(input: EnvironmentInput, variable: EnvVar): string | undefine
   const { pod, container, references, facts } = input;
   const { fieldRef, resourceFieldRef, configMapKeyRef, secretKeyRef, fileKeyRef } = variable.valueFrom!;
   if (fieldRef) {
-    const value = fieldValue(pod, fieldRef.fieldPath, facts);
+    const value = podFieldValue(pod, fieldRef.fieldPath, facts);
     if (value === undefined) throw new ContainerConfigError(`unsupported fieldPath: ${fieldRef.fieldPath}`);
     return value;
   }
@@ -97,7 +97,7 @@ function valueFrom(input: EnvironmentInput, variable: EnvVar): string | undefine
     const secret = references.secret(name!);
     if (!secret) return optionalOr(optional, missing(pod, "secret", name!));
     const value = valueAt(secret.data, key);
-    return value === undefined ? optionalOr(optional, keyNotFound(pod, key, "Secret", name!)) : decodeText(value);
+    return value === undefined ? optionalOr(optional, keyNotFound(pod, key, "Secret", name!)) : decodeBase64Text(value);
   }
   if (fileKeyRef) {
     const { key, path, optional } = fileKeyRef;
@@ -122,7 +122,7 @@ const missing = (_pod: Pod, resource: string, name: string): ContainerConfigErro
 const keyNotFound = (pod: Pod, key: string, kind: string, name: string): ContainerConfigError =>
   new ContainerConfigError(`couldn't find key ${key} in ${kind} ${pod.metadata.namespace}/${name}`);
 
-export const decodeText = (base64: string): string =>
+export const decodeBase64Text = (base64: string): string =>
   new TextDecoder("utf-8", { ignoreBOM: true }).decode(decodeBase64(base64));
 
 export const decodeBase64 = (text: string): Uint8Array => Uint8Array.from(atob(text), (char) => char.charCodeAt(0));

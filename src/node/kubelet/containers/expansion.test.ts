@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import type { Container, Pod } from "#api/types/core.v1.ts";
-import { environmentOf } from "./environment.ts";
-import { Expander, referencesIn } from "./expansion.ts";
+import { containerEnvOf } from "./environment.ts";
+import { VariableExpander, variableReferencesIn } from "./expansion.ts";
 
 test("expands variable references, keeps unknown names, and honors escapes", () => {
   const lookup = (name: string) => ({ A: "a", EMPTY: "" })[name];
-  const expand = (text: string) => new Expander().expand(text, lookup);
+  const expand = (text: string) => new VariableExpander().expand(text, lookup);
   expect(["$(A)", "$$(A)", "$$$(A)", "$(NOPE)$(", "x$(EMPTY)y$(A)$"].map(expand)).toEqual([
     "a",
     "$(A)",
@@ -21,11 +21,11 @@ test("exponentially growing variables stop at the kernel's limit", () => {
   const pod: Pod = { metadata: { name: "p", namespace: "n" }, spec: { containers: [container] } };
   const references = { configMap: () => undefined, secret: () => undefined };
   const facts = { nodeName: "", hostIps: [], podIps: [] } as never;
-  expect(() => environmentOf({ pod, container, references, services: [], facts })).toThrow("argument list too long");
+  expect(() => containerEnvOf({ pod, container, references, services: [], facts })).toThrow("argument list too long");
 });
 
 test("the total limit applies across all of a container's strings", () => {
-  const expander = new Expander();
+  const expander = new VariableExpander();
   const long = "x".repeat(100_000);
   expect(() => {
     for (let count = 0; count < 1_000_000; count++) expander.expand("$(LONG)", () => long);
@@ -34,9 +34,9 @@ test("the total limit applies across all of a container's strings", () => {
 
 test("a megabyte of unclosed references does not block the agent", () => {
   const text = "$(".repeat(500_000);
-  expect(referencesIn(`$(A)${text}`)).toEqual(["A"]);
-  expect(() => new Expander().expand(text, () => undefined)).toThrow("argument list too long");
-  expect(new Expander().expand("$(A)$($$", () => "a")).toBe("a$($");
+  expect(variableReferencesIn(`$(A)${text}`)).toEqual(["A"]);
+  expect(() => new VariableExpander().expand(text, () => undefined)).toThrow("argument list too long");
+  expect(new VariableExpander().expand("$(A)$($$", () => "a")).toBe("a$($");
 });
 
 test.each(["", "x".repeat(100_000)])("envFrom stops reading its sources at the kernel's limit (%#)", (value) => {
@@ -52,6 +52,6 @@ test.each(["", "x".repeat(100_000)])("envFrom stops reading its sources at the k
     secret: () => undefined,
   };
   const facts = { nodeName: "", hostIps: [], podIps: [] } as never;
-  expect(() => environmentOf({ pod, container, references, services: [], facts })).toThrow("argument list too long");
+  expect(() => containerEnvOf({ pod, container, references, services: [], facts })).toThrow("argument list too long");
   expect(reads).toBeLessThan(envFrom.length);
 });

@@ -11,7 +11,7 @@ const totalLengthMax = 2 * 1024 * 1024;
  * Expands the strings of one container. Variables can refer to each other, so a few hundred bytes can expand to
  * gigabytes. The execve(2) limits are therefore checked during expansion.
  */
-export class Expander {
+export class VariableExpander {
   #left = totalLengthMax;
 
   /**
@@ -50,7 +50,7 @@ export class Expander {
 }
 
 /** Returns the names that `text` refers to. */
-export function referencesIn(text: string): readonly string[] {
+export function variableReferencesIn(text: string): readonly string[] {
   return [...matchesIn(text)].flatMap(([, name]) => (name === undefined ? [] : [name]));
 }
 

@@ -12,7 +12,7 @@ import type { KubeletHost } from "../host.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import { type Backoff, nextBackoff, remainingDelay } from "../pod/restart-backoff.ts";
 import type { StartFailure } from "../pod/start-history.ts";
-import type { References } from "./environment.ts";
+import type { ConfigSourceLookup } from "./environment.ts";
 import type { PrivateImages } from "./private-images.ts";
 import { credentialsFor, type PullCredential } from "./registry-auth.ts";
 
@@ -31,7 +31,7 @@ export interface ImageManager {
 export interface ImageRequest {
   readonly pod: Pod;
   readonly container: Container;
-  readonly references: References;
+  readonly references: ConfigSourceLookup;
   /** The `imageId` with which this container last ran on this node, unless its image has been changed since. */
   readonly previousImageId?: string | undefined;
   readonly signal: AbortSignal;

@@ -5,7 +5,7 @@
  */
 import type { Secret } from "#api/types/core.v1.ts";
 import type { RegistryAuth } from "#node/runtime/index.ts";
-import { decodeText } from "./environment.ts";
+import { decodeBase64Text } from "./environment.ts";
 
 interface DockerAuthEntry {
   readonly username?: string;
@@ -41,9 +41,10 @@ export function credentialsFor(image: string, secrets: readonly Secret[]): reado
 function entriesOf({ type, data = {} }: Secret): Readonly<Record<string, DockerAuthEntry>> {
   try {
     if (type === "kubernetes.io/dockerconfigjson" && data[".dockerconfigjson"]) {
-      return JSON.parse(decodeText(data[".dockerconfigjson"])).auths ?? {};
+      return JSON.parse(decodeBase64Text(data[".dockerconfigjson"])).auths ?? {};
     }
-    if (type === "kubernetes.io/dockercfg" && data[".dockercfg"]) return JSON.parse(decodeText(data[".dockercfg"]));
+    if (type === "kubernetes.io/dockercfg" && data[".dockercfg"])
+      return JSON.parse(decodeBase64Text(data[".dockercfg"]));
   } catch {
     // Ignore a malformed secret. The pull then fails with the registry's own error.
   }
@@ -54,7 +55,7 @@ function authOf(entry: DockerAuthEntry | null): RegistryAuth | undefined {
   const { username = "", password = "", auth } = entry ?? {};
   if (!auth) return username || password ? { username, password } : undefined;
   try {
-    const [name = "", ...rest] = decodeText(auth).split(":");
+    const [name = "", ...rest] = decodeBase64Text(auth).split(":");
     return rest.length === 0 ? undefined : { username: name, password: rest.join(":") };
   } catch {
     // The field is not base64.

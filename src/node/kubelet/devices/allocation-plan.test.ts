@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
-import { type Assignment, candidatesOf, chooseDevices, deviceRequestsOf } from "./allocation-plan.ts";
+import { type DeviceAssignment, deviceCandidatesOf, chooseDevices, deviceRequestsOf } from "./allocation-plan.ts";
 
 const gpus = (name: string, count: number) => ({
   name,
@@ -8,11 +8,11 @@ const gpus = (name: string, count: number) => ({
 });
 
 function assign(pod: Pod, healthy: readonly string[]): Record<string, string> {
-  const own: Assignment[] = [];
+  const own: DeviceAssignment[] = [];
   for (const request of deviceRequestsOf(pod))
     own.push({
       ...request,
-      ids: chooseDevices(candidatesOf(request, { healthy, own, taken: new Set(["a"]) }), [], request.count),
+      ids: chooseDevices(deviceCandidatesOf(request, { healthy, own, taken: new Set(["a"]) }), [], request.count),
     });
   return Object.fromEntries(own.map(({ container, ids }) => [container, ids.join("")]));
 }

@@ -1,7 +1,7 @@
 /** Decides which device plugin devices each container of a pod gets. Pure. */
 import { isExtendedResource } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { containersOf, units } from "../pod/pod-spec.ts";
+import { containersOf, parseQuantityValue } from "../pod/pod-spec.ts";
 
 export interface DeviceRequest {
   readonly container: string;
@@ -11,7 +11,7 @@ export interface DeviceRequest {
   readonly isPassedOn: boolean;
 }
 
-export interface Assignment extends DeviceRequest {
+export interface DeviceAssignment extends DeviceRequest {
   readonly ids: readonly string[];
 }
 
@@ -27,14 +27,14 @@ export function deviceRequestsOf(pod: Pod): readonly DeviceRequest[] {
       .map(([resource, limit]) => ({
         container: container.name,
         resource,
-        count: units(limit),
+        count: parseQuantityValue(limit),
         isPassedOn: role === "init",
       }))
       .filter(({ count }) => count > 0),
   );
 }
 
-export interface Candidates {
+export interface DeviceCandidates {
   /** Devices that the container must reuse, because the scheduler assumed that they would be reused. */
   readonly required: readonly string[];
   /** The required devices, followed by all free ones. */
@@ -45,10 +45,10 @@ export interface Candidates {
  * `own` holds the assignments of the pod's earlier containers, and `taken` the devices of other pods, both for the same
  * resource.
  */
-export function candidatesOf(
+export function deviceCandidatesOf(
   { count }: DeviceRequest,
-  { healthy, own, taken }: { healthy: readonly string[]; own: readonly Assignment[]; taken: ReadonlySet<string> },
-): Candidates {
+  { healthy, own, taken }: { healthy: readonly string[]; own: readonly DeviceAssignment[]; taken: ReadonlySet<string> },
+): DeviceCandidates {
   const kept = new Set(own.filter(({ isPassedOn }) => !isPassedOn).flatMap(({ ids }) => ids));
   const ofPod = new Set(own.flatMap(({ ids }) => ids));
   const required = healthy.filter((id) => ofPod.has(id) && !kept.has(id)).slice(0, count);
@@ -57,7 +57,7 @@ export function candidatesOf(
 
 /** Honors the plugin's preferred devices only if they are available. */
 export function chooseDevices(
-  { required, available }: Candidates,
+  { required, available }: DeviceCandidates,
   preferred: readonly string[],
   count: number,
 ): readonly string[] {

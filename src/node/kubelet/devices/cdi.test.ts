@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type CdiSpec, injectDevices, nothingInjected } from "./cdi.ts";
+import { type CdiSpec, injectDevices, emptyDeviceInjection } from "./cdi.ts";
 
 const spec: CdiSpec = {
   kind: "example.com/gpu",
@@ -38,7 +38,7 @@ test("a container gets each device's edits, and the kind's edits once", () => {
     groups: [44],
     hooks: [{ path: "/bin/hook", args: ["hook", "now"], env: [], timeoutMs: 5000 }],
   });
-  expect(injectDevices([spec], [])).toEqual(nothingInjected);
+  expect(injectDevices([spec], [])).toEqual(emptyDeviceInjection);
 });
 
 test("the last spec for a device wins", () => {

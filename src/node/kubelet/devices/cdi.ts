@@ -62,7 +62,7 @@ export interface DeviceInjection {
   readonly hooks: readonly ContainerHook[];
 }
 
-export const nothingInjected: DeviceInjection = { env: [], mounts: [], devices: [], groups: [], hooks: [] };
+export const emptyDeviceInjection: DeviceInjection = { env: [], mounts: [], devices: [], groups: [], hooks: [] };
 
 /** Supported edits. A device that needs others, such as network devices, cannot be used. */
 const understood: ReadonlySet<string> = new Set(["env", "deviceNodes", "mounts", "additionalGids", "hooks"]);

@@ -4,9 +4,9 @@
  */
 import * as v from "valibot";
 import { mapValues } from "#lib/base/index.ts";
-import { dictionary, type Infer, opaque } from "#lib/base/schema/index.ts";
+import { dictionary, type Infer, opaqueObject } from "#lib/base/schema/index.ts";
 import type { PreparedDevice } from "./driver-api.ts";
-import { Records, type RecordsOptions } from "./records.ts";
+import { CheckpointStore, type CheckpointStoreOptions } from "./records.ts";
 
 const claimRecordSchema = v.object({
   namespace: v.string(),
@@ -15,12 +15,12 @@ const claimRecordSchema = v.object({
   /** UIDs of the pods that use the claim. */
   pods: v.array(v.string()),
   /** Prepared devices by driver name. Null until the driver has responded. */
-  drivers: dictionary(v.nullable(v.array(opaque<PreparedDevice>()))),
+  drivers: dictionary(v.nullable(v.array(opaqueObject<PreparedDevice>()))),
 });
 export type ClaimRecord = Infer<typeof claimRecordSchema>;
 
-export class ClaimRecords extends Records<ClaimRecord> {
-  constructor(options: RecordsOptions) {
+export class ClaimRecords extends CheckpointStore<ClaimRecord> {
+  constructor(options: CheckpointStoreOptions) {
     super(options, claimRecordSchema);
   }
 

@@ -9,12 +9,12 @@ import * as v from "valibot";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Container, Pod, ResourceStatus } from "#api/types/core.v1.ts";
 import { errorMessage, KeyedLock, type Logger } from "#lib/base/index.ts";
-import { type Infer, opaque } from "#lib/base/schema/index.ts";
+import { type Infer, opaqueObject } from "#lib/base/schema/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { PluginCall } from "../plugins/plugin-call.ts";
 import {
-  type Assignment,
-  candidatesOf,
+  type DeviceAssignment,
+  deviceCandidatesOf,
   chooseDevices,
   type DeviceRequest,
   deviceRequestsOf,
@@ -22,15 +22,15 @@ import {
 import { allocate, type ContainerEdits, getPreferredAllocation, preStartContainer } from "./device-plugin-api.ts";
 import { type DevicePlugin, type DevicePlugins, isHealthy } from "./device-plugins.ts";
 import { DevicesError } from "./devices-error.ts";
-import { Records } from "./records.ts";
+import { CheckpointStore } from "./records.ts";
 
-export interface Allocation extends Assignment {
+export interface DeviceAllocation extends DeviceAssignment {
   readonly edits: ContainerEdits;
 }
 
 const podRecordSchema = v.object({
   uid: v.string(),
-  allocations: v.array(opaque<Allocation>()),
+  allocations: v.array(opaqueObject<DeviceAllocation>()),
 });
 type PodRecord = Infer<typeof podRecordSchema>;
 
@@ -48,13 +48,13 @@ export interface DeviceAllocationsOptions {
 
 export class DeviceAllocations {
   readonly #options: DeviceAllocationsOptions;
-  readonly #records: Records<PodRecord>;
+  readonly #records: CheckpointStore<PodRecord>;
   /** One lock per resource, so that a hung plugin only blocks its own pods. */
   readonly #locks = new KeyedLock();
 
   constructor(options: DeviceAllocationsOptions) {
     this.#options = options;
-    this.#records = new Records<PodRecord>(options, podRecordSchema);
+    this.#records = new CheckpointStore<PodRecord>(options, podRecordSchema);
   }
 
   load(): Promise<void> {
@@ -66,7 +66,7 @@ export class DeviceAllocations {
   }
 
   /** Returns a container's allocations, or the whole pod's if `container` is omitted. */
-  of(podUid: string, container?: string): readonly Allocation[] {
+  of(podUid: string, container?: string): readonly DeviceAllocation[] {
     const all = this.#records.get(podUid)?.allocations ?? [];
     return container === undefined ? all : all.filter((each) => each.container === container);
   }
@@ -163,7 +163,7 @@ export class DeviceAllocations {
     const { endpoint, options, devices } = this.#pluginOf(resource);
     const ofResource = (podUid: string) => this.of(podUid).filter((each) => each.resource === resource);
     const others = this.podUids().filter((each) => each !== uid);
-    const candidates = candidatesOf(request, {
+    const candidates = deviceCandidatesOf(request, {
       healthy: devices.filter(isHealthy).map(({ id }) => id),
       own: ofResource(uid),
       taken: new Set(others.flatMap(ofResource).flatMap(({ ids }) => ids)),

@@ -60,7 +60,7 @@ function method<Request, Response>(
   return { path: `/v1beta1.DevicePlugin/${name}`, request, response, timeoutMs };
 }
 
-export const getOptions = method("GetDevicePluginOptions", Empty, Options);
+export const getDevicePluginOptions = method("GetDevicePluginOptions", Empty, Options);
 export const listAndWatch = method("ListAndWatch", Empty, message({ devices: list(1, () => Device) }));
 export const getPreferredAllocation = method("GetPreferredAllocation", forContainers(Choice), forContainers(Ids));
 export const allocate = method("Allocate", forContainers(Ids), forContainers(ContainerEdits));

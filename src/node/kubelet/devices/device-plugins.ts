@@ -8,7 +8,7 @@
  */
 import { isExtendedResource } from "#api/index.ts";
 import { type Cancel, equalJson, errorMessage, KeyedLock, sleep, type World } from "#lib/base/index.ts";
-import { type MessageOf, type Method, RpcError, unary } from "#lib/grpc/index.ts";
+import { type MessageOf, type GrpcMethod, RpcError, unaryMethod } from "#lib/grpc/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import type { PluginCall, PluginWatch } from "../plugins/plugin-call.ts";
@@ -16,7 +16,7 @@ import type { PluginRegistry } from "../plugins/plugin-registry.ts";
 import {
   devicePluginVersion,
   Empty,
-  getOptions,
+  getDevicePluginOptions,
   listAndWatch,
   type PluginDevice,
   type PluginOptions,
@@ -69,8 +69,8 @@ export class DevicePlugins {
   #isStopped = false;
 
   /** The gRPC methods that the kubelet serves on `kubelet.sock`. */
-  readonly methods: ReadonlyMap<string, Method> = new Map([
-    [registerPath, unary(RegisterRequest, Empty, (request) => this.#register(request))],
+  readonly methods: ReadonlyMap<string, GrpcMethod> = new Map([
+    [registerPath, unaryMethod(RegisterRequest, Empty, (request) => this.#register(request))],
   ]);
 
   constructor(options: DevicePluginsOptions) {
@@ -164,7 +164,7 @@ export class DevicePlugins {
     if (endpoint === undefined || endpoint === ended.endpoint || signal.aborted) return;
     try {
       // Probe once first, because the retries in `#connect` would delay a restarted plugin.
-      await call(endpoint, getOptions, {});
+      await call(endpoint, getDevicePluginOptions, {});
       if (!signal.aborted) await this.#connect(resource, endpoint, [devicePluginVersion]);
     } catch (error) {
       world.log.debug("the previous device plugin is gone too", { resource, error });
@@ -175,7 +175,7 @@ export class DevicePlugins {
     const { world, call } = this.#options;
     for (let tries = 1; ; tries++) {
       try {
-        return await call(endpoint, getOptions, {});
+        return await call(endpoint, getDevicePluginOptions, {});
       } catch (error) {
         if (tries === 10 || error instanceof RpcError || this.#isStopped) throw error;
         await sleep(world.clock, 1000);

@@ -3,7 +3,7 @@ import { afterEach, expect, test } from "bun:test";
 import { join } from "node:path";
 import * as grpc from "@grpc/grpc-js";
 import { createSystemWorld } from "#lib/base/io.ts";
-import type { ClientMethod, Init } from "#lib/grpc/index.ts";
+import type { ClientMethod, MessageInit } from "#lib/grpc/index.ts";
 import { createPluginCall } from "../plugins/plugin-call.ts";
 import { getInfo } from "../plugins/registration-api.ts";
 import { driverVersions } from "./driver-api.ts";
@@ -16,7 +16,7 @@ const { prepare, unprepare } = driverVersions.get("v1.DRAPlugin")!;
 
 function answering<Request, Response>(
   method: ClientMethod<Request, Response>,
-  answer: (request: Request) => Init<Response>,
+  answer: (request: Request) => MessageInit<Response>,
 ) {
   return {
     definition: {

@@ -8,27 +8,27 @@ import { pluginAbsenceMs, type PluginRegistry, type Plugins } from "../plugins/p
 import type { PluginInfo } from "../plugins/registration-api.ts";
 import { type DriverMethods, driverVersions } from "./driver-api.ts";
 
-export interface Driver {
+export interface DraDriver {
   readonly name: string;
   /** Path of the driver's socket. */
   readonly endpoint: string;
   readonly methods: DriverMethods;
 }
 
-export interface DriversOptions {
+export interface DraDriversOptions {
   readonly world: World;
   readonly client: Client;
   readonly nodeName: string;
   readonly plugins: PluginRegistry;
 }
 
-export class Drivers {
-  readonly #options: DriversOptions;
-  readonly #registered: Plugins<Driver>;
+export class DraDrivers {
+  readonly #options: DraDriversOptions;
+  readonly #registered: Plugins<DraDriver>;
   readonly #timers = new Set<Cancel>();
   #isStopped = false;
 
-  constructor(options: DriversOptions) {
+  constructor(options: DraDriversOptions) {
     this.#options = options;
     this.#registered = options.plugins.handle({
       type: "DRAPlugin",
@@ -37,7 +37,7 @@ export class Drivers {
     });
   }
 
-  find(name: string): Promise<Driver | undefined> {
+  find(name: string): Promise<DraDriver | undefined> {
     return this.#registered.find(name);
   }
 
@@ -82,7 +82,7 @@ export class Drivers {
   }
 }
 
-function driverOf({ name, endpoint, supportedVersions }: PluginInfo): Driver {
+function driverOf({ name, endpoint, supportedVersions }: PluginInfo): DraDriver {
   const [, methods] = [...driverVersions].find(([version]) => supportedVersions.includes(version)) ?? [];
   if (methods) return { name, endpoint, methods };
   const ours = [...driverVersions.keys()].join(", ");

@@ -1,7 +1,7 @@
 /** Combines the two sources of pod devices: resource claims (DRA) and device plugins. */
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import type { KubeletHost } from "../host.ts";
-import { type DeviceInjection, injectDevices, nothingInjected, readCdiSpecs } from "./cdi.ts";
+import { type DeviceInjection, injectDevices, emptyDeviceInjection, readCdiSpecs } from "./cdi.ts";
 import type { DeviceAllocations } from "./device-allocations.ts";
 import type { ContainerEdits } from "./device-plugin-api.ts";
 import type { PreparedClaims } from "./prepared-claims.ts";
@@ -32,7 +32,7 @@ export class PodDevices {
     ];
     return edits.reduce(
       withEdits,
-      names.length > 0 ? injectDevices(await readCdiSpecs(this.#host), names) : nothingInjected,
+      names.length > 0 ? injectDevices(await readCdiSpecs(this.#host), names) : emptyDeviceInjection,
     );
   }
 

@@ -4,7 +4,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/cm/dra
  */
-import { isClaimToBeMade, isReservedFor, resourceClaimKeys, resourceClaimName } from "#api/index.ts";
+import { needsClaimFromTemplate, isReservedFor, resourceClaimKeys, resourceClaimName } from "#api/index.ts";
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
@@ -14,13 +14,13 @@ import type { PluginCall } from "../plugins/plugin-call.ts";
 import { type ClaimRecord, ClaimRecords } from "./claim-records.ts";
 import { DevicesError } from "./devices-error.ts";
 import type { PreparedDevice } from "./driver-api.ts";
-import type { Driver, Drivers } from "./drivers.ts";
+import type { DraDriver, DraDrivers } from "./drivers.ts";
 
 export interface PreparedClaimsOptions {
   readonly world: World;
   readonly client: Client;
   readonly host: KubeletHost;
-  readonly drivers: Drivers;
+  readonly drivers: DraDrivers;
   readonly call: PluginCall;
   readonly directory: string;
 }
@@ -51,7 +51,7 @@ export class PreparedClaims {
   async prepare(pod: Pod): Promise<void> {
     try {
       const { namespace = "", name: podName, uid } = pod.metadata;
-      if (pod.spec?.resourceClaims?.some((each) => isClaimToBeMade(pod, each))) {
+      if (pod.spec?.resourceClaims?.some((each) => needsClaimFromTemplate(pod, each))) {
         throw new Error(`pod "${namespace}/${podName}": ResourceClaim not created yet`);
       }
       const ready = this.#records.ofPod(uid!).filter(({ drivers }) => Object.values(drivers).every(Boolean));
@@ -119,7 +119,7 @@ export class PreparedClaims {
   async #check(
     pod: Pod,
     name: string,
-  ): Promise<{ readonly claim: ResourceClaim; readonly drivers: readonly Driver[] }> {
+  ): Promise<{ readonly claim: ResourceClaim; readonly drivers: readonly DraDriver[] }> {
     const { namespace, name: podName, uid } = pod.metadata;
     const claim = await clientForPod(this.#options.client, uid!).get(resourceReferences.resourceClaims, {
       name,
@@ -129,18 +129,18 @@ export class PreparedClaims {
       throw new Error(`pod ${podName} (${uid}) is not allowed to use ResourceClaim ${name} (${claim.metadata.uid})`);
     }
     const names = new Set(claim.status.allocation.devices?.results?.map(({ driver }) => driver));
-    const drivers: Driver[] = [];
+    const drivers: DraDriver[] = [];
     for (const each of names) drivers.push(await this.#driver(each));
     return { claim, drivers };
   }
 
-  async #driver(name: string): Promise<Driver> {
+  async #driver(name: string): Promise<DraDriver> {
     const driver = await this.#options.drivers.find(name);
     if (!driver) throw new Error(`DRA driver ${name} is not registered`);
     return driver;
   }
 
-  async #prepareClaim(pod: Pod, { metadata }: ResourceClaim, drivers: readonly Driver[]): Promise<void> {
+  async #prepareClaim(pod: Pod, { metadata }: ResourceClaim, drivers: readonly DraDriver[]): Promise<void> {
     const { name = "", namespace = "", uid = "" } = metadata;
     const known = this.#records.get(uid);
     const pods = [...new Set([...(known?.pods ?? []), pod.metadata.uid!])];

@@ -4,19 +4,19 @@ import type { Logger } from "#lib/base/index.ts";
 import { decodeJson, type Schema } from "#lib/base/schema/index.ts";
 import type { KubeletHost } from "../host.ts";
 
-export interface RecordsOptions {
+export interface CheckpointStoreOptions {
   readonly host: KubeletHost;
   readonly log: Logger;
   readonly directory: string;
 }
 
-export class Records<T extends { readonly uid: string }> {
-  readonly #options: RecordsOptions;
+export class CheckpointStore<T extends { readonly uid: string }> {
+  readonly #options: CheckpointStoreOptions;
   readonly #schema: Schema<T>;
   readonly #byUid = new Map<string, T>();
   readonly #damaged = new Set<string>();
 
-  constructor(options: RecordsOptions, schema: Schema<T>) {
+  constructor(options: CheckpointStoreOptions, schema: Schema<T>) {
     this.#schema = schema;
     this.#options = options;
   }

@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/cm
  */
-import { type ComponentProblem, LastingFailure } from "#api/problems/index.ts";
+import { type ComponentProblem, FailureTracker } from "#api/problems/index.ts";
 import { type Cancel, repeat } from "#lib/base/index.ts";
 import type { AllPodsLimits, NodeStats } from "#node/runtime/index.ts";
 import type { KubeletBase } from "../base.ts";
@@ -14,7 +14,7 @@ const periodMs = 10_000;
 export class AllocatableEnforcer {
   readonly #base: KubeletBase;
   readonly #limits: AllPodsLimits;
-  readonly #failure: LastingFailure;
+  readonly #failure: FailureTracker;
   readonly #cancel: Cancel;
   /** Shows that the limits are this node's, because all nodes on a host share the cgroup. */
   readonly #marker: string;
@@ -26,7 +26,7 @@ export class AllocatableEnforcer {
     this.#limits = limits;
     this.#marker = `${base.directory}/allocatable-enforced`;
     const verb = this.#hasLimits ? "enforce" : "lift the limits of an earlier";
-    this.#failure = new LastingFailure(clock, `${verb} --system-reserved and --kube-reserved`);
+    this.#failure = new FailureTracker(clock, `${verb} --system-reserved and --kube-reserved`);
     this.#cancel = repeat(clock, periodMs, () => this.apply());
   }
 

@@ -5,10 +5,10 @@
  */
 import { canonicalQuantity, formatQuantity, quantityFromValue } from "#api/index.ts";
 import type { AllPodsLimits } from "#node/runtime/index.ts";
-import { milli, units } from "../pod/pod-spec.ts";
+import { parseMilliValue, parseQuantityValue } from "../pod/pod-spec.ts";
 import { cpuSharesOf } from "../resize/sizes.ts";
 import type { Reservations } from "./reserved.ts";
-import { amountOf, type Threshold } from "./thresholds.ts";
+import { thresholdQuantityOf, type Threshold } from "./thresholds.ts";
 
 type Quantities = Readonly<Record<string, string>>;
 
@@ -29,8 +29,8 @@ export function allocatableOf(
   if (milliCpu !== undefined) allocatable.cpu = canonicalQuantity(`${milliCpu}m`);
   for (const [signal, resource] of Object.entries(resources)) {
     const hard = thresholds.find((each) => each.signal === signal && each.gracePeriodMs === 0);
-    const total = units(capacity[resource]);
-    const margin = hard ? amountOf(hard.value, { capacity: total, available: total }) : 0;
+    const total = parseQuantityValue(capacity[resource]);
+    const margin = hard ? thresholdQuantityOf(hard.value, { capacity: total, available: total }) : 0;
     const rest = Math.max(0, (unreserved(resource, capacity, reservations) ?? total) - margin);
     if (rest < total) allocatable[resource] = formatQuantity(quantityFromValue(rest, "BinarySI"));
   }
@@ -53,7 +53,7 @@ function unreserved(
   capacity: Quantities,
   { systemReserved, kubeReserved }: Reservations,
 ): number | undefined {
-  const parse = resource === "cpu" ? milli : units;
+  const parse = resource === "cpu" ? parseMilliValue : parseQuantityValue;
   const reserved = parse(systemReserved?.[resource]) + parse(kubeReserved?.[resource]);
   if (reserved === 0) return undefined;
   const total = capacity[resource];

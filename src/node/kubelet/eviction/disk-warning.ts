@@ -2,7 +2,7 @@
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import type { NodeStats } from "#node/runtime/index.ts";
-import { amountOf, defaultDiskMax, type Threshold } from "./thresholds.ts";
+import { thresholdQuantityOf, diskThresholdBytesMax, type Threshold } from "./thresholds.ts";
 
 /** The warning starts this fraction of the capacity before a threshold. As for the thresholds, the capacity is capped. */
 const marginShare = 0.05;
@@ -16,8 +16,8 @@ export function diskWarningOf(
   const near = thresholds.flatMap(({ signal, value }) => {
     const supply = /^(node|image)fs/.test(signal) && supplies[signal];
     if (!supply) return [];
-    const evictsBelow = amountOf(value, supply);
-    const warnsBelow = evictsBelow + Math.floor(marginShare * Math.min(supply.capacity, defaultDiskMax));
+    const evictsBelow = thresholdQuantityOf(value, supply);
+    const warnsBelow = evictsBelow + Math.floor(marginShare * Math.min(supply.capacity, diskThresholdBytesMax));
     return supply.available < warnsBelow ? [{ signal, evictsBelow, warnsBelow }] : [];
   });
   const [first] = near.sort((a, b) => b.evictsBelow - a.evictsBelow);

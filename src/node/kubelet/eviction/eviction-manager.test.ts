@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { KubeletEvents } from "../events.ts";
-import { defaultEviction } from "./defaults.ts";
+import { defaultEvictionPolicy } from "./defaults.ts";
 import { EvictionManager } from "./eviction-manager.ts";
 import type { MeasurePod } from "./measure-pod.ts";
-import { StorageWatch } from "./storage-watch.ts";
+import { StorageLimitMonitor } from "./storage-watch.ts";
 
 interface Moment {
   /** Time since the first reading after startup. */
@@ -36,7 +36,7 @@ async function evictedWith(names: readonly string[], read: (at: Moment) => { isS
     },
     events: { node() {} } as unknown as KubeletEvents,
     directory: "/",
-    policy: defaultEviction,
+    policy: defaultEvictionPolicy,
     measurePod: async () => ({ containers: [], volumes: new Map() }),
     pods: () =>
       names
@@ -93,7 +93,7 @@ describe("a pod whose disk usage takes forever to measure", () => {
 
   test("suspends no other pod's limit", async () => {
     const node = setUp(["endless", "large"], "1Ki");
-    new StorageWatch(node).start();
+    new StorageLimitMonitor(node).start();
     await node.world.advance(15_000);
     expect(node.evicted).toEqual(["large"]);
   });
@@ -114,7 +114,7 @@ describe("a pod whose disk usage takes forever to measure", () => {
       },
       events: { node() {} } as unknown as KubeletEvents,
       directory: "/",
-      policy: defaultEviction,
+      policy: defaultEvictionPolicy,
       reclaimPods: async () => {},
       reclaimImages: async () => {},
       onConditionsChanged() {},
@@ -142,7 +142,7 @@ test("a failure to read the node's usage becomes a problem after a minute, and e
     },
     events: {} as KubeletEvents,
     directory: "/",
-    policy: defaultEviction,
+    policy: defaultEvictionPolicy,
     measurePod: async () => ({ containers: [], volumes: new Map() }),
     pods: () => [],
     reclaimPods: async () => {},

@@ -5,25 +5,25 @@
  * @see k8s.io/kubernetes/pkg/kubelet/eviction
  */
 import { dirname } from "node:path/posix";
-import { type ComponentProblem, LastingFailure } from "#api/problems/index.ts";
+import { type ComponentProblem, FailureTracker } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { type Cancel, sleep, type World } from "#lib/base/index.ts";
 import type { NodeStats, Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { diskWarningOf } from "./disk-warning.ts";
-import type { MeasurePod, MeasureWhat } from "./measure-pod.ts";
+import type { MeasurePod, PodUsageQuery } from "./measure-pod.ts";
 import {
-  conditionOf,
-  deficitOf,
-  isRelieved,
+  pressureConditionOf,
+  thresholdDeficitOf,
+  isPressureRelieved,
   nextPressure,
   noPressure,
-  type Pressure,
+  type NodePressureState,
   type PressurePolicy,
 } from "./pressure.ts";
-import { type Candidate, evictionMessage, rankForEviction } from "./ranking.ts";
+import { type EvictionCandidate, evictionMessage, rankForEviction } from "./ranking.ts";
 import { isMemorySignal, type Threshold } from "./thresholds.ts";
-import { resourceOf } from "./usage.ts";
+import { signalResourceOf } from "./usage.ts";
 
 export interface EvictionPolicy extends PressurePolicy {
   /** Maximum termination grace period for a pod evicted by a soft threshold. */
@@ -76,13 +76,13 @@ const afterKillMs = 1_000;
 /** Maximum total delay of an eviction when containers are OOM-killed repeatedly. */
 const afterKillMsMax = 6_000;
 /** Grace period for evictions caused by a hard threshold. */
-export const graceSecondsAtOnce = 1;
+export const hardEvictionGraceSeconds = 1;
 
 export class EvictionManager {
   readonly #options: EvictionManagerOptions;
-  readonly #checkFailure: LastingFailure;
-  readonly #reliefFailure: LastingFailure;
-  #pressure: Pressure = noPressure;
+  readonly #checkFailure: FailureTracker;
+  readonly #reliefFailure: FailureTracker;
+  #pressure: NodePressureState = noPressure;
   #cancel: Cancel = () => undefined;
   #isStopped = false;
   #isRelievingDisks = false;
@@ -91,11 +91,11 @@ export class EvictionManager {
 
   constructor(options: EvictionManagerOptions) {
     this.#options = options;
-    this.#checkFailure = new LastingFailure(options.world.clock, "check node pressure");
-    this.#reliefFailure = new LastingFailure(options.world.clock, "relieve disk pressure");
+    this.#checkFailure = new FailureTracker(options.world.clock, "check node pressure");
+    this.#reliefFailure = new FailureTracker(options.world.clock, "relieve disk pressure");
   }
 
-  get conditions(): Pressure["conditions"] {
+  get conditions(): NodePressureState["conditions"] {
     return this.#pressure.conditions;
   }
 
@@ -164,12 +164,12 @@ export class EvictionManager {
   async #relieve(threshold: Threshold, stats: NodeStats): Promise<number> {
     const { events, policy, runtime, reclaimPods, reclaimImages, directory } = this.#options;
     const { signal } = threshold;
-    events.node("Warning", "EvictionThresholdMet", `Attempting to reclaim ${resourceOf(signal)}`);
+    events.node("Warning", "EvictionThresholdMet", `Attempting to reclaim ${signalResourceOf(signal)}`);
     if (isOfDisk(threshold)) {
       await reclaimPods();
       if (signal.startsWith("imagefs") || !stats.hasDedicatedImageFs) await reclaimImages();
       const { supplies } = await runtime.nodeStats(directory);
-      if (isRelieved(policy, supplies)) return observePeriodMs;
+      if (isPressureRelieved(policy, supplies)) return observePeriodMs;
     }
     return this.#evictOne(threshold, stats);
   }
@@ -200,13 +200,13 @@ export class EvictionManager {
     if (what.type === "disks") await this.#options.reclaimPods();
     const { supplies } = await this.#observe();
     if (this.#isStopped || !this.#pressure.due.includes(threshold)) return observePeriodMs;
-    const deficit = deficitOf(threshold, supplies, "withReclaim");
+    const deficit = thresholdDeficitOf(threshold, supplies, "withReclaim");
     const [first] = rankForEviction(candidates, { signal: threshold.signal, hasDedicatedImageFs, deficit });
     if (!first) return attemptPeriodMs;
     const isMemory = isMemorySignal(threshold.signal);
     if (isMemory && this.#waitsForFreedMemory(threshold)) return afterKillMs;
     const message = evictionMessage(first, threshold, supplies);
-    const graceSeconds = threshold.gracePeriodMs === 0 ? graceSecondsAtOnce : policy.podGraceSecondsMax;
+    const graceSeconds = threshold.gracePeriodMs === 0 ? hardEvictionGraceSeconds : policy.podGraceSecondsMax;
     const { name, namespace } = first.pod.metadata;
     world.log.warn("evicting a pod", { pod: name, namespace, message });
     this.#options.onEviction?.(threshold.signal);
@@ -221,13 +221,13 @@ export class EvictionManager {
     return nowMs - this.#oomKillSeenAtMs < afterKillMs && dueMs < afterKillMsMax;
   }
 
-  async #whatToMeasure({ signal }: Threshold): Promise<MeasureWhat> {
+  async #whatToMeasure({ signal }: Threshold): Promise<PodUsageQuery> {
     if (!isMemorySignal(signal) && signal !== "pid.available") return { type: "disks", pauseMs: 1, countsWrites: true };
     const used = await this.#options.runtime.usage();
     return { type: "memoryAndProcesses", running: new Map(used.flatMap(({ containers }) => [...containers])) };
   }
 
-  async #usageOf(pod: Pod, what: MeasureWhat): Promise<Candidate["usage"]> {
+  async #usageOf(pod: Pod, what: PodUsageQuery): Promise<EvictionCandidate["usage"]> {
     const { measurePod, world } = this.#options;
     const timeout = Promise.withResolvers<never>();
     const cancel = world.clock.after(measureMsMax, () => timeout.reject(new Error("the measurement timed out")));
@@ -246,7 +246,7 @@ export class EvictionManager {
   }
 }
 
-const isOfDisk = ({ signal }: Threshold): boolean => conditionOf(signal) === "DiskPressure";
+const isOfDisk = ({ signal }: Threshold): boolean => pressureConditionOf(signal) === "DiskPressure";
 
 const isEqual = <T>(a: ReadonlySet<T>, b: ReadonlySet<T>): boolean =>
   a.size === b.size && [...a].every((x) => b.has(x));

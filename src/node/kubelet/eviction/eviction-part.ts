@@ -1,18 +1,18 @@
 /** The kubelet part that protects the node when memory, disk space or PIDs run low. */
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { KubeletBase } from "../base.ts";
-import type { NodePart } from "../node/node-part.ts";
+import type { NodeSubsystem } from "../node/node-part.ts";
 import type { KubeletOptions } from "../options.ts";
-import type { PodsPart } from "../pod/pods-part.ts";
+import type { PodSubsystem } from "../pod/pods-part.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
-import { defaultEviction, defaultImagePolicy } from "./defaults.ts";
+import { defaultEvictionPolicy, defaultImageGcPolicy } from "./defaults.ts";
 import { EvictionManager } from "./eviction-manager.ts";
 import { ImageCollector } from "./image-collector.ts";
 import { createMeasurePod } from "./measure-pod.ts";
-import { StorageWatch } from "./storage-watch.ts";
+import { StorageLimitMonitor } from "./storage-watch.ts";
 import { withAllocatableMemory } from "./thresholds.ts";
 
-export interface EvictionPart extends Disposable {
+export interface EvictionSubsystem extends Disposable {
   /** Starts monitoring node pressure. Resolves once the node's conditions are known. */
   watchPressure(): Promise<void>;
   /** Starts image garbage collection. Call it only after the kubelet has created a PodWorker for every pod. */
@@ -22,31 +22,31 @@ export interface EvictionPart extends Disposable {
   problem(): ComponentProblem | undefined;
 }
 
-export interface EvictionPartOptions {
-  readonly node: Pick<NodePart, "enforcer" | "follow" | "refresh">;
-  readonly pods: Pick<PodsPart, "workers" | "runtimeCache">;
+export interface EvictionSubsystemOptions {
+  readonly node: Pick<NodeSubsystem, "enforcer" | "follow" | "refresh">;
+  readonly pods: Pick<PodSubsystem, "workers" | "runtimeCache">;
   readonly volumes: VolumeManager;
   readonly settings: Pick<KubeletOptions, "eviction" | "imageGarbageCollection" | "sharedImages">;
 }
 
-export function createEvictionPart(
+export function createEvictionSubsystem(
   { world, runtime, host, events, metrics, directory, podDirectory }: KubeletBase,
-  { node, pods: { workers, runtimeCache }, volumes, settings }: EvictionPartOptions,
-): EvictionPart {
+  { node, pods: { workers, runtimeCache }, volumes, settings }: EvictionSubsystemOptions,
+): EvictionSubsystem {
   const measurePod = createMeasurePod({ runtime, runtimeCache, host, volumes, podDirectory });
   const evictable = () => workers.evictable;
-  const storageWatch = new StorageWatch({ world, measurePod, pods: evictable });
+  const storageWatch = new StorageLimitMonitor({ world, measurePod, pods: evictable });
   const imageCollector = new ImageCollector({
     world,
     runtime,
     events,
     directory,
-    policy: settings.imageGarbageCollection ?? defaultImagePolicy,
+    policy: settings.imageGarbageCollection ?? defaultImageGcPolicy,
     pods: () => evictable().map(({ pod }) => pod),
     isNeeded: async (image) => (await settings.sharedImages?.isNeeded(image)) ?? false,
     onRemoved: node.refresh,
   });
-  const policy = settings.eviction ?? defaultEviction;
+  const policy = settings.eviction ?? defaultEvictionPolicy;
   for (const { signal } of policy.thresholds) metrics.countEvictions(signal, 0);
   const eviction = new EvictionManager({
     world,

@@ -11,7 +11,7 @@ import { containersOf } from "../pod/pod-spec.ts";
 import {
   bytesToFree,
   expiredImages,
-  type ImagePolicy,
+  type ImageGcPolicy,
   type ImageRecords,
   imagesToRemove,
   recordImages,
@@ -22,7 +22,7 @@ export interface ImageCollectorOptions {
   readonly runtime: Runtime;
   readonly events: KubeletEvents;
   readonly directory: string;
-  readonly policy: ImagePolicy;
+  readonly policy: ImageGcPolicy;
   /** Returns the pods whose containers run or may start. */
   readonly pods: () => readonly Pod[];
   /** Returns true for a copy of a loaded image that too few other nodes have. */

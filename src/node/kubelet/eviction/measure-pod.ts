@@ -17,14 +17,14 @@ export interface MeasurePodOptions {
   readonly volumes: Pick<VolumeManager, "emptyDirsOnDisk">;
 }
 
-export type MeasureWhat =
+export type PodUsageQuery =
   /** Disk usage is measured by walking files. See `containerDiskUsage` for `pauseMs`. */
   | { readonly type: "disks"; readonly pauseMs: number; readonly countsWrites?: boolean }
   /** `running` is keyed by container ID. */
   | { readonly type: "memoryAndProcesses"; readonly running: ReadonlyMap<string, ContainerUsage> };
 
 /** Rejects with a RangeError if the pod has too many files to be measured, or has nested them too deeply. */
-export type MeasurePod = (pod: Pod, what: MeasureWhat) => Promise<PodUsage>;
+export type MeasurePod = (pod: Pod, what: PodUsageQuery) => Promise<PodUsage>;
 
 /** Applies to each writable layer and volume. */
 const entriesMax = 5_000_000;

@@ -1,9 +1,15 @@
 import { describe, expect, test } from "bun:test";
 import type { EvictionSignal } from "#node/runtime/index.ts";
 import { allocatableOf } from "./allocatable.ts";
-import { isRelieved, nextPressure, noPressure, type Pressure, type PressurePolicy } from "./pressure.ts";
 import {
-  amountOf,
+  isPressureRelieved,
+  nextPressure,
+  noPressure,
+  type NodePressureState,
+  type PressurePolicy,
+} from "./pressure.ts";
+import {
+  thresholdQuantityOf,
   defaultHardThresholds,
   parseGracePeriods,
   parseMinimumReclaims,
@@ -43,7 +49,7 @@ function replay(
   rules: PressurePolicy,
   steps: readonly (readonly [minutes: number, available: Partial<Record<EvictionSignal, number>>])[],
 ): readonly string[] {
-  let state: Pressure = noPressure;
+  let state: NodePressureState = noPressure;
   return steps.map(([minutes, available]) => {
     state = nextPressure(rules, state, supplies(available), minutes * minute);
     return `${[...state.conditions].join("+")} → ${state.due.map(({ signal }) => signal).join(", ")}`;
@@ -86,8 +92,8 @@ describe("node pressure", () => {
     ]);
     const due = "DiskPressure → imagefs.available";
     expect(steps).toEqual([" → ", due, due, "DiskPressure → "]);
-    expect(isRelieved(rules, supplies({ "imagefs.available": 149 }))).toBe(false);
-    expect(isRelieved(rules, supplies({ "imagefs.available": 150 }))).toBe(true);
+    expect(isPressureRelieved(rules, supplies({ "imagefs.available": 149 }))).toBe(false);
+    expect(isPressureRelieved(rules, supplies({ "imagefs.available": 150 }))).toBe(true);
   });
 
   test("memory comes before all others, and hard thresholds before soft ones", () => {
@@ -115,7 +121,10 @@ describe("node pressure", () => {
 describe("eviction thresholds", () => {
   test("the defaults are upstream's, capped at their value for a 100 GiB disk", () => {
     const amounts = (capacity: number) =>
-      [...defaultHardThresholds].map(([signal, value]) => [signal, amountOf(value, { available: 0, capacity })]);
+      [...defaultHardThresholds].map(([signal, value]) => [
+        signal,
+        thresholdQuantityOf(value, { available: 0, capacity }),
+      ]);
     expect(amounts(10 * gibibyte)).toEqual([
       ["memory.available", 100 * 2 ** 20],
       ["nodefs.available", gibibyte],
@@ -128,7 +137,7 @@ describe("eviction thresholds", () => {
       "imagefs.available": 15 * gibibyte,
     });
     expect(
-      amountOf(parseThresholds(["nodefs.available<10%"]).get("nodefs.available")!, {
+      thresholdQuantityOf(parseThresholds(["nodefs.available<10%"]).get("nodefs.available")!, {
         available: 0,
         capacity: 2000 * gibibyte,
       }),

@@ -7,8 +7,8 @@
  *   └ until available ≥ threshold + minimum reclaim ──► condition False after the transition period
  * ```
  */
-import type { EvictionSignal, NodeStats, Supply } from "#node/runtime/index.ts";
-import { amountOf, isMemorySignal, type Threshold } from "./thresholds.ts";
+import type { EvictionSignal, NodeStats, SignalObservation } from "#node/runtime/index.ts";
+import { thresholdQuantityOf, isMemorySignal, type Threshold } from "./thresholds.ts";
 
 export type PressureCondition = "MemoryPressure" | "DiskPressure" | "PIDPressure";
 
@@ -18,7 +18,7 @@ export interface PressurePolicy {
   readonly transitionPeriodMs: number;
 }
 
-export interface Pressure {
+export interface NodePressureState {
   /** When each currently crossed threshold was first crossed. */
   readonly since: ReadonlyMap<Threshold, number>;
   /** When each condition was last observed. */
@@ -28,23 +28,28 @@ export interface Pressure {
   readonly due: readonly Threshold[];
 }
 
-export const noPressure: Pressure = { since: new Map(), observedAtMs: new Map(), conditions: new Set(), due: [] };
+export const noPressure: NodePressureState = {
+  since: new Map(),
+  observedAtMs: new Map(),
+  conditions: new Set(),
+  due: [],
+};
 
-export type Supplies = NodeStats["supplies"];
+export type SignalObservations = NodeStats["supplies"];
 
 export function nextPressure(
   { thresholds, transitionPeriodMs }: PressurePolicy,
-  before: Pressure,
-  supplies: Supplies,
+  before: NodePressureState,
+  supplies: SignalObservations,
   nowMs: number,
-): Pressure {
+): NodePressureState {
   const short = thresholds.filter(
     (each) => isShort(each, supplies) || (before.due.includes(each) && isShort(each, supplies, "withReclaim")),
   );
   const since = new Map(short.map((each) => [each, before.since.get(each) ?? nowMs]));
   const observedAtMs = new Map([
     ...before.observedAtMs,
-    ...short.map(({ signal }) => [conditionOf(signal), nowMs] as const),
+    ...short.map(({ signal }) => [pressureConditionOf(signal), nowMs] as const),
   ]);
   const isRecent = (atMs: number) => atMs === nowMs || nowMs - atMs < transitionPeriodMs;
   return {
@@ -56,29 +61,29 @@ export function nextPressure(
 }
 
 /** Returns whether all thresholds are satisfied again, including their minimum reclaim. */
-export const isRelieved = ({ thresholds }: PressurePolicy, supplies: Supplies): boolean =>
+export const isPressureRelieved = ({ thresholds }: PressurePolicy, supplies: SignalObservations): boolean =>
   !thresholds.some((each) => isShort(each, supplies, "withReclaim"));
 
-const isShort = (threshold: Threshold, supplies: Supplies, how?: "withReclaim"): boolean =>
-  deficitOf(threshold, supplies, how) > 0;
+const isShort = (threshold: Threshold, supplies: SignalObservations, how?: "withReclaim"): boolean =>
+  thresholdDeficitOf(threshold, supplies, how) > 0;
 
 /** Returns how far the supply is below the threshold, in the unit of its signal. */
-export function deficitOf(
+export function thresholdDeficitOf(
   { signal, value, minimumReclaim }: Threshold,
-  supplies: Supplies,
+  supplies: SignalObservations,
   how?: "withReclaim",
 ): number {
-  const supply: Supply | undefined = supplies[signal];
+  const supply: SignalObservation | undefined = supplies[signal];
   if (!supply) return 0;
-  const reclaim = how && minimumReclaim ? amountOf(minimumReclaim, supply) : 0;
-  return amountOf(value, supply) + reclaim - supply.available;
+  const reclaim = how && minimumReclaim ? thresholdQuantityOf(minimumReclaim, supply) : 0;
+  return thresholdQuantityOf(value, supply) + reclaim - supply.available;
 }
 
 /** Memory comes first, because the OOM killer is about to act. Hard thresholds come before soft ones. */
 const urgency = ({ signal, gracePeriodMs }: Threshold): number =>
   (isMemorySignal(signal) ? 2 : 0) + (gracePeriodMs === 0 ? 1 : 0);
 
-export function conditionOf(signal: EvictionSignal): PressureCondition {
+export function pressureConditionOf(signal: EvictionSignal): PressureCondition {
   if (isMemorySignal(signal)) return "MemoryPressure";
   return signal === "pid.available" ? "PIDPressure" : "DiskPressure";
 }

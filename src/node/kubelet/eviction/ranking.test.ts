@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import type { Pod, PodSpec } from "#api/types/core.v1.ts";
 import type { EvictionSignal } from "#node/runtime/index.ts";
-import { type Candidate, evictionMessage, rankForEviction } from "./ranking.ts";
+import { type EvictionCandidate, evictionMessage, rankForEviction } from "./ranking.ts";
 import { exceededLimit, hasStorageLimit } from "./storage-limits.ts";
 import type { Threshold } from "./thresholds.ts";
-import type { ContainerUse, PodUsage } from "./usage.ts";
+import type { ContainerEvictionStats, PodUsage } from "./usage.ts";
 
 const mebibyte = 2 ** 20;
 const nothing = { bytes: 0, inodes: 0 };
@@ -18,12 +18,12 @@ const requesting = (requests: Record<string, string>): Partial<PodSpec> => ({
   containers: [{ name: "app", resources: { requests } }],
 });
 
-const using = (usage: Partial<ContainerUse>, volumes: PodUsage["volumes"] = new Map()): PodUsage => ({
+const using = (usage: Partial<ContainerEvictionStats>, volumes: PodUsage["volumes"] = new Map()): PodUsage => ({
   containers: [{ name: "app", memoryBytes: 0, processes: 0, layer: nothing, logs: nothing, ...usage }],
   volumes,
 });
 
-const order = (signal: EvictionSignal, candidates: readonly Candidate[], hasDedicatedImageFs = false) =>
+const order = (signal: EvictionSignal, candidates: readonly EvictionCandidate[], hasDedicatedImageFs = false) =>
   rankForEviction(candidates, { signal, hasDedicatedImageFs }).map((each) => each.pod.metadata.name);
 
 describe("order of eviction", () => {
@@ -92,7 +92,7 @@ describe("order of eviction", () => {
 });
 
 describe("messages", () => {
-  test.each<[EvictionSignal, Partial<ContainerUse>, string]>([
+  test.each<[EvictionSignal, Partial<ContainerEvictionStats>, string]>([
     [
       "memory.available",
       { memoryBytes: 1000 * mebibyte },

@@ -1,13 +1,20 @@
 /** Ranks pods for node-pressure eviction, and builds the status message of the evicted pod. */
 import { formatQuantity, quantityFromValue } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { containersOf, isStaticPod, specOf, units } from "../pod/pod-spec.ts";
-import type { Supplies } from "./pressure.ts";
+import { containersOf, isStaticPod, specOf, parseQuantityValue } from "../pod/pod-spec.ts";
+import type { SignalObservations } from "./pressure.ts";
 import { exceededLimit } from "./storage-limits.ts";
-import { amountOf, type Threshold } from "./thresholds.ts";
-import { type ContainerUse, type PodUsage, requestOf, resourceOf, type Shortage, usageOf } from "./usage.ts";
+import { thresholdQuantityOf, type Threshold } from "./thresholds.ts";
+import {
+  type ContainerEvictionStats,
+  type PodUsage,
+  podRequestForSignal,
+  signalResourceOf,
+  type StarvedResource,
+  podUsageForSignal,
+} from "./usage.ts";
 
-export interface Candidate {
+export interface EvictionCandidate {
   readonly pod: Pod;
   /** Undefined if it could not be measured. */
   readonly usage: PodUsage | undefined;
@@ -18,7 +25,7 @@ const hiddenBytesMin = 4 * 2 ** 20;
 const systemCriticalPriority = 2_000_000_000;
 
 /** Critical pods are never evicted, and are admitted even under pressure. */
-export const isCritical = (pod: Pod): boolean =>
+export const isCriticalPod = (pod: Pod): boolean =>
   isStaticPod(pod) || (specOf(pod).priority ?? 0) >= systemCriticalPriority;
 
 /**
@@ -26,15 +33,20 @@ export const isCritical = (pod: Pod): boolean =>
  * by lowest priority, then by largest excess over the request. Requests are ignored for PIDs. A pod above its storage
  * limit also ranks first, because it is about to be evicted anyway. Pods that may be hiding data come next.
  */
-export function rankForEviction<T extends Candidate>(candidates: readonly T[], shortage: Shortage): readonly T[] {
+export function rankForEviction<T extends EvictionCandidate>(
+  candidates: readonly T[],
+  shortage: StarvedResource,
+): readonly T[] {
   const isPids = shortage.signal === "pid.available";
-  const evictable = candidates.filter(({ pod }) => !isCritical(pod));
-  const measured = evictable.reduce((sum, { usage }) => sum + (usage ? usageOf(usage, shortage) : 0), 0);
-  const isUnexplained = resourceOf(shortage.signal) === "ephemeral-storage" && measured < (shortage.deficit ?? 0);
+  const evictable = candidates.filter(({ pod }) => !isCriticalPod(pod));
+  const measured = evictable.reduce((sum, { usage }) => sum + (usage ? podUsageForSignal(usage, shortage) : 0), 0);
+  const isUnexplained = signalResourceOf(shortage.signal) === "ephemeral-storage" && measured < (shortage.deficit ?? 0);
   return evictable
     .map((candidate) => {
       const { pod, usage } = candidate;
-      const excess = usage ? usageOf(usage, shortage) - requestOf(pod, shortage.signal) : Number.POSITIVE_INFINITY;
+      const excess = usage
+        ? podUsageForSignal(usage, shortage) - podRequestForSignal(pod, shortage.signal)
+        : Number.POSITIVE_INFINITY;
       const hidden = isUnexplained ? hiddenBytesOf(candidate) : 0;
       const group =
         usage === undefined || exceededLimit(pod, usage) !== undefined ? 0 : isPids || excess > 0 || hidden > 0 ? 1 : 2;
@@ -54,20 +66,25 @@ export function rankForEviction<T extends Candidate>(candidates: readonly T[], s
  * Returns the bytes that a pod has written but that were not found. Returns 0 for a pod with persistent storage,
  * because the kernel does not count writes by volume, and a database would otherwise always rank first.
  */
-function hiddenBytesOf({ pod, usage }: Candidate): number {
+function hiddenBytesOf({ pod, usage }: EvictionCandidate): number {
   const isPersistent = specOf(pod).volumes?.some(
     (each) => each.persistentVolumeClaim ?? each.ephemeral ?? each.hostPath ?? each.nfs,
   );
   if (isPersistent || usage?.writtenBytes === undefined) return 0;
-  const bytes = usage.writtenBytes - usageOf(usage, { signal: "nodefs.available", hasDedicatedImageFs: false });
+  const bytes =
+    usage.writtenBytes - podUsageForSignal(usage, { signal: "nodefs.available", hasDedicatedImageFs: false });
   return bytes < hiddenBytesMin ? 0 : bytes;
 }
 
 /** Returns upstream's message, in which every sentence ends with a space. */
-export function evictionMessage({ pod, usage }: Candidate, threshold: Threshold, supplies: Supplies): string {
-  const resource = resourceOf(threshold.signal);
+export function evictionMessage(
+  { pod, usage }: EvictionCandidate,
+  threshold: Threshold,
+  supplies: SignalObservations,
+): string {
+  const resource = signalResourceOf(threshold.signal);
   const supply = supplies[threshold.signal]!;
-  const quantity = format(amountOf(threshold.value, supply));
+  const quantity = format(thresholdQuantityOf(threshold.value, supply));
   return [
     `The node was low on resource: ${resource}. `,
     `Threshold quantity: ${quantity}, available: ${format(supply.available)}. `,
@@ -75,14 +92,17 @@ export function evictionMessage({ pod, usage }: Candidate, threshold: Threshold,
       const used = usage?.containers.find(({ name }) => name === container.name);
       const amount = used && role !== "ephemeral" ? amountUsed(used, resource) : 0;
       const request = container.resources?.requests?.[resource] ?? "0";
-      if (amount <= units(request)) return [];
+      if (amount <= parseQuantityValue(request)) return [];
       const what = `Container ${container.name} was using ${format(amount)}, request is ${request}`;
       return [`${what}, has larger consumption of ${resource}. `];
     }),
   ].join("");
 }
 
-function amountUsed({ memoryBytes, layer, logs }: ContainerUse, resource: ReturnType<typeof resourceOf>): number {
+function amountUsed(
+  { memoryBytes, layer, logs }: ContainerEvictionStats,
+  resource: ReturnType<typeof signalResourceOf>,
+): number {
   if (resource === "memory") return memoryBytes;
   return resource === "ephemeral-storage" ? layer.bytes + logs.bytes : 0;
 }

@@ -3,17 +3,17 @@ import { tryParseQuantity } from "#api/index.ts";
 import { ThresholdError } from "./thresholds.ts";
 
 /** Quantities by resource name. */
-export type Reserved = Readonly<Record<string, string>>;
+export type ReservedResources = Readonly<Record<string, string>>;
 
 export interface Reservations {
-  readonly systemReserved?: Reserved;
-  readonly kubeReserved?: Reserved;
+  readonly systemReserved?: ReservedResources;
+  readonly kubeReserved?: ReservedResources;
 }
 
 const resources = ["cpu", "memory", "ephemeral-storage", "pid"];
 
 /** Parses strings such as `memory=1Gi`. */
-export function parseReserved(texts: readonly string[]): Reserved {
+export function parseReservedResources(texts: readonly string[]): ReservedResources {
   const pairs = texts.map((text) => {
     const [name = "", amount = ""] = text.split(/=(.*)/).map((each) => each.trim());
     if (!resources.includes(name))

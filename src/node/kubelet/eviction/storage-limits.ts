@@ -6,8 +6,8 @@
 import { canonicalQuantity, formatQuantity, isEmptyDirOnDisk, quantityFromValue } from "#api/index.ts";
 import { podAmounts } from "#api/quota/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { specOf, units } from "../pod/pod-spec.ts";
-import { type ContainerUse, type PodUsage, usageOf } from "./usage.ts";
+import { specOf, parseQuantityValue } from "../pod/pod-spec.ts";
+import { type ContainerEvictionStats, type PodUsage, podUsageForSignal } from "./usage.ts";
 
 const resource = "ephemeral-storage";
 
@@ -15,19 +15,19 @@ const resource = "ephemeral-storage";
 export function hasStorageLimit(pod: Pod): boolean {
   const { containers, initContainers = [], volumes = [] } = specOf(pod);
   return (
-    [...containers, ...initContainers].some(({ resources }) => units(resources?.limits?.[resource]) > 0) ||
-    volumes.some(({ emptyDir }) => isEmptyDirOnDisk(emptyDir) && units(emptyDir?.sizeLimit) > 0)
+    [...containers, ...initContainers].some(({ resources }) => parseQuantityValue(resources?.limits?.[resource]) > 0) ||
+    volumes.some(({ emptyDir }) => isEmptyDirOnDisk(emptyDir) && parseQuantityValue(emptyDir?.sizeLimit) > 0)
   );
 }
 
-const allBytesOf = ({ layer, logs }: ContainerUse): number => layer.bytes + logs.bytes;
-const limitedBytesOf = (use: ContainerUse): number => use.largestInstanceBytes ?? allBytesOf(use);
+const allBytesOf = ({ layer, logs }: ContainerEvictionStats): number => layer.bytes + logs.bytes;
+const limitedBytesOf = (use: ContainerEvictionStats): number => use.largestInstanceBytes ?? allBytesOf(use);
 
 /** Returns upstream's message for the first limit that the pod exceeds, if any. */
 export function exceededLimit(pod: Pod, usage: PodUsage): string | undefined {
   const { containers, initContainers = [], volumes = [] } = specOf(pod);
   for (const { name = "", emptyDir } of volumes) {
-    const limit = isEmptyDirOnDisk(emptyDir) ? units(emptyDir?.sizeLimit) : 0;
+    const limit = isEmptyDirOnDisk(emptyDir) ? parseQuantityValue(emptyDir?.sizeLimit) : 0;
     if (limit > 0 && (usage.volumes.get(name)?.bytes ?? 0) > limit) {
       return `Usage of EmptyDir volume "${name}" exceeds the limit "${canonicalQuantity(emptyDir!.sizeLimit!)}". `;
     }
@@ -37,16 +37,16 @@ export function exceededLimit(pod: Pod, usage: PodUsage): string | undefined {
     text: resources?.limits?.[resource],
   }));
   const total = podAmounts(pod, "limits").get(resource);
-  const totalBytes = units(total && formatQuantity(total));
+  const totalBytes = parseQuantityValue(total && formatQuantity(total));
   const exempt = usage.containers.reduce((sum, each) => sum + allBytesOf(each) - limitedBytesOf(each), 0);
-  const used = usageOf(usage, { signal: "nodefs.available", hasDedicatedImageFs: false }) - exempt;
+  const used = podUsageForSignal(usage, { signal: "nodefs.available", hasDedicatedImageFs: false }) - exempt;
   if (totalBytes > 0 && used > totalBytes) {
     const text = formatQuantity(quantityFromValue(totalBytes, "BinarySI"));
     return `Pod ephemeral local storage usage exceeds the total limit of containers ${text}. `;
   }
   for (const { name, text } of limits) {
     const container = usage.containers.find((each) => each.name === name);
-    if (!container || units(text) === 0 || limitedBytesOf(container) <= units(text)) continue;
+    if (!container || parseQuantityValue(text) === 0 || limitedBytesOf(container) <= parseQuantityValue(text)) continue;
     return `Container ${name} exceeded its local ephemeral storage limit "${canonicalQuantity(text!)}". `;
   }
   return undefined;

@@ -1,11 +1,11 @@
 /** Evicts pods that exceed their ephemeral storage limits. Pods without such limits are not measured. */
 import type { Cancel, World } from "#lib/base/index.ts";
-import { type EvictablePod, graceSecondsAtOnce } from "./eviction-manager.ts";
+import { type EvictablePod, hardEvictionGraceSeconds } from "./eviction-manager.ts";
 import type { MeasurePod } from "./measure-pod.ts";
-import { isCritical } from "./ranking.ts";
+import { isCriticalPod } from "./ranking.ts";
 import { exceededLimit, hasStorageLimit } from "./storage-limits.ts";
 
-export interface StorageWatchOptions {
+export interface StorageLimitMonitorOptions {
   readonly world: World;
   readonly measurePod: MeasurePod;
   readonly pods: () => readonly EvictablePod[];
@@ -19,14 +19,14 @@ const pauseFactor = 500;
 const pauseMs = 16;
 const workPart = 0.2;
 
-export class StorageWatch {
-  readonly #options: StorageWatchOptions;
+export class StorageLimitMonitor {
+  readonly #options: StorageLimitMonitorOptions;
   #cancel: Cancel = () => undefined;
   #isStopped = false;
   /** When each pod may be measured again, by UID. Infinite during a measurement. */
   readonly #dueAtMs = new Map<string, number>();
 
-  constructor(options: StorageWatchOptions) {
+  constructor(options: StorageLimitMonitorOptions) {
     this.#options = options;
   }
 
@@ -50,7 +50,7 @@ export class StorageWatch {
     for (const [uid, atMs] of this.#dueAtMs) if (atMs <= startMs) this.#dueAtMs.delete(uid);
     for (const each of this.#options.pods()) {
       const uid = each.pod.metadata.uid!;
-      if (this.#dueAtMs.has(uid) || !hasStorageLimit(each.pod) || isCritical(each.pod)) continue;
+      if (this.#dueAtMs.has(uid) || !hasStorageLimit(each.pod) || isCriticalPod(each.pod)) continue;
       this.#dueAtMs.set(uid, Number.POSITIVE_INFINITY);
       void this.#check(each).then(() => {
         const workMs = (clock.monotonicMs() - startMs) * workPart;
@@ -63,7 +63,7 @@ export class StorageWatch {
   async #check({ pod, evict }: EvictablePod): Promise<void> {
     const { measurePod, world } = this.#options;
     const evictFor = (message: string) =>
-      void evict({ message, graceSeconds: graceSecondsAtOnce, isDisruption: false });
+      void evict({ message, graceSeconds: hardEvictionGraceSeconds, isDisruption: false });
     try {
       const message = exceededLimit(pod, await measurePod(pod, { type: "disks", pauseMs }));
       if (message !== undefined && !this.#isStopped) evictFor(message);

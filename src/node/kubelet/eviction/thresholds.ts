@@ -1,7 +1,7 @@
 /** Parses and represents the eviction thresholds of the `--eviction-…` flags. */
 import { parseQuantity, quantityValue, tryParseQuantity } from "#api/index.ts";
 import { parseDuration } from "#lib/base/index.ts";
-import type { EvictionSignal, Supply } from "#node/runtime/index.ts";
+import type { EvictionSignal, SignalObservation } from "#node/runtime/index.ts";
 
 /** An absolute amount, or a fraction of the capacity. */
 export type ThresholdValue =
@@ -46,8 +46,8 @@ const signals: readonly EvictionSignal[] = [
 
 const mebibyte = 2 ** 20;
 /** Caps the default disk thresholds. Otherwise 15% of a 1 TB disk would reserve 150 GB. */
-export const defaultDiskMax = 100 * 2 ** 30;
-const partOfDisk = (part: number): ThresholdValue => ({ type: "part", part, capacityMax: defaultDiskMax });
+export const diskThresholdBytesMax = 100 * 2 ** 30;
+const partOfDisk = (part: number): ThresholdValue => ({ type: "part", part, capacityMax: diskThresholdBytesMax });
 
 /** Upstream's defaults, which apply if no hard threshold is configured. */
 export const defaultHardThresholds: ThresholdSettings["hard"] = new Map<EvictionSignal, ThresholdValue>([
@@ -135,7 +135,7 @@ function parseValue(text: string): ThresholdValue | undefined {
 }
 
 /** Returns the amount in bytes, inodes or processes. */
-export function amountOf(value: ThresholdValue, { capacity }: Supply): number {
+export function thresholdQuantityOf(value: ThresholdValue, { capacity }: SignalObservation): number {
   if (value.type === "amount") return value.amount;
   return Math.floor(value.part * Math.min(capacity, value.capacityMax ?? Number.POSITIVE_INFINITY));
 }

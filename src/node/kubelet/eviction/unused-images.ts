@@ -1,8 +1,8 @@
 /** Selects the images that garbage collection removes. */
-import type { ImageStatus, Supply } from "#node/runtime/index.ts";
-import { defaultDiskMax } from "./thresholds.ts";
+import type { ImageStatus, SignalObservation } from "#node/runtime/index.ts";
+import { diskThresholdBytesMax } from "./thresholds.ts";
 
-export interface ImagePolicy {
+export interface ImageGcPolicy {
   /** Disk usage above which garbage collection starts. Defaults to 85; see `bytesToFree`. */
   readonly highThresholdPercent: number | undefined;
   /** Disk usage at which garbage collection stops. */
@@ -84,9 +84,9 @@ const defaultHighThresholdPercent = 85;
  * Returns the bytes to free to reach the low threshold, or 0 if usage is below the high threshold. With the default
  * threshold, the disk's capacity is capped at 100 GiB.
  */
-export function bytesToFree(policy: ImagePolicy, { available, capacity }: Supply): number {
+export function bytesToFree(policy: ImageGcPolicy, { available, capacity }: SignalObservation): number {
   const { highThresholdPercent = defaultHighThresholdPercent, lowThresholdPercent } = policy;
-  const counted = policy.highThresholdPercent === undefined ? Math.min(capacity, defaultDiskMax) : capacity;
+  const counted = policy.highThresholdPercent === undefined ? Math.min(capacity, diskThresholdBytesMax) : capacity;
   if (available > (counted * (100 - highThresholdPercent)) / 100) return 0;
   return Math.max(0, Math.floor((counted * (100 - lowThresholdPercent)) / 100) - available);
 }

@@ -5,7 +5,7 @@ import { podRequests } from "../pod/pod-spec.ts";
 import { isMemorySignal } from "./thresholds.ts";
 
 /** Usage summed over all instances of a container. `logs` includes termination messages. */
-export interface ContainerUse extends ContainerDiskSpace {
+export interface ContainerEvictionStats extends ContainerDiskSpace {
   readonly name: string;
   /** The working set. */
   readonly memoryBytes: number;
@@ -16,7 +16,7 @@ export interface ContainerUse extends ContainerDiskSpace {
 }
 
 export interface PodUsage {
-  readonly containers: readonly ContainerUse[];
+  readonly containers: readonly ContainerEvictionStats[];
   /** Disk-backed emptyDir volumes, by name. */
   readonly volumes: ReadonlyMap<string, DiskSpace>;
   /** The other writable mounts, such as /etc/hosts. */
@@ -26,7 +26,7 @@ export interface PodUsage {
 }
 
 /** The resource that is running low. */
-export interface Shortage {
+export interface StarvedResource {
   readonly signal: EvictionSignal;
   readonly hasDedicatedImageFs: boolean;
   /** How much must be freed to end the shortage, in the unit of the signal. */
@@ -34,13 +34,16 @@ export interface Shortage {
 }
 
 /** Returns the name that upstream's messages use. */
-export function resourceOf(signal: EvictionSignal): "memory" | "ephemeral-storage" | "inodes" | "pids" {
+export function signalResourceOf(signal: EvictionSignal): "memory" | "ephemeral-storage" | "inodes" | "pids" {
   if (isMemorySignal(signal)) return "memory";
   if (signal === "pid.available") return "pids";
   return signal.endsWith("inodesFree") ? "inodes" : "ephemeral-storage";
 }
 
-export function usageOf({ containers, volumes, shared }: PodUsage, { signal, hasDedicatedImageFs }: Shortage): number {
+export function podUsageForSignal(
+  { containers, volumes, shared }: PodUsage,
+  { signal, hasDedicatedImageFs }: StarvedResource,
+): number {
   const sum = (amounts: readonly number[]) => amounts.reduce((total, each) => total + each, 0);
   if (isMemorySignal(signal)) return sum(containers.map(({ memoryBytes }) => memoryBytes));
   if (signal === "pid.available") return sum(containers.map(({ processes }) => processes));
@@ -56,10 +59,10 @@ export function usageOf({ containers, volumes, shared }: PodUsage, { signal, has
 }
 
 /** Returns the pod's request for the signal's resource. Inodes and PIDs cannot be requested, so they yield 0. */
-export function requestOf(pod: Pod, signal: EvictionSignal): number {
+export function podRequestForSignal(pod: Pod, signal: EvictionSignal): number {
   const requests = podRequests(pod);
   const memoryBytes = requests.get("memory") ?? 0;
   const ephemeralStorageBytes = requests.get("ephemeral-storage") ?? 0;
-  const resource = resourceOf(signal);
+  const resource = signalResourceOf(signal);
   return resource === "memory" ? memoryBytes : resource === "ephemeral-storage" ? ephemeralStorageBytes : 0;
 }

@@ -6,7 +6,7 @@
 import { resolve } from "node:path/posix";
 import type { Pod } from "#api/types/core.v1.ts";
 import { isWithin } from "#lib/base/index.ts";
-import { usualDriverDirectory, usualPodLogs } from "./index.ts";
+import { standardKubeletDirectory, standardPodLogDirectory } from "./index.ts";
 import { containersOf, specOf } from "../pod/pod-spec.ts";
 
 export interface NodeLayout {
@@ -16,7 +16,7 @@ export interface NodeLayout {
   readonly logRoot: string;
 }
 
-export interface UnmetExpectation {
+export interface HostPathMismatch {
   readonly message: string;
   /** True if the pod cannot work without the path or port. False for paths and ports that charts list just in case. */
   readonly isEssential: boolean;
@@ -33,24 +33,24 @@ interface PathRule {
 }
 
 const explainLogs = ({ logRoot }: NodeLayout) =>
-  logRoot !== usualPodLogs &&
-  `container logs are in ${logRoot}. Start the agent with --pod-logs-dir ${usualPodLogs}, or mount that directory in the pod`;
+  logRoot !== standardPodLogDirectory &&
+  `container logs are in ${logRoot}. Start the agent with --pod-logs-dir ${standardPodLogDirectory}, or mount that directory in the pod`;
 
 /** The first matching rule wins. */
 const pathRules: readonly PathRule[] = [
   {
-    paths: ["config.yaml", "kubeconfig", "pki"].map((name) => `${usualDriverDirectory}/${name}`),
+    paths: ["config.yaml", "kubeconfig", "pki"].map((name) => `${standardKubeletDirectory}/${name}`),
     explain: () =>
       "the kubelet keeps no such file. Its port serves the settings at /configz, and the ca.crt of a ServiceAccount verifies it",
   },
   {
-    paths: [usualDriverDirectory],
+    paths: [standardKubeletDirectory],
     isEssential: true,
     explain: ({ driverDirectory }) =>
-      driverDirectory !== usualDriverDirectory &&
-      `the kubelet is in ${driverDirectory}. Start the agent with --driver-dir ${usualDriverDirectory}, or mount that directory in the pod`,
+      driverDirectory !== standardKubeletDirectory &&
+      `the kubelet is in ${driverDirectory}. Start the agent with --driver-dir ${standardKubeletDirectory}, or mount that directory in the pod`,
   },
-  { paths: [usualPodLogs, "/var/log/containers"], isEssential: true, explain: explainLogs },
+  { paths: [standardPodLogDirectory, "/var/log/containers"], isEssential: true, explain: explainLogs },
   { paths: ["/var/log"], isExact: true, explain: explainLogs },
   {
     paths: ["/run/containerd", "/var/lib/containerd", "/etc/containerd"],
@@ -76,7 +76,7 @@ const pathRules: readonly PathRule[] = [
 ];
 
 /** Returns one entry per distinct reason. Simulated nodes report none. */
-export function unmetExpectations(pod: Pod, node: NodeLayout): readonly UnmetExpectation[] {
+export function findHostPathMismatches(pod: Pod, node: NodeLayout): readonly HostPathMismatch[] {
   if (node.runtimeName === "simulated") return [];
   const paths = (specOf(pod).volumes ?? []).flatMap(({ hostPath }) => hostPath?.path ?? []);
   const ofPaths = [...Map.groupBy(new Set(paths), (path) => ruleOf(path, node))].flatMap(([rule, concerned]) => {

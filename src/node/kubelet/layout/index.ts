@@ -1,3 +1,3 @@
 /** The directories that driver and log collector manifests expect. */
-export const usualDriverDirectory = "/var/lib/kubelet";
-export const usualPodLogs = "/var/log/pods";
+export const standardKubeletDirectory = "/var/lib/kubelet";
+export const standardPodLogDirectory = "/var/log/pods";

@@ -19,15 +19,15 @@ import { arch, cpus, release } from "node:os";
 import { dirname, join } from "node:path/posix";
 import type { DnsConfig } from "#node/runtime/index.ts";
 import { makeDirectorySync, replaceFile } from "#lib/base/io.ts";
-import type { KubeletHost, Machine } from "../host.ts";
+import type { KubeletHost, MachineInfo } from "../host.ts";
 import { writeAtomicVolume } from "./atomic-volume.ts";
 import { findDeletedFiles } from "./deleted-files.ts";
 import { readWrittenBytes } from "./written-bytes.ts";
 import { checkGrpc, connectTcp, httpGet } from "./dial.ts";
 import { readMachineUsage } from "./machine-usage.ts";
-import { openBelow } from "./open-below.ts";
+import { openBeneath } from "./open-below.ts";
 import { createStorageHost } from "./storage/storage-host.ts";
-import { list, undefinedIfMissing } from "./storage/volume-files.ts";
+import { listDirectory, undefinedIfMissing } from "./storage/volume-files.ts";
 
 /** See `createStorageHost` for `agentCommand` and `diskReserves`. */
 export function createLinuxHost(options: {
@@ -63,7 +63,7 @@ export function createLinuxHost(options: {
       await mkdir(path, { recursive: true });
       await chmod(path, mode);
     },
-    list,
+    list: listDirectory,
     async sockets(path) {
       const found = new Map<string, string>();
       for (const name of (await readdir(path).catch(undefinedIfMissing)) ?? []) {
@@ -76,7 +76,7 @@ export function createLinuxHost(options: {
       const watcher = watch(path, onChange);
       return () => watcher.close();
     },
-    open: openBelow,
+    open: openBeneath,
     async link(path, target) {
       if (!(await lstat(target).catch(undefinedIfMissing))) return;
       await mkdir(dirname(path), { recursive: true });
@@ -132,7 +132,7 @@ async function resolvConf(): Promise<DnsConfig> {
   return parseResolvConf((await readFile("/etc/resolv.conf", "utf8").catch(undefinedIfMissing)) ?? "");
 }
 
-async function readMachine(directory: string): Promise<Machine> {
+async function readMachine(directory: string): Promise<MachineInfo> {
   const text = async (path: string) => ((await readFile(path, "utf8").catch(() => "")) ?? "").trim();
   // Restricted to root, because the files inside have permissive modes for containers, and some are secrets.
   await mkdir(directory, { recursive: true, mode: 0o700 });
@@ -171,7 +171,7 @@ async function findThermalThrottlePaths(): Promise<readonly string[]> {
     .filter((path) => existsSync(path));
 }
 
-async function readHugePages(): Promise<Machine["hugePages"]> {
+async function readHugePages(): Promise<MachineInfo["hugePages"]> {
   const directory = "/sys/kernel/mm/hugepages";
   const poolOf = async (name: string) => {
     const pageBytes = Number(/\d+/.exec(name)) * 1024;

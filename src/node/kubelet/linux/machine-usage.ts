@@ -2,16 +2,16 @@
 import { readFile, stat, statfs } from "node:fs/promises";
 import {
   type FileSystemUsage,
-  machineFiles,
-  type MachineTexts,
+  procFilePaths,
+  type ProcFileContents,
   type MachineUsage,
   parseMachineUsage,
 } from "../stats/machine-usage.ts";
 
 export async function readMachineUsage(directory: string): Promise<MachineUsage> {
-  const names = Object.keys(machineFiles) as (keyof MachineTexts)[];
-  const texts = await Promise.all(names.map((name) => readFile(machineFiles[name], "utf8").catch(() => "")));
-  const all = Object.fromEntries(names.map((name, index) => [name, texts[index]!])) as MachineTexts;
+  const names = Object.keys(procFilePaths) as (keyof ProcFileContents)[];
+  const texts = await Promise.all(names.map((name) => readFile(procFilePaths[name], "utf8").catch(() => "")));
+  const all = Object.fromEntries(names.map((name, index) => [name, texts[index]!])) as ProcFileContents;
   return parseMachineUsage(all, { atMs: Date.now(), disk: await readFileSystem(directory) });
 }
 

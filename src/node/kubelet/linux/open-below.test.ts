@@ -11,7 +11,7 @@ import {
 import { join } from "node:path";
 import { run } from "#scripts/run.ts";
 import { testFolder } from "#test/support/test-folder.ts";
-import { openBelow } from "./open-below.ts";
+import { openBeneath } from "./open-below.ts";
 
 let root: string;
 
@@ -45,7 +45,7 @@ beforeAll(() => {
 afterAll(() => expect(openFiles().filter((path) => !before.includes(path))).toEqual([]));
 
 async function read(path: string): Promise<string | undefined> {
-  const found = await openBelow(root, path);
+  const found = await openBeneath(root, path);
   return found?.type === "file" ? new Response(found.content).text() : found && found.names.join();
 }
 
@@ -75,7 +75,7 @@ describe("a path below a root", () => {
   });
 
   test("has the length that it had when it was opened", async () => {
-    const found = await openBelow(root, "pods/0.log");
+    const found = await openBeneath(root, "pods/0.log");
     if (found?.type !== "file") throw new Error("not a file");
     appendFileSync(join(root, "pods/0.log"), "more");
     expect((await new Response(found.content).text()).length).toBe(found.size);

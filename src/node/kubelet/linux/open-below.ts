@@ -9,7 +9,7 @@ const chunkBytes = 64 * 1024;
 /** A symlink loop also counts as missing. */
 const missing = ["ENOENT", "ENOTDIR", "ELOOP", "ENAMETOOLONG"];
 
-export async function openBelow(root: string, relative: string): Promise<OpenedPath | undefined> {
+export async function openBeneath(root: string, relative: string): Promise<OpenedPath | undefined> {
   const file = await openPath(join(root, relative));
   if (file === undefined) return undefined;
   try {

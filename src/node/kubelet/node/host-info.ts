@@ -2,12 +2,12 @@
 import { basename } from "node:path/posix";
 import type { RuntimeVersion } from "#node/runtime/index.ts";
 import { type KubeletBase, podsDirectoryOf } from "../base.ts";
-import type { Machine } from "../host.ts";
+import type { MachineInfo } from "../host.ts";
 import type { KubeletOptions } from "../options.ts";
 import { hugePageCapacity } from "./huge-pages.ts";
 
 export interface HostInfo {
-  readonly machine: Machine;
+  readonly machine: MachineInfo;
   readonly capacity: Readonly<Record<string, string>>;
   readonly runtimeVersion: RuntimeVersion;
   readonly podPidsLimit: number;
@@ -38,7 +38,7 @@ export async function readHostInfo(
 }
 
 const capacityOf = (
-  { cpus, memoryBytes, diskBytes, hugePages }: Machine,
+  { cpus, memoryBytes, diskBytes, hugePages }: MachineInfo,
   maxPods: number,
 ): Readonly<Record<string, string>> => ({
   cpu: String(cpus),

@@ -4,7 +4,7 @@ import { isReason, semanticallyEqual } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { type Cancel, exactBackoffMs } from "#lib/base/index.ts";
-import { isRefusal } from "../pod/status-writer.ts";
+import { isStatusRejected } from "../pod/status-writer.ts";
 import { NodeHeartbeats, type NodeHeartbeatsOptions } from "./node-heartbeats.ts";
 import { NodeObject, type NodeObjectOptions } from "./node-object.ts";
 import { allocatableOf } from "./node-status.ts";
@@ -87,7 +87,7 @@ export class NodeAgent {
 
   /** Only refusals back off, so that the node returns quickly after an outage. */
   #retryMs(error: unknown): number {
-    return exactBackoffMs(backoff, isRefusal(error) ? this.#refusals++ : 0);
+    return exactBackoffMs(backoff, isStatusRejected(error) ? this.#refusals++ : 0);
   }
 
   /**

@@ -7,7 +7,7 @@ import { type Client, resourceReferences } from "#api/client/index.ts";
 import { ApiError, formatMicroTime, isReason } from "#api/index.ts";
 import {
   graceSecondsAnnotation,
-  type HeartbeatAnswer,
+  type NodeHeartbeatResponse,
   heartbeatPath,
   heartbeatTtlMs,
   nodeLeaseNamespace as namespace,
@@ -120,7 +120,7 @@ export class NodeHeartbeats {
       throw error;
     }
     if (response.status === 204) return true;
-    const answer = (await response.json()) as HeartbeatAnswer;
+    const answer = (await response.json()) as NodeHeartbeatResponse;
     this.#isRefused ||= answer.type === "refused";
     if (answer.type !== "taken") throw new Error("another machine, or this one before its reboot, runs this node");
     if (answer.cloneAddress !== undefined) this.#noteClone(answer.cloneAddress, cloneReportMs);

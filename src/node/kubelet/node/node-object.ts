@@ -9,7 +9,7 @@ import type { Node } from "#api/types/core.v1.ts";
 import { equalJson, type World } from "#lib/base/index.ts";
 import {
   newNode,
-  type NodeFacts,
+  type NodeStatusInput,
   nodeLabels,
   nodeStatus,
   significantNodeStatus,
@@ -19,7 +19,7 @@ import {
 export interface NodeObjectOptions {
   readonly world: World;
   readonly client: Client;
-  readonly facts: () => Promise<NodeFacts>;
+  readonly facts: () => Promise<NodeStatusInput>;
   /** Interval at which an unchanged status is rewritten. */
   readonly statusPeriodMs: number;
   /** Resets the extended resources of an existing Node, because a reinstalled host may lack their devices or plugins. */
@@ -63,7 +63,7 @@ export class NodeObject {
     this.#hasRegistered = true;
   }
 
-  async #writeLabels({ metadata }: Node, facts: NodeFacts): Promise<void> {
+  async #writeLabels({ metadata }: Node, facts: NodeStatusInput): Promise<void> {
     const labels = { ...metadata.labels, ...nodeLabels(facts) };
     // A label with an empty value, such as the control plane role, differs from a missing label.
     if (equalJson(labels, metadata.labels)) return;
@@ -73,7 +73,7 @@ export class NodeObject {
   }
 
   /** Returns false on a conflict. The object has then been re-read, and the caller should retry. */
-  async writeStatus(given?: NodeFacts): Promise<boolean> {
+  async writeStatus(given?: NodeStatusInput): Promise<boolean> {
     const { world, client, statusPeriodMs, isFirstStart } = this.#options;
     const facts = given ?? (await this.#options.facts());
     if (this.#isStale) await this.#read(facts);
@@ -94,7 +94,7 @@ export class NodeObject {
     }
   }
 
-  async #read({ nodeName }: NodeFacts): Promise<void> {
+  async #read({ nodeName }: NodeStatusInput): Promise<void> {
     // Clear the flag first, so that an invalidation during the request causes another read.
     this.#isStale = false;
     try {

@@ -3,26 +3,26 @@ import { createInformer, resourceReferences } from "#api/client/index.ts";
 import { shuttingDownMessage } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { within } from "#lib/base/index.ts";
+import { raceTimeout } from "#lib/base/index.ts";
 import type { KubeletBase } from "../base.ts";
-import type { DownwardFacts } from "../containers/downward-api.ts";
+import type { DownwardApiInput } from "../containers/downward-api.ts";
 import { AllocatableEnforcer } from "../eviction/allocatable-enforcer.ts";
 import { allocatableOf, allPodsLimitsOf } from "../eviction/allocatable.ts";
-import { defaultEviction } from "../eviction/defaults.ts";
+import { defaultEvictionPolicy } from "../eviction/defaults.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";
 import type { KubeletOptions } from "../options.ts";
 import type { HostInfo } from "./host-info.ts";
 import { withoutHugePages } from "./huge-pages.ts";
 import { NodeAgent, type NodeAgentOptions } from "./node-agent.ts";
-import type { NodeFacts } from "./node-status.ts";
+import type { NodeStatusInput } from "./node-status.ts";
 
-export interface NodePart extends Disposable {
+export interface NodeSubsystem extends Disposable {
   /** The Node as last read or written. Undefined before registration. */
   readonly object: Node | undefined;
   readonly problem: ComponentProblem | undefined;
   readonly enforcer: AllocatableEnforcer;
   /** Used by the downward API and by admission. */
-  readonly facts: Omit<DownwardFacts, "podIps">;
+  readonly facts: Omit<DownwardApiInput, "podIps">;
   /** The node's current state, read from the sources registered with `follow`. */
   readonly state: NodeState;
   /** Registers sources of node state. The owner of a source must call `refresh` when its state changes. */
@@ -46,7 +46,7 @@ export interface NodeState {
   readonly stall: () => string | undefined;
   readonly volumesInUse: () => readonly string[];
   /** Returns the extended resources of device plugins. */
-  readonly devices: () => Pick<NodeFacts, "capacity" | "allocatable">;
+  readonly devices: () => Pick<NodeStatusInput, "capacity" | "allocatable">;
 }
 
 type NodeSettings = Pick<
@@ -72,10 +72,10 @@ const defaultLeaseDurationSeconds = 40;
 const imagesWaitMs = 2_000;
 const statusPeriodMs = 5 * 60_000;
 
-export function createNodePart(base: KubeletBase, hostInfo: HostInfo, settings: NodeSettings): NodePart {
+export function createNodeSubsystem(base: KubeletBase, hostInfo: HostInfo, settings: NodeSettings): NodeSubsystem {
   const { world, client, runtime, nodeName } = base;
   const { addresses } = settings;
-  const { thresholds } = settings.eviction ?? defaultEviction;
+  const { thresholds } = settings.eviction ?? defaultEvictionPolicy;
   const allocatable = settings.allocatable ?? withoutHugePages(allocatableOf(hostInfo.capacity, thresholds, settings));
   const limits = allPodsLimitsOf({ ...hostInfo.capacity, pid: String(hostInfo.pidCapacity) }, settings);
   const enforcer = new AllocatableEnforcer(base, limits);
@@ -89,15 +89,15 @@ export function createNodePart(base: KubeletBase, hostInfo: HostInfo, settings: 
     devices: () => ({ capacity: {}, allocatable: {} }),
   };
   let onHeartbeat: HeartbeatListener = () => () => undefined;
-  let images: NodeFacts["images"] = [];
+  let images: NodeStatusInput["images"] = [];
 
   /** Falls back to the last list, because the status must still be written while the runtime is down or hangs. */
-  async function listImages(): Promise<NodeFacts["images"]> {
+  async function listImages(): Promise<NodeStatusInput["images"]> {
     const result = runtime.images.list().then(
       (listed) => (images = listed),
       (error: unknown) => world.log.warn("failed to list images for the node status", { error }),
     );
-    await within(world.clock, imagesWaitMs, { result, late: undefined });
+    await raceTimeout(world.clock, imagesWaitMs, { result, late: undefined });
     return images;
   }
 
@@ -111,7 +111,7 @@ export function createNodePart(base: KubeletBase, hostInfo: HostInfo, settings: 
     leaseDurationSeconds: settings.leaseDurationSeconds ?? defaultLeaseDurationSeconds,
     isLeaseOnly: () => settings.isLeaseOnly === true && !state.hasFences(),
     onHeartbeat: () => onHeartbeat(),
-    facts: async (): Promise<NodeFacts> => ({
+    facts: async (): Promise<NodeStatusInput> => ({
       nodeName,
       addresses,
       capacity: { ...hostInfo.capacity, ...state.devices().capacity },

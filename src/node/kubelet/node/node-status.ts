@@ -7,16 +7,16 @@ import { formatTime, isExtendedResource } from "#api/index.ts";
 import type { ContainerImage, Node, NodeCondition, NodeStatus, Taint } from "#api/types/core.v1.ts";
 import type { ImageStatus, RuntimeVersion } from "#node/runtime/index.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";
-import type { Machine } from "../host.ts";
+import type { MachineInfo } from "../host.ts";
 
-export interface NodeFacts {
+export interface NodeStatusInput {
   readonly nodeName: string;
   readonly addresses: readonly { readonly type: "InternalIP" | "ExternalIP" | "Hostname"; readonly address: string }[];
   readonly capacity: Readonly<Record<string, string>>;
   readonly allocatable: Readonly<Record<string, string>>;
   readonly labels: Readonly<Record<string, string>>;
   readonly taints: readonly Taint[];
-  readonly machine: Machine;
+  readonly machine: MachineInfo;
   readonly kubeletVersion: string;
   readonly runtimeVersion: RuntimeVersion;
   readonly kubeletPort: number;
@@ -40,7 +40,7 @@ const declaredFeatures = [
   "RestartAllContainersOnContainerExits",
 ];
 
-export function nodeLabels({ nodeName, machine, labels }: NodeFacts): Record<string, string> {
+export function nodeLabels({ nodeName, machine, labels }: NodeStatusInput): Record<string, string> {
   const { architecture, operatingSystem } = machine;
   return {
     "beta.kubernetes.io/arch": architecture,
@@ -53,7 +53,7 @@ export function nodeLabels({ nodeName, machine, labels }: NodeFacts): Record<str
 }
 
 /** Preserves other clients' fields and conditions, and the transition times of unchanged conditions. */
-export function nodeStatus(facts: NodeFacts, previous: NodeStatus | undefined, nowMs: number): NodeStatus {
+export function nodeStatus(facts: NodeStatusInput, previous: NodeStatus | undefined, nowMs: number): NodeStatus {
   const { machine, runtimeVersion } = facts;
   const { userNamespaces, recursiveReadOnlyMounts, supplementalGroupsPolicy } = runtimeVersion;
   return {
@@ -108,7 +108,7 @@ function imagesOf(images: readonly ImageStatus[]): ContainerImage[] {
     .map(({ repoTags, repoDigests, sizeBytes }) => ({ names: [...repoDigests, ...repoTags], sizeBytes }));
 }
 
-function conditionsOf(facts: NodeFacts, previous: readonly NodeCondition[], nowMs: number): NodeCondition[] {
+function conditionsOf(facts: NodeStatusInput, previous: readonly NodeCondition[], nowMs: number): NodeCondition[] {
   const { notReady } = facts;
   const now = formatTime(nowMs);
   const pressure = (type: PressureCondition, high: [string, string], low: [string, string]) => {
@@ -154,7 +154,7 @@ export function significantNodeStatus(status: NodeStatus | undefined): unknown {
   return { ...status, conditions: status?.conditions?.map((each) => ({ ...each, lastHeartbeatTime: undefined })) };
 }
 
-export function newNode(facts: NodeFacts, nowMs: number): Node {
+export function newNode(facts: NodeStatusInput, nowMs: number): Node {
   return {
     apiVersion: "v1",
     kind: "Node",

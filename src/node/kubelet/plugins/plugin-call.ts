@@ -1,6 +1,6 @@
 /** gRPC calls to kubelet plugins, that is, device and volume drivers. */
 import type { World } from "#lib/base/index.ts";
-import { callSocket, type ClientMethod, type Init, type SocketWatch, watchSocket } from "#lib/grpc/index.ts";
+import { callSocket, type ClientMethod, type MessageInit, type SocketWatch, watchSocket } from "#lib/grpc/index.ts";
 
 export interface PluginMethod<Request, Response> extends ClientMethod<Request, Response> {
   /** Defaults to 10 seconds. */
@@ -13,7 +13,7 @@ export interface PluginMethod<Request, Response> extends ClientMethod<Request, R
 export type PluginCall = <Request, Response>(
   path: string,
   method: PluginMethod<Request, Response>,
-  request: Init<Request>,
+  request: MessageInit<Request>,
 ) => Promise<Response>;
 
 export function createPluginCall(world: World): PluginCall {
@@ -24,7 +24,7 @@ export function createPluginCall(world: World): PluginCall {
 export type PluginWatch = <Request, Response>(
   watch: SocketWatch<Response>,
   method: ClientMethod<Request, Response>,
-  request: Init<Request>,
+  request: MessageInit<Request>,
 ) => Promise<void>;
 
 export function createPluginWatch(world: World): PluginWatch {

@@ -3,15 +3,15 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/lifecycle
  */
-import { isSidecar, isTolerated, nodeTestFromSelector, parseQuantity } from "#api/index.ts";
+import { isSidecar, isTolerated, nodePredicateFromSelector, parseQuantity } from "#api/index.ts";
 import type { ContainerPort, Node, Pod } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import type { RuntimeVersion } from "#node/runtime/index.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";
-import { isCritical } from "../eviction/ranking.ts";
-import type { ResizeRefusal } from "../resize/pod-resize.ts";
-import { amountOf, podRequests, qosClassOf, specOf, units } from "./pod-spec.ts";
-import { type Refusal, unsupportedField } from "./supported-fields.ts";
+import { isCriticalPod } from "../eviction/ranking.ts";
+import type { ResizeRejection } from "../resize/pod-resize.ts";
+import { resourceAmountOf, podRequests, qosClassOf, specOf, parseQuantityValue } from "./pod-spec.ts";
+import { type PodRejection, unsupportedField } from "./supported-fields.ts";
 
 export interface NodeCapacity {
   /** The other admitted, non-terminal pods, with their allocated resources. */
@@ -43,7 +43,7 @@ const safeSysctls: ReadonlySet<string> = new Set([
   "net.ipv4.tcp_notsent_lowat",
 ]);
 
-export function admitPod(input: AdmissionInput): Refusal | undefined {
+export function admitPod(input: AdmissionInput): PodRejection | undefined {
   const { pod, others, pressure } = input;
   if (!isAcceptedUnder(pressure, pod)) {
     return { reason: "Evicted", message: `The node had condition: [${[...pressure].join(" ")}]. ` };
@@ -57,11 +57,11 @@ export function admitPod(input: AdmissionInput): Refusal | undefined {
 }
 
 /** Repeats the scheduler's checks, for pods that bypassed the scheduler. Only NoExecute taints are enforced here. */
-export function admitToNode(pod: Pod, node: Node): Refusal | undefined {
+export function admitToNode(pod: Pod, node: Node): PodRejection | undefined {
   const { nodeSelector = {}, affinity, tolerations } = specOf(pod);
   const required = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
   const isSelected = Object.entries(nodeSelector).every(([key, value]) => node.metadata.labels?.[key] === value);
-  if (!isSelected || (required && !nodeTestFromSelector(required)(node))) {
+  if (!isSelected || (required && !nodePredicateFromSelector(required)(node))) {
     return failed("NodeAffinity", "node(s) didn't match Pod's node affinity/selector");
   }
   const isKeptOut = node.spec?.taints?.some((each) => each.effect === "NoExecute" && !isTolerated(tolerations, each));
@@ -69,7 +69,7 @@ export function admitToNode(pod: Pod, node: Node): Refusal | undefined {
 }
 
 /** `pod` has the desired resources. */
-export function admitResize(pod: Pod, node: NodeCapacity): ResizeRefusal | undefined {
+export function admitResize(pod: Pod, node: NodeCapacity): ResizeRejection | undefined {
   const shortfalls = shortfallsOf(pod, node).filter(({ name }) => name === "cpu" || name === "memory");
   const beyond = shortfalls.find(({ requested, capacity }) => requested > capacity);
   if (!beyond) return shortfalls[0] && { reason: "Deferred", message: describeShortfall(shortfalls[0]) };
@@ -77,9 +77,12 @@ export function admitResize(pod: Pod, node: NodeCapacity): ResizeRefusal | undef
   return { reason: "Infeasible", message };
 }
 
-const failed = (reason: string, why: string): Refusal => ({ reason, message: `Predicate ${reason} failed: ${why}` });
+const failed = (reason: string, why: string): PodRejection => ({
+  reason,
+  message: `Predicate ${reason} failed: ${why}`,
+});
 
-function forbiddenSysctl(pod: Pod): Refusal | undefined {
+function forbiddenSysctl(pod: Pod): PodRejection | undefined {
   const name = specOf(pod).securityContext?.sysctls?.find(
     (each) => !safeSysctls.has(each.name.replaceAll("/", ".")),
   )?.name;
@@ -95,7 +98,7 @@ interface Shortfall {
 }
 
 export function firstShortfallOf(pod: Pod, node: NodeCapacity): Shortfall | undefined {
-  const capacity = units(node.allocatable.pods);
+  const capacity = parseQuantityValue(node.allocatable.pods);
   const used = node.others.length;
   return capacity > 0 && used >= capacity ? { name: "pods", requested: 1, used, capacity } : shortfallsOf(pod, node)[0];
 }
@@ -112,7 +115,12 @@ function shortfallsOf(pod: Pod, { others, allocatable }: NodeCapacity): readonly
   return counted
     .map(([name, requested]) => {
       const used = ofOthers.reduce((sum, each) => sum + (each.get(name) ?? 0), 0);
-      return { name, requested, used, capacity: amountOf(name, parseQuantity(getKey(allocatable, name) ?? "0")) };
+      return {
+        name,
+        requested,
+        used,
+        capacity: resourceAmountOf(name, parseQuantity(getKey(allocatable, name) ?? "0")),
+      };
     })
     .filter(({ requested, used, capacity }) => used + requested > capacity);
 }
@@ -140,7 +148,7 @@ function hostPortsOf(pod: Pod): readonly ContainerPort[] {
  * other pressure, all non-critical pods are rejected.
  */
 function isAcceptedUnder(pressure: ReadonlySet<PressureCondition>, pod: Pod): boolean {
-  if (pressure.size === 0 || isCritical(pod)) return true;
+  if (pressure.size === 0 || isCriticalPod(pod)) return true;
   if (pressure.size > 1 || !pressure.has("MemoryPressure")) return false;
   const taint = { key: "node.kubernetes.io/memory-pressure", effect: "NoSchedule" } as const;
   return qosClassOf(pod) !== "BestEffort" || isTolerated(specOf(pod).tolerations, taint);

@@ -14,12 +14,12 @@ import type {
 import type { ContainerStatus, RuntimeVersion } from "#node/runtime/index.ts";
 import { isRecursiveReadOnly } from "../containers/container-mounts.ts";
 import {
-  hasEnded,
+  isContainerFinished,
   hasInitialized,
-  instancesOf,
-  isHooked,
-  isOfEndedRound,
-  isRestarted,
+  containerInstancesOf,
+  isPostStartPending,
+  isFromPastRestartRound,
+  willRestart,
   killedExitCode,
   type PodPlan,
   type PodView,
@@ -39,7 +39,7 @@ export interface ContainerStatusInput {
   readonly deviceHealth?: (container: string) => ResourceStatus[];
 }
 
-export const unknownEnd: ContainerStateTerminated = {
+export const unknownTerminatedState: ContainerStateTerminated = {
   exitCode: killedExitCode,
   reason: "ContainerStatusUnknown",
   message: "The container could not be located when the pod was terminated",
@@ -48,11 +48,11 @@ export const unknownEnd: ContainerStateTerminated = {
 export function containerStatusOf(input: ContainerStatusInput, target: ContainerWithRole): ApiContainerStatus {
   const { view } = input;
   const { container, role } = target;
-  const latest = instancesOf(view.containers, container.name)[0];
+  const latest = containerInstancesOf(view.containers, container.name)[0];
   const reported = reportedStatus(view.pod, container.name);
   const { state, lastState } = statesOf(input, target, reported);
   const probes = latest?.state === "running" ? view.probes(latest.id) : { started: false, ready: false };
-  const started = probes.started && !isHooked(view, target);
+  const started = probes.started && !isPostStartPending(view, target);
   // A deleted pod stays ready, because its endpoints are marked as terminating and are used only as a last resort.
   // Endpoints do not reflect any other reason for stopping, so a pod that stops for another reason is reported as
   // unready.
@@ -102,7 +102,7 @@ function statesOf(
   target: ContainerWithRole,
   reported: ApiContainerStatus | undefined,
 ): { state: ContainerState; lastState: ContainerState } {
-  const [latest, before] = instancesOf(input.view.containers, target.container.name);
+  const [latest, before] = containerInstancesOf(input.view.containers, target.container.name);
   if (latest === undefined) return stateWithoutInstance(input, target, reported);
   const waiting = latest.state === "exited" ? waitingAfter(input, target, latest) : undefined;
   if (waiting) return { state: { waiting }, lastState: { terminated: terminatedState(input, latest) } };
@@ -112,12 +112,12 @@ function statesOf(
 
 /** Returns why the next instance is not running yet, or undefined if there is no known reason or no next instance. */
 function waitingAfter({ view, plan }: ContainerStatusInput, target: ContainerWithRole, exited: ContainerStatus) {
-  if (view.termination || view.shutdown || plan.finished || !isRestarted(view, target, exited)) return undefined;
+  if (view.termination || view.shutdown || plan.finished || !willRestart(view, target, exited)) return undefined;
   const { name } = target.container;
   const held = view.busy.has(startingKey(name)) ? undefined : plan.waiting.get(name);
   const known = held ?? view.lastStarts.get(name)?.failure;
   if (known) return { reason: known.reason, message: known.message };
-  if (isOfEndedRound(view, exited)) return { reason: "RestartingAllContainers" };
+  if (isFromPastRestartRound(view, exited)) return { reason: "RestartingAllContainers" };
   const hasInit = (specOf(view.pod).initContainers ?? []).length > 0;
   if (target.role === "app" && hasInit && !hasInitialized(view)) return { reason: "PodInitializing" };
   // The API server rejects a status in which a container restarts after an exit that is final under its restart policy.
@@ -133,13 +133,14 @@ function stateWithoutInstance(
   const { view } = input;
   const lastState = reported?.lastState ?? {};
   const isPodOver = view.termination !== undefined || input.plan.finished || isTerminalPhase(view.pod.status?.phase);
-  const isDone = role === "app" ? hasEnded(view, { container, role }) : role === "init" && hasInitialized(view);
+  const isDone =
+    role === "app" ? isContainerFinished(view, { container, role }) : role === "init" && hasInitialized(view);
   const isOver = isPodOver || isDone || role === "ephemeral";
   if (reported?.state?.terminated && isOver) return { state: reported.state, lastState };
   const ran = reported?.state?.running ?? reported?.state?.terminated;
   if (ran) {
     const terminated = reported!.state!.terminated ?? {
-      ...unknownEnd,
+      ...unknownTerminatedState,
       ...(reported!.state!.running?.startedAt ? { startedAt: reported!.state!.running.startedAt } : {}),
       ...(reported!.containerID ? { containerID: reported!.containerID } : {}),
     };

@@ -13,7 +13,7 @@ import { graceSecondsMin, type StopReason, type StopRequest } from "./plan.ts";
 import { findContainer } from "./pod-spec.ts";
 import { callBackoff } from "./restart-backoff.ts";
 
-export interface ContainerStopsOptions extends HandlerDependencies {
+export interface ContainerStopperOptions extends HandlerDependencies {
   readonly events: KubeletEvents;
   readonly podIp: () => Promise<string>;
 }
@@ -42,12 +42,12 @@ interface Stop {
   attempts: number;
 }
 
-export class ContainerStops {
-  readonly #options: ContainerStopsOptions;
+export class ContainerStopper {
+  readonly #options: ContainerStopperOptions;
   /** Keyed by container ID. Kept until the container is removed, so that a retry repeats neither hook nor grace period. */
   readonly #stops = new Map<string, Stop>();
 
-  constructor(options: ContainerStopsOptions) {
+  constructor(options: ContainerStopperOptions) {
     this.#options = options;
   }
 

@@ -11,7 +11,7 @@ import type { Logger } from "#lib/base/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { Runtime, SandboxStatus } from "#node/runtime/index.ts";
 
-export interface FencesOptions {
+export interface PodFencingOptions {
   readonly log: Logger;
   readonly client: Client;
   readonly runtime: Runtime;
@@ -19,15 +19,15 @@ export interface FencesOptions {
   readonly sandboxes: (podUid: string) => Promise<readonly SandboxStatus[]>;
 }
 
-export class Fences {
-  readonly #options: FencesOptions;
+export class PodFencing {
+  readonly #options: PodFencingOptions;
   /** Send time of the last accepted heartbeat. */
   #heartbeatMs = Number.NEGATIVE_INFINITY;
   /** The earliest time at which each fence can expire, by sandbox ID. */
   readonly #ends = new Map<string, number>();
   readonly #busy = new Set<string>();
 
-  constructor(options: FencesOptions) {
+  constructor(options: PodFencingOptions) {
     this.#options = options;
   }
 

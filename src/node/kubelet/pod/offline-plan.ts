@@ -3,7 +3,7 @@ import { controllerOf, fenceAfterMs, isLocalVolume, isPinned } from "#api/index.
 import { keepPodsLabel, keepsPods } from "#api/kubun/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 
-export interface OfflineFacts {
+export interface OfflinePodInput {
   readonly pod: Pod;
   readonly node: Node;
   /** The pod's volumes by claim name. Undefined if the volume is not cached. */
@@ -18,7 +18,7 @@ export interface OfflineFacts {
  * Returns why the pod must be left untouched until the servers are reachable, or undefined if the kubelet may start a
  * PodWorker for it.
  */
-export function whyHeld({ pod, node, volumes, hasEnded, isRunning }: OfflineFacts): string | undefined {
+export function offlineHoldReason({ pod, node, volumes, hasEnded, isRunning }: OfflinePodInput): string | undefined {
   if (isRunning && pod.metadata.deletionTimestamp) return undefined;
   if (hasEnded) return "it has ended";
   if (!pod.status?.startTime || !pod.status.podIP) return "it had not started here";

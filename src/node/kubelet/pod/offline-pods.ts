@@ -6,7 +6,7 @@ import { type Client, clientForPod, type Informer, resourceReferences } from "#a
 import { isConditionTrue, isMirrorPod, keyOf, podSummary } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod, PodStatus } from "#api/types/core.v1.ts";
 import type { LocalPod, OfflineCache } from "#node/offline-mode/index.ts";
-import { whyHeld } from "./offline-plan.ts";
+import { offlineHoldReason } from "./offline-plan.ts";
 import { claimNameOf, isTerminalPhase, specOf } from "./pod-spec.ts";
 import type { PodWorkers } from "./pod-workers.ts";
 import type { RuntimeCache } from "./runtime-cache.ts";
@@ -53,7 +53,7 @@ export class OfflinePods {
       const uid = pod.metadata.uid!;
       const volumes = await this.#volumesOf(pod, claims);
       const isRunning = (await runtimeCache.pod(uid)).sandboxes[0]?.state === "ready";
-      const why = whyHeld({ pod, node, volumes, isRunning, hasEnded: isOver(pod) || cache.hasEnded(uid) });
+      const why = offlineHoldReason({ pod, node, volumes, isRunning, hasEnded: isOver(pod) || cache.hasEnded(uid) });
       if (why !== undefined) this.#held.set(uid, why);
     }
     await workers.restore(pods.filter(({ metadata }) => !this.#held.has(metadata.uid!)));

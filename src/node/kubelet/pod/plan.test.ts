@@ -3,7 +3,15 @@ import fc from "fast-check";
 import type { Container, Pod, PodSpec, PodStatus } from "#api/types/core.v1.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 import { notResized } from "../resize/pod-resize.ts";
-import { isLive, planPod, type PodAction, type PodPlan, type PodView, startingKey, type VolumesState } from "./plan.ts";
+import {
+  isContainerLive,
+  planPod,
+  type PodAction,
+  type PodPlan,
+  type PodView,
+  startingKey,
+  type VolumesState,
+} from "./plan.ts";
 import { podStatusOf } from "./pod-status.ts";
 import type { LastStart } from "./start-history.ts";
 
@@ -74,7 +82,9 @@ class Machine {
 
   exit(name: string, exitCode: number): void {
     this.containers = this.containers.map((each) =>
-      each.name === name && isLive(each) ? { ...each, state: "exited", exitCode, finishedAtMs: this.nowMs } : each,
+      each.name === name && isContainerLive(each)
+        ? { ...each, state: "exited", exitCode, finishedAtMs: this.nowMs }
+        : each,
     );
   }
 
@@ -396,7 +406,7 @@ describe("after a fault or an update", () => {
     const machine = initialized({ restartPolicy: "OnFailure", containers: [container("a"), container("b")] });
     machine.exit("a", 0);
     const before = (machine.pod.status = machine.status());
-    machine.containers = machine.containers.filter(isLive);
+    machine.containers = machine.containers.filter(isContainerLive);
     expect(nextActions(machine)).toEqual([]);
     expect(machine.status()).toEqual(before);
   });
@@ -559,7 +569,7 @@ describe("after any sequence of events", () => {
   /** Invariants 1 and 2 of plan.ts. */
   function checkInstances(machine: Machine, attempts: Map<string, number>): void {
     for (const name of names) {
-      const live = machine.containers.filter((each) => each.name === name && isLive(each));
+      const live = machine.containers.filter((each) => each.name === name && isContainerLive(each));
       expect(live.length).toBeLessThanOrEqual(1);
       const attempt = Math.max(
         -1,
@@ -593,11 +603,11 @@ describe("after any sequence of events", () => {
           checkInstances(machine, attempts);
         }
         const init = machine.containers.some(({ name, state }) => name === "i" && state === "running");
-        const live = (name: string) => machine.containers.some((each) => each.name === name && isLive(each));
+        const live = (name: string) => machine.containers.some((each) => each.name === name && isContainerLive(each));
         const done = (name: string) => machine.containers.some((each) => each.name === name && each.state === "exited");
         const isUp = given.containers!.every(({ name }) => live(name!) || done(name!));
         expect(init || isUp || plan.terminated).toBe(true);
-        if (plan.finished) expect(plan.terminated && !machine.containers.some(isLive)).toBe(true);
+        if (plan.finished) expect(plan.terminated && !machine.containers.some(isContainerLive)).toBe(true);
       }),
       { numRuns: 500 },
     );
@@ -612,7 +622,7 @@ describe("after any sequence of events", () => {
         const began = machine.transcript.length;
         const plan = machine.settle();
         expect(plan.terminated).toBe(true);
-        expect(machine.containers.filter(isLive)).toEqual([]);
+        expect(machine.containers.filter(isContainerLive)).toEqual([]);
         expect(machine.transcript.slice(began).filter((line) => /^(start|run)/.test(line))).toEqual([]);
       }),
       { numRuns: 300 },

@@ -23,13 +23,13 @@
  */
 import { shutdownReason } from "#api/kubun/index.ts";
 import type { Container, ContainerStatus as ApiContainerStatus, Pod } from "#api/types/core.v1.ts";
-import { containerOptionsOf, fenceAfterMs, parseTime, staysDown } from "#api/index.ts";
+import { containerOptionsOf, fenceAfterMs, parseTime, preventsRestart } from "#api/index.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 import { formatDuration } from "#lib/base/index.ts";
 import type { ResizeView } from "../resize/pod-resize.ts";
 import { isResized } from "../resize/sizes.ts";
 import { type PodShutdown, shutdownFailure } from "../shutdown/plan.ts";
-import { hasRounds, roundOf } from "./rounds.ts";
+import { hasRestartAllRule, restartRoundOf } from "./rounds.ts";
 import { type Backoff, decideRestart, nextBackoff } from "./restart-backoff.ts";
 import type { LastStart } from "./start-history.ts";
 import {
@@ -61,7 +61,7 @@ export interface PodView {
   /** When a plan first found that the pod had finished. The pod stays finished even if sidecars exit later. */
   readonly finishedAtMs?: number | undefined;
   /** Set once the pod must terminate: it was deleted, is gone from the API, or was failed by the kubelet. */
-  readonly termination: Termination | undefined;
+  readonly termination: PodTermination | undefined;
   /** Set while the node shuts down. */
   readonly shutdown?: PodShutdown | undefined;
   /** Newest attempt first. */
@@ -88,7 +88,7 @@ export interface PodView {
   readonly replaced: ReadonlyMap<string, StopReason>;
 }
 
-export interface Termination {
+export interface PodTermination {
   /** Containers still running at this time are killed. */
   readonly deadlineMs: number;
 }
@@ -195,22 +195,22 @@ export function planPod(view: PodView): PodPlan {
 }
 
 /** Returns instances of one container, newest attempt first. */
-export function instancesOf(containers: readonly ContainerStatus[], name: string): readonly ContainerStatus[] {
+export function containerInstancesOf(containers: readonly ContainerStatus[], name: string): readonly ContainerStatus[] {
   return containers.filter((each) => each.name === name).sort((a, b) => b.attempt - a.attempt);
 }
 
 const stopKey = ({ id }: Pick<ContainerStatus, "id">): string => `stop:${id}`;
 
-export const isLive = (container: ContainerStatus): boolean =>
+export const isContainerLive = (container: ContainerStatus): boolean =>
   container.state === "running" || container.state === "unknown";
 
 /** Returns whether the container is restarted after this instance has exited. */
-export function isRestarted(view: PodView, target: ContainerWithRole, exited: ContainerStatus): boolean {
+export function willRestart(view: PodView, target: ContainerWithRole, exited: ContainerStatus): boolean {
   if (target.role === "ephemeral") return false;
   return (
     shouldRestart(view.pod, target, exitCodeOf(target, exited)) ||
     view.replaced.has(exited.id) ||
-    isOfEndedRound(view, exited)
+    isFromPastRestartRound(view, exited)
   );
 }
 
@@ -224,16 +224,16 @@ const exitCodeOf = ({ role }: ContainerWithRole, { exitCode, reason }: Container
  * Returns whether an app container has exited and will not run again, not even in a new sandbox. If the runtime has lost
  * the container's record, its reported status decides.
  */
-export function hasEnded(view: PodView, target: ContainerWithRole): boolean {
-  const latest = instancesOf(view.containers, target.container.name)[0];
-  if (latest) return latest.state === "exited" && !isRestarted(view, target, latest);
+export function isContainerFinished(view: PodView, target: ContainerWithRole): boolean {
+  const latest = containerInstancesOf(view.containers, target.container.name)[0];
+  if (latest) return latest.state === "exited" && !willRestart(view, target, latest);
   const state = reportedStatus(view.pod, target.container.name)?.state;
   const exitCode = state?.running ? killedExitCode : state?.terminated?.exitCode;
   return exitCode !== undefined && view.round === 0 && !shouldRestart(view.pod, target, exitCode);
 }
 
-export const isOfEndedRound = ({ pod, round }: PodView, instance: ContainerStatus): boolean =>
-  roundOf(instance) < round && findContainer(pod, instance.name)?.role !== "ephemeral";
+export const isFromPastRestartRound = ({ pod, round }: PodView, instance: ContainerStatus): boolean =>
+  restartRoundOf(instance) < round && findContainer(pod, instance.name)?.role !== "ephemeral";
 
 class PlanBuilder {
   readonly view: PodView;
@@ -279,7 +279,7 @@ class PlanBuilder {
 function isEndedByShutdown(view: PodView): boolean {
   return view.containers.some((instance) => {
     const target = instance.reason === shutdownReason ? findContainer(view.pod, instance.name) : undefined;
-    return target !== undefined && target.role !== "ephemeral" && !isRestarted(view, target, instance);
+    return target !== undefined && target.role !== "ephemeral" && !willRestart(view, target, instance);
   });
 }
 
@@ -308,7 +308,7 @@ function planRunning(builder: PlanBuilder): void {
   if (view.shutdown) return planSuspension(builder, view.shutdown);
   if (sandbox?.state !== "ready") {
     // With Docker and CRI, containers can outlive their sandbox.
-    const live = view.containers.filter(isLive);
+    const live = view.containers.filter(isContainerLive);
     if (live.length > 0) return stopInOrder(builder, live, graceEndMs(view, view.nowMs), "SandboxGone");
     planVolumes(builder);
     if (view.nowMs < view.sandboxRetryAtMs) return builder.wakeAt(view.sandboxRetryAtMs);
@@ -319,7 +319,7 @@ function planRunning(builder: PlanBuilder): void {
   removeOldInstances(builder);
   planVolumes(builder);
   planResize(builder);
-  const ended = view.containers.filter((each) => isLive(each) && isOfEndedRound(view, each));
+  const ended = view.containers.filter((each) => isContainerLive(each) && isFromPastRestartRound(view, each));
   for (const container of ended) builder.stop(container, { deadlineMs: view.nowMs, reason: "RoundEnded" });
   if (ended.length > 0) return;
   const isInitialized = hasInitialized(view);
@@ -342,14 +342,14 @@ function planResize(builder: PlanBuilder): void {
  * claims.
  */
 function mustReleaseClaims({ pod, holdsFence, sandboxes, containers }: PodView): boolean {
-  if (holdsFence || sandboxes[0]?.state !== "ready" || containers.some(isLive)) return false;
+  if (holdsFence || sandboxes[0]?.state !== "ready" || containers.some(isContainerLive)) return false;
   const hasClaims = specOf(pod).volumes?.some(({ persistentVolumeClaim }) => persistentVolumeClaim) ?? false;
   return hasClaims && containers.some(({ reason }) => reason === "Fenced");
 }
 
 /** A running container would keep the old mount, so volumes are remounted only while no container runs or starts. */
 const mustRemount = ({ hasBrokenMount = false, volumes, containers, busy }: PodView): boolean =>
-  hasBrokenMount && volumes.type === "mounted" && !containers.some(isLive) && !busy.has("start");
+  hasBrokenMount && volumes.type === "mounted" && !containers.some(isContainerLive) && !busy.has("start");
 
 function planVolumes(builder: PlanBuilder): void {
   const { volumes, nowMs } = builder.view;
@@ -374,7 +374,7 @@ const instancesIn = (view: PodView, sandboxId: string | undefined): readonly Con
  * initialization is complete.
  */
 export function hasInitialized(view: PodView): boolean {
-  const current = instancesIn(view, view.sandboxes[0]?.id).filter((each) => !isOfEndedRound(view, each));
+  const current = instancesIn(view, view.sandboxes[0]?.id).filter((each) => !isFromPastRestartRound(view, each));
   return specOf(view.pod).containers.some(({ name }) => current.some((each) => each.name === name));
 }
 
@@ -384,19 +384,20 @@ function planInitContainers(builder: PlanBuilder, sandbox: SandboxStatus, isInit
   const inSandbox = instancesIn(view, sandbox.id);
   const targets = containersOf(view.pod).filter(({ role }) => role === "init" || role === "sidecar");
   const lastBegun = targets.findLastIndex(({ container }) =>
-    inSandbox.some((each) => each.name === container.name && !isOfEndedRound(view, each)),
+    inSandbox.some((each) => each.name === container.name && !isFromPastRestartRound(view, each)),
   );
   for (const [index, target] of targets.entries()) {
     const isPassed = isInitialized || index < lastBegun;
-    const latest = instancesOf(inSandbox, target.container.name)[0];
+    const latest = containerInstancesOf(inSandbox, target.container.name)[0];
     if (target.role === "sidecar") {
       planContainer(builder, sandbox, target, latest);
-      const isStarted = latest?.state === "running" && view.probes(latest.id).started && !isHooked(view, target);
+      const isStarted =
+        latest?.state === "running" && view.probes(latest.id).started && !isPostStartPending(view, target);
       if (!isStarted && !isPassed) return "blocked";
       continue;
     }
     if (isPassed) continue;
-    if (latest?.state === "exited" && !isRestarted(view, target, latest)) {
+    if (latest?.state === "exited" && !willRestart(view, target, latest)) {
       // The init container succeeded, because `hasFailedInit` has already handled any failure that is not restarted.
       continue;
     }
@@ -410,20 +411,20 @@ function planInitContainers(builder: PlanBuilder, sandbox: SandboxStatus, isInit
 export const startingKey = (name: string): string => `starting:${name}`;
 
 /** Returns whether the container's postStart hook is still pending. */
-export const isHooked = ({ busy }: Pick<PodView, "busy">, { container }: ContainerWithRole): boolean =>
+export const isPostStartPending = ({ busy }: Pick<PodView, "busy">, { container }: ContainerWithRole): boolean =>
   container.lifecycle?.postStart !== undefined && busy.has(startingKey(container.name));
 
 function planAppContainers(builder: PlanBuilder, sandbox: SandboxStatus): void {
   for (const target of containersOf(builder.view.pod)) {
-    if (target.role !== "app" || hasEnded(builder.view, target)) continue;
-    planContainer(builder, sandbox, target, instancesOf(builder.view.containers, target.container.name)[0]);
+    if (target.role !== "app" || isContainerFinished(builder.view, target)) continue;
+    planContainer(builder, sandbox, target, containerInstancesOf(builder.view.containers, target.container.name)[0]);
   }
 }
 
 function planEphemeralContainers(builder: PlanBuilder, sandbox: SandboxStatus): void {
   for (const target of containersOf(builder.view.pod)) {
     if (target.role !== "ephemeral") continue;
-    const latest = instancesOf(builder.view.containers, target.container.name)[0];
+    const latest = containerInstancesOf(builder.view.containers, target.container.name)[0];
     const isNew = latest
       ? latest.state === "created"
       : !hasRun(reportedStatus(builder.view.pod, target.container.name));
@@ -438,7 +439,7 @@ function planContainer(
   target: ContainerWithRole,
   latest: ContainerStatus | undefined,
 ): void {
-  if (latest && isLive(latest)) return planReplacement(builder, target, latest);
+  if (latest && isContainerLive(latest)) return planReplacement(builder, target, latest);
   const { view } = builder;
   const { name } = target.container;
   const { failure, backoff: previous } = view.lastStarts.get(name) ?? {};
@@ -512,7 +513,8 @@ function planRestart(
   const isReplaced = isChanged(container, latest) || view.replaced.get(latest.id) === "Resized";
   if (isReplaced) return nextBackoff(undefined, latest.finishedAtMs);
   const ended = { ...latest, restarts: latest.attempt };
-  if (!view.replaced.has(latest.id) && staysDown(containerOptionsOf(view.pod, container.name), ended)) return "wait";
+  if (!view.replaced.has(latest.id) && preventsRestart(containerOptionsOf(view.pod, container.name), ended))
+    return "wait";
   if (isResized(container, latest)) return nextBackoff(undefined, latest.finishedAtMs);
   // Being stopped by a fence is not a failure.
   if (latest.reason === "Fenced") return previous ?? nextBackoff(undefined, latest.finishedAtMs);
@@ -530,7 +532,7 @@ function planRestart(
 
 /** Continues the attempt count from the runtime's records, or from the reported status if there are none. */
 export function nextAttempt(view: Pick<PodView, "pod" | "containers">, name: string): number {
-  const known = instancesOf(view.containers, name)[0];
+  const known = containerInstancesOf(view.containers, name)[0];
   const reported = reportedStatus(view.pod, name);
   const fromStatus = reported ? reported.restartCount + (hasRun(reported) ? 1 : 0) : 0;
   return known ? Math.max(known.attempt + 1, reported?.restartCount ?? 0) : fromStatus;
@@ -553,12 +555,12 @@ function hasEndedForGood(view: PodView): boolean {
   if (view.busy.has("start")) return false;
   return containersOf(view.pod)
     .filter(({ role }) => role === "app")
-    .every((target) => hasEnded(view, target));
+    .every((target) => isContainerFinished(view, target));
 }
 
 /** A second sandbox would rerun the init containers of a pod in which nothing may run twice. */
 function hasLostOnlySandbox({ pod, sandboxes, containers }: PodView): boolean {
-  if (sandboxes[0]?.state === "ready" || specOf(pod).restartPolicy !== "Never" || hasRounds(pod)) return false;
+  if (sandboxes[0]?.state === "ready" || specOf(pod).restartPolicy !== "Never" || hasRestartAllRule(pod)) return false;
   const targets = containersOf(pod).filter(({ role }) => role !== "sidecar");
   if (targets.some((target) => shouldRestart(pod, target, killedExitCode))) return false;
   return (
@@ -575,8 +577,8 @@ function hasFailedInit(view: PodView): boolean {
   if (!sandbox || view.busy.has("start")) return false;
   const inSandbox = instancesIn(view, sandbox.id);
   return containersOf(view.pod).some((target) => {
-    const latest = target.role === "init" ? instancesOf(inSandbox, target.container.name)[0] : undefined;
-    return latest?.state === "exited" && exitCodeOf(target, latest) !== 0 && !isRestarted(view, target, latest);
+    const latest = target.role === "init" ? containerInstancesOf(inSandbox, target.container.name)[0] : undefined;
+    return latest?.state === "exited" && exitCodeOf(target, latest) !== 0 && !willRestart(view, target, latest);
   });
 }
 
@@ -590,7 +592,7 @@ function planFinish(builder: PlanBuilder): void {
 function planTermination(builder: PlanBuilder, deadlineMs: number): void {
   const { shutdown, containers, volumes } = builder.view;
   // A shutdown decides when each pod stops: after its endpoints are withdrawn, and in the order of priority.
-  if (shutdown && shutdown.stage !== "stopping" && containers.some(isLive)) return;
+  if (shutdown && shutdown.stage !== "stopping" && containers.some(isContainerLive)) return;
   if (!planStop(builder, shutdown?.stage === "stopping" ? shutdown.deadlineMs : deadlineMs)) return;
   if (volumes.type !== "unmounted") return builder.push({ type: "tearDownVolumes", key: "volumes" });
   builder.terminated = true;
@@ -608,7 +610,7 @@ function planStop(builder: PlanBuilder, deadlineMs: number): boolean {
   for (const container of view.containers) {
     if (container.state === "created" && !view.busy.has("start")) removeInstance(builder, container);
   }
-  const live = view.containers.filter(isLive);
+  const live = view.containers.filter(isContainerLive);
   stopInOrder(builder, live, deadlineMs, "PodTerminating");
   if (live.length > 0 || builder.actions.length > 0 || hasBusyBesidesStop(view)) return false;
   const sandbox = view.sandboxes.find(({ id, state }) => state === "ready" || !view.stoppedSandboxes.has(id));
@@ -651,8 +653,8 @@ function nextToStop(view: PodView, live: readonly ContainerStatus[], deadlineMs:
 function removeOldInstances(builder: PlanBuilder): void {
   const names = new Set(builder.view.containers.map(({ name }) => name));
   for (const name of names) {
-    const old = instancesOf(builder.view.containers, name).slice(1 + previousInstancesKept);
-    for (const instance of old) if (!isLive(instance)) removeInstance(builder, instance);
+    const old = containerInstancesOf(builder.view.containers, name).slice(1 + previousInstancesKept);
+    for (const instance of old) if (!isContainerLive(instance)) removeInstance(builder, instance);
   }
 }
 

@@ -38,14 +38,14 @@ const initRole = (container: Container): ContainerRole => (container.restartPoli
 /** Returns `name_namespace(uid)`, the format in upstream's messages. */
 export const describePod = (pod: Pod): string => `${pod.metadata.name}_${pod.metadata.namespace}(${pod.metadata.uid})`;
 
-export const sourceAnnotation = "kubernetes.io/config.source";
+export const configSourceAnnotation = "kubernetes.io/config.source";
 
 /**
  * Any client can set the annotation, so a static pod must also lack a resource version. Every pod from the API has a
  * resource version.
  */
 export const isStaticPod = ({ metadata }: Pod): boolean =>
-  metadata.resourceVersion === undefined && metadata.annotations?.[sourceAnnotation] === "file";
+  metadata.resourceVersion === undefined && metadata.annotations?.[configSourceAnnotation] === "file";
 
 export const isTerminalPhase = (phase: string | undefined): boolean => phase === "Succeeded" || phase === "Failed";
 
@@ -89,16 +89,16 @@ export const qosClassOf = (pod: Pod) => qosClass(specOf(pod));
  */
 export function podRequests(pod: Pod): ReadonlyMap<string, number> {
   const amounts = [...podAmounts(pod, "requests")];
-  return new Map(amounts.map(([name, quantity]) => [name, amountOf(name, quantity)]));
+  return new Map(amounts.map(([name, quantity]) => [name, resourceAmountOf(name, quantity)]));
 }
 
-export const amountOf = (name: string, quantity: Quantity): number =>
+export const resourceAmountOf = (name: string, quantity: Quantity): number =>
   Number(name === "cpu" ? quantityMilliValue(quantity) : quantityValue(quantity));
 
-export const milli = (text: string | undefined): number =>
+export const parseMilliValue = (text: string | undefined): number =>
   text === undefined ? 0 : Number(quantityMilliValue(parseQuantity(text)));
 
-export const units = (text: string | undefined): number =>
+export const parseQuantityValue = (text: string | undefined): number =>
   text === undefined ? 0 : Number(quantityValue(parseQuantity(text)));
 
 /** Returns the name of the PersistentVolumeClaim behind a volume, or undefined for volumes of other types. */

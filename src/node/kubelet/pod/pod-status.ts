@@ -12,12 +12,12 @@ import {
   podAmounts,
 } from "#api/index.ts";
 import type { ContainerStatus as ApiContainerStatus, Pod, PodCondition, PodStatus } from "#api/types/core.v1.ts";
-import { type ContainerStatusInput, containerStatusOf, unknownEnd } from "./container-status.ts";
-import { hasInitialized, isLive, type PodView } from "./plan.ts";
+import { type ContainerStatusInput, containerStatusOf, unknownTerminatedState } from "./container-status.ts";
+import { hasInitialized, isContainerLive, type PodView } from "./plan.ts";
 import { type ContainerRole, containersOf, isTerminalPhase, qosClassOf, specOf } from "./pod-spec.ts";
-import { hasRounds, roundOf } from "./rounds.ts";
+import { hasRestartAllRule, restartRoundOf } from "./rounds.ts";
 
-export interface StatusInput extends ContainerStatusInput {
+export interface PodStatusInput extends ContainerStatusInput {
   readonly hostIps: readonly string[];
   /** Used as the start time if the status has none yet. */
   readonly acceptedAtMs: number;
@@ -25,7 +25,7 @@ export interface StatusInput extends ContainerStatusInput {
   readonly failure?: { readonly reason: string; readonly message: string; readonly isDisruption?: boolean };
 }
 
-export function podStatusOf(input: StatusInput): PodStatus {
+export function podStatusOf(input: PodStatusInput): PodStatus {
   const { view } = input;
   const { pod } = view;
   const previous = pod.status ?? ({} as PodStatus);
@@ -70,7 +70,7 @@ export function podStatusOf(input: StatusInput): PodStatus {
  * to compute the next one, because it carries over details that the runtime no longer has. The pod object lags behind
  * the kubelet's writes, so using the object's own status would make two statuses alternate forever.
  */
-export function withOwnHistory(pod: Pod, last: PodStatus | undefined): Pod {
+export function withLastComputedStatus(pod: Pod, last: PodStatus | undefined): Pod {
   if (last === undefined) return pod;
   const { containerStatuses, initContainerStatuses, ephemeralContainerStatuses, podIPs, resources } = last;
   const history = { containerStatuses, initContainerStatuses, ephemeralContainerStatuses, podIPs, resources };
@@ -81,7 +81,7 @@ export function withOwnHistory(pod: Pod, last: PodStatus | undefined): Pod {
  * A pod that waits for a new sandbox reports no address, because another pod may get its former one, and would inherit
  * its endpoints and NetworkPolicy grants. Offline mode needs that address across a shutdown, to assign it again.
  */
-function podIpsOf({ view, plan, hostIps }: StatusInput, phase: PodStatus["phase"]): PodStatus["podIPs"] {
+function podIpsOf({ view, plan, hostIps }: PodStatusInput, phase: PodStatus["phase"]): PodStatus["podIPs"] {
   const {
     pod,
     sandboxes: [sandbox],
@@ -94,7 +94,7 @@ function podIpsOf({ view, plan, hostIps }: StatusInput, phase: PodStatus["phase"
 
 /** Marks a waiting container of a failed pod as terminated. */
 const endWaiting = (status: ApiContainerStatus): ApiContainerStatus =>
-  status.state?.waiting ? { ...status, state: { terminated: unknownEnd } } : status;
+  status.state?.waiting ? { ...status, state: { terminated: unknownTerminatedState } } : status;
 
 /** Init containers whose turn never came keep waiting. */
 function endBegunInit(statuses: readonly ApiContainerStatus[]): ApiContainerStatus[] {
@@ -120,12 +120,12 @@ type OfRole = (...roles: readonly ContainerRole[]) => readonly ApiContainerStatu
  * The phase becomes Succeeded or Failed only when no container runs and all devices are released. Clients rely on this
  * guarantee.
  */
-function phaseOf(input: StatusInput, ofRole: OfRole): NonNullable<PodStatus["phase"]> {
+function phaseOf(input: PodStatusInput, ofRole: OfRole): NonNullable<PodStatus["phase"]> {
   const { view, plan } = input;
   const reported = view.pod.status?.phase;
   if (reported && isTerminalPhase(reported)) return reported;
   const apps = ofRole("app");
-  const isUp = view.containers.some(isLive) || view.busy.has("start");
+  const isUp = view.containers.some(isContainerLive) || view.busy.has("start");
   const hasDevices = hasResourceClaims(view.pod) && view.volumes.type !== "unmounted";
   if ((view.termination || plan.finished) && !isUp && !hasDevices) {
     const succeeded = !input.failure && apps.every(({ state }) => state?.terminated?.exitCode === 0);
@@ -150,7 +150,7 @@ export const transientConditions: readonly string[] = ["PodResizePending", "PodR
  * Returns the kubelet's own conditions. The status writer merges in other clients' conditions, and preserves transition
  * times.
  */
-function conditionsOf(input: StatusInput, { phase, ofRole }: { phase: string; ofRole: OfRole }): PodCondition[] {
+function conditionsOf(input: PodStatusInput, { phase, ofRole }: { phase: string; ofRole: OfRole }): PodCondition[] {
   const { pod, nowMs } = input.view;
   const containersReady = containersReadyCondition(phase, [...ofRole("sidecar"), ...ofRole("app")]);
   const conditions: readonly OwnCondition[] = [
@@ -174,12 +174,12 @@ function conditionsOf(input: StatusInput, { phase, ofRole }: { phase: string; of
 }
 
 /** Controllers and pod failure policies rely on this condition. */
-function disruptionCondition({ failure }: StatusInput): readonly OwnCondition[] {
+function disruptionCondition({ failure }: PodStatusInput): readonly OwnCondition[] {
   if (!failure?.isDisruption) return [];
   return [{ type: "DisruptionTarget", isTrue: true, reason: "TerminationByKubelet", message: failure.message }];
 }
 
-function resizeConditions({ view: { resize, termination }, plan }: StatusInput): readonly OwnCondition[] {
+function resizeConditions({ view: { resize, termination }, plan }: PodStatusInput): readonly OwnCondition[] {
   if (termination || plan.finished) return [];
   const { pending, inProgress } = resize;
   const failure = inProgress?.error === undefined ? {} : { reason: "Error", message: inProgress.error };
@@ -192,12 +192,12 @@ function resizeConditions({ view: { resize, termination }, plan }: StatusInput):
 }
 
 /** True from the exit that ends a round (see `rounds.ts`) until the first container of the next round is created. */
-function restartingCondition({ view, plan }: StatusInput, phase: string): readonly OwnCondition[] {
-  if (!hasRounds(view.pod)) return [];
+function restartingCondition({ view, plan }: PodStatusInput, phase: string): readonly OwnCondition[] {
+  if (!hasRestartAllRule(view.pod)) return [];
   const type = "AllContainersRestarting";
   if (isTerminalPhase(phase)) return [terminalCondition(type, phase)];
   const { round } = view;
-  const isRestarting = round > 0 && !view.containers.some((each) => roundOf(each) === round);
+  const isRestarting = round > 0 && !view.containers.some((each) => restartRoundOf(each) === round);
   if (!isRestarting || view.termination || plan.finished) return [{ type, isTrue: false }];
   const message = "container exited with restart policy rule";
   return [{ type, isTrue: true, reason: "RestartAllContainersStarted", message }];
@@ -209,7 +209,7 @@ function sandboxCondition({ pod, sandboxes: [sandbox] }: PodView): OwnCondition 
 }
 
 function initializedCondition(
-  input: StatusInput,
+  input: PodStatusInput,
   phase: string,
   statuses: readonly ApiContainerStatus[],
 ): OwnCondition {

@@ -4,8 +4,8 @@
  */
 import { hasResourceClaims } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { errorMessage, exactBackoffMs, within, type World } from "#lib/base/index.ts";
-import type { DownwardFacts } from "../containers/downward-api.ts";
+import { errorMessage, exactBackoffMs, raceTimeout, type World } from "#lib/base/index.ts";
+import type { DownwardApiInput } from "../containers/downward-api.ts";
 import { DevicesError } from "../devices/devices-error.ts";
 import type { PodDevices } from "../devices/pod-devices.ts";
 import type { KubeletEvents } from "../events.ts";
@@ -14,7 +14,7 @@ import { AttachLimitError } from "../storage/volume-plugin.ts";
 import { VolumeError } from "../volumes/volume-error.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
 import type { VolumesState } from "./plan.ts";
-import type { Refusal } from "./supported-fields.ts";
+import type { PodRejection } from "./supported-fields.ts";
 
 export interface PodVolumesOptions {
   readonly world: World;
@@ -51,7 +51,7 @@ export class PodVolumes {
   }
 
   /** Never rejects: a failure is recorded as an Event and retried later. Returns a refusal if the pod must fail. */
-  async setUp(pod: Pod, facts: DownwardFacts, signal: AbortSignal): Promise<Refusal | undefined> {
+  async setUp(pod: Pod, facts: DownwardApiInput, signal: AbortSignal): Promise<PodRejection | undefined> {
     const { world, volumes, devices } = this.#options;
     const wasMounted = this.#state.type === "mounted";
     this.#isChanged = false;
@@ -121,7 +121,7 @@ export class PodVolumes {
         break;
       } catch (error) {
         events.pod(pod, "Warning", "FailedUnmount", `UnmountVolume.TearDown failed: ${errorMessage(error)}`);
-        await within(world.clock, this.#nextDelayMs(), { result: woken, late: undefined });
+        await raceTimeout(world.clock, this.#nextDelayMs(), { result: woken, late: undefined });
         if (this.#isStopped) throw error;
       }
     }

@@ -16,37 +16,37 @@
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import { findCondition, parseTime } from "#api/index.ts";
 import { isWaitingForMultus } from "#api/kubun/index.ts";
-import { type ComponentProblem, LastingFailure } from "#api/problems/index.ts";
+import { type ComponentProblem, FailureTracker } from "#api/problems/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
-import { type Cancel, errorMessage, exactBackoffMs, repeat, sleep, within } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, exactBackoffMs, repeat, sleep, raceTimeout } from "#lib/base/index.ts";
 import type { KubeletBase } from "../base.ts";
 import { sandboxConfigOf } from "../containers/container-config.ts";
-import type { ContainersPart } from "../containers/containers-part.ts";
-import { dnsConfigOf, omittedSearches, usesMachineServers } from "../containers/dns.ts";
-import type { DownwardFacts } from "../containers/downward-api.ts";
+import type { ContainerSubsystem } from "../containers/containers-part.ts";
+import { dnsConfigOf, omittedSearchDomains, usesHostNameservers } from "../containers/dns.ts";
+import type { DownwardApiInput } from "../containers/downward-api.ts";
 import { terminationMessageFile, TerminationMessages } from "../containers/termination-message.ts";
 import { type Eviction, evictionTimeoutMs } from "../eviction/eviction-manager.ts";
 import { generatedPathsOf } from "../layout/volume-paths.ts";
 import type { HostInfo } from "../node/host-info.ts";
-import type { NodePart } from "../node/node-part.ts";
+import type { NodeSubsystem } from "../node/node-part.ts";
 import type { KubeletOptions } from "../options.ts";
 import { healthcheckOf } from "../probes/healthcheck.ts";
 import type { ProbeManager, ProbeTarget } from "../probes/probe-manager.ts";
-import { PodResize, type ResizeRefusal, type SavedSizes } from "../resize/pod-resize.ts";
-import type { Interruptions } from "../shutdown/interruptions.ts";
-import { isToldToMove, type PodShutdown, shutdownFailure } from "../shutdown/plan.ts";
-import type { VolumesPart } from "../volumes/volumes-part.ts";
-import { ContainerStops } from "./container-stops.ts";
-import type { Fences } from "./fences.ts";
+import { PodResize, type ResizeRejection, type AllocationCheckpoint } from "../resize/pod-resize.ts";
+import type { InterruptedContainers } from "../shutdown/interruptions.ts";
+import { isMarkedForRescheduling, type PodShutdown, shutdownFailure } from "../shutdown/plan.ts";
+import type { VolumeSubsystem } from "../volumes/volumes-part.ts";
+import { ContainerStopper } from "./container-stops.ts";
+import type { PodFencing } from "./fences.ts";
 import {
-  isHooked,
+  isPostStartPending,
   planPod,
   type PodAction,
   type PodPlan,
   type PodView,
   reportedStatus,
   startingKey,
-  type Termination,
+  type PodTermination,
 } from "./plan.ts";
 import {
   containersOf,
@@ -57,27 +57,27 @@ import {
   specOf,
   usedVolumesOf,
 } from "./pod-spec.ts";
-import { podStatusOf, withOwnHistory } from "./pod-status.ts";
+import { podStatusOf, withLastComputedStatus } from "./pod-status.ts";
 import { PodVolumes } from "./pod-volumes.ts";
 import { preemptionFailure } from "./preemption.ts";
-import { Replacements } from "./replacements.ts";
+import { ContainerReplacements } from "./replacements.ts";
 import { callBackoff } from "./restart-backoff.ts";
-import { currentRound } from "./rounds.ts";
+import { currentRestartRound } from "./rounds.ts";
 import type { RuntimeCache, RuntimePod } from "./runtime-cache.ts";
 import { StartHistory } from "./start-history.ts";
-import { versionOf } from "./status-writer.ts";
+import { podResourceVersion } from "./status-writer.ts";
 
 /** The parts of the kubelet that all workers share. */
-export interface PodWorkerParts {
+export interface PodWorkerDependencies {
   readonly base: KubeletBase;
   readonly hostInfo: Pick<HostInfo, "runtimeVersion" | "podPidsLimit">;
-  readonly node: Pick<NodePart, "enforcer" | "facts" | "object" | "state">;
-  readonly volumes: VolumesPart;
-  readonly containers: ContainersPart;
+  readonly node: Pick<NodeSubsystem, "enforcer" | "facts" | "object" | "state">;
+  readonly volumes: VolumeSubsystem;
+  readonly containers: ContainerSubsystem;
   readonly runtimeCache: RuntimeCache;
   readonly probes: ProbeManager;
-  readonly fences: Pick<Fences, "extend" | "holds">;
-  readonly interruptions: Pick<Interruptions, "applyTo">;
+  readonly fences: Pick<PodFencing, "extend" | "holds">;
+  readonly interruptions: Pick<InterruptedContainers, "applyTo">;
   /** Returns whether the pod comes from the offline cache, and so may be older than its containers. */
   readonly isStale: (pod: Pod) => boolean;
   readonly cni: KubeletOptions["cni"];
@@ -120,15 +120,15 @@ const terminationSecondsMin = 1;
 
 export class PodWorker {
   readonly #base: KubeletBase;
-  readonly #parts: PodWorkerParts;
+  readonly #parts: PodWorkerDependencies;
   readonly #listener: PodWorkerListener;
   readonly #uid: string;
   readonly #acceptedAtMs: number;
   readonly #volumes: PodVolumes;
-  readonly #stops: ContainerStops;
+  readonly #stops: ContainerStopper;
   readonly #messages: TerminationMessages;
   readonly #resize: PodResize;
-  readonly #replacements = new Replacements();
+  readonly #replacements = new ContainerReplacements();
   readonly #starts = new StartHistory();
   /** Caches the newest sandbox's network admission, unless it was denied. */
   #network: { readonly sandboxId: string; readonly admitted: Promise<string | undefined> } | undefined;
@@ -152,7 +152,7 @@ export class PodWorker {
    */
   #finishedAtMs: number | undefined;
   #failure: PodFailure | undefined;
-  #termination: Termination | undefined;
+  #termination: PodTermination | undefined;
   #sandboxRetryAtMs = 0;
   #failedRemovals = 0;
   readonly #stoppedSandboxes = new Set<string>();
@@ -162,14 +162,14 @@ export class PodWorker {
   /** Monotonic time by which an evicted or force-deleted pod should be down. */
   #killedByMs: number | undefined;
   #reclaimed: Promise<void> | undefined;
-  #reclaimFailure: LastingFailure | undefined;
+  #reclaimFailure: FailureTracker | undefined;
   #cleaning: Promise<void> | undefined;
   #cancelTimer: Cancel = () => undefined;
   readonly #cancelResolvers: Cancel | undefined;
   readonly #down = Promise.withResolvers<void>();
   readonly #suspended = Promise.withResolvers<void>();
 
-  constructor(parts: PodWorkerParts, listener: PodWorkerListener, pod: Pod, sizes?: SavedSizes) {
+  constructor(parts: PodWorkerDependencies, listener: PodWorkerListener, pod: Pod, sizes?: AllocationCheckpoint) {
     const { base, volumes, containers, runtimeCache } = parts;
     const { world, runtime, host, events } = base;
     this.#base = base;
@@ -184,8 +184,8 @@ export class PodWorker {
     this.#volumes = new PodVolumes({ world, events, volumes: volumes.volumes, devices: volumes.devices }, pod);
     this.#messages = new TerminationMessages(base);
     const podIp = async () => this.#podIps(await runtimeCache.pod(this.#uid))[0] ?? "";
-    this.#stops = new ContainerStops({ world, runtime, host, events, podIp });
-    if (runtime.updateSandboxDns && usesMachineServers(pod, containers.names))
+    this.#stops = new ContainerStopper({ world, runtime, host, events, podIp });
+    if (runtime.updateSandboxDns && usesHostNameservers(pod, containers.names))
       this.#cancelResolvers = repeat(world.clock, resolversMs, () => this.#followResolvers());
   }
 
@@ -224,7 +224,7 @@ export class PodWorker {
   /** Handles an update of the API object. */
   update(next: Pod): void {
     // The watch may lag behind the response to the worker's own write.
-    if (versionOf(next) < versionOf(this.#pod)) return;
+    if (podResourceVersion(next) < podResourceVersion(this.#pod)) return;
     const labelsOf = ({ metadata }: Pod) => JSON.stringify([metadata.labels, metadata.annotations]);
     if (labelsOf(next) !== labelsOf(this.#pod)) this.#volumes.sourcesChanged();
     if (usedVolumesOf(next).length > usedVolumesOf(this.#pod).length) this.#volumes.moreAreUsed();
@@ -241,7 +241,7 @@ export class PodWorker {
   }
 
   /** Allocates the resources in the pod's spec, unless `refusalOf` returns a reason not to. */
-  allocate(refusalOf: (pod: Pod) => ResizeRefusal | undefined): void {
+  allocate(refusalOf: (pod: Pod) => ResizeRejection | undefined): void {
     if (!this.isActive || !this.#resize.allocate(this.#wanted, refusalOf)) return;
     this.#pod = this.#resize.allocatedPod(this.#wanted);
     // The downward API exposes the resources.
@@ -292,9 +292,9 @@ export class PodWorker {
   async reclaimDisk(): Promise<void> {
     const { clock } = this.#base.world;
     const waitMs = (this.#killedByMs ?? -Infinity) - clock.monotonicMs();
-    if (waitMs > 0) await within(clock, waitMs, { result: this.down.then(() => this.#cleaning), late: undefined });
+    if (waitMs > 0) await raceTimeout(clock, waitMs, { result: this.down.then(() => this.#cleaning), late: undefined });
     if (!this.#hasObject || !this.#isTerminal) return;
-    await within(clock, evictionTimeoutMs, { result: this.#reclaim(), late: undefined });
+    await raceTimeout(clock, evictionTimeoutMs, { result: this.#reclaim(), late: undefined });
   }
 
   get problem(): ComponentProblem | undefined {
@@ -319,7 +319,7 @@ export class PodWorker {
     };
     this.#isStatusFinal = true;
     const { namespace, name } = this.#pod.metadata;
-    this.#reclaimFailure ??= new LastingFailure(world.clock, `free the disk space of pod ${namespace}/${name}`);
+    this.#reclaimFailure ??= new FailureTracker(world.clock, `free the disk space of pod ${namespace}/${name}`);
     return (this.#reclaimed ??= this.#reclaimFailure.track(remove()).catch((error: unknown) => {
       world.log.warn("failed to free a pod's disk space", { pod: name, error });
       this.#reclaimed = undefined;
@@ -422,7 +422,7 @@ export class PodWorker {
   }
 
   #decideTermination(): void {
-    if (this.#shutdown?.stage === "stopping" && this.#finishedAtMs === undefined && isToldToMove(this.#pod))
+    if (this.#shutdown?.stage === "stopping" && this.#finishedAtMs === undefined && isMarkedForRescheduling(this.#pod))
       this.#failure ??= shutdownFailure;
     const { deletionTimestamp } = this.#pod.metadata;
     if (this.#hasObject && !deletionTimestamp && !this.#failure) return;
@@ -452,7 +452,7 @@ export class PodWorker {
       sandboxes,
       stoppedSandboxes: this.#stoppedSandboxes,
       containers,
-      round: currentRound(this.#pod, containers),
+      round: currentRestartRound(this.#pod, containers),
       busy: new Set(this.#busy),
       volumes: this.#volumes.state,
       hasBrokenMount: this.#parts.volumes.hasBrokenMount(this.#uid),
@@ -468,7 +468,7 @@ export class PodWorker {
     if (!this.#hasObject) return;
     if (this.#isStatusFinal && this.#lastStatus) return this.#listener.report(this.#pod, this.#lastStatus);
     const status = podStatusOf({
-      view: { ...view, pod: withOwnHistory(view.pod, this.#lastStatus) },
+      view: { ...view, pod: withLastComputedStatus(view.pod, this.#lastStatus) },
       plan,
       runtimeName: this.#base.runtime.name,
       features: this.#parts.hostInfo.runtimeVersion,
@@ -500,7 +500,7 @@ export class PodWorker {
     const targets = found.containers.flatMap((status): ProbeTarget[] => {
       const { id, name, state, startedAtMs } = status;
       const target = findContainer(this.#pod, name);
-      if (!target || state !== "running" || isHooked({ busy: this.#busy }, target)) return [];
+      if (!target || state !== "running" || isPostStartPending({ busy: this.#busy }, target)) return [];
       const { container } = target;
       const last = reportedStatus(this.#pod, name);
       const isSame = last?.containerID?.endsWith(`//${id}`) ?? false;
@@ -525,7 +525,7 @@ export class PodWorker {
     return specOf(this.#pod).hostNetwork ? this.#parts.node.facts.hostIps : (sandboxes[0]?.ips ?? []);
   }
 
-  #factsOf(found: RuntimePod): DownwardFacts {
+  #factsOf(found: RuntimePod): DownwardApiInput {
     return { ...this.#parts.node.facts, podIps: this.#podIps(found) };
   }
 
@@ -631,7 +631,7 @@ export class PodWorker {
         throw new Error("the pod's networks need Multus, which is not running; if you removed it, recreate the pod");
       const runtimeHandler = await runtimeHandlerOf(client, pod);
       const machineDns = await host.resolvConf();
-      const omitted = omittedSearches(pod, names, machineDns);
+      const omitted = omittedSearchDomains(pod, names, machineDns);
       if (omitted.length > 0) {
         const message = `The node has too many search domains, so the pod does not get these: ${omitted.join(" ")}`;
         events.pod(pod, "Warning", "DNSConfigForming", message);

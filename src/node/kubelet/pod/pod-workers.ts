@@ -6,25 +6,25 @@
 import { resourceReferences } from "#api/client/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { backoffMs, sleep, within } from "#lib/base/index.ts";
+import { backoffMs, sleep, raceTimeout } from "#lib/base/index.ts";
 import { podsDirectoryOf } from "../base.ts";
 import type { EvictablePod } from "../eviction/eviction-manager.ts";
-import { type NodeLayout, unmetExpectations } from "../layout/expectations.ts";
-import { readSavedSizes, type SavedSizes } from "../resize/pod-resize.ts";
-import { referencesOf } from "../volumes/configmaps-and-secrets.ts";
+import { type NodeLayout, findHostPathMismatches } from "../layout/expectations.ts";
+import { readAllocationCheckpoint, type AllocationCheckpoint } from "../resize/pod-resize.ts";
+import { referencedObjectsOf } from "../volumes/configmaps-and-secrets.ts";
 import { admitPod, admitResize, admitToNode, type NodeCapacity } from "./admission.ts";
 import type { PodReporter } from "./pod-reporter.ts";
 import { isStaticPod, isTerminalPhase, qosClassOf, specOf } from "./pod-spec.ts";
-import { PodWorker, type PodWorkerListener, type PodWorkerParts, runtimeHandlerOf } from "./pod-worker.ts";
+import { PodWorker, type PodWorkerListener, type PodWorkerDependencies, runtimeHandlerOf } from "./pod-worker.ts";
 import { preemptionFailure, selectVictims } from "./preemption.ts";
 import { callBackoff } from "./restart-backoff.ts";
-import { ignoredFields, type Refusal } from "./supported-fields.ts";
+import { ignoredFields, type PodRejection } from "./supported-fields.ts";
 
 /** A victim's grace period must not delay a critical pod for longer than this. */
 const preemptionWaitMsMax = 60_000;
 
 export class PodWorkers {
-  readonly #parts: PodWorkerParts;
+  readonly #parts: PodWorkerDependencies;
   readonly #reporter: PodReporter;
   readonly #layout: NodeLayout;
   readonly #workers = new Map<string, PodWorker>();
@@ -34,7 +34,7 @@ export class PodWorkers {
   readonly #preemptors = new Map<string, Pod>();
   #isStopped = false;
 
-  constructor(parts: PodWorkerParts, reporter: PodReporter) {
+  constructor(parts: PodWorkerDependencies, reporter: PodReporter) {
     const { base, hostInfo, containers } = parts;
     const { runtimeName } = hostInfo.runtimeVersion;
     this.#parts = parts;
@@ -53,7 +53,7 @@ export class PodWorkers {
   /** Reports pods that cannot work because the node lacks a host path that they expect. */
   get problems(): readonly ComponentProblem[] {
     const impaired = this.counted.flatMap(({ pod }): ComponentProblem[] =>
-      unmetExpectations(pod, this.#layout)
+      findHostPathMismatches(pod, this.#layout)
         .filter(({ isEssential }) => isEssential)
         .map(({ message }) => ({
           code: "NodeAgentImpaired",
@@ -97,7 +97,7 @@ export class PodWorkers {
    */
   async restore(pods: readonly Pod[]): Promise<void> {
     const { base, runtimeCache } = this.#parts;
-    const read = async (pod: Pod) => readSavedSizes(base, pod, await runtimeCache.pod(pod.metadata.uid!));
+    const read = async (pod: Pod) => readAllocationCheckpoint(base, pod, await runtimeCache.pod(pod.metadata.uid!));
     const sizes = await Promise.all(pods.map(read));
     for (const [index, pod] of pods.entries()) this.#add(pod, sizes[index]);
     for (const pod of pods) this.accept(pod);
@@ -150,7 +150,7 @@ export class PodWorkers {
     for (const worker of this.#workers.values()) worker.stop();
   }
 
-  #add(pod: Pod, sizes?: SavedSizes): PodWorker {
+  #add(pod: Pod, sizes?: AllocationCheckpoint): PodWorker {
     const listener: PodWorkerListener = {
       report: this.#reporter.follow(pod),
       onTerminated: (terminated) => this.#reporter.deleteObject(terminated),
@@ -162,13 +162,13 @@ export class PodWorkers {
   }
 
   #update(worker: PodWorker, pod: Pod): void {
-    this.#parts.volumes.references.follow(pod.metadata.uid!, referencesOf(pod));
+    this.#parts.volumes.references.follow(pod.metadata.uid!, referencedObjectsOf(pod));
     worker.update(pod);
     this.#allocate(worker);
     this.#allocateDeferred();
   }
 
-  #start(pod: Pod, refusalByNode: Refusal | undefined): void {
+  #start(pod: Pod, refusalByNode: PodRejection | undefined): void {
     // The pod stays pending. If it were rejected, its controller might keep creating more.
     if (this.#parts.node.state.isShuttingDown() && !pod.metadata.deletionTimestamp) return;
     const refusal = isNew(pod) ? (refusalByNode ?? this.#admit(pod)) : undefined;
@@ -176,7 +176,7 @@ export class PodWorkers {
     const victims = mayPreempt ? selectVictims(pod, this.#capacityFor(pod)) : [];
     if (victims.length > 0) return void this.#startAfterPreempting(pod, victims);
     const { events } = this.#parts.base;
-    this.#parts.volumes.references.follow(pod.metadata.uid!, referencesOf(pod));
+    this.#parts.volumes.references.follow(pod.metadata.uid!, referencedObjectsOf(pod));
     const worker = this.#add(pod);
     if (refusal) {
       events.pod(pod, "Warning", refusal.reason, refusal.message);
@@ -184,13 +184,13 @@ export class PodWorkers {
     } else if (isNew(pod)) {
       for (const message of ignoredFields(pod, this.#parts.hostInfo.runtimeVersion))
         events.pod(pod, "Warning", "FieldIgnored", message);
-      for (const { message, isEssential } of unmetExpectations(pod, this.#layout))
+      for (const { message, isEssential } of findHostPathMismatches(pod, this.#layout))
         events.pod(pod, isEssential ? "Warning" : "Normal", "NotOnThisNode", message);
     }
     worker.wake();
   }
 
-  #admit(pod: Pod): Refusal | undefined {
+  #admit(pod: Pod): PodRejection | undefined {
     const { node, hostInfo } = this.#parts;
     return admitPod({
       pod,
@@ -230,7 +230,7 @@ export class PodWorkers {
       worker.fail(preemptionFailure);
       return worker.down;
     });
-    await within(world.clock, preemptionWaitMsMax, { result: Promise.all(stops), late: undefined });
+    await raceTimeout(world.clock, preemptionWaitMsMax, { result: Promise.all(stops), late: undefined });
     const pod = this.#preemptors.get(uid);
     this.#preemptors.delete(uid);
     if (pod && !this.#isStopped) this.#start(pod, undefined);

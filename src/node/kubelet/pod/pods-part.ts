@@ -3,19 +3,19 @@ import { type Informer, isOffline, type Staleness } from "#api/client/index.ts";
 import { isMirrorPod, keyOf, mirrorAnnotation } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { KubeletBase } from "../base.ts";
-import type { ContainersPart } from "../containers/containers-part.ts";
+import type { ContainerSubsystem } from "../containers/containers-part.ts";
 import type { HostInfo } from "../node/host-info.ts";
-import type { NodePart } from "../node/node-part.ts";
+import type { NodeSubsystem } from "../node/node-part.ts";
 import type { KubeletOptions } from "../options.ts";
 import { createProbeManager, type ProbeManager } from "../probes/probe-manager.ts";
 import { PodsApi } from "../server/pods-api.ts";
-import { Interruptions } from "../shutdown/interruptions.ts";
+import { InterruptedContainers } from "../shutdown/interruptions.ts";
 import { MirrorPods } from "../static/mirror-pods.ts";
 import { StaticPods } from "../static/static-pods.ts";
 import { ProbeCounts } from "../stats/probe-metrics.ts";
 import { TerminationCounts } from "../stats/termination-metrics.ts";
-import type { VolumesPart } from "../volumes/volumes-part.ts";
-import { Fences } from "./fences.ts";
+import type { VolumeSubsystem } from "../volumes/volumes-part.ts";
+import { PodFencing } from "./fences.ts";
 import { OfflinePods } from "./offline-pods.ts";
 import { PodReporter } from "./pod-reporter.ts";
 import { isStaticPod } from "./pod-spec.ts";
@@ -24,12 +24,12 @@ import { createRuntimeCache, type RuntimeCache } from "./runtime-cache.ts";
 import { createStatusWriter, type StatusWriter } from "./status-writer.ts";
 import { Watchdog } from "./watchdog.ts";
 
-export interface PodsPart extends Disposable {
+export interface PodSubsystem extends Disposable {
   readonly workers: PodWorkers;
   readonly runtimeCache: RuntimeCache;
   readonly statuses: StatusWriter;
-  readonly fences: Fences;
-  readonly interruptions: Interruptions;
+  readonly fences: PodFencing;
+  readonly interruptions: InterruptedContainers;
   readonly probeCounts: ProbeCounts;
   readonly terminations: TerminationCounts;
   readonly podsApi: PodsApi;
@@ -43,11 +43,11 @@ export interface PodsPart extends Disposable {
   followApi(): Promise<void>;
 }
 
-export interface PodsPartOptions {
+export interface PodSubsystemOptions {
   readonly hostInfo: HostInfo;
-  readonly node: Pick<NodePart, "enforcer" | "object" | "facts" | "state" | "refresh">;
-  readonly volumes: VolumesPart;
-  readonly containers: ContainersPart;
+  readonly node: Pick<NodeSubsystem, "enforcer" | "object" | "facts" | "state" | "refresh">;
+  readonly volumes: VolumeSubsystem;
+  readonly containers: ContainerSubsystem;
   /** The pods that are bound to this node. */
   readonly boundPods: Informer<Pod> & Staleness;
   readonly settings: Pick<KubeletOptions, "cni" | "manifestDirectory" | "offlineCache" | "sharedImages">;
@@ -57,10 +57,10 @@ export interface PodsPartOptions {
  * Probes, statuses, fences and static pods all call back into the pod workers that use them, so these components are
  * built together.
  */
-export function createPodsPart(base: KubeletBase, options: PodsPartOptions): PodsPart {
+export function createPodSubsystem(base: KubeletBase, options: PodSubsystemOptions): PodSubsystem {
   const { world, client, runtime, host, events, metrics, nodeName } = base;
   const { hostInfo, node, volumes, containers, boundPods, settings } = options;
-  const interruptions = new Interruptions(base);
+  const interruptions = new InterruptedContainers(base);
   const runtimeCache = createRuntimeCache(runtime, metrics);
   const podsApi = new PodsApi();
   const terminations = new TerminationCounts();
@@ -89,7 +89,7 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
   });
   const onWritten = (pod: Pod) => workers.get(pod.metadata.uid) && workers.accept(pod);
   const statuses = createStatusWriter({ world, client, onWritten });
-  const fences: Fences = new Fences({
+  const fences: PodFencing = new PodFencing({
     log: world.log,
     client,
     runtime,

@@ -4,7 +4,7 @@
  * @see k8s.io/kubernetes/pkg/kubelet/preemption
  */
 import type { Pod } from "#api/types/core.v1.ts";
-import { isCritical } from "../eviction/ranking.ts";
+import { isCriticalPod } from "../eviction/ranking.ts";
 import { firstShortfallOf, hasPortConflict, type NodeCapacity } from "./admission.ts";
 import { isStaticPod, podRequests, qosClassOf, specOf } from "./pod-spec.ts";
 
@@ -16,7 +16,7 @@ export const preemptionFailure = {
 
 /** Returns no victims unless `pod` is critical, and would fit without them. Static pods neither preempt nor yield. */
 export function selectVictims(pod: Pod, { others, allocatable }: NodeCapacity): readonly Pod[] {
-  if (!isCritical(pod) || isStaticPod(pod) || hasPortConflict(pod, others)) return [];
+  if (!isCriticalPod(pod) || isStaticPod(pod) || hasPortConflict(pod, others)) return [];
   const isCandidate = (other: Pod) => !isStaticPod(other) && (specOf(other).priority ?? 0) < specOf(pod).priority!;
   const fitsBeside = (pods: readonly Pod[]) => !firstShortfallOf(pod, { others: pods, allocatable });
   const spared = others.filter((other) => !isCandidate(other));

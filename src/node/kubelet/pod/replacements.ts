@@ -1,6 +1,6 @@
 /** Tracks the containers of one pod that the kubelet stops in order to restart them. */
 import type { ContainerStatus } from "#node/runtime/index.ts";
-import { instancesOf, type PodView, type StopReason, type StopRequest } from "./plan.ts";
+import { containerInstancesOf, type PodView, type StopReason, type StopRequest } from "./plan.ts";
 import { findContainer, shouldRestart } from "./pod-spec.ts";
 
 /** How long the API may still show a replaced container as running after it has exited. */
@@ -13,7 +13,7 @@ const faults: ReadonlySet<StopReason> = new Set([
   "StateUnknown",
 ]);
 
-export class Replacements {
+export class ContainerReplacements {
   readonly #reasons = new Map<string, StopReason>();
 
   get byContainer(): ReadonlyMap<string, StopReason> {
@@ -42,7 +42,7 @@ export class Replacements {
       isChange(this.#reasons.get(id)) &&
       nowMs < finishedAtMs + gapHiddenMs &&
       !lastStarts.get(name)?.failure &&
-      instancesOf(containers, name).find((each) => each.state !== "created")?.id === id;
+      containerInstancesOf(containers, name).find((each) => each.state !== "created")?.id === id;
     const first = containers.find(isInGap);
     return first && Math.min(first.finishedAtMs, nowMs) + gapHiddenMs;
   }

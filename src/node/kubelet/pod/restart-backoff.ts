@@ -30,7 +30,7 @@ export function nextBackoff(backoff: Backoff | undefined, failedAtMs: number): B
 /** Backoff of a failing call to the runtime or the API. */
 export const callBackoff = { initialMs: 100, maxMs: 10_000 } as const;
 
-export interface EndedRun {
+export interface ExitedContainerRun {
   readonly attempt: number;
   readonly startedAtMs: number;
   readonly finishedAtMs: number;
@@ -46,7 +46,7 @@ export type RestartDecision =
  * restart. `delayMsMax` caps the delay (KEP-5593).
  */
 export function decideRestart(
-  run: EndedRun,
+  run: ExitedContainerRun,
   backoff: Backoff | undefined,
   nowMs: number,
   delayMsMax = maxMs,
@@ -60,7 +60,7 @@ export function decideRestart(
 }
 
 /** Reconstructs the backoff from the attempt count. */
-function backoffFromAttempts({ attempt, startedAtMs, finishedAtMs }: EndedRun): Backoff | undefined {
+function backoffFromAttempts({ attempt, startedAtMs, finishedAtMs }: ExitedContainerRun): Backoff | undefined {
   if (attempt === 0 || finishedAtMs - startedAtMs > resetMs) return undefined;
   return { delayMs: exactBackoffMs({ initialMs, maxMs }, attempt - 1), sinceMs: startedAtMs };
 }

@@ -9,21 +9,24 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { ContainerStatus } from "#node/runtime/index.ts";
 import { containersOf, findContainer, restartActionOf } from "./pod-spec.ts";
 
-export const roundAnnotation = "kubun.dev/restart-round";
+export const restartRoundAnnotation = "kubun.dev/restart-round";
 
 const restartAll = "RestartAllContainers";
 
-export const hasRounds = (pod: Pod): boolean =>
+export const hasRestartAllRule = (pod: Pod): boolean =>
   containersOf(pod).some(({ container }) => container.restartPolicyRules?.some(({ action }) => action === restartAll));
 
-export const roundOf = ({ annotations }: ContainerStatus): number => Number(annotations[roundAnnotation] ?? 0);
+export const restartRoundOf = ({ annotations }: ContainerStatus): number =>
+  Number(annotations[restartRoundAnnotation] ?? 0);
 
 /** Returns the round of the newest containers, or the next round if an exit has ended that round. */
-export function currentRound(pod: Pod, instances: readonly ContainerStatus[]): number {
-  const newest = Math.max(0, ...instances.map(roundOf));
+export function currentRestartRound(pod: Pod, instances: readonly ContainerStatus[]): number {
+  const newest = Math.max(0, ...instances.map(restartRoundOf));
   const endsRound = (instance: ContainerStatus) => {
     const container = instance.state === "exited" && findContainer(pod, instance.name)?.container;
-    return container && roundOf(instance) === newest && restartActionOf(container, instance.exitCode) === restartAll;
+    return (
+      container && restartRoundOf(instance) === newest && restartActionOf(container, instance.exitCode) === restartAll
+    );
   };
   return instances.some(endsRound) ? newest + 1 : newest;
 }

@@ -5,7 +5,7 @@
  * @see k8s.io/kubernetes/pkg/kubelet/pleg
  */
 import type { ContainerStatus, Runtime, SandboxStatus } from "#node/runtime/index.ts";
-import type { WorkMetrics } from "../stats/work-metrics.ts";
+import type { PodWorkerMetrics } from "../stats/work-metrics.ts";
 
 export interface RuntimePod {
   /** Newest attempt first. */
@@ -26,7 +26,7 @@ export interface RuntimeCache {
 
 const unknownPod: RuntimePod = { sandboxes: [], containers: [] };
 
-export function createRuntimeCache(runtime: Runtime, metrics: WorkMetrics): RuntimeCache {
+export function createRuntimeCache(runtime: Runtime, metrics: PodWorkerMetrics): RuntimeCache {
   let version = 0;
   let listing: { readonly version: number; readonly result: Promise<ReadonlyMap<string, RuntimePod>> } | undefined;
   let uidBySandbox: ReadonlyMap<string, string> = new Map();

@@ -6,7 +6,7 @@
  * @see k8s.io/kubernetes/pkg/kubelet/status
  */
 import { type Client, isOffline, resourceReferences } from "#api/client/index.ts";
-import { ApiError, isReason, keyOf, mayRestartIn, semanticallyEqual } from "#api/index.ts";
+import { ApiError, isReason, keyOf, restartPredicateOf, semanticallyEqual } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import { backoffMs, type Cancel, type World } from "#lib/base/index.ts";
@@ -96,7 +96,7 @@ export function createStatusWriter(options: {
       if (isReason(error, "NotFound")) return void entries.delete(uid);
       entry.dirty = true;
       if (isReason(error, "Conflict")) return reread(uid, entry);
-      entry.refusal = isRefusal(error) ? error.message : undefined;
+      entry.refusal = isStatusRejected(error) ? error.message : undefined;
       world.log[isOffline(client) ? "debug" : "warn"]("failed to write a pod status", {
         pod: entry.pod.metadata.name,
         error,
@@ -180,7 +180,7 @@ export function createStatusWriter(options: {
 }
 
 /** A failing webhook causes a 500. Other codes mean that the servers are busy or down, which is reported separately. */
-export const isRefusal = (error: unknown): error is ApiError =>
+export const isStatusRejected = (error: unknown): error is ApiError =>
   error instanceof ApiError && [400, 403, 422, 500].includes(error.code);
 
 /**
@@ -189,7 +189,7 @@ export const isRefusal = (error: unknown): error is ApiError =>
  */
 function keepFinalStates(wanted: PodStatus, pod: Pod): PodStatus {
   if (wanted.initContainerStatuses === undefined) return wanted;
-  const mayRestart = mayRestartIn(pod);
+  const mayRestart = restartPredicateOf(pod);
   const initContainerStatuses = wanted.initContainerStatuses.map((status) => {
     const stored = reportedStatus(pod, status.name);
     if (status.state?.terminated || !stored?.state?.terminated || mayRestart(stored)) return status;
@@ -203,7 +203,7 @@ function keepFinalStates(wanted: PodStatus, pod: Pod): PodStatus {
  * correct.
  */
 function keepNewest(entry: PodEntry, pod: Pod): void {
-  if (versionOf(pod) >= versionOf(entry.pod)) entry.pod = pod;
+  if (podResourceVersion(pod) >= podResourceVersion(entry.pod)) entry.pod = pod;
 }
 
 function cancelTimers(entry: PodEntry): void {
@@ -248,7 +248,7 @@ function fieldsOfOthers(current: PodStatus = {}): PodStatus {
 }
 
 /** Resource versions of one resource can be compared as numbers (KEP-5504). */
-export const versionOf = (pod: Pod): bigint => BigInt(pod.metadata.resourceVersion || "0");
+export const podResourceVersion = (pod: Pod): bigint => BigInt(pod.metadata.resourceVersion || "0");
 
 /**
  * Preserves other clients' conditions, and the transition times of unchanged conditions. `wanted` may be based on a

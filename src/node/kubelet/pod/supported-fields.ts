@@ -6,7 +6,7 @@ import { appArmorProfileOf } from "./apparmor.ts";
 import { graceMsMax } from "./container-stops.ts";
 import { containersOf, isStaticPod, specOf } from "./pod-spec.ts";
 
-export interface Refusal {
+export interface PodRejection {
   readonly reason: string;
   readonly message: string;
 }
@@ -17,7 +17,7 @@ export const noAppArmorMessage = "Cannot enforce AppArmor: this node has no AppA
  * Rejects a pod if ignoring a field would give the pod more access than its author allowed. The reasons match
  * upstream's.
  */
-export function unsupportedField(pod: Pod, features: RuntimeVersion): Refusal | undefined {
+export function unsupportedField(pod: Pod, features: RuntimeVersion): PodRejection | undefined {
   const { os, securityContext } = specOf(pod);
   if (os && os.name !== "linux") {
     return { reason: "PodOSNotSupported", message: "Failed to admit pod as the OS field doesn't match node OS" };

@@ -15,13 +15,13 @@ import type {
   SleepAction,
   TCPSocketAction,
 } from "#api/types/core.v1.ts";
-import { EgressRefusal, errorMessage, joinHostPort, type World } from "#lib/base/index.ts";
+import { EgressDeniedError, errorMessage, joinHostPort, type World } from "#lib/base/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
-import { Expander } from "../containers/expansion.ts";
+import { VariableExpander } from "../containers/expansion.ts";
 import type { KubeletEvents } from "../events.ts";
 import { type HttpProbeRequest, type KubeletHost, NotTlsError } from "../host.ts";
 
-export interface Handler {
+export interface ProbeOrHookHandler {
   readonly exec?: ExecAction;
   readonly httpGet?: HTTPGetAction;
   readonly tcpSocket?: TCPSocketAction;
@@ -72,7 +72,7 @@ class UnknownPortError extends Error {}
 /** Expands the container's literal variables in the command, and retries a probe that could not run. Never rejects. */
 export async function runProbe(
   dependencies: HandlerDependencies,
-  probe: Handler,
+  probe: ProbeOrHookHandler,
   target: HandlerTarget,
 ): Promise<HandlerOutcome> {
   try {
@@ -88,14 +88,14 @@ export async function runProbe(
 
 function expandCommand({ command = [] }: ExecAction, { env = [] }: Container): ExecAction {
   const values = new Map(env.map(({ name, value = "" }) => [name, value]));
-  const expander = new Expander();
+  const expander = new VariableExpander();
   return { command: command.map((word) => expander.expand(word, (name) => values.get(name))) };
 }
 
 /** An HTTP hook succeeds with any response, and is repeated without TLS if the server has none. Never rejects. */
 export async function runHook(
   dependencies: HandlerDependencies & { readonly events?: KubeletEvents },
-  hook: Handler,
+  hook: ProbeOrHookHandler,
   target: HandlerTarget,
 ): Promise<HandlerOutcome> {
   const outcome = await runHandler(dependencies, hook, { ...target, userAgent: "kube-lifecycle" });
@@ -112,7 +112,7 @@ export async function runHook(
 /** Never rejects: an error is a failed outcome. */
 export async function runHandler(
   dependencies: HandlerDependencies,
-  handler: Handler,
+  handler: ProbeOrHookHandler,
   target: HandlerTarget,
 ): Promise<HandlerOutcome> {
   try {
@@ -126,7 +126,7 @@ export async function runHandler(
     if (error instanceof NotTlsError) return { ok: false, output: error.message, isNotTls: true };
     if (handler.exec || error instanceof UnknownPortError)
       return { ok: false, output: errorMessage(error), isUnknown: true };
-    return { ok: false, output: errorMessage(error), ...(error instanceof EgressRefusal && { isRefused: true }) };
+    return { ok: false, output: errorMessage(error), ...(error instanceof EgressDeniedError && { isRefused: true }) };
   }
 }
 
@@ -220,8 +220,8 @@ async function addressOf(
   try {
     return await egress.resolve({ host: name, port, namespace: pod.metadata.namespace! });
   } catch (error) {
-    if (!(error instanceof EgressRefusal)) throw error;
-    throw new EgressRefusal(`${error.message}; remove the host field to reach the pod itself, or set hostNetwork`);
+    if (!(error instanceof EgressDeniedError)) throw error;
+    throw new EgressDeniedError(`${error.message}; remove the host field to reach the pod itself, or set hostNetwork`);
   }
 }
 
@@ -234,7 +234,7 @@ export function httpRequestOf(
   const authority = host.includes(":") ? `[${host}]` : host;
   // As upstream, the path may be a URL, whose scheme and host are ignored.
   const path = (action.path ?? "/").replace(/^(https?:)?\/\/[^/?#]+/i, "");
-  const url = `${scheme}://${authority}:${portOf(container, action.port)}${path.startsWith("/") ? path : `/${path}`}`;
+  const url = `${scheme}://${authority}:${resolveContainerPort(container, action.port)}${path.startsWith("/") ? path : `/${path}`}`;
   const given = action.httpHeaders ?? [];
   const has = (name: string) => given.some((each) => each.name.toLowerCase() === name);
   const defaults = [
@@ -252,7 +252,7 @@ async function runTcp(
   target: HandlerTarget,
 ): Promise<HandlerOutcome> {
   const { container, podIp, timeoutMs } = target;
-  const port = portOf(container, action.port);
+  const port = resolveContainerPort(container, action.port);
   const address = await addressOf(host, { name: action.host || podIp, port }, target);
   await host.connectTcp({ host: address, port, timeoutMs });
   return { ok: true, output: "" };
@@ -279,7 +279,7 @@ function runSleep({ world }: HandlerDependencies, seconds: number, timeoutMs: nu
 }
 
 /** `port` is a number, a number in a string, or the name of one of the container's ports. */
-export function portOf(container: Container, port: string | number): number {
+export function resolveContainerPort(container: Container, port: string | number): number {
   if (typeof port === "number") return port;
   const named = container.ports?.find(({ name }) => name === port);
   if (named) return named.containerPort;

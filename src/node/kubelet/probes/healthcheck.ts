@@ -44,5 +44,5 @@ export function healthcheckOf({ annotations }: ContainerStatus): Healthcheck | u
  * Returns the delay before the next check of a container that has not been healthy yet. With this delay, health is
  * detected within an eighth of the container's age, and checks take up at most half of the time.
  */
-export const startingPauseMs = ({ ageMs, tookMs }: { readonly ageMs: number; readonly tookMs: number }): number =>
+export const startupCheckDelayMs = ({ ageMs, tookMs }: { readonly ageMs: number; readonly tookMs: number }): number =>
   Math.max(50, ageMs / 8, tookMs);

@@ -2,13 +2,13 @@ import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createSimulatedRuntime } from "#node/runtime/index.ts";
 import { createMemoryHost } from "../memory-host.ts";
-import { Freezes } from "../storage/freezes.ts";
+import { PodFreezeTracker } from "../storage/freezes.ts";
 import { createProbeManager } from "./probe-manager.ts";
 
 test("probes that fail while the pod is frozen do not count, and those afterwards do", async () => {
   const world = createFakeWorld();
   const host = createMemoryHost();
-  const freezes = new Freezes(world.clock);
+  const freezes = new PodFreezeTracker(world.clock);
   const problems: string[] = [];
   const probes = createProbeManager({
     world,

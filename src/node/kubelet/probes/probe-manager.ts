@@ -8,15 +8,15 @@ import type { Cancel } from "#lib/base/index.ts";
 import type { ProbeResult } from "../pod/plan.ts";
 import type { ProbeRun } from "../stats/probe-metrics.ts";
 import { type HandlerDependencies, runHandler, runProbe } from "./handlers.ts";
-import { type Healthcheck, startingPauseMs } from "./healthcheck.ts";
+import { type Healthcheck, startupCheckDelayMs } from "./healthcheck.ts";
 import {
-  initialDelayMsOf,
+  probeInitialDelayMsOf,
   initialProbeState,
-  periodMsOf,
+  probePeriodMsOf,
   type ProbeKind,
   type ProbeState,
   stepProbe,
-  timeoutMsOf,
+  probeTimeoutMsOf,
 } from "./probe-state.ts";
 
 export interface ProbeTarget {
@@ -114,7 +114,7 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
       if (!prober.states.has(kind) || prober.timers.has(kind)) continue;
       if (kind === "startup" ? startup!.passing : startup && !startup.passing) continue;
       const probe = probeOf(prober.target, kind)!;
-      const delayMs = initialDelayMsOf(probe);
+      const delayMs = probeInitialDelayMsOf(probe);
       const dueInMs = prober.target.startedAtMs + delayMs - world.clock.now();
       // The clock may have been set back since the start of the container.
       schedule(prober, kind, Math.min(Math.max(0, dueInMs), delayMs));
@@ -140,14 +140,14 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
     const check = isHealthcheck ? runHandler : runProbe;
     const { ok, output, isDoubtful, isUnknown } = await check(options, probe, {
       ...target,
-      timeoutMs: timeoutMsOf(probe),
+      timeoutMs: probeTimeoutMsOf(probe),
     });
     if (prober.isStopped) return;
     // Ignore the failure, because the kubelet itself froze the container.
-    if (!ok && options.wasFrozen(podUid, beganMs)) return schedule(prober, kind, periodMsOf(probe));
+    if (!ok && options.wasFrozen(podUid, beganMs)) return schedule(prober, kind, probePeriodMsOf(probe));
     if (isUnknown && !isHealthcheck) {
       options.onProblem({ podUid, container, kind, ok, output, isUnknown });
-      return schedule(prober, kind, periodMsOf(probe));
+      return schedule(prober, kind, probePeriodMsOf(probe));
     }
 
     options.onRun({ podUid, container: container.name!, kind, ok });
@@ -165,10 +165,11 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
     // The container will be restarted, and the new instance gets its own probes.
     if (after.failed && kind !== "readiness") return;
     const tookMs = world.clock.monotonicMs() - beganMs;
-    const pauseMs = Math.max(0, periodMsOf(probe) - tookMs);
+    const pauseMs = Math.max(0, probePeriodMsOf(probe) - tookMs);
     const watchedMs = beganMs - (prober.firstRunMs ??= beganMs);
-    const isAwaited = kind === "readiness" && !after.passing && watchedMs < periodMsOf(probe) && options.isEager?.();
-    const soonMs = startingPauseMs({ ageMs: isStarting ? ageMs : watchedMs, tookMs });
+    const isAwaited =
+      kind === "readiness" && !after.passing && watchedMs < probePeriodMsOf(probe) && options.isEager?.();
+    const soonMs = startupCheckDelayMs({ ageMs: isStarting ? ageMs : watchedMs, tookMs });
     schedule(prober, kind, isStarting || isAwaited ? Math.min(pauseMs, soonMs) : pauseMs);
   }
 

@@ -31,6 +31,6 @@ export function stepProbe(state: ProbeState, ok: boolean, probe: Probe): ProbeSt
   return { passing: ok, streak, lastOk: ok, failed: !ok };
 }
 
-export const periodMsOf = (probe: Probe): number => (probe.periodSeconds ?? 10) * 1000;
-export const timeoutMsOf = (probe: Probe): number => Math.min((probe.timeoutSeconds ?? 1) * 1000, timerMsMax);
-export const initialDelayMsOf = (probe: Probe): number => (probe.initialDelaySeconds ?? 0) * 1000;
+export const probePeriodMsOf = (probe: Probe): number => (probe.periodSeconds ?? 10) * 1000;
+export const probeTimeoutMsOf = (probe: Probe): number => Math.min((probe.timeoutSeconds ?? 1) * 1000, timerMsMax);
+export const probeInitialDelayMsOf = (probe: Probe): number => (probe.initialDelaySeconds ?? 0) * 1000;

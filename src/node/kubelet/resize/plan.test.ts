@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { Pod } from "#api/types/core.v1.ts";
 import { planResize } from "./plan.ts";
-import { containerCgroupOf, containerSizeOf, podCgroupOf } from "./sizes.ts";
+import { containerCgroupOf, containerAllocationOf, podCgroupOf } from "./sizes.ts";
 
 const podOf = (limits: readonly number[]): Pod => ({
   metadata: {},
@@ -21,7 +21,7 @@ test("after each step, no container has a higher CPU limit than its pod; after t
       const old = podOf(before);
       const pod = podOf(after);
       const running = pod.spec!.containers.map((container, index) => {
-        return { id: container.name, container, inForce: containerSizeOf(old, old.spec!.containers[index]!) };
+        return { id: container.name, container, inForce: containerAllocationOf(old, old.spec!.containers[index]!) };
       });
       let sandbox = podCgroupOf(old);
       const groups = new Map(running.map(({ id, inForce }) => [id, containerCgroupOf(inForce)]));
@@ -33,7 +33,7 @@ test("after each step, no container has a higher CPU limit than its pod; after t
       }
       expect(sandbox).toEqual(podCgroupOf(pod));
       expect([...groups.values()]).toEqual(
-        running.map(({ container }) => containerCgroupOf(containerSizeOf(pod, container))),
+        running.map(({ container }) => containerCgroupOf(containerAllocationOf(pod, container))),
       );
     }),
   );

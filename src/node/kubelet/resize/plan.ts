@@ -7,17 +7,23 @@
 import { semanticallyEqual } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import type { CgroupResources, SandboxUsage } from "#node/runtime/index.ts";
-import { amountsOf, containerCgroupOf, type ContainerSize, containerSizeOf, podCgroupOf } from "./sizes.ts";
+import {
+  requestAndLimitOf,
+  containerCgroupOf,
+  type ContainerAllocation,
+  containerAllocationOf,
+  podCgroupOf,
+} from "./sizes.ts";
 
 export interface RunningContainer {
   readonly id: string;
   readonly container: Container;
-  readonly inForce: ContainerSize;
+  readonly inForce: ContainerAllocation;
 }
 
 export type ResizeStep = { readonly from: CgroupResources; readonly to: CgroupResources } & (
   | { readonly type: "sandbox" }
-  | { readonly type: "container"; readonly id: string; readonly name: string; readonly size: ContainerSize }
+  | { readonly type: "container"; readonly id: string; readonly name: string; readonly size: ContainerAllocation }
 );
 
 export interface ResizePlan {
@@ -31,7 +37,7 @@ export function planResize(pod: Pod, sandbox: CgroupResources, running: readonly
   const restarts = new Set<string>();
   const containerSteps: ResizeStep[] = [];
   for (const { id, container, inForce } of running) {
-    const size = containerSizeOf(pod, container);
+    const size = containerAllocationOf(pod, container);
     if (semanticallyEqual(size, inForce)) continue;
     if (needsRestart(container, inForce, size)) restarts.add(id);
     else {
@@ -46,12 +52,12 @@ export function planResize(pod: Pod, sandbox: CgroupResources, running: readonly
   return { steps: [...sandboxStep(sandbox, raised), ...containerSteps, ...sandboxStep(raised, last)], restarts };
 }
 
-function needsRestart({ resizePolicy = [] }: Container, from: ContainerSize, to: ContainerSize): boolean {
+function needsRestart({ resizePolicy = [] }: Container, from: ContainerAllocation, to: ContainerAllocation): boolean {
   return resizePolicy.some(
     ({ resourceName: name, restartPolicy }) =>
       restartPolicy === "RestartContainer" &&
       (name === "cpu" || name === "memory") &&
-      !semanticallyEqual(amountsOf(from, name), amountsOf(to, name)),
+      !semanticallyEqual(requestAndLimitOf(from, name), requestAndLimitOf(to, name)),
   );
 }
 

@@ -10,7 +10,7 @@ import * as v from "valibot";
 import { semanticallyEqual } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
-import { dictionary, opaque, tryDecodeJson } from "#lib/base/schema/index.ts";
+import { dictionary, opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
 import { type CgroupResources, type Runtime, RuntimeError } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
@@ -18,13 +18,13 @@ import { findContainer, qosClassOf } from "../pod/pod-spec.ts";
 import type { RuntimePod } from "../pod/runtime-cache.ts";
 import { lowersMemory, memoryShrinkBlocker, planResize, type ResizeStep } from "./plan.ts";
 import {
-  type ContainerSize,
-  containerSizeOf,
-  firstSizeOf,
+  type ContainerAllocation,
+  containerAllocationOf,
+  initialAllocationOf,
   podCgroupOf,
-  type PodSizes,
-  sizesOf,
-  withSizes,
+  type PodAllocation,
+  podAllocationOf,
+  withPodAllocation,
 } from "./sizes.ts";
 
 export interface PodResizeOptions {
@@ -36,7 +36,7 @@ export interface PodResizeOptions {
 }
 
 /** Why the node cannot resize a pod. `Deferred` lasts until other pods free resources. */
-export interface ResizeRefusal {
+export interface ResizeRejection {
   readonly reason: "Deferred" | "Infeasible";
   readonly message: string;
 }
@@ -47,42 +47,42 @@ export interface ResizeView {
   /** IDs of the containers that must restart to be resized. */
   readonly restarts: ReadonlySet<string>;
   /** The applied sizes of running containers, by ID. */
-  readonly inForce: ReadonlyMap<string, ContainerSize>;
-  readonly pending?: (ResizeRefusal & { readonly generation: number | undefined }) | undefined;
+  readonly inForce: ReadonlyMap<string, ContainerAllocation>;
+  readonly pending?: (ResizeRejection & { readonly generation: number | undefined }) | undefined;
   readonly inProgress?: { readonly error: string | undefined; readonly generation: number | undefined } | undefined;
 }
 
 export const notResized: ResizeView = { restarts: new Set(), inForce: new Map() };
 
 const savedSizesSchema = v.object({
-  allocated: opaque<PodSizes>(),
+  allocated: opaqueObject<PodAllocation>(),
   /** The applied resources by ID, where they differ from the annotation. */
-  sandboxes: dictionary(opaque<CgroupResources>()),
-  containers: dictionary(opaque<ContainerSize>()),
+  sandboxes: dictionary(opaqueObject<CgroupResources>()),
+  containers: dictionary(opaqueObject<ContainerAllocation>()),
 });
-export type SavedSizes = Readonly<v.InferOutput<typeof savedSizesSchema>>;
+export type AllocationCheckpoint = Readonly<v.InferOutput<typeof savedSizesSchema>>;
 
 const retryMs = 5_000;
 
 const fileOf = ({ podDirectory }: PodResizeOptions, pod: Pod) => `${podDirectory(pod.metadata.uid!)}/sizes.json`;
 
 /** Returns what a previous kubelet allocated, or undefined if that is unknown and the spec applies. */
-export async function readSavedSizes(
+export async function readAllocationCheckpoint(
   options: PodResizeOptions,
   pod: Pod,
   { sandboxes }: RuntimePod,
-): Promise<SavedSizes | undefined> {
+): Promise<AllocationCheckpoint | undefined> {
   if (qosClassOf(pod) === "BestEffort") return undefined;
   const bytes = await options.host.readFile(fileOf(options, pod));
-  const allocated = firstSizeOf<PodSizes>(sandboxes[0]);
+  const allocated = initialAllocationOf<PodAllocation>(sandboxes[0]);
   // A power cut may have left the file incomplete.
-  const saved = tryDecodeJson(savedSizesSchema, bytes) as SavedSizes | undefined;
+  const saved = tryDecodeJson(savedSizesSchema, bytes) as AllocationCheckpoint | undefined;
   return saved ?? (allocated && { allocated, sandboxes: {}, containers: {} });
 }
 
 export class PodResize {
   readonly #options: PodResizeOptions;
-  #sizes: SavedSizes;
+  #sizes: AllocationCheckpoint;
   #isSaved = true;
   /**
    * The newest generation known to match the allocated sizes. Remembering it avoids comparisons, since most pod updates
@@ -96,9 +96,9 @@ export class PodResize {
   #started: { readonly generation: number | undefined } | undefined;
   #failure: { readonly message: string; readonly retryAtMs: number } | undefined;
 
-  constructor(options: PodResizeOptions, pod: Pod, saved: SavedSizes | undefined) {
+  constructor(options: PodResizeOptions, pod: Pod, saved: AllocationCheckpoint | undefined) {
     this.#options = options;
-    this.#sizes = saved ?? { allocated: sizesOf(pod), sandboxes: {}, containers: {} };
+    this.#sizes = saved ?? { allocated: podAllocationOf(pod), sandboxes: {}, containers: {} };
     this.#mayDiffer = (pod.metadata.generation ?? 1) > 1;
   }
 
@@ -108,13 +108,13 @@ export class PodResize {
 
   /** Returns the pod with the allocated sizes. */
   allocatedPod(wanted: Pod): Pod {
-    return this.#isAllocated(wanted) ? wanted : withSizes(wanted, this.#sizes.allocated);
+    return this.#isAllocated(wanted) ? wanted : withPodAllocation(wanted, this.#sizes.allocated);
   }
 
   /**
    * Allocates the resources in the spec, unless `refusalOf` returns a reason not to. Returns whether anything changed.
    */
-  allocate(wanted: Pod, refusalOf: (pod: Pod) => ResizeRefusal | undefined): boolean {
+  allocate(wanted: Pod, refusalOf: (pod: Pod) => ResizeRejection | undefined): boolean {
     const before = this.#pending;
     this.#pending = undefined;
     if (this.#isAllocated(wanted)) return before !== undefined;
@@ -126,7 +126,7 @@ export class PodResize {
       if (!isKnown) this.#event(wanted, `Resize${refusal.reason}`, refusal.message);
       return !isKnown;
     }
-    this.#sizes = { ...this.#sizes, allocated: sizesOf(wanted) };
+    this.#sizes = { ...this.#sizes, allocated: podAllocationOf(wanted) };
     this.#isSaved = false;
     this.#mayDiffer = true;
     this.#failure = undefined;
@@ -199,11 +199,12 @@ export class PodResize {
       const { id, name, state, sandboxId } = instance;
       const container = findContainer(pod, name)?.container;
       if (!container || state !== "running" || sandboxId !== sandbox.id) return [];
-      const inForce = this.#sizes.containers[id] ?? firstSizeOf(instance) ?? containerSizeOf(pod, container);
+      const inForce =
+        this.#sizes.containers[id] ?? initialAllocationOf(instance) ?? containerAllocationOf(pod, container);
       return [{ id, container, inForce }];
     });
-    const first = firstSizeOf<PodSizes>(sandbox);
-    const ofSandbox = this.#sizes.sandboxes[sandbox.id] ?? podCgroupOf(first ? withSizes(pod, first) : pod);
+    const first = initialAllocationOf<PodAllocation>(sandbox);
+    const ofSandbox = this.#sizes.sandboxes[sandbox.id] ?? podCgroupOf(first ? withPodAllocation(pod, first) : pod);
     return { ...planResize(pod, ofSandbox, running), running };
   }
 
@@ -221,7 +222,7 @@ export class PodResize {
   #isAllocated(wanted: Pod): boolean {
     const { generation = 0 } = wanted.metadata;
     if (generation === this.#allocatedGeneration) return true;
-    const isAllocated = semanticallyEqual(sizesOf(wanted), this.#sizes.allocated);
+    const isAllocated = semanticallyEqual(podAllocationOf(wanted), this.#sizes.allocated);
     if (isAllocated) this.#allocatedGeneration = generation;
     return isAllocated;
   }

@@ -9,42 +9,43 @@
 import { hasPodLevelResources, podAmounts, semanticallyEqual } from "#api/index.ts";
 import type { Container, Pod, ResourceRequirements } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
-import { opaque, tryDecodeJson } from "#lib/base/schema/index.ts";
+import { opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { CgroupResources, ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
-import { amountOf, milli, podRequests, specOf, units } from "../pod/pod-spec.ts";
+import { resourceAmountOf, parseMilliValue, podRequests, specOf, parseQuantityValue } from "../pod/pod-spec.ts";
 
-export interface PodSizes {
+export interface PodAllocation {
   /** The value of `spec.resources`. */
   readonly pod?: ResourceRequirements | undefined;
   /** Sizes of the init and app containers, by name. */
   readonly containers: Readonly<Record<string, ResourceRequirements>>;
 }
 
-export interface ContainerSize {
+export interface ContainerAllocation {
   readonly own: ResourceRequirements;
   /** Pod-level limits, which apply where the container has none. */
   readonly podLimits?: Readonly<Record<string, string>> | undefined;
 }
 
-/** Runtime annotation that holds the initial size of a sandbox (`PodSizes`) or container (`ContainerSize`) as JSON. */
-export const sizeAnnotation = "kubun.dev/initial-resources";
+/** Runtime annotation that holds the initial size of a sandbox (`PodAllocation`) or container (`ContainerAllocation`) as JSON. */
+export const initialResourcesAnnotation = "kubun.dev/initial-resources";
 
-export const firstSizeOf = <T extends object = ContainerSize>(of: SandboxStatus | ContainerStatus | undefined) =>
-  tryDecodeJson(opaque<T>(), of?.annotations[sizeAnnotation]) as T | undefined;
+export const initialAllocationOf = <T extends object = ContainerAllocation>(
+  of: SandboxStatus | ContainerStatus | undefined,
+) => tryDecodeJson(opaqueObject<T>(), of?.annotations[initialResourcesAnnotation]) as T | undefined;
 
 /** Returns whether the container's resources have changed since the instance was created. */
 export function isResized({ resources = {} }: Container, instance: ContainerStatus): boolean {
-  const first = firstSizeOf(instance);
+  const first = initialAllocationOf(instance);
   return first !== undefined && !semanticallyEqual(first.own, resources);
 }
 
-export function sizesOf(pod: Pod): PodSizes {
+export function podAllocationOf(pod: Pod): PodAllocation {
   const { resources, containers, initContainers = [] } = specOf(pod);
   const entries = [...initContainers, ...containers].map((each) => [each.name, each.resources ?? {}] as const);
   return { ...(resources ? { pod: resources } : {}), containers: Object.fromEntries(entries) };
 }
 
-export function withSizes(pod: Pod, sizes: PodSizes): Pod {
+export function withPodAllocation(pod: Pod, sizes: PodAllocation): Pod {
   const spec = specOf(pod);
   const sized = (each: Container): Container => ({
     ...each,
@@ -54,23 +55,23 @@ export function withSizes(pod: Pod, sizes: PodSizes): Pod {
   return { ...pod, spec: { ...spec, ...lists, resources: sizes.pod } };
 }
 
-export function containerSizeOf(pod: Pod, { resources }: Container): ContainerSize {
+export function containerAllocationOf(pod: Pod, { resources }: Container): ContainerAllocation {
   const podLimits = specOf(pod).resources?.limits;
   return { own: resources ?? {}, ...(podLimits ? { podLimits } : {}) };
 }
 
 /** Returns the request and limit, in millicores for `cpu` and in bytes for `memory`. 0 means unset. */
-export function amountsOf({ own, podLimits }: ContainerSize, resource: "cpu" | "memory") {
-  const parse = resource === "cpu" ? milli : units;
+export function requestAndLimitOf({ own, podLimits }: ContainerAllocation, resource: "cpu" | "memory") {
+  const parse = resource === "cpu" ? parseMilliValue : parseQuantityValue;
   const limit = parse(own.limits?.[resource]);
   return { request: parse(own.requests?.[resource]), limit: limit || parse(podLimits?.[resource]) };
 }
 
-export function containerCgroupOf(size: ContainerSize): CgroupResources {
-  const { request, limit } = amountsOf(size, "cpu");
+export function containerCgroupOf(size: ContainerAllocation): CgroupResources {
+  const { request, limit } = requestAndLimitOf(size, "cpu");
   // A container without a request is weighted by its limit.
   const milliCpuRequest = size.own.requests?.cpu === undefined ? limit : request;
-  return cgroupOf({ milliCpuRequest, milliCpuLimit: limit, memoryLimitBytes: amountsOf(size, "memory").limit });
+  return cgroupOf({ milliCpuRequest, milliCpuLimit: limit, memoryLimitBytes: requestAndLimitOf(size, "memory").limit });
 }
 
 /** The pod's cgroup is limited only if it has a pod-level limit, or if all of its containers have limits. */
@@ -78,10 +79,10 @@ export function podCgroupOf(pod: Pod): CgroupResources {
   const spec = specOf(pod);
   const limits = podAmounts(pod, "limits");
   const limitOf = (name: string): number => {
-    const has = ({ resources }: Pick<Container, "resources">) => milli(resources?.limits?.[name]) > 0;
+    const has = ({ resources }: Pick<Container, "resources">) => parseMilliValue(resources?.limits?.[name]) > 0;
     const isLimited = has(spec) || [...(spec.initContainers ?? []), ...spec.containers].every(has);
     const limit = limits.get(name);
-    return isLimited && limit ? amountOf(name, limit) : 0;
+    return isLimited && limit ? resourceAmountOf(name, limit) : 0;
   };
   const milliCpuRequest = podRequests(pod).get("cpu") ?? 0;
   return cgroupOf({ milliCpuRequest, milliCpuLimit: limitOf("cpu"), memoryLimitBytes: limitOf("memory") });

@@ -1,7 +1,7 @@
 /** `/configz`: this kubelet's settings, in the form of upstream's KubeletConfiguration. */
 import type { Reservations } from "../eviction/reserved.ts";
 
-export interface Settings extends Reservations {
+export interface ConfigzSettings extends Reservations {
   readonly port: number;
   readonly clusterDns: readonly string[];
   readonly clusterDomain: string;
@@ -12,7 +12,7 @@ export interface Settings extends Reservations {
   readonly manifestDirectory?: string | undefined;
 }
 
-export function configurationOf(options: Settings): object {
+export function kubeletConfigurationOf(options: ConfigzSettings): object {
   const { port, clusterDns, clusterDomain, maxPods, leaseDurationSeconds } = options;
   const { podPidsLimit, seccompDefault = true } = options;
   return {

@@ -2,7 +2,7 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import type { ContainerStatus } from "#node/runtime/index.ts";
-import { instancesOf, reportedStatus } from "../pod/plan.ts";
+import { containerInstancesOf, reportedStatus } from "../pod/plan.ts";
 import { findContainer, specOf } from "../pod/pod-spec.ts";
 import { RequestError } from "./request-error.ts";
 
@@ -19,7 +19,7 @@ export function findPod(
 }
 
 /** Returns the instance whose log is read: the latest, or the one before it. */
-export function findLogged(
+export function findContainerForLogs(
   pod: Pod,
   containers: readonly ContainerStatus[],
   { container, previous }: { readonly container: string; readonly previous: boolean },
@@ -29,7 +29,7 @@ export function findLogged(
   if (!findContainer(pod, container)) {
     throw new RequestError(404, `container ${quotedContainer} not found in pod ${quotedPod}`);
   }
-  const instances = instancesOf(containers, container);
+  const instances = containerInstancesOf(containers, container);
   const waiting = reportedStatus(pod, container)?.state?.waiting;
   if (previous) {
     const ended = instances.filter(({ state }) => state === "exited");
@@ -54,14 +54,14 @@ const waitingTexts = lookupTable<string>({
 });
 
 /** Returns the running instance for exec and attach. An empty name means the first container. */
-export function findRunning(
+export function findRunningContainer(
   pod: Pod,
   containers: readonly ContainerStatus[],
   container: string,
 ): { readonly containerId: string; readonly stdinOnce: boolean } {
   const name = container || specOf(pod).containers[0]?.name || "";
   const spec = findContainer(pod, name)?.container;
-  const latest = instancesOf(containers, name)[0];
+  const latest = containerInstancesOf(containers, name)[0];
   if (spec && latest?.state === "running") return { containerId: latest.id, stdinOnce: spec.stdinOnce ?? false };
   throw new RequestError(404, `container not found (${JSON.stringify(name)})`);
 }

@@ -1,5 +1,5 @@
 /** `/healthz`, and its metrics at `/metrics/slis`. The checks pass whenever the kubelet responds at all. */
-import { formatFamily, formatLabels } from "#lib/metrics/index.ts";
+import { formatMetricFamily, formatLabels } from "#lib/metrics/index.ts";
 
 const names = ["ping", "log", "syncloop"] as const;
 
@@ -18,8 +18,11 @@ export class HealthChecks {
     const series = (labels: Readonly<Record<string, string>>, value: number) =>
       names.map((name) => ({ labels: formatLabels({ name, ...labels, type: "healthz" }), value }));
     return [
-      formatFamily({ name: "kubernetes_healthcheck", type: "gauge", help: "1 if the check succeeds" }, series({}, 1)),
-      formatFamily(
+      formatMetricFamily(
+        { name: "kubernetes_healthcheck", type: "gauge", help: "1 if the check succeeds" },
+        series({}, 1),
+      ),
+      formatMetricFamily(
         { name: "kubernetes_healthchecks_total", type: "counter", help: "Health check results" },
         series({ status: "success" }, this.#runs),
       ),

@@ -5,9 +5,9 @@
 import type { World } from "#lib/base/index.ts";
 import { type RequestClient, serveRequests } from "#lib/http/io.ts";
 import { identifyCertificate } from "#lib/pki/index.ts";
-import type { Peer } from "./access/gate.ts";
+import type { TlsPeerIdentity } from "./access/gate.ts";
 import type { KubeletApi } from "./routes.ts";
-import { tunnelOf } from "./session.ts";
+import { openSessionTunnel } from "./session.ts";
 
 /** An exec command is passed in the URL. The API server accepts 64 KiB, which can grow when it is re-encoded. */
 const headBytesMax = 256 * 1024;
@@ -55,7 +55,7 @@ export async function serveKubelet(options: KubeletServerOptions): Promise<Kubel
       return async (request, isUpgrade, exchange) => {
         const answer = await (isUpgrade ? api.upgrade(request, peer, exchange) : api.handle(request, peer, exchange));
         if (!(answer instanceof Response) || answer.ok) client.trust();
-        if (!(answer instanceof Response)) return tunnelOf(answer);
+        if (!(answer instanceof Response)) return openSessionTunnel(answer);
         // A client presents its renewed certificate only on a new connection.
         if (peer !== undefined && answer.status === 401) client.shutDown();
         return isUpgrade ? withLength(answer) : answer;
@@ -81,7 +81,7 @@ const materialOf = ({ certificate, key, apiServerCa, clientCa }: KubeletTls) => 
  * A client certificate signed by `apiServerCa` identifies an API server, because that CA signs no other client
  * certificates.
  */
-function peerOf({ certificate }: RequestClient, apiServerCa: string): Peer {
+function peerOf({ certificate }: RequestClient, apiServerCa: string): TlsPeerIdentity {
   if (typeof certificate !== "object") return undefined;
   const { commonName, organizations: groups, publicKey, pem, notAfterMs, isTrusted } = certificate;
   const presented = { ...identifyCertificate(pem), pem, notAfterMs, isTrusted };

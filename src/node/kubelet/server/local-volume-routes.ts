@@ -3,10 +3,10 @@
  * progress, and the caller should poll.
  */
 import { Hono, type MiddlewareHandler } from "hono";
-import type { LocalKind } from "#api/index.ts";
-import { localKinds } from "../storage/local-directories.ts";
+import type { LocalStorageKind } from "#api/index.ts";
+import { localStorageKinds } from "../storage/local-directories.ts";
 import type { LocalVolumes } from "../storage/local-volumes.ts";
-import type { Caller, Subresource } from "./access/gate.ts";
+import type { Caller, NodeSubresource } from "./access/gate.ts";
 import { RequestError } from "./request-error.ts";
 
 /** Legitimate transfer requests stay well below this size. */
@@ -19,14 +19,14 @@ export interface PeerEnv {
 
 export function localVolumeRoutes(
   volumes: LocalVolumes,
-  needs: (subresources: readonly Subresource[]) => MiddlewareHandler<PeerEnv>,
+  needs: (subresources: readonly NodeSubresource[]) => MiddlewareHandler<PeerEnv>,
 ): Hono<PeerEnv> {
   const routes = new Hono<PeerEnv>();
   const progress = (isComplete: boolean) => new Response("ok", { status: isComplete ? 200 : 202 });
-  for (const kind of localKinds) {
+  for (const kind of localStorageKinds) {
     routes.put(`/${kind}/:folder`, needs(["proxy"]), async (c) => {
       const { kind: sourceKind, handle = "", sizeBytes = "0", used } = c.req.query();
-      const from = { kind: sourceKind as LocalKind, handle };
+      const from = { kind: sourceKind as LocalStorageKind, handle };
       const mayBeMissing = sourceKind === "localVolumes" && used !== "true";
       return progress(
         await volumes.copy(kind, c.req.param("folder"), { from, sizeBytes: Number(sizeBytes), mayBeMissing }),

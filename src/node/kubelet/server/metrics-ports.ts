@@ -5,19 +5,19 @@
 import { type Client, createWorkQueue, type Informer, resourceReferences, type WorkQueue } from "#api/client/index.ts";
 import {
   formatMetricsPorts,
-  type MeasuredComponent,
-  measuredComponents,
+  type MetricsComponent,
+  metricsComponents,
   metricsPortsAnnotation,
-  metricsRequestOf,
+  scrapeTargetOf,
 } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
 import { type RequestServer, serveRequests } from "#lib/http/io.ts";
-import { prometheusType } from "#lib/metrics/index.ts";
+import { prometheusContentType } from "#lib/metrics/index.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
-import { createGate, type Gate } from "./access/gate.ts";
-import { Reviews } from "./access/reviews.ts";
+import { createKubeletAuth, type KubeletAuth } from "./access/gate.ts";
+import { DelegatedAuth } from "./access/reviews.ts";
 import { RequestError } from "./request-error.ts";
 
 export interface MetricsPortsOptions {
@@ -28,9 +28,9 @@ export interface MetricsPortsOptions {
   readonly services: Informer<Service>;
   readonly nodes: Informer<Node>;
   /** The components that run on this node. */
-  readonly components: readonly MeasuredComponent[];
+  readonly components: readonly MetricsComponent[];
   /** Returns a component's metrics in the Prometheus text format. */
-  readonly read: (component: MeasuredComponent) => Promise<string>;
+  readonly read: (component: MetricsComponent) => Promise<string>;
   /** The node's address in the pod network. */
   readonly address: string;
   readonly tls: KeyPair;
@@ -45,10 +45,10 @@ const heldBytesMax = 16 * 1024 * 1024;
 
 export class MetricsPorts {
   readonly #options: MetricsPortsOptions;
-  readonly #gate: Gate;
+  readonly #gate: KubeletAuth;
   readonly #queue: WorkQueue;
   readonly #subscriptions = new DisposableStack();
-  readonly #servers = new Map<MeasuredComponent, RequestServer>();
+  readonly #servers = new Map<MetricsComponent, RequestServer>();
   #tls: KeyPair;
   #problems: readonly ComponentProblem[] = [];
 
@@ -56,7 +56,7 @@ export class MetricsPorts {
     const { world, nodeName, services, nodes } = options;
     this.#options = options;
     this.#tls = options.tls;
-    this.#gate = createGate(new Reviews(options), world);
+    this.#gate = createKubeletAuth(new DelegatedAuth(options), world);
     this.#queue = createWorkQueue({ world, name: "metrics-ports", reconcile: () => this.#reconcile() });
     const wake = () => this.#queue.add(nodeName);
     void services.synced.then(wake);
@@ -81,7 +81,7 @@ export class MetricsPorts {
   reload(tls: KeyPair): void {
     this.#tls = tls;
     for (const [component, server] of this.#servers) {
-      if (measuredComponents[component].hasTls) server.reload(materialOf(tls));
+      if (metricsComponents[component].hasTls) server.reload(materialOf(tls));
     }
   }
 
@@ -111,7 +111,7 @@ export class MetricsPorts {
 
   #followServices(): void {
     const { services, components, network } = this.#options;
-    const wanted = new Set(Array.from(services.list(), (service) => metricsRequestOf(service)?.component));
+    const wanted = new Set(Array.from(services.list(), (service) => scrapeTargetOf(service)?.component));
     for (const component of components) {
       if (wanted.has(component)) {
         this.#servers.getOrInsertComputed(component, () => this.#open(component));
@@ -141,9 +141,9 @@ export class MetricsPorts {
    * Falls back to any free port if the usual port is in use. A pod with the same host port would otherwise receive the
    * scrape requests and their bearer tokens.
    */
-  #open(component: MeasuredComponent): RequestServer {
+  #open(component: MetricsComponent): RequestServer {
     const { network } = this.#options;
-    const usual = measuredComponents[component].port;
+    const usual = metricsComponents[component].port;
     try {
       if (!network.hasHostPort(usual)) return this.#listen(component, usual);
     } catch (error) {
@@ -155,12 +155,12 @@ export class MetricsPorts {
     throw new Error(`a pod uses the host port ${server.port}`);
   }
 
-  #listen(component: MeasuredComponent, port: number): RequestServer {
+  #listen(component: MetricsComponent, port: number): RequestServer {
     const { world, address } = this.#options;
     return serveRequests({
       hostname: address,
       port,
-      tls: measuredComponents[component].hasTls ? materialOf(this.#tls) : undefined,
+      tls: metricsComponents[component].hasTls ? materialOf(this.#tls) : undefined,
       clock: world.clock,
       log: world.log,
       headBytesMax,
@@ -173,11 +173,11 @@ export class MetricsPorts {
     });
   }
 
-  async #respond(component: MeasuredComponent, request: Request): Promise<Response> {
+  async #respond(component: MetricsComponent, request: Request): Promise<Response> {
     try {
       await this.#gate.checkPath(request, "/metrics");
       if (new URL(request.url).pathname !== "/metrics") throw new RequestError(404, "404 page not found");
-      return new Response(await this.#options.read(component), { headers: { "Content-Type": prometheusType } });
+      return new Response(await this.#options.read(component), { headers: { "Content-Type": prometheusContentType } });
     } catch (error) {
       return new Response(`${errorMessage(error)}\n`, { status: error instanceof RequestError ? error.status : 503 });
     }

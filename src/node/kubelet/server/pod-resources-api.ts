@@ -3,7 +3,7 @@
  * which device. kubun assigns no exclusive CPUs or memory, so those lists are always empty.
  */
 import type { Container, Pod } from "#api/types/core.v1.ts";
-import { list, message, type Method, nested, RpcError, string, strings, unary } from "#lib/grpc/index.ts";
+import { list, message, type GrpcMethod, nested, RpcError, string, strings, unaryMethod } from "#lib/grpc/index.ts";
 import { Empty, Topology } from "../devices/device-plugin-api.ts";
 import { type DevicePlugins, isHealthy } from "../devices/device-plugins.ts";
 import type { PodDevices } from "../devices/pod-devices.ts";
@@ -27,7 +27,11 @@ export interface PodResourcesSources {
   readonly plugins: DevicePlugins;
 }
 
-export function createPodResourcesApi({ pods, devices, plugins }: PodResourcesSources): ReadonlyMap<string, Method> {
+export function createPodResourcesApi({
+  pods,
+  devices,
+  plugins,
+}: PodResourcesSources): ReadonlyMap<string, GrpcMethod> {
   const ofDevice = (resourceName: string, id: string) => ({
     resourceName,
     ids: [id],
@@ -66,13 +70,13 @@ export function createPodResourcesApi({ pods, devices, plugins }: PodResourcesSo
     );
 
   const methods = {
-    List: unary(Empty, message({ pods: list(1, () => PodResources) }), () => ({ pods: pods().map(ofPod) })),
-    Get: unary(
+    List: unaryMethod(Empty, message({ pods: list(1, () => PodResources) }), () => ({ pods: pods().map(ofPod) })),
+    Get: unaryMethod(
       message({ name: string(1), namespace: string(2) }),
       message({ pod: nested(1, () => PodResources) }),
       get,
     ),
-    GetAllocatableResources: unary(Empty, message({ devices: list(1, () => Devices) }), () => ({
+    GetAllocatableResources: unaryMethod(Empty, message({ devices: list(1, () => Devices) }), () => ({
       devices: allocatable(),
     })),
   };

@@ -2,7 +2,7 @@
  * The gRPC service `v1alpha1.Pods` (KEP-4188). Local clients use it to read the node's pods with the kubelet's own
  * status, even while no API server is reachable.
  */
-import { encodeMessage, kinds, semanticallyEqual, typeOf } from "#api/index.ts";
+import { encodeProtobufMessage, kinds, semanticallyEqual, resolveStructType } from "#api/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import {
   bytes,
@@ -10,12 +10,12 @@ import {
   int,
   message,
   type MessageOf,
-  type Method,
+  type GrpcMethod,
   RpcError,
   type ServerCall,
-  stream,
+  streamMethod,
   string,
-  unary,
+  unaryMethod,
 } from "#lib/grpc/index.ts";
 import { mergeConditions } from "../pod/status-writer.ts";
 
@@ -38,12 +38,12 @@ export class PodsApi {
   readonly #pods = new Map<string, Pod>();
   readonly #watchers = new Set<Watcher>();
 
-  readonly methods: ReadonlyMap<string, Method> = new Map<string, Method>([
-    ["/v1alpha1.Pods/ListPods", unary(Empty, ListPodsResponse, () => ({ pods: this.#list().map(encode) }))],
-    ["/v1alpha1.Pods/GetPod", unary(GetPodRequest, GetPodResponse, ({ podUID }) => ({ pod: this.#get(podUID) }))],
+  readonly methods: ReadonlyMap<string, GrpcMethod> = new Map<string, GrpcMethod>([
+    ["/v1alpha1.Pods/ListPods", unaryMethod(Empty, ListPodsResponse, () => ({ pods: this.#list().map(encode) }))],
+    ["/v1alpha1.Pods/GetPod", unaryMethod(GetPodRequest, GetPodResponse, ({ podUID }) => ({ pod: this.#get(podUID) }))],
     [
       "/v1alpha1.Pods/WatchPods",
-      stream(Empty, WatchPodsEvent, (call) => ({
+      streamMethod(Empty, WatchPodsEvent, (call) => ({
         onMessage: () => this.#watch(call),
         onEnd: () => undefined,
         onDrained: () => undefined,
@@ -101,4 +101,4 @@ const ownOf = (old: Pod, status: PodStatus): PodStatus => ({
   conditions: old.status!.conditions!.filter(({ type }) => status.conditions?.some((each) => each.type === type)),
 });
 
-const encode = (pod: Pod): Uint8Array => encodeMessage(pod, typeOf(kinds.pods.type));
+const encode = (pod: Pod): Uint8Array => encodeProtobufMessage(pod, resolveStructType(kinds.pods.type));

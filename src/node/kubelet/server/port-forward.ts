@@ -2,10 +2,10 @@
 import { errorMessage, type World } from "#lib/base/index.ts";
 import { createWebSocket, type WebSocketConnection } from "#lib/websocket/index.ts";
 import type { ByteStream } from "#node/runtime/index.ts";
-import type { SessionOptions, Transport } from "./session.ts";
+import type { StreamSessionOptions, StreamTransport } from "./session.ts";
 import { SpdyConnection, type SpdyStream } from "#lib/spdy/index.ts";
 import { portChannelProtocols, portChannelsMax, servePortChannels } from "./port-forward-channels.ts";
-import { inBase64 } from "./websocket-client.ts";
+import { withBase64Channels } from "./websocket-client.ts";
 
 /** This protocol carries SPDY/3.1 frames in binary WebSocket messages (KEP-4006). */
 const tunnelProtocol = "SPDY/3.1+portforward.k8s.io";
@@ -22,7 +22,7 @@ interface Pair {
 
 export interface PortForwardOptions {
   readonly world: World;
-  readonly transport: Transport;
+  readonly transport: StreamTransport;
   /** Ports from the query. With SPDY, each connection specifies its own port instead. */
   readonly ports: readonly number[];
   readonly dial: (port: number) => Promise<ByteStream>;
@@ -31,7 +31,7 @@ export interface PortForwardOptions {
 /** Maximum number of connections waiting for their second stream. */
 const pairsMax = 256;
 
-export const portForwardSession = ({ world, transport, ports, dial }: PortForwardOptions): SessionOptions => ({
+export const portForwardSession = ({ world, transport, ports, dial }: PortForwardOptions): StreamSessionOptions => ({
   protocols: {
     websocket:
       ports.length > 0 && ports.length <= portChannelsMax
@@ -43,7 +43,7 @@ export const portForwardSession = ({ world, transport, ports, dial }: PortForwar
     if (transport === "spdy") return servePortForward(world, stream, dial);
     const socket = createWebSocket(stream);
     if (protocol === tunnelProtocol) return servePortForward(world, tunnelOf(socket), dial);
-    return servePortChannels(protocol.includes("base64.") ? inBase64(socket) : socket, ports, dial);
+    return servePortChannels(protocol.includes("base64.") ? withBase64Channels(socket) : socket, ports, dial);
   },
 });
 

@@ -11,7 +11,7 @@ import {
   type RemoteCommandStreams,
   serveRemoteCommand,
 } from "./remote-command.ts";
-import type { SessionOptions, Transport } from "./session.ts";
+import type { StreamSessionOptions, StreamTransport } from "./session.ts";
 import { acceptSpdyClient, spdyCommandProtocols } from "./spdy-client.ts";
 import { channelProtocols, createWebSocketClient } from "./websocket-client.ts";
 
@@ -57,11 +57,11 @@ export function remoteCommandSession({
 }: RemoteCommand & {
   readonly world: World;
   readonly runtime: Runtime;
-  readonly transport: Transport;
+  readonly transport: StreamTransport;
   readonly containerId: string;
   /** From the container's spec. */
   readonly stdinOnce: boolean;
-}): SessionOptions {
+}): StreamSessionOptions {
   const { stdin, tty } = streams;
   return {
     protocols: { websocket: channelProtocols, spdy: spdyCommandProtocols },

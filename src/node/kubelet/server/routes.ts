@@ -6,16 +6,22 @@
 import { type Context, Hono, type MiddlewareHandler } from "hono";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { OpenExchange } from "#lib/http/index.ts";
-import { prometheusType } from "#lib/metrics/index.ts";
+import { prometheusContentType } from "#lib/metrics/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { RequireAccess } from "../extension.ts";
 import type { KubeletHost } from "../host.ts";
 import type { RuntimePod } from "../pod/runtime-cache.ts";
-import type { Reports } from "../stats/reports.ts";
+import type { StatsProvider } from "../stats/reports.ts";
 import type { LocalVolumes } from "../storage/local-volumes.ts";
-import { type Caller, createGate, type IsQuarantined, type Peer, type Subresource } from "./access/gate.ts";
-import { Reviews, type ReviewsOptions } from "./access/reviews.ts";
-import { findLogged, findPod, findRunning } from "./find-container.ts";
+import {
+  type Caller,
+  createKubeletAuth,
+  type IsQuarantined,
+  type TlsPeerIdentity,
+  type NodeSubresource,
+} from "./access/gate.ts";
+import { DelegatedAuth, type DelegatedAuthOptions } from "./access/reviews.ts";
+import { findContainerForLogs, findPod, findRunningContainer } from "./find-container.ts";
 import { HealthChecks } from "./health.ts";
 import { localVolumeRoutes, type PeerEnv } from "./local-volume-routes.ts";
 import { logQueryOf, logStream } from "./logs.ts";
@@ -24,19 +30,25 @@ import { portForwardSession } from "./port-forward.ts";
 import { remoteCommandOf, remoteCommandSession } from "./remote-command-session.ts";
 import { RequestError } from "./request-error.ts";
 import { runCommand } from "./run-command.ts";
-import { acceptSession, type Session, type SessionOptions, type Transport, transportOf } from "./session.ts";
+import {
+  acceptSession,
+  type StreamSession,
+  type StreamSessionOptions,
+  type StreamTransport,
+  streamTransportOf,
+} from "./session.ts";
 
 export interface KubeletApi {
   /** Entries have the form `GET /healthz/:name`. `ALL` matches every method. */
   readonly routes: readonly string[];
   /** `peer` is the identity in the connection's client certificate. */
-  handle(request: Request, peer: Peer, exchange?: OpenExchange): Promise<Response>;
+  handle(request: Request, peer: TlsPeerIdentity, exchange?: OpenExchange): Promise<Response>;
   /** Handles a request with an Upgrade header. A rejection is returned as an ordinary response. */
-  upgrade(request: Request, peer: Peer, exchange?: OpenExchange): Promise<Response | Session>;
+  upgrade(request: Request, peer: TlsPeerIdentity, exchange?: OpenExchange): Promise<Response | StreamSession>;
   readonly closeQuarantinedStreams: () => void;
 }
 
-export interface KubeletApiOptions extends ReviewsOptions {
+export interface KubeletApiOptions extends DelegatedAuthOptions {
   readonly runtime: Runtime;
   readonly host: KubeletHost;
   readonly pods: () => Iterable<Pod>;
@@ -49,7 +61,7 @@ export interface KubeletApiOptions extends ReviewsOptions {
   /** Returns an image blob that other nodes may copy. */
   readonly imageBlob: (digest: string) => Blob | undefined;
   readonly isQuarantined?: IsQuarantined | undefined;
-  readonly reports: Reports;
+  readonly reports: StatsProvider;
   readonly offerServers: ((servers: unknown) => Promise<string>) | undefined;
   /** Returns the object that `/configz` serves. */
   readonly configuration: () => object;
@@ -57,8 +69,8 @@ export interface KubeletApiOptions extends ReviewsOptions {
 
 /** Carries the session out of a route, since Hono routes can only return responses. */
 interface Upgrade {
-  readonly transport: Transport;
-  session?: Session;
+  readonly transport: StreamTransport;
+  session?: StreamSession;
 }
 
 interface Env {
@@ -67,12 +79,12 @@ interface Env {
 
 export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   const { world, runtime } = options;
-  const reviews = new Reviews(options);
-  const gate = createGate(reviews, world, options.isQuarantined);
+  const reviews = new DelegatedAuth(options);
+  const gate = createKubeletAuth(reviews, world, options.isQuarantined);
   const app = new Hono<Env>();
   /** Permission for any one of the subresources is enough. */
   const needs =
-    (subresources: readonly Subresource[], verb?: string): MiddlewareHandler<PeerEnv> =>
+    (subresources: readonly NodeSubresource[], verb?: string): MiddlewareHandler<PeerEnv> =>
     async (c, next) => {
       await gate.check(c.req.raw, c.env, subresources, verb);
       await next();
@@ -119,7 +131,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     app.get(
       path,
       needs(["metrics"]),
-      async () => new Response(await report(), { headers: { "Content-Type": prometheusType } }),
+      async () => new Response(await report(), { headers: { "Content-Type": prometheusContentType } }),
     );
   }
   app.on(["GET", "POST"], "/stats/summary", needs(["stats"]), async (c) =>
@@ -150,7 +162,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     const query = new URL(c.req.url).searchParams;
     const pod = findPod(options.pods(), { ...of, uid: c.req.query("uid") });
     const { containers } = await options.runtimePod(pod.metadata.uid!);
-    const { id } = findLogged(pod, containers, { container, previous: query.get("previous") === "true" });
+    const { id } = findContainerForLogs(pod, containers, { container, previous: query.get("previous") === "true" });
     const body = logStream(runtime, id, logQueryOf(query, world.clock.now()), c.req.raw.signal);
     return new Response(body, { headers: { "Content-Type": "text/plain" } });
   });
@@ -159,7 +171,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     const { namespace = "", pod: name = "", uid = c.req.query("uid"), container = "" } = c.req.param();
     const pod = findPod(options.pods(), { namespace, pod: name, uid });
     const { containers } = await options.runtimePod(pod.metadata.uid!);
-    return findRunning(pod, containers, container);
+    return findRunningContainer(pod, containers, container);
   };
   const remoteCommand = (isExec: boolean) => (c: Context<Env>) =>
     upgraded(c, async (transport) => {
@@ -189,7 +201,10 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   app.all("/portForward/:namespace/:pod", entersContainers, portForward);
   app.all("/portForward/:namespace/:pod/:uid", entersContainers, portForward);
 
-  async function upgraded(c: Context<Env>, open: (transport: Transport) => Promise<SessionOptions>): Promise<Response> {
+  async function upgraded(
+    c: Context<Env>,
+    open: (transport: StreamTransport) => Promise<StreamSessionOptions>,
+  ): Promise<Response> {
     const { upgrade } = c.env;
     if (!upgrade) throw new RequestError(400, "unable to upgrade: missing upgrade headers in request");
     const { transport } = upgrade;
@@ -209,7 +224,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     closeQuarantinedStreams: gate.closeQuarantinedStreams,
     handle: async (request, peer, exchange) => app.fetch(request, { peer, exchange }),
     async upgrade(request, peer, exchange) {
-      const transport = transportOf(request);
+      const transport = streamTransportOf(request);
       if (!transport) return textResponse(400, `unable to upgrade to ${request.headers.get("Upgrade") ?? ""}`);
       const upgrade: Upgrade = { transport };
       const response = await app.fetch(request, { peer, exchange, upgrade });

@@ -5,23 +5,23 @@ import { acceptKeyOf } from "#lib/websocket/index.ts";
 import type { ByteStream } from "#node/runtime/index.ts";
 import { RequestError } from "./request-error.ts";
 
-export type Transport = "websocket" | "spdy";
+export type StreamTransport = "websocket" | "spdy";
 
 /** An accepted upgrade. The listener responds with 101 and `headers`, and passes the byte stream to `serve`. */
-export interface Session {
+export interface StreamSession {
   readonly headers: Headers;
   /** Resolves when the session is over; never rejects. */
   serve(stream: ByteStream): Promise<void>;
 }
 
-export interface SessionOptions {
+export interface StreamSessionOptions {
   /** Supported subprotocols, in order of preference. The empty string matches clients that request none. */
-  readonly protocols: Readonly<Record<Transport, readonly string[]>>;
+  readonly protocols: Readonly<Record<StreamTransport, readonly string[]>>;
   readonly serve: (stream: ByteStream, protocol: string) => Promise<void>;
 }
 
 /** Returns undefined if the request has no supported Upgrade header. */
-export function transportOf(request: Request): Transport | undefined {
+export function streamTransportOf(request: Request): StreamTransport | undefined {
   const upgrade = (request.headers.get("Upgrade") ?? "").toLowerCase();
   return upgrade === "websocket" ? "websocket" : upgrade.startsWith("spdy/3.1") ? "spdy" : undefined;
 }
@@ -29,9 +29,9 @@ export function transportOf(request: Request): Transport | undefined {
 export async function acceptSession(
   world: World,
   request: Request,
-  transport: Transport,
-  { protocols, serve }: SessionOptions,
-): Promise<Session> {
+  transport: StreamTransport,
+  { protocols, serve }: StreamSessionOptions,
+): Promise<StreamSession> {
   const supported = protocols[transport];
   const header = transport === "websocket" ? "Sec-WebSocket-Protocol" : "X-Stream-Protocol-Version";
   const offered = request.headers.get(header) ?? "";
@@ -57,7 +57,7 @@ export async function acceptSession(
 }
 
 /** Starts the session in process, and returns the client's end of its connection. */
-export function tunnelOf(session: Session): Tunnel {
+export function openSessionTunnel(session: StreamSession): Tunnel {
   const fromClient = new TransformStream<Uint8Array>();
   let end: (() => void) | undefined;
   const toClient = new TransformStream<Uint8Array>({

@@ -1,4 +1,4 @@
-import type { Method } from "#lib/grpc/index.ts";
+import type { GrpcMethod } from "#lib/grpc/index.ts";
 
 /** The kubelet's local sockets, relative to the driver directory. The paths match upstream's. */
 export const socketPaths = {
@@ -8,4 +8,4 @@ export const socketPaths = {
 } as const;
 
 /** The gRPC methods served on each socket. */
-export type SocketMethods = Readonly<Record<keyof typeof socketPaths, ReadonlyMap<string, Method>>>;
+export type SocketMethods = Readonly<Record<keyof typeof socketPaths, ReadonlyMap<string, GrpcMethod>>>;

@@ -3,7 +3,7 @@ import type { World } from "#lib/base/index.ts";
 import type { ByteStream } from "#node/runtime/index.ts";
 import type { RemoteCommandClient, RemoteCommandInput, RemoteCommandStreams } from "./remote-command.ts";
 import { SpdyConnection, type SpdyStream } from "#lib/spdy/index.ts";
-import { parseSize } from "./websocket-client.ts";
+import { parseTerminalSize } from "./websocket-client.ts";
 
 export const spdyCommandProtocols = ["v4.channel.k8s.io"] as const;
 
@@ -87,7 +87,7 @@ async function readResize(stream: SpdyStream | undefined, input: RemoteCommandIn
     for await (const chunk of stream.readable) {
       // Each line is a JSON object. Only the last size counts.
       const last = new TextDecoder().decode(chunk).trim().split("\n").at(-1) ?? "";
-      const size = parseSize(new TextEncoder().encode(last));
+      const size = parseTerminalSize(new TextEncoder().encode(last));
       if (size) input.resize(size);
     }
   } catch {

@@ -23,7 +23,7 @@ export function createWebSocketClient(
   options: { readonly protocol: string; readonly streams: RemoteCommandStreams },
 ): RemoteCommandClient {
   const { protocol, streams } = options;
-  const socket = protocol.includes("base64.") ? inBase64(connection) : connection;
+  const socket = protocol.includes("base64.") ? withBase64Channels(connection) : connection;
   const send = (channel: number, bytes: Uint8Array) => sendOnChannel(socket, channel, bytes);
   return {
     async receive(input) {
@@ -37,7 +37,7 @@ export function createWebSocketClient(
             if (payload.length > 0) await input.stdin(payload);
             break;
           case channels.resize: {
-            const size = parseSize(payload);
+            const size = parseTerminalSize(payload);
             if (size) input.resize(size);
             break;
           }
@@ -59,7 +59,7 @@ export function createWebSocketClient(
 const digitZero = 0x30;
 
 /** Turns binary messages into text and back: the channel is a digit, and the payload is in base64. */
-export function inBase64(socket: WebSocketConnection): WebSocketConnection {
+export function withBase64Channels(socket: WebSocketConnection): WebSocketConnection {
   return {
     ...socket,
     send: (message) => socket.sendText(new TextEncoder().encode(`${message[0]}${message.subarray(1).toBase64()}`)),
@@ -81,7 +81,7 @@ export function sendOnChannel(socket: WebSocketConnection, channel: number, byte
 }
 
 /** Parses `{"Width":80,"Height":24}`, and ignores anything else. */
-export function parseSize(bytes: Uint8Array): { readonly columns: number; readonly rows: number } | undefined {
+export function parseTerminalSize(bytes: Uint8Array): { readonly columns: number; readonly rows: number } | undefined {
   try {
     const { Width: columns, Height: rows } = JSON.parse(new TextDecoder().decode(bytes)) as Record<string, unknown>;
     return typeof columns === "number" && typeof rows === "number" ? { columns, rows } : undefined;

@@ -4,24 +4,24 @@
  */
 import { shutdownReason } from "#api/kubun/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { errorMessage, within } from "#lib/base/index.ts";
+import { errorMessage, raceTimeout } from "#lib/base/index.ts";
 import type { ContainerStatus } from "#node/runtime/index.ts";
 import type { KubeletBase } from "../base.ts";
 import { findContainer, shouldRestart } from "../pod/pod-spec.ts";
 
-export type InterruptionsOptions = Pick<KubeletBase, "world" | "host" | "runtime" | "directory">;
+export type InterruptedContainersOptions = Pick<KubeletBase, "world" | "host" | "runtime" | "directory">;
 
 /** The exit code of a process that SIGTERM has killed. */
 const terminatedExitCode = 143;
 const writeMsMax = 5_000;
 
-export class Interruptions {
-  readonly #options: InterruptionsOptions;
+export class InterruptedContainers {
+  readonly #options: InterruptedContainersOptions;
   /** Holds one container ID per line. */
   readonly #path: string;
   #ids = new Set<string>();
 
-  constructor(options: InterruptionsOptions) {
+  constructor(options: InterruptedContainersOptions) {
     this.#options = options;
     this.#path = `${options.directory}/interrupted-containers`;
   }
@@ -42,7 +42,7 @@ export class Interruptions {
     const kept = (await runtime.listContainers()).map(({ id }) => id).filter((id) => this.#ids.has(id));
     this.#ids = new Set([...kept, ...added]);
     const result = host.writeFile(this.#path, [...this.#ids].join("\n"), 0o600).catch(errorMessage);
-    const error = await within(world.clock, writeMsMax, { result, late: "the disk did not respond in time" });
+    const error = await raceTimeout(world.clock, writeMsMax, { result, late: "the disk did not respond in time" });
     if (error !== undefined) world.log.error("failed to record which containers the shutdown interrupts", { error });
   }
 

@@ -5,19 +5,19 @@
  */
 import { isOffline } from "#api/client/index.ts";
 import { isShutDown } from "#api/kubun/index.ts";
-import { sleep, within } from "#lib/base/index.ts";
+import { sleep, raceTimeout } from "#lib/base/index.ts";
 import type { KubeletBase } from "../base.ts";
-import type { NodePart } from "../node/node-part.ts";
+import type { NodeSubsystem } from "../node/node-part.ts";
 import { graceSecondsMin } from "../pod/plan.ts";
 import { graceSecondsOf } from "../pod/pod-spec.ts";
 import type { PodWorker } from "../pod/pod-worker.ts";
-import type { PodsPart } from "../pod/pods-part.ts";
+import type { PodSubsystem } from "../pod/pods-part.ts";
 import { shutdownGroups, type ShutdownPeriod } from "./plan.ts";
 import { recordStaleCopies, type StaleCopiesOptions } from "./stale-copies.ts";
 
 export interface NodeShutdownOptions extends StaleCopiesOptions, Pick<KubeletBase, "client" | "events"> {
-  readonly node: NodePart;
-  readonly pods: PodsPart;
+  readonly node: NodeSubsystem;
+  readonly pods: PodSubsystem;
   readonly periods: readonly ShutdownPeriod[];
 }
 
@@ -77,7 +77,7 @@ async function stopPods(
     const graceMs = Math.min(graceSecondsOf(worker.pod) * 1000, periodMs);
     worker.shutDown({ stage: "stopping", deadlineMs: clock.now() + graceMs });
     const result = Promise.race([worker.suspended, worker.down]);
-    return within(clock, graceMs + graceSecondsMin * 1000 + cleanupMsMax, { result, late: undefined });
+    return raceTimeout(clock, graceMs + graceSecondsMin * 1000 + cleanupMsMax, { result, late: undefined });
   });
   await Promise.all(stops);
 }
@@ -85,5 +85,5 @@ async function stopPods(
 /** Returns whether the pods' current statuses reached the API in time. */
 function flush({ world, pods }: NodeShutdownOptions, workers: readonly PodWorker[]): Promise<boolean> {
   const writes = workers.map(({ pod, synced }) => synced.then(() => pods.statuses.written(pod.metadata.uid!)));
-  return within(world.clock, writesMsMax, { result: Promise.all(writes).then(() => true), late: false });
+  return raceTimeout(world.clock, writesMsMax, { result: Promise.all(writes).then(() => true), late: false });
 }

@@ -28,7 +28,7 @@ export const shutdownFailure = {
 } as const;
 
 /** Reports whether the node shutdown controller wants the pod to fail, so that it is replaced once it has stopped. */
-export function isToldToMove({ metadata, status }: Pod): boolean {
+export function isMarkedForRescheduling({ metadata, status }: Pod): boolean {
   const condition = findCondition(status?.conditions, "DisruptionTarget");
   return condition?.status === "True" && condition.reason === shutdownReason && !metadata.deletionTimestamp;
 }

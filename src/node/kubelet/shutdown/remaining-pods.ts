@@ -1,8 +1,8 @@
 /** Stops pods directly through the runtime, because their kubelet is down or has not stopped them. */
 import type { ContainerStatus } from "#node/runtime/index.ts";
-import { graceSecondsMin, isLive } from "../pod/plan.ts";
-import { type Handler, runHook } from "../probes/handlers.ts";
-import { Interruptions } from "./interruptions.ts";
+import { graceSecondsMin, isContainerLive } from "../pod/plan.ts";
+import { type ProbeOrHookHandler, runHook } from "../probes/handlers.ts";
+import { InterruptedContainers } from "./interruptions.ts";
 import { recordStaleCopies, type StaleCopiesOptions } from "./stale-copies.ts";
 import { stopInstructionsOf } from "./stop-annotation.ts";
 
@@ -14,8 +14,8 @@ import { stopInstructionsOf } from "./stop-annotation.ts";
  */
 export async function stopRemainingPods(options: StaleCopiesOptions, periodMs: number): Promise<void> {
   const { world, runtime } = options;
-  const live = (await runtime.listContainers()).filter(isLive);
-  const interruptions = new Interruptions(options);
+  const live = (await runtime.listContainers()).filter(isContainerLive);
+  const interruptions = new InterruptedContainers(options);
   await interruptions.load();
   await interruptions.record(live);
   await recordStaleCopies(options);
@@ -27,7 +27,7 @@ export async function stopRemainingPods(options: StaleCopiesOptions, periodMs: n
     const leftMs = () => beganMs + Math.min(graceSeconds * 1000, periodMs) - world.clock.monotonicMs();
     if (preStop && leftMs() > 0) {
       const target = { pod: { metadata: {} }, container: { name }, containerId, podIp: "", timeoutMs: leftMs() };
-      const { ok, output } = await runHook(options, preStop as Handler, target);
+      const { ok, output } = await runHook(options, preStop as ProbeOrHookHandler, target);
       if (!ok) world.log.warn("preStop hook failed", { container: name, output });
     }
     await turn;
@@ -43,6 +43,6 @@ export async function stopRemainingPods(options: StaleCopiesOptions, periodMs: n
   });
   const failed = (await Promise.allSettled(stops)).find((each) => each.status === "rejected");
   if (failed) throw failed.reason;
-  const left = (await runtime.listContainers()).filter(isLive).map(({ name }) => name);
+  const left = (await runtime.listContainers()).filter(isContainerLive).map(({ name }) => name);
   if (left.length > 0) throw new Error(`these containers are still running: ${left.join(", ")}`);
 }

@@ -1,4 +1,4 @@
-import { within } from "#lib/base/index.ts";
+import { raceTimeout } from "#lib/base/index.ts";
 import type { KubeletBase } from "../base.ts";
 import { MountedDirectories } from "../storage/identity/mounted-directories.ts";
 
@@ -19,5 +19,5 @@ export async function recordStaleCopies(options: StaleCopiesOptions): Promise<vo
     const mounts = (await directories.list()).filter(({ holdsData }) => holdsData);
     await Promise.all(mounts.map((mount) => directories.compare(mount).catch(warn)));
   };
-  await within(clock, checkMsMax, { result: compareAll().catch(warn), late: undefined });
+  await raceTimeout(clock, checkMsMax, { result: compareAll().catch(warn), late: undefined });
 }

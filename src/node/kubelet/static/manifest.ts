@@ -16,8 +16,8 @@ import {
   yamlMediaType,
 } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { sourceAnnotation, specOf } from "../pod/pod-spec.ts";
-import { referencesOf } from "../volumes/configmaps-and-secrets.ts";
+import { configSourceAnnotation, specOf } from "../pod/pod-spec.ts";
+import { referencedObjectsOf } from "../volumes/configmaps-and-secrets.ts";
 
 /**
  * The pod is named `<name>-<node>`. Its UID is a hash of the manifest, so a changed manifest is a different pod. Throws
@@ -33,7 +33,7 @@ export function staticPodOf(bytes: Uint8Array, nodeName: string): Pod {
   // Hash before defaulting, because defaults may change with an upgrade.
   const uid = hashOf(canonicalJson([given, object.spec]));
   const spec = specOf(object);
-  const own = { [sourceAnnotation]: "file", "kubernetes.io/config.hash": uid };
+  const own = { [configSourceAnnotation]: "file", "kubernetes.io/config.hash": uid };
   const pod: Pod = {
     apiVersion: "v1",
     kind: "Pod",
@@ -68,7 +68,7 @@ const localVolumes = ["emptyDir", "hostPath", "downwardAPI", "projected", "image
 
 function needOfApi(pod: Pod): string | undefined {
   const { serviceAccountName, runtimeClassName, volumes = [] } = specOf(pod);
-  const [reference] = referencesOf(pod);
+  const [reference] = referencedObjectsOf(pod);
   if (reference) return `the ${reference.kind} ${reference.name}`;
   if (serviceAccountName) return "a service account";
   if (runtimeClassName) return "a runtime class";

@@ -4,7 +4,7 @@
  */
 import { formatTime, keyOf, semanticallyEqual } from "#api/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
-import { graceSecondsOf, sourceAnnotation } from "../pod/pod-spec.ts";
+import { graceSecondsOf, configSourceAnnotation } from "../pod/pod-spec.ts";
 import type { PodWorkers } from "../pod/pod-workers.ts";
 import type { RuntimeCache } from "../pod/runtime-cache.ts";
 import { mergeConditions } from "../pod/status-writer.ts";
@@ -45,7 +45,7 @@ export class StaticPods {
     // Files may have changed while the kubelet was down. These pods have no spec until their file is found.
     for (const uid of await runtimeCache.uids()) {
       const [sandbox] = (await runtimeCache.pod(uid)).sandboxes;
-      if (sandbox?.annotations[sourceAnnotation] !== "file") continue;
+      if (sandbox?.annotations[configSourceAnnotation] !== "file") continue;
       const { podName: name, podNamespace: namespace, annotations } = sandbox;
       this.#running.set(uid, { metadata: { uid, name, namespace, annotations } });
     }

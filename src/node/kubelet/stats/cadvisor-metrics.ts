@@ -2,8 +2,14 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import type { CgroupResources, DiskUsage, NetworkUsage, ResourceUsage } from "#node/runtime/index.ts";
 import { findContainer } from "../pod/pod-spec.ts";
-import { type Family, formatFamily, formatLabels, joinLabels, type Value } from "#lib/metrics/index.ts";
-import { containerCgroupOf, containerSizeOf } from "../resize/sizes.ts";
+import {
+  type MetricFamily,
+  formatMetricFamily,
+  formatLabels,
+  joinLabels,
+  type MetricSample,
+} from "#lib/metrics/index.ts";
+import { containerCgroupOf, containerAllocationOf } from "../resize/sizes.ts";
 import type { ContainerSample, NodeSample } from "./sampler.ts";
 
 export function formatCadvisorMetrics(sample: NodeSample): string {
@@ -16,7 +22,7 @@ export function formatCadvisorMetrics(sample: NodeSample): string {
     })),
   );
   const ofContainers = containerFamilies.map(({ of, ...family }) =>
-    formatFamily(
+    formatMetricFamily(
       family,
       containers.flatMap(({ labels, ...container }) =>
         of(container).flatMap(({ value, more = "" }) =>
@@ -30,7 +36,7 @@ export function formatCadvisorMetrics(sample: NodeSample): string {
 
 type MeasuredContainer = ContainerSample & { readonly resources: CgroupResources };
 
-interface ContainerFamily extends Family {
+interface ContainerFamily extends MetricFamily {
   readonly of: (container: MeasuredContainer) => readonly {
     readonly value: number | undefined;
     /** Labels in addition to the container's common ones. */
@@ -48,11 +54,11 @@ function labelsOf(pod: Pod | undefined, container?: ContainerSample, id = contai
 
 function resourcesOf(pod: Pod, { status }: ContainerSample): CgroupResources {
   const found = findContainer(pod, status.name);
-  return containerCgroupOf(containerSizeOf(pod, found?.container ?? { name: status.name }));
+  return containerCgroupOf(containerAllocationOf(pod, found?.container ?? { name: status.name }));
 }
 
 const family =
-  (type: Family["type"]) =>
+  (type: MetricFamily["type"]) =>
   (name: string, help: string, of: (usage: ResourceUsage) => number | undefined): ContainerFamily => ({
     name: `container_${name}`,
     type,
@@ -140,7 +146,7 @@ type Labeled = ContainerSample & { readonly labels: string };
 
 function formatDisks({ usage }: NodeSample, containers: readonly Labeled[]): string {
   const series = (name: string, help: string, of: (disk: DiskUsage) => number): string =>
-    formatFamily(
+    formatMetricFamily(
       { name: `container_fs_${name}`, type: "counter", help },
       containers.flatMap(({ labels, usage: { disks, atMs } }) =>
         disks.map((disk) => {
@@ -153,7 +159,7 @@ function formatDisks({ usage }: NodeSample, containers: readonly Labeled[]): str
   const { disk, atMs } = usage;
   const node = formatLabels({ ...labelsOf(undefined), device: disk.device });
   const ofNode = (name: string, help: string, value: number): string =>
-    formatFamily({ name: `container_fs_${name}`, type: "gauge", help }, [{ labels: node, value, atMs }]);
+    formatMetricFamily({ name: `container_fs_${name}`, type: "gauge", help }, [{ labels: node, value, atMs }]);
   return [
     series("reads_bytes_total", "Bytes read", ({ readBytes }) => readBytes),
     series("writes_bytes_total", "Bytes written", ({ writtenBytes }) => writtenBytes),
@@ -177,9 +183,9 @@ function formatNetworks({ usage, pods }: NodeSample): string {
   return (["receive", "transmit"] as const)
     .flatMap((direction) =>
       networkCounts.map(({ name, help, of }) =>
-        formatFamily(
+        formatMetricFamily(
           { name: `container_network_${direction}_${name}_total`, type: "counter", help: `${help}: ${direction}` },
-          devices.map(({ network, labels }): Value => {
+          devices.map(({ network, labels }): MetricSample => {
             const count = direction === "receive" ? network.received : network.sent;
             return { labels, value: of(count), atMs: usage.atMs };
           }),
@@ -204,16 +210,16 @@ function formatMachine({ machine, usage }: NodeSample): string {
   const { bootId, machineId, systemUuid } = machine;
   const labels = formatLabels({ boot_id: bootId, machine_id: machineId, system_uuid: systemUuid });
   const one = (name: string, help: string, value: number): string =>
-    formatFamily({ name, type: "gauge", help }, [{ labels, value }]);
+    formatMetricFamily({ name, type: "gauge", help }, [{ labels, value }]);
   const versions = formatLabels({ kernelVersion: machine.kernelVersion, osVersion: machine.osImage });
   return [
     one("machine_cpu_cores", "Logical CPUs", machine.cpus),
     one("machine_memory_bytes", "Memory", machine.memoryBytes),
     one("machine_swap_bytes", "Swap", usage.memory.swapTotalBytes),
-    formatFamily({ name: "cadvisor_version_info", type: "gauge", help: "Kernel and OS versions of the node" }, [
+    formatMetricFamily({ name: "cadvisor_version_info", type: "gauge", help: "Kernel and OS versions of the node" }, [
       { labels: versions, value: 1 },
     ]),
-    formatFamily({ name: "container_scrape_error", type: "gauge", help: "1 if containers could not be read" }, [
+    formatMetricFamily({ name: "container_scrape_error", type: "gauge", help: "1 if containers could not be read" }, [
       { labels: "", value: 0 },
     ]),
   ].join("");

@@ -1,11 +1,17 @@
 /** `/metrics`: the kubelet's own metrics, with upstream's names. */
 import type { Pod } from "#api/types/core.v1.ts";
-import { type Family, formatFamily, formatLabels, formatProcessMetrics, type Value } from "#lib/metrics/index.ts";
+import {
+  type MetricFamily,
+  formatMetricFamily,
+  formatLabels,
+  formatProcessMetrics,
+  type MetricSample,
+} from "#lib/metrics/index.ts";
 import type { FileSystemUsage } from "./machine-usage.ts";
 import type { ClaimSample, NodeSample } from "./sampler.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 
-export interface KubeletFacts {
+export interface KubeletMetricsInput {
   readonly nodeName: string;
   readonly version: string;
   readonly sandboxes: readonly SandboxStatus[];
@@ -16,9 +22,9 @@ export interface KubeletFacts {
   readonly volumeCounts: readonly Readonly<Record<"desired" | "actual", number>>[];
 }
 
-const gauge = (name: string, help: string): Family => ({ name, type: "gauge", help });
+const gauge = (name: string, help: string): MetricFamily => ({ name, type: "gauge", help });
 
-export function formatKubeletMetrics(facts: KubeletFacts): string {
+export function formatKubeletMetrics(facts: KubeletMetricsInput): string {
   const { nodeName, version, sandboxes, containers, sample, volumeCounts } = facts;
   const states = Map.groupBy(containers, ({ state }) => state);
   const ofStates = [...states].map(([state, { length }]) => ({
@@ -31,24 +37,24 @@ export function formatKubeletMetrics(facts: KubeletFacts): string {
   }));
   const running = sandboxes.filter(({ state }) => state === "ready").length;
   const build = formatLabels({ git_version: version, platform: `linux/${sample.machine.architecture}` });
-  const one = (family: Family, value: number): string => formatFamily(family, [{ labels: "", value }]);
+  const one = (family: MetricFamily, value: number): string => formatMetricFamily(family, [{ labels: "", value }]);
   return [
-    formatFamily(gauge("kubelet_node_name", "Name of the node"), [
+    formatMetricFamily(gauge("kubelet_node_name", "Name of the node"), [
       { labels: formatLabels({ node: nodeName }), value: 1 },
     ]),
     one(gauge("kubelet_running_pods", "Pods with a running sandbox"), running),
-    formatFamily(gauge("kubelet_running_containers", "Containers by state"), ofStates),
-    formatFamily(
+    formatMetricFamily(gauge("kubelet_running_containers", "Containers by state"), ofStates),
+    formatMetricFamily(
       gauge("volume_manager_total_volumes", "Volumes that pods need (desired) and that are set up (actual)"),
       ofVolumes,
     ),
     formatVolumes(facts),
-    formatFamily(gauge("kubernetes_build_info", "Version of this binary"), [{ labels: build, value: 1 }]),
+    formatMetricFamily(gauge("kubernetes_build_info", "Version of this binary"), [{ labels: build, value: 1 }]),
     formatProcessMetrics(sample.usage.process),
   ].join("");
 }
 
-const volumeFamilies: readonly (Family & { readonly of: (usage: FileSystemUsage) => number })[] = [
+const volumeFamilies: readonly (MetricFamily & { readonly of: (usage: FileSystemUsage) => number })[] = [
   { ...gauge("available_bytes", "Available bytes in the volume"), of: ({ availableBytes }) => availableBytes },
   { ...gauge("capacity_bytes", "Size of the volume"), of: ({ totalBytes }) => totalBytes },
   { ...gauge("used_bytes", "Used bytes of the volume"), of: ({ usedBytes }) => usedBytes },
@@ -58,7 +64,7 @@ const volumeFamilies: readonly (Family & { readonly of: (usage: FileSystemUsage)
 ];
 
 /** Pods may share a claim, but a series may appear only once. */
-function formatVolumes({ podClaims }: KubeletFacts): string {
+function formatVolumes({ podClaims }: KubeletMetricsInput): string {
   const byLabels = new Map(
     podClaims.flatMap(({ pod, claims }) =>
       claims.map(({ claim, usage }) => {
@@ -69,9 +75,9 @@ function formatVolumes({ podClaims }: KubeletFacts): string {
   );
   return volumeFamilies
     .map(({ of, name, ...family }) =>
-      formatFamily(
+      formatMetricFamily(
         { ...family, name: `kubelet_volume_stats_${name}` },
-        [...byLabels].map(([labels, usage]): Value => ({ labels, value: of(usage) })),
+        [...byLabels].map(([labels, usage]): MetricSample => ({ labels, value: of(usage) })),
       ),
     )
     .join("");

@@ -39,8 +39,8 @@ export interface FileSystemUsage {
   readonly inodesFree: number;
 }
 
-/** The `/proc` files to read, keyed as in `MachineTexts`. */
-export const machineFiles = {
+/** The `/proc` files to read, keyed as in `ProcFileContents`. */
+export const procFilePaths = {
   stat: "/proc/stat",
   memory: "/proc/meminfo",
   virtualMemory: "/proc/vmstat",
@@ -51,13 +51,13 @@ export const machineFiles = {
   process: "/proc/self/stat",
 } as const;
 
-export type MachineTexts = Readonly<Record<keyof typeof machineFiles, string>>;
+export type ProcFileContents = Readonly<Record<keyof typeof procFilePaths, string>>;
 
 const tickNs = 1e7;
 const foreignDevices = /^(lo|veth|docker|br-|kub[0-9a-f])/;
 
 export function parseMachineUsage(
-  texts: MachineTexts,
+  texts: ProcFileContents,
   { atMs, disk }: Pick<MachineUsage, "atMs" | "disk">,
 ): MachineUsage {
   const [user = 0, nice = 0, system = 0, , , irq = 0, softIrq = 0, steal = 0] = (
@@ -81,7 +81,7 @@ export function parseMachineUsage(
   };
 }
 
-function parseMemory({ memory, virtualMemory }: MachineTexts): MachineMemory {
+function parseMemory({ memory, virtualMemory }: ProcFileContents): MachineMemory {
   const values = new Map([...memory.matchAll(/^(\S+):\s+(\d+)/gm)].map(([, name, kib]) => [name, Number(kib) * 1024]));
   const bytes = (name: string): number => values.get(name) ?? 0;
   const events = (name: string): number => Number(new RegExp(`^${name} (\\d+)`, "m").exec(virtualMemory)?.[1] ?? 0);
@@ -99,7 +99,7 @@ function parseMemory({ memory, virtualMemory }: MachineTexts): MachineMemory {
   };
 }
 
-function parseNetworks({ networks, routes }: MachineTexts): readonly NetworkUsage[] {
+function parseNetworks({ networks, routes }: ProcFileContents): readonly NetworkUsage[] {
   const main = /^(\S+)\t00000000\t/m.exec(routes)?.[1];
   const own = [...parseNetDev(networks).values()].filter(({ device }) => !foreignDevices.test(device));
   return own.toSorted((a, b) => Number(b.device === main) - Number(a.device === main));

@@ -2,12 +2,12 @@
 import type { Runtime } from "#node/runtime/index.ts";
 import type { Clock } from "#lib/base/index.ts";
 import {
-  type Family,
-  formatFamily,
+  type MetricFamily,
+  formatMetricFamily,
   formatHistograms,
   formatLabels,
   Histogram,
-  type Value,
+  type MetricSample,
 } from "#lib/metrics/index.ts";
 
 const operations = {
@@ -37,12 +37,12 @@ class Operations extends Histogram {
   errors = 0;
 }
 
-export interface MeasuredRuntime {
+export interface InstrumentedRuntime {
   readonly runtime: Runtime;
   formatMetrics(): string;
 }
 
-export function measureRuntime(runtime: Runtime, clock: Clock): MeasuredRuntime {
+export function instrumentRuntime(runtime: Runtime, clock: Clock): InstrumentedRuntime {
   const all = new Map<Operation, Operations>();
   const measured = (method: (...parameters: unknown[]) => Promise<unknown>, operation: Operation) => {
     const own = new Operations(boundsSeconds);
@@ -79,7 +79,7 @@ export function measureRuntime(runtime: Runtime, clock: Clock): MeasuredRuntime 
   return { runtime: proxy, formatMetrics: () => format(all) };
 }
 
-const family = (name: string, type: Family["type"], help: string): Family => ({
+const family = (name: string, type: MetricFamily["type"], help: string): MetricFamily => ({
   name: `kubelet_runtime_operations${name}`,
   type,
   help,
@@ -89,14 +89,14 @@ const durations = family("_duration_seconds", "histogram", "Duration of runtime 
 function format(all: ReadonlyMap<Operation, Operations>): string {
   const used = [...all].filter(([, { count }]) => count > 0);
   const labeled = used.map(([name, own]) => ({ labels: formatLabels({ operation_type: name }), own }));
-  const values = (of: (own: Operations) => number): readonly Value[] =>
+  const values = (of: (own: Operations) => number): readonly MetricSample[] =>
     labeled.map(({ labels, own }) => ({ labels, value: of(own) }));
   return [
-    formatFamily(
+    formatMetricFamily(
       family("_total", "counter", "Runtime operations"),
       values(({ count }) => count),
     ),
-    formatFamily(
+    formatMetricFamily(
       family("_errors_total", "counter", "Failed runtime operations"),
       values((each) => each.errors),
     ),

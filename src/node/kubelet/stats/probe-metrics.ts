@@ -1,7 +1,7 @@
 /** `/metrics/probes`: how often the probes of each container succeeded and failed. */
 import type { Pod } from "#api/types/core.v1.ts";
 import type { ProbeKind } from "../probes/probe-state.ts";
-import { formatFamily, formatLabels } from "#lib/metrics/index.ts";
+import { formatMetricFamily, formatLabels } from "#lib/metrics/index.ts";
 
 export interface ProbeRun {
   readonly podUid: string;
@@ -37,6 +37,6 @@ export class ProbeCounts {
       const labels = formatLabels({ namespace, pod: name, pod_uid: uid });
       return name === "" ? [] : [...ofPod].map(([own, value]) => ({ labels: `${own},${labels}`, value }));
     });
-    return formatFamily({ name: "prober_probe_total", type: "counter", help: "Probes by result" }, values);
+    return formatMetricFamily({ name: "prober_probe_total", type: "counter", help: "Probes by result" }, values);
   }
 }

@@ -3,17 +3,17 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { repeat } from "#lib/base/index.ts";
 import { formatCacheMetrics } from "#lib/cache/index.ts";
 import { formatCadvisorMetrics } from "./cadvisor-metrics.ts";
-import { formatKubeletMetrics, type KubeletFacts } from "./kubelet-metrics.ts";
-import type { MeasuredRuntime } from "./measured-runtime.ts";
+import { formatKubeletMetrics, type KubeletMetricsInput } from "./kubelet-metrics.ts";
+import type { InstrumentedRuntime } from "./measured-runtime.ts";
 import type { ProbeCounts } from "./probe-metrics.ts";
-import { formatResourceMetrics, scrapeErrors } from "./resource-metrics.ts";
+import { formatResourceMetrics, formatScrapeErrors } from "./resource-metrics.ts";
 import { type ClaimSample, createSampler, type SamplerOptions } from "./sampler.ts";
-import { summaryOf } from "./summary.ts";
+import { statsSummaryOf } from "./summary.ts";
 import type { TerminationCounts } from "./termination-metrics.ts";
 import { historyPeriodMs, UsageHistory } from "./usage-history.ts";
-import type { WorkMetrics } from "./work-metrics.ts";
+import type { PodWorkerMetrics } from "./work-metrics.ts";
 
-export interface Reports {
+export interface StatsProvider {
   /** Each returns the Prometheus text format. */
   readonly metrics: Readonly<Record<"kubelet" | "cadvisor" | "probes" | "resource", () => Promise<string>>>;
   summary(options: { readonly onlyCpuAndMemory: boolean }): Promise<object>;
@@ -21,11 +21,11 @@ export interface Reports {
   stop(): void;
 }
 
-export interface ReportsOptions extends Omit<SamplerOptions, "runtime"> {
+export interface StatsProviderOptions extends Omit<SamplerOptions, "runtime"> {
   readonly version: string;
-  readonly measured: MeasuredRuntime;
-  readonly work: WorkMetrics;
-  readonly volumeCounts: () => KubeletFacts["volumeCounts"];
+  readonly measured: InstrumentedRuntime;
+  readonly work: PodWorkerMetrics;
+  readonly volumeCounts: () => KubeletMetricsInput["volumeCounts"];
   /** Never rejects, and does not wait for a hung volume. */
   readonly claimsOf: (pod: Pod) => Promise<readonly ClaimSample[]>;
   readonly probes: ProbeCounts;
@@ -34,7 +34,7 @@ export interface ReportsOptions extends Omit<SamplerOptions, "runtime"> {
   readonly moreMetrics?: (() => Promise<string>) | undefined;
 }
 
-export function createReports(options: ReportsOptions): Reports {
+export function createStatsProvider(options: StatsProviderOptions): StatsProvider {
   const { world, nodeName, version, measured, probes, terminations } = options;
   const { runtime } = measured;
   const sampler = createSampler({ ...options, runtime });
@@ -69,7 +69,7 @@ export function createReports(options: ReportsOptions): Reports {
           return formatResourceMetrics(await sampler.current());
         } catch (error) {
           world.log.warn("failed to read container usage", { error });
-          return scrapeErrors(1);
+          return formatScrapeErrors(1);
         }
       },
     },
@@ -78,7 +78,7 @@ export function createReports(options: ReportsOptions): Reports {
       const images = await runtime.images.list();
       const imageBytes = images.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
       const { pidsMax } = sample.machine;
-      return summaryOf({ sample, previous: sampler.previous, imageBytes, pidsMax, onlyCpuAndMemory });
+      return statsSummaryOf({ sample, previous: sampler.previous, imageBytes, pidsMax, onlyCpuAndMemory });
     },
   };
 }

@@ -1,62 +1,62 @@
 /** `/metrics/resource`: CPU, memory and swap, as metrics-server reads them. */
-import { type Family, formatFamily, formatLabels, type Value } from "#lib/metrics/index.ts";
+import { type MetricFamily, formatMetricFamily, formatLabels, type MetricSample } from "#lib/metrics/index.ts";
 import type { ContainerSample, NodeSample, PodSample } from "./sampler.ts";
 
 const seconds = (ns: number): number => ns / 1e9;
 
 export function formatResourceMetrics({ usage, pods }: NodeSample): string {
   const { atMs, cpu, memory } = usage;
-  const ofNode = (value: number): readonly Value[] => [{ labels: "", value, atMs }];
+  const ofNode = (value: number): readonly MetricSample[] => [{ labels: "", value, atMs }];
   const containers = pods.flatMap((pod) =>
     pod.containers.map((container) => ({ ...container, labels: labelsOf(pod, container) })),
   );
-  const ofContainers = (value: (container: ContainerSample) => number | undefined): readonly Value[] =>
+  const ofContainers = (value: (container: ContainerSample) => number | undefined): readonly MetricSample[] =>
     containers.flatMap(({ labels, ...container }) => {
       const found = value(container);
       return found === undefined ? [] : [{ labels, value: found, atMs: container.usage.atMs }];
     });
-  const ofPods = (value: (pod: PodSample) => number | undefined): readonly Value[] =>
+  const ofPods = (value: (pod: PodSample) => number | undefined): readonly MetricSample[] =>
     pods.flatMap((pod) => {
       const found = value(pod);
       return found === undefined ? [] : [{ labels: labelsOf(pod), value: found, atMs }];
     });
   const started = containers.map(({ labels, status }) => ({ labels, value: status.startedAtMs / 1000 }));
   return [
-    formatFamily(
+    formatMetricFamily(
       families.containerCpu,
       ofContainers((each) => seconds(each.usage.cpu.totalNs)),
     ),
-    formatFamily(
+    formatMetricFamily(
       families.containerMemory,
       ofContainers((each) => each.usage.memory.workingSetBytes),
     ),
-    formatFamily(families.containerStart, started),
-    formatFamily(
+    formatMetricFamily(families.containerStart, started),
+    formatMetricFamily(
       families.containerSwap,
       ofContainers((each) => each.usage.memory.swapBytes),
     ),
-    formatFamily(families.nodeCpu, ofNode(seconds(cpu.totalNs))),
-    formatFamily(families.nodeMemory, ofNode(memory.workingSetBytes)),
-    formatFamily(families.nodeSwap, ofNode(memory.swapBytes)),
-    formatFamily(
+    formatMetricFamily(families.nodeCpu, ofNode(seconds(cpu.totalNs))),
+    formatMetricFamily(families.nodeMemory, ofNode(memory.workingSetBytes)),
+    formatMetricFamily(families.nodeSwap, ofNode(memory.swapBytes)),
+    formatMetricFamily(
       families.podCpu,
       ofPods((pod) => seconds(pod.cpuNs)),
     ),
-    formatFamily(
+    formatMetricFamily(
       families.podMemory,
-      ofPods((pod) => sum(pod, (each) => each.usage.memory.workingSetBytes)),
+      ofPods((pod) => sumOverContainers(pod, (each) => each.usage.memory.workingSetBytes)),
     ),
-    formatFamily(
+    formatMetricFamily(
       families.podSwap,
-      ofPods((pod) => sum(pod, (each) => each.usage.memory.swapBytes)),
+      ofPods((pod) => sumOverContainers(pod, (each) => each.usage.memory.swapBytes)),
     ),
-    scrapeErrors(0),
+    formatScrapeErrors(0),
   ].join("");
 }
 
 /** Formats the scrape error gauges. A failed scrape returns only these, with the value 1. */
-export const scrapeErrors = (value: 0 | 1): string =>
-  [families.error, families.formerError].map((each) => formatFamily(each, [{ labels: "", value }])).join("");
+export const formatScrapeErrors = (value: 0 | 1): string =>
+  [families.error, families.formerError].map((each) => formatMetricFamily(each, [{ labels: "", value }])).join("");
 
 function labelsOf({ pod }: PodSample, container?: ContainerSample): string {
   const { name = "", namespace = "" } = pod.metadata;
@@ -64,13 +64,16 @@ function labelsOf({ pod }: PodSample, container?: ContainerSample): string {
 }
 
 /** Returns undefined if no container has the value. */
-export function sum(pod: PodSample, value: (container: ContainerSample) => number | undefined): number | undefined {
+export function sumOverContainers(
+  pod: PodSample,
+  value: (container: ContainerSample) => number | undefined,
+): number | undefined {
   const values = pod.containers.map(value).filter((each) => each !== undefined);
   return values.length === 0 ? undefined : values.reduce((total, each) => total + each, 0);
 }
 
-const counter = (name: string, help: string): Family => ({ name, type: "counter", help });
-const gauge = (name: string, help: string): Family => ({ name, type: "gauge", help });
+const counter = (name: string, help: string): MetricFamily => ({ name, type: "counter", help });
+const gauge = (name: string, help: string): MetricFamily => ({ name, type: "gauge", help });
 
 const families = {
   containerCpu: counter("container_cpu_usage_seconds_total", "CPU time that the container has used"),

@@ -5,12 +5,12 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
 import type { ContainerStatus, ContainerUsage, NetworkUsage, Runtime, SandboxStatus } from "#node/runtime/index.ts";
-import type { KubeletHost, Machine } from "../host.ts";
+import type { KubeletHost, MachineInfo } from "../host.ts";
 import type { FileSystemUsage, MachineUsage } from "./machine-usage.ts";
 
 export interface NodeSample {
   readonly nodeName: string;
-  readonly machine: Machine;
+  readonly machine: MachineInfo;
   readonly usage: MachineUsage;
   readonly pods: readonly PodSample[];
 }
@@ -42,7 +42,7 @@ export interface SamplerOptions {
   readonly nodeName: string;
   readonly host: KubeletHost;
   /** Returns undefined until the kubelet has started. */
-  readonly machine: () => Machine | undefined;
+  readonly machine: () => MachineInfo | undefined;
   readonly runtime: Runtime;
   readonly pods: () => Iterable<Pod>;
 }

@@ -2,7 +2,7 @@
 import { formatTime } from "#api/index.ts";
 import type { NetworkUsage } from "#node/runtime/index.ts";
 import type { MachineUsage } from "./machine-usage.ts";
-import { sum } from "./resource-metrics.ts";
+import { sumOverContainers } from "./resource-metrics.ts";
 import type { ContainerSample, NodeSample, PodSample } from "./sampler.ts";
 
 export interface SummaryInput {
@@ -15,7 +15,7 @@ export interface SummaryInput {
   readonly onlyCpuAndMemory: boolean;
 }
 
-export function summaryOf({ sample, previous, imageBytes, pidsMax, onlyCpuAndMemory }: SummaryInput): object {
+export function statsSummaryOf({ sample, previous, imageBytes, pidsMax, onlyCpuAndMemory }: SummaryInput): object {
   const { usage, machine, nodeName } = sample;
   const { atMs, memory, disk, networks } = usage;
   const time = formatTime(atMs);
@@ -52,8 +52,9 @@ function podOf({ pod, usage, previous, isFull }: PodInput): object {
   const { atMs } = usage;
   const before = previous?.pods.find(({ sandbox }) => sandbox.id === pod.sandbox.id);
   const { name, namespace, uid } = pod.pod.metadata;
-  const total = (value: (container: ContainerSample) => number | undefined): number => sum(pod, value) ?? 0;
-  const swapUsageBytes = sum(pod, (each) => each.usage.memory.swapBytes);
+  const total = (value: (container: ContainerSample) => number | undefined): number =>
+    sumOverContainers(pod, value) ?? 0;
+  const swapUsageBytes = sumOverContainers(pod, (each) => each.usage.memory.swapBytes);
   return {
     podRef: { name, namespace, uid },
     startTime: formatTime(pod.sandbox.createdAtMs),

@@ -1,6 +1,6 @@
 /** Keeps the last hours of node and pod usage at one-minute resolution, for `agent top --since`. */
 import { keyOf } from "#api/index.ts";
-import { sum } from "./resource-metrics.ts";
+import { sumOverContainers } from "./resource-metrics.ts";
 import type { NodeSample } from "./sampler.ts";
 
 /** Unix time in ms, average cores since the previous point, and working set bytes. */
@@ -28,7 +28,7 @@ export class UsageHistory {
   add({ usage, pods }: NodeSample): void {
     const { atMs } = usage;
     for (const each of pods) {
-      const bytes = sum(each, ({ usage: own }) => own.memory.workingSetBytes) ?? 0;
+      const bytes = sumOverContainers(each, ({ usage: own }) => own.memory.workingSetBytes) ?? 0;
       this.#add(keyOf(each.pod), { uid: each.pod.metadata.uid, atMs, cpuNs: each.cpuNs }, bytes);
     }
     this.#add(nodeKey, { uid: undefined, atMs, cpuNs: usage.cpu.totalNs }, usage.memory.workingSetBytes);

@@ -6,7 +6,7 @@ import { formatLabels, latencyBounds, Registry } from "#lib/metrics/index.ts";
 /** Upstream's slow pod alert has a 60 s threshold, so there must be buckets above 60 s. */
 const bounds = [...latencyBounds, 120, 300, 600];
 
-export class WorkMetrics {
+export class PodWorkerMetrics {
   readonly #clock: Clock;
   readonly #registry = new Registry();
   readonly #starts = this.#durations(

@@ -4,10 +4,10 @@
 import { isOffline } from "#api/client/index.ts";
 import { CsiDrivers, type CsiDriversOptions } from "./csi/csi-drivers.ts";
 import { CsiVolumes, type CsiVolumesOptions } from "./csi/csi-volumes.ts";
-import { Freezes } from "./freezes.ts";
-import { createHostPaths } from "./host-paths.ts";
+import { PodFreezeTracker } from "./freezes.ts";
+import { createHostPathPlugin } from "./host-paths.ts";
 import { PathGuard, type PathGuardOptions } from "./identity/path-guard.ts";
-import { Inventory, type InventoryOptions } from "./inventory.ts";
+import { VolumeInventory, type VolumeInventoryOptions } from "./inventory.ts";
 import { LocalVolumes, type LocalVolumesOptions } from "./local-volumes.ts";
 import { MountMonitor } from "./mount-monitor.ts";
 import { createNfsVolumes } from "./nfs.ts";
@@ -17,7 +17,7 @@ import { PodStorage, type PodStorageOptions } from "./pod-storage.ts";
 export type StorageOptions = Omit<PodStorageOptions, "plugins" | "monitor"> &
   Omit<CsiVolumesOptions, "drivers" | "monitor"> &
   CsiDriversOptions &
-  InventoryOptions &
+  VolumeInventoryOptions &
   Omit<LocalVolumesOptions, "inventory" | "freezes" | "usersOf" | "paths"> &
   Omit<PathGuardOptions, "monitor"> &
   PodMountsOptions;
@@ -27,8 +27,8 @@ export function createStorage(options: StorageOptions) {
   const monitor = new MountMonitor(options.world.clock, options.host.storage);
   const csi = new CsiVolumes({ ...options, drivers, monitor });
   const paths = new PathGuard({ ...options, monitor });
-  const inventory = new Inventory(options);
-  const freezes = new Freezes(options.world.clock);
+  const inventory = new VolumeInventory(options);
+  const freezes = new PodFreezeTracker(options.world.clock);
   const local: LocalVolumes = new LocalVolumes({
     ...options,
     inventory,
@@ -38,7 +38,7 @@ export function createStorage(options: StorageOptions) {
     usersOf: (path) => pods.usersOf(path),
   });
   // Local volumes are represented as CSI volumes, so their plugin must come first.
-  const plugins = [local, csi, createNfsVolumes(options, monitor), createHostPaths(options, paths)];
+  const plugins = [local, csi, createNfsVolumes(options, monitor), createHostPathPlugin(options, paths)];
   const pods = new PodStorage({ ...options, plugins, monitor });
   return { drivers, csi, local, inventory, freezes, monitor, paths, pods };
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type Expansion, expandOnNode } from "./expansion.ts";
+import { type NodeExpansionOptions, expandOnNode } from "./expansion.ts";
 import { InfeasibleError } from "./volume-plugin.ts";
 
 test("a shared volume that has already grown needs no driver support on the node", async () => {
@@ -9,5 +9,5 @@ test("a shared volume that has already grown needs no driver support on the node
     get: async (_: unknown, { name }: { name: string }) => (name === "claim" ? claim : { spec: { capacity } }),
   };
   const expand = () => Promise.reject(new InfeasibleError("not supported"));
-  expect(await expandOnNode({ client, claim, expand, knownBytes: 1 } as unknown as Expansion)).toBe(2);
+  expect(await expandOnNode({ client, claim, expand, knownBytes: 1 } as unknown as NodeExpansionOptions)).toBe(2);
 });

@@ -37,7 +37,7 @@ export function needsExpansion(claim: PersistentVolumeClaim, knownBytes: number)
   return claim.spec!.accessModes!.includes("ReadWriteMany") && storageBytes(claim.status?.capacity) > knownBytes;
 }
 
-export interface Expansion {
+export interface NodeExpansionOptions {
   readonly world: World;
   readonly client: Client;
   readonly claim: PersistentVolumeClaim;
@@ -52,7 +52,7 @@ export async function expandOnNode({
   knownBytes,
   expand,
   ...of
-}: Expansion): Promise<number | undefined> {
+}: NodeExpansionOptions): Promise<number | undefined> {
   const { name = "", namespace } = of.claim.metadata;
   // Re-read the claim, because the watch may lag behind this node's own writes.
   let claim = await client.get(persistentVolumeClaims, { name, namespace });

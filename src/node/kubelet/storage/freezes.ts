@@ -4,7 +4,7 @@ import type { Clock } from "#lib/base/index.ts";
 /** Long enough for any probe with a reasonable timeout to finish. */
 const rememberedMs = 10 * 60_000;
 
-export class Freezes {
+export class PodFreezeTracker {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #freezes = new Set<{ readonly podUids: readonly string[]; endedMs: number }>();
 

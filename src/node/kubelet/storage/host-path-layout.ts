@@ -4,7 +4,7 @@
 export const savedFileName = "file";
 
 /** A restore into a mount point unpacks its files in this subdirectory. */
-export const innerStageName = ".kubun-restore";
+export const restoreStagingName = ".kubun-restore";
 
 /** Returns true for the entries of a directory that is empty, or that is the root of a new file system. */
 export const holdsNoData = (names: readonly string[]): boolean => names.every((name) => name === "lost+found");

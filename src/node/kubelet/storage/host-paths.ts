@@ -10,7 +10,7 @@ import type { PathGuard } from "./identity/path-guard.ts";
 import { createPodMounts, type PodMountsOptions } from "./pod-mounts.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 
-export function createHostPaths(of: PodMountsOptions, paths: PathGuard): VolumePlugin {
+export function createHostPathPlugin(of: PodMountsOptions, paths: PathGuard): VolumePlugin {
   const { host } = of;
   const mounts = createPodMounts(of, "local-volume");
   /** One lock per device. Two pods may start concurrently, and the device must be formatted only once. */

@@ -9,11 +9,11 @@ import {
   isVolumeDirectoryName,
   labelBytesMax,
   localDirectories,
-  localKinds,
-  parseLabel,
+  localStorageKinds,
+  parseVolumeLabel,
 } from "./local-directories.ts";
 
-export interface InventoryOptions {
+export interface VolumeInventoryOptions {
   readonly world: World;
   readonly client: Client;
   readonly host: KubeletHost;
@@ -26,14 +26,14 @@ export interface InventoryOptions {
 /** Polling interval, to detect outside changes to the disk and restores of the store. */
 const periodMs = 15_000;
 
-export class Inventory {
-  readonly #options: InventoryOptions;
+export class VolumeInventory {
+  readonly #options: VolumeInventoryOptions;
   readonly #turn = new Semaphore(1);
   #cancel: Cancel | undefined;
   /** Most nodes never have a local volume. This flag lets such nodes query the API only once. */
   #isKnownAbsent = false;
 
-  constructor(options: InventoryOptions) {
+  constructor(options: VolumeInventoryOptions) {
     this.#options = options;
   }
 
@@ -74,12 +74,12 @@ export class Inventory {
   async #read(): Promise<readonly LocalFolder[]> {
     const { host, directory } = this.#options;
     const directories: LocalFolder[] = [];
-    for (const kind of localKinds) {
+    for (const kind of localStorageKinds) {
       const parent = `${directory}/${localDirectories[kind]}`;
       for (const name of (await host.list(parent)).filter(isVolumeDirectoryName).toSorted()) {
         const label =
           kind === "localVolumes" && (await host.readFile(siblingPath(`${parent}/${name}`, "label"), labelBytesMax));
-        directories.push({ kind, name, ...(label && parseLabel(label)) });
+        directories.push({ kind, name, ...(label && parseVolumeLabel(label)) });
       }
     }
     return directories.slice(0, inventoryFoldersMax);

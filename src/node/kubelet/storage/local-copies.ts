@@ -1,10 +1,10 @@
 /**
  * Runs the copies that populate this node's volume directories. A controller polls for each copy until it is complete.
  */
-import { Semaphore, within, type World } from "#lib/base/index.ts";
+import { Semaphore, raceTimeout, type World } from "#lib/base/index.ts";
 import { InconsistentCopyError } from "./storage-host.ts";
 
-export interface CopyWork {
+export interface VolumeCopyTask {
   /** A request with a different `id` for the same target starts a new copy, once the current copy has finished. */
   readonly id: string;
   /** The local directories that the copy reads. */
@@ -13,7 +13,7 @@ export interface CopyWork {
 }
 
 interface Copy {
-  readonly work: CopyWork;
+  readonly work: VolumeCopyTask;
   readonly done: Promise<void>;
   readonly abort: AbortController;
   state: "waiting" | "running" | "ended";
@@ -32,7 +32,7 @@ const copiesAtOnce = 2;
  */
 const outcomeMs = 10 * 60_000;
 
-export class LocalCopies {
+export class VolumeCopyTasks {
   readonly #world: World;
   /** Keyed by target path. */
   readonly #copies = new Map<string, Copy>();
@@ -46,12 +46,12 @@ export class LocalCopies {
    * Starts the copy unless it is already running. Returns false if the copy has not finished yet and the caller should
    * poll again. Rejects if the copy failed.
    */
-  async ask(target: string, work: CopyWork): Promise<boolean> {
+  async ask(target: string, work: VolumeCopyTask): Promise<boolean> {
     const known = this.#copies.get(target);
     const isOutdated = known?.state === "ended" && known.work.id !== work.id;
     const copy = known === undefined || isOutdated ? this.#begin(target, work) : known;
     const result = Promise.allSettled([copy.done]);
-    const [outcome] = (await within(this.#world.clock, waitMs, { result, late: undefined })) ?? [];
+    const [outcome] = (await raceTimeout(this.#world.clock, waitMs, { result, late: undefined })) ?? [];
     if (outcome === undefined || copy.work.id !== work.id) return false;
     if (outcome.status === "rejected" && !(outcome.reason instanceof InconsistentCopyError)) this.#forget(target, copy);
     await copy.done;
@@ -59,7 +59,7 @@ export class LocalCopies {
   }
 
   /** Runs a copy to completion, after canceling any other copy to the same target. `signal` cancels the new copy. */
-  async run(target: string, work: CopyWork, signal: AbortSignal): Promise<void> {
+  async run(target: string, work: VolumeCopyTask, signal: AbortSignal): Promise<void> {
     while (this.#copies.has(target)) await this.cancel(target);
     signal.throwIfAborted();
     const copy = this.#begin(target, { ...work, run: (own) => work.run(AbortSignal.any([own, signal])) });
@@ -79,7 +79,7 @@ export class LocalCopies {
     return this.#copies.values().some(({ work, state }) => work.sources?.includes(source) && state !== "ended");
   }
 
-  #begin(target: string, work: CopyWork): Copy {
+  #begin(target: string, work: VolumeCopyTask): Copy {
     const abort = new AbortController();
     const { promise: done, resolve } = Promise.withResolvers<void>();
     const copy: Copy = { work, done, abort, state: "waiting" };

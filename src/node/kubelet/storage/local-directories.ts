@@ -1,20 +1,20 @@
 /** Paths of local volumes and snapshots under the kubelet's directory. */
 import * as v from "valibot";
-import type { LocalFolder, LocalKind } from "#api/index.ts";
+import type { LocalFolder, LocalStorageKind } from "#api/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 
-export const localDirectories: Readonly<Record<LocalKind, string>> = {
+export const localDirectories: Readonly<Record<LocalStorageKind, string>> = {
   localVolumes: "volumes",
   localSnapshots: "snapshots",
 };
 
-export const localKinds = Object.keys(localDirectories) as readonly LocalKind[];
+export const localStorageKinds = Object.keys(localDirectories) as readonly LocalStorageKind[];
 
 /** Excludes a volume's auxiliary files, whose names start with a dot, and `lost+found`. */
 export const isVolumeDirectoryName = (name: string): boolean => /^[a-z0-9][a-z0-9.-]*$/.test(name);
 
 /** Throws if the name is invalid and could point elsewhere. */
-export function localPathOf(directory: string, kind: LocalKind, name: string): string {
+export function localPathOf(directory: string, kind: LocalStorageKind, name: string): string {
   if (!Object.hasOwn(localDirectories, kind) || !isVolumeDirectoryName(name)) {
     throw new Error(`${JSON.stringify(name)} is not a valid local volume name`);
   }
@@ -42,7 +42,7 @@ const labelSchema = v.object({ claim: v.string(), capacityBytes: v.pipe(v.number
 export const labelBytesMax = 1024;
 
 /** Returns an empty label if the file is missing or corrupt. */
-export function parseLabel(bytes: Uint8Array | undefined): VolumeLabel {
+export function parseVolumeLabel(bytes: Uint8Array | undefined): VolumeLabel {
   const label = tryDecodeJson(labelSchema, bytes);
   return label ? { claim: label.claim, capacityBytes: label.capacityBytes } : {};
 }

@@ -1,24 +1,24 @@
 import { describe, expect, mock, spyOn, test } from "bun:test";
-import { affinityToNode, localAnnotations, localVolumeDriver } from "#api/index.ts";
+import { affinityToNode, localVolumeAnnotations, localVolumeDriver } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { VolumeCaptures } from "#features/backup/node/volume-captures.ts";
 import type { KubeletEvents } from "../events.ts";
 import { createMemoryHost } from "../memory-host.ts";
-import { Freezes } from "./freezes.ts";
+import { PodFreezeTracker } from "./freezes.ts";
 import { LocalVolumes, type LocalVolumesOptions } from "./local-volumes.ts";
-import type { PathUser } from "./pod-storage.ts";
-import { InconsistentCopyError, type Writers } from "./storage-host.ts";
+import type { VolumeConsumer } from "./pod-storage.ts";
+import { InconsistentCopyError, type VolumeWriters } from "./storage-host.ts";
 
 const source = { from: { kind: "localVolumes", handle: "data" }, sizeBytes: 0, mayBeMissing: false } as const;
 const pod: Pod = { metadata: { namespace: "shop", name: "db", uid: "uid-of-db" } };
 
 interface RunningCopy extends PromiseWithResolvers<void> {
-  readonly writers: Writers;
+  readonly writers: VolumeWriters;
   readonly onFreeze: (isFrozen: boolean) => void;
 }
 
-function start(users: readonly PathUser[] = [], options: Partial<LocalVolumesOptions> = {}) {
+function start(users: readonly VolumeConsumer[] = [], options: Partial<LocalVolumesOptions> = {}) {
   const world = createFakeWorld({ startMs: 0 });
   const host = createMemoryHost();
   const running = new Map<string, RunningCopy>();
@@ -32,7 +32,7 @@ function start(users: readonly PathUser[] = [], options: Partial<LocalVolumesOpt
   const events = {
     pod: (_pod, type, reason, message) => void reported.push(`${type} ${reason}: ${message}`),
   } as KubeletEvents;
-  const freezes = new Freezes(world.clock);
+  const freezes = new PodFreezeTracker(world.clock);
   const inventory = { publish: mock(async () => {}), refresh: async () => {} };
   const volumes = new LocalVolumes({
     world,
@@ -74,7 +74,7 @@ function start(users: readonly PathUser[] = [], options: Partial<LocalVolumesOpt
   return { captures, world, host, volumes, running, reported, freezes, inventory, ask, setUp };
 }
 
-const userWith = (annotations: Record<string, string> = {}): PathUser => ({
+const userWith = (annotations: Record<string, string> = {}): VolumeConsumer => ({
   pod,
   claim: { metadata: { name: "files", annotations } },
   readOnly: false,
@@ -82,7 +82,7 @@ const userWith = (annotations: Record<string, string> = {}): PathUser => ({
 
 test("a new volume gets a directory, but a previously used one never does", async () => {
   const { host, setUp } = start();
-  const used = { [localAnnotations.used]: "2026-01-01T00:00:00Z" };
+  const used = { [localVolumeAnnotations.used]: "2026-01-01T00:00:00Z" };
   await expect(setUp(used)).rejects.toThrow('the files of volume "data" are missing');
   expect(host.directories.has("/kubelet/volumes/data")).toBe(false);
   await setUp({});
@@ -93,9 +93,9 @@ test("a new volume gets a directory, but a previously used one never does", asyn
 test("an old directory is not mounted if the volume has another directory or node, or is being moved", async () => {
   const { setUp } = start();
   await setUp({});
-  expect((await setUp({ [localAnnotations.folder]: "data.2" })).path).toBe("/kubelet/volumes/data.2");
+  expect((await setUp({ [localVolumeAnnotations.folder]: "data.2" })).path).toBe("/kubelet/volumes/data.2");
   await expect(setUp({}, "n2")).rejects.toThrow("is on node n2");
-  await expect(setUp({ [localAnnotations.moving]: "move" })).rejects.toThrow("is being moved");
+  await expect(setUp({ [localVolumeAnnotations.moving]: "move" })).rejects.toThrow("is being moved");
 });
 
 test("two copies run at once, and a deletion ends a copy whether it runs or waits", async () => {
@@ -126,7 +126,9 @@ test("a copy that could not be made consistent freezes the pod again only after 
 });
 
 test("a freeze is reported, is known to probes, and ends when the copy dies", async () => {
-  const { world, running, reported, freezes, ask } = start([userWith({ [localAnnotations.freezeTimeout]: "30s" })]);
+  const { world, running, reported, freezes, ask } = start([
+    userWith({ [localVolumeAnnotations.freezeTimeout]: "30s" }),
+  ]);
   await ask("a");
   const copy = running.get("a")!;
   expect(copy.writers).toEqual({ podUids: ["uid-of-db"], freezeMsMax: 30_000 });
@@ -141,7 +143,9 @@ test("a freeze is reported, is known to probes, and ends when the copy dies", as
 });
 
 test.each(["soon", "0", "11m"])("the freeze timeout %p is rejected", async (text) => {
-  await expect(start([userWith({ [localAnnotations.freezeTimeout]: text })]).ask("a")).rejects.toThrow("at most 10m");
+  await expect(start([userWith({ [localVolumeAnnotations.freezeTimeout]: text })]).ask("a")).rejects.toThrow(
+    "at most 10m",
+  );
 });
 
 test("a directory is not deleted while a pod uses it or a copy reads it", async () => {
@@ -320,7 +324,7 @@ describe("a backup", () => {
   test("freezes the writers of a host path, but not pods that only read", async () => {
     const reader = { ...userWith(), readOnly: true };
     const { world, captures, running, reported } = start([reader, { ...reader, pod: { metadata: { uid: "other" } } }]);
-    const writer = { metadata: { uid: "writer", annotations: { [localAnnotations.freezeTimeout]: "10m" } } };
+    const writer = { metadata: { uid: "writer", annotations: { [localVolumeAnnotations.freezeTimeout]: "10m" } } };
     const staged = captures.stage(origins, [pod, writer], signal);
     await world.settle();
     const copy = running.get("volume")!;

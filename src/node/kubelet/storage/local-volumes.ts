@@ -5,12 +5,12 @@
 import {
   isLocalVolume,
   isLocalVolumeUsed,
-  localAnnotations,
-  type LocalCopy,
+  localVolumeAnnotations,
+  type VolumeCopyRequest,
   localFolderOf,
-  type LocalKind,
-  localNodeOf,
-  type LocalTransfer,
+  type LocalStorageKind,
+  localVolumeNodeOf,
+  type VolumeTransferRequest,
   mountRestrictionsOf,
   storageBytes,
 } from "#api/index.ts";
@@ -20,13 +20,13 @@ import { podsDirectoryOf, temporaryMountsDirectoryOf } from "../base.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { DirectoryUsage } from "./directory-usage.ts";
-import type { Freezes } from "./freezes.ts";
+import type { PodFreezeTracker } from "./freezes.ts";
 import type { PathGuard } from "./identity/path-guard.ts";
-import type { Inventory } from "./inventory.ts";
-import { LocalCopies } from "./local-copies.ts";
-import { isLeftover, localDirectories, localKinds, localPathOf, siblingPath } from "./local-directories.ts";
-import type { PathUser } from "./pod-storage.ts";
-import type { LocalCopyPaths, LocalFill, ReachPeer } from "./storage-host.ts";
+import type { VolumeInventory } from "./inventory.ts";
+import { VolumeCopyTasks } from "./local-copies.ts";
+import { isLeftover, localDirectories, localStorageKinds, localPathOf, siblingPath } from "./local-directories.ts";
+import type { VolumeConsumer } from "./pod-storage.ts";
+import type { LocalCopyPaths, LocalVolumeRestore, ResolvePeer } from "./storage-host.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 
 export interface LocalVolumesOptions {
@@ -36,8 +36,8 @@ export interface LocalVolumesOptions {
   readonly nodeName: string;
   /** The kubelet's state directory. */
   readonly directory: string;
-  readonly inventory: Pick<Inventory, "publish" | "refresh">;
-  readonly freezes: Freezes;
+  readonly inventory: Pick<VolumeInventory, "publish" | "refresh">;
+  readonly freezes: PodFreezeTracker;
   readonly paths: Pick<PathGuard, "admit" | "check" | "accept" | "resolve" | "distrust">;
   /**
    * In offline mode, no directory is created. A PersistentVolume that looks new in the offline cache may have been used
@@ -45,12 +45,12 @@ export interface LocalVolumesOptions {
    */
   readonly isOffline?: () => boolean;
   /** Returns the pods for which a directory is set up. */
-  readonly usersOf: (path: string) => readonly PathUser[];
+  readonly usersOf: (path: string) => readonly VolumeConsumer[];
   /** Connects to another node, to fetch volumes from it. */
-  readonly reachPeer: ReachPeer | undefined;
+  readonly reachPeer: ResolvePeer | undefined;
 }
 
-export interface VolumeFilling extends Pick<LocalFill, "inner" | "capacityBytes" | "sizeBytes"> {
+export interface VolumeRestoreRequest extends Pick<LocalVolumeRestore, "inner" | "capacityBytes" | "sizeBytes"> {
   readonly write: (path: string, signal: AbortSignal) => Promise<void>;
 }
 
@@ -64,7 +64,7 @@ const readerMs = 60_000;
 
 export class LocalVolumes implements VolumePlugin {
   readonly #options: LocalVolumesOptions;
-  readonly #copies: LocalCopies;
+  readonly #copies: VolumeCopyTasks;
   readonly #countingTurn = new Semaphore(1);
   /** The one node that may fetch each volume, by directory name. */
   readonly #readers = new Map<string, { readonly nodeName: string; readonly untilMs: number }>();
@@ -72,7 +72,7 @@ export class LocalVolumes implements VolumePlugin {
 
   constructor(options: LocalVolumesOptions) {
     this.#options = options;
-    this.#copies = new LocalCopies(options.world);
+    this.#copies = new VolumeCopyTasks(options.world);
   }
 
   /** Starts thawing pods and removing incomplete directories that a previous kubelet left behind. */
@@ -95,7 +95,11 @@ export class LocalVolumes implements VolumePlugin {
    * Makes a point-in-time copy of a local directory. Returns false if the copy has not finished yet and the caller
    * should poll again.
    */
-  async copy(kind: LocalKind, name: string, { from, sizeBytes, mayBeMissing }: LocalCopy): Promise<boolean> {
+  async copy(
+    kind: LocalStorageKind,
+    name: string,
+    { from, sizeBytes, mayBeMissing }: VolumeCopyRequest,
+  ): Promise<boolean> {
     const to = this.pathOf(kind, name);
     const source = this.pathOf(from.kind, from.handle);
     const run = async (signal: AbortSignal): Promise<void> => {
@@ -109,7 +113,7 @@ export class LocalVolumes implements VolumePlugin {
    * Makes one pass of a transfer from another node. Returns false if the pass has not finished yet and the caller
    * should poll again.
    */
-  async receive(name: string, { from, sizeBytes, pass }: LocalTransfer): Promise<boolean> {
+  async receive(name: string, { from, sizeBytes, pass }: VolumeTransferRequest): Promise<boolean> {
     const { host, reachPeer } = this.#options;
     if (reachPeer === undefined) throw new Error("this node cannot fetch volumes from other nodes");
     const to = this.pathOf("localVolumes", name);
@@ -133,7 +137,7 @@ export class LocalVolumes implements VolumePlugin {
    * Creates a volume's directory, unless it exists. `write` fills an empty directory named `inner`.
    * Pods never see a partly filled volume.
    */
-  async fill(name: string, { write, ...layout }: VolumeFilling, signal: AbortSignal): Promise<void> {
+  async fill(name: string, { write, ...layout }: VolumeRestoreRequest, signal: AbortSignal): Promise<void> {
     const { host, inventory } = this.#options;
     const path = this.pathOf("localVolumes", name);
     const fill = { path, ...layout };
@@ -185,7 +189,7 @@ export class LocalVolumes implements VolumePlugin {
    * Removes a directory if it exists, after canceling any copy into it. Rejects while a pod or a copy is using the
    * directory.
    */
-  async remove(kind: LocalKind, name: string): Promise<void> {
+  async remove(kind: LocalStorageKind, name: string): Promise<void> {
     const { host, usersOf, inventory } = this.#options;
     const path = this.pathOf(kind, name);
     const [user] = usersOf(path);
@@ -203,7 +207,7 @@ export class LocalVolumes implements VolumePlugin {
     const mounts = temporaryMountsDirectoryOf(directory);
     if ((await host.list(mounts)).length > 0) await host.storage.removeMountPoint(mounts, mounts);
     const leftovers: string[] = [];
-    for (const parent of localKinds.map((kind) => `${directory}/${localDirectories[kind]}`)) {
+    for (const parent of localStorageKinds.map((kind) => `${directory}/${localDirectories[kind]}`)) {
       leftovers.push(...(await host.list(parent)).filter(isLeftover).map((name) => `${parent}/${name}`));
     }
     if (leftovers.length > 0)
@@ -224,7 +228,7 @@ export class LocalVolumes implements VolumePlugin {
     const others = writers.filter(({ metadata }) => !mounting.some(({ pod }) => pod.metadata.uid === metadata.uid));
     const users = [
       ...mounting.filter(({ readOnly }) => !readOnly),
-      ...others.map((pod): PathUser => ({ pod, claim: undefined, readOnly: false })),
+      ...others.map((pod): VolumeConsumer => ({ pod, claim: undefined, readOnly: false })),
     ];
     const podUids = [...new Set(users.map(({ pod }) => pod.metadata.uid!))];
     let endFreeze: (() => number) | undefined;
@@ -268,8 +272,8 @@ export class LocalVolumes implements VolumePlugin {
     if (volume.spec!.volumeMode === "Block") throw new Error("local volumes cannot have volumeMode Block");
     const [restriction] = mountRestrictionsOf(volume.spec!.mountOptions);
     if (restriction) throw new Error(`local volumes do not support the mount option ${restriction}`);
-    if (volume.metadata.annotations?.[localAnnotations.moving]) throw new Error(`volume ${name} is being moved`);
-    const owner = localNodeOf(volume);
+    if (volume.metadata.annotations?.[localVolumeAnnotations.moving]) throw new Error(`volume ${name} is being moved`);
+    const owner = localVolumeNodeOf(volume);
     if (owner !== "" && owner !== nodeName) throw new Error(`volume ${name} is on node ${owner}`);
     const path = this.pathOf("localVolumes", localFolderOf(volume));
     await this.#options.paths.admit(pod, path);
@@ -327,7 +331,7 @@ export class LocalVolumes implements VolumePlugin {
     return siblingPath(this.pathOf("localSnapshots", name), "partial");
   }
 
-  pathOf(kind: LocalKind, name: string): string {
+  pathOf(kind: LocalStorageKind, name: string): string {
     return localPathOf(this.#options.directory, kind, name);
   }
 }
@@ -336,9 +340,11 @@ export class LocalVolumes implements VolumePlugin {
  * Reads the freeze timeout from the claim's annotation, or from the pod's annotation if there is no claim. Throws if
  * the timeout is invalid or too long.
  */
-function freezeLimitOf(users: readonly PathUser[]): number {
-  const text = (users[0]?.claim ?? users[0]?.pod)?.metadata.annotations?.[localAnnotations.freezeTimeout];
+function freezeLimitOf(users: readonly VolumeConsumer[]): number {
+  const text = (users[0]?.claim ?? users[0]?.pod)?.metadata.annotations?.[localVolumeAnnotations.freezeTimeout];
   const limitMs = text === undefined ? freezeMsDefault : parseDuration(text);
   if (limitMs !== undefined && limitMs > 0 && limitMs <= freezeMsMax) return limitMs;
-  throw new Error(`the annotation ${localAnnotations.freezeTimeout} must be a duration of at most 10m, such as 30s`);
+  throw new Error(
+    `the annotation ${localVolumeAnnotations.freezeTimeout} must be a duration of at most 10m, such as 30s`,
+  );
 }

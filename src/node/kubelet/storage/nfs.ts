@@ -4,7 +4,7 @@
  * @see k8s.io/kubernetes/pkg/volume/nfs
  */
 import { mayUseLoopback } from "#api/index.ts";
-import { EgressRefusal, errorMessage } from "#lib/base/index.ts";
+import { EgressDeniedError, errorMessage } from "#lib/base/index.ts";
 import type { NFSVolumeSource } from "#api/types/core.v1.ts";
 import type { MountMonitor } from "./mount-monitor.ts";
 import { createPodMounts, type PodMountsOptions } from "./pod-mounts.ts";
@@ -39,7 +39,7 @@ export function createNfsVolumes(of: PodMountsOptions, monitor: MountMonitor): V
       return await egress.resolve({ host: server, port: nfsPort, programPort: nfsPort, namespace });
     } catch (error) {
       const detail = `the NFS server ${JSON.stringify(server)}: ${errorMessage(error)}`;
-      if (!(error instanceof EgressRefusal)) throw new Error(`cannot resolve ${detail}`, { cause: error });
+      if (!(error instanceof EgressDeniedError)) throw new Error(`cannot resolve ${detail}`, { cause: error });
       throw new Error(`the node cannot use ${detail}; ask an administrator for a PersistentVolume instead`);
     }
   }

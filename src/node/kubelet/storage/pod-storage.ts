@@ -8,12 +8,12 @@ import {
   isControlledBy,
   isReason,
   localVolumeDriver,
-  nodeTestFromSelector,
+  nodePredicateFromSelector,
   storageBytes,
 } from "#api/index.ts";
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
-import { errorMessage, within, type World } from "#lib/base/index.ts";
+import { errorMessage, raceTimeout, type World } from "#lib/base/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
@@ -42,7 +42,7 @@ export const isPluginVolume = ({ persistentVolumeClaim, ephemeral, csi, nfs }: V
   (persistentVolumeClaim ?? ephemeral ?? csi ?? nfs) !== undefined;
 
 /** A pod for which a volume is set up. */
-export interface PathUser {
+export interface VolumeConsumer {
   readonly pod: Pod;
   readonly claim: PersistentVolumeClaim | undefined;
   readonly readOnly: boolean;
@@ -134,7 +134,7 @@ export class PodStorage {
   }
 
   /** Returns the pods that use the volume at `path` and have not been torn down. */
-  usersOf(path: string): readonly PathUser[] {
+  usersOf(path: string): readonly VolumeConsumer[] {
     return [...this.#pods.values()].flatMap((entries) => {
       const entry = entries.values().find(({ ready }) => ready.path === path);
       if (entry === undefined) return [];
@@ -174,7 +174,7 @@ export class PodStorage {
     const samples = (specOf(pod).volumes ?? []).map(async (volume) => {
       const entry = this.#pods.get(pod.metadata.uid!)?.get(volume.name!);
       if (!entry?.persistent) return [];
-      const usage = await within(clock, usageWaitMs, { result: this.#usageOf(entry), late: undefined });
+      const usage = await raceTimeout(clock, usageWaitMs, { result: this.#usageOf(entry), late: undefined });
       return usage ? [{ volume: volume.name!, claim: claimNameOf(pod, volume)!, usage }] : [];
     });
     return (await Promise.all(samples)).flat();
@@ -225,7 +225,7 @@ export class PodStorage {
     // In offline mode there is no Node, and otherwise its labels may be outdated.
     const node = this.#options.node();
     if (!required || !node) return;
-    const matches = nodeTestFromSelector(required);
+    const matches = nodePredicateFromSelector(required);
     if (
       matches(node) ||
       matches(await this.#options.client.get(resourceReferences.nodes, { name: node.metadata.name! }))

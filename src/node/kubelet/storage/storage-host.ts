@@ -2,7 +2,7 @@
  * The host operations that volumes need. They can block for as long as a server or disk hangs, so `linux/storage` runs
  * them in child processes.
  */
-import type { HostPathTarget, LocalTransfer, PathInspection } from "#api/index.ts";
+import type { HostPathTarget, VolumeTransferRequest, PathInspection } from "#api/index.ts";
 import type { FileSystemUsage } from "../stats/machine-usage.ts";
 
 export interface StorageHost {
@@ -58,7 +58,7 @@ export interface StorageHost {
   prepareLocal(
     path: string,
     of: { readonly sizeBytes: number; readonly mayCreate: boolean },
-  ): Promise<LocalState | undefined>;
+  ): Promise<LocalVolumeState | undefined>;
   /**
    * Copies all sources as of the same point in time. Each `to` appears only once it is complete and durable, and
    * nothing else may write to it. `onFreeze` is called when the writers are frozen and thawed.
@@ -73,30 +73,30 @@ export interface StorageHost {
    * Mounts each volume read-only at `to`, and returns the volumes' fingerprint. Returns undefined if a volume has
    * changed recently, or if copying works better on this host. Either way, the caller removes the mount points.
    */
-  viewResting(view: RestingView, signal: AbortSignal): Promise<string | undefined>;
+  viewResting(view: IdleVolumeMounts, signal: AbortSignal): Promise<string | undefined>;
   /**
    * Returns a value that changes with any modification, or undefined if a directory is missing or has changed since
    * `changedBeforeMs`.
    */
   fingerprintOf(folders: readonly string[], changedBeforeMs: number, signal: AbortSignal): Promise<string | undefined>;
   /** Makes one transfer pass over another node's volume. `to` appears after the last pass, verified and durable. */
-  receiveLocal(receipt: LocalReceipt, signal: AbortSignal): Promise<void>;
+  receiveLocal(receipt: VolumeReceiveRequest, signal: AbortSignal): Promise<void>;
   /** Returns the response to a request from another node's `receiveLocal`. */
   sendLocal(path: string, request: Uint8Array, signal: AbortSignal): ReadableStream<Uint8Array>;
   /**
    * Stages a volume that another process will populate. Returns a directory that contains the empty volume under the
    * name `inner`, or undefined if the volume exists. Rejects if the disk has too little free space for `sizeBytes`.
    */
-  beginFill(fill: LocalFill): Promise<string | undefined>;
+  beginFill(fill: LocalVolumeRestore): Promise<string | undefined>;
   /** Moves the populated volume into place, durably. */
-  endFill(fill: LocalFill): Promise<void>;
+  endFill(fill: LocalVolumeRestore): Promise<void>;
   inspectHostPaths(query: HostPathQuery, signal: AbortSignal): Promise<readonly PathInspection[]>;
   /** Like `beginFill`, but for a host path. Rejects for a system path, or a path that contains a symlink. */
-  beginHostFill(fill: HostFill): Promise<HostFillStart>;
+  beginHostFill(fill: HostPathRestoreRequest): Promise<HostPathRestoreStart>;
   /**
    * Checks the files in `stage`, and moves them into place. `replaced` means that the previous files were set aside.
    */
-  endHostFill(fill: HostFill, stage: string): Promise<HostFillEnd>;
+  endHostFill(fill: HostPathRestoreRequest, stage: string): Promise<HostPathRestoreResult>;
   discardHostFill(stage: string): Promise<void>;
   /** Removes a volume, or an incomplete copy. Does nothing for a missing path. */
   removeLocal(path: string): Promise<void>;
@@ -189,7 +189,7 @@ export interface Disk {
   readonly mayFormat: boolean;
 }
 
-export interface LocalState {
+export interface LocalVolumeState {
   readonly isNew: boolean;
   /** Why the size limit is not enforced. Absent if it is. */
   readonly unlimited?: string;
@@ -197,7 +197,7 @@ export interface LocalState {
 
 export interface PointInTimeCopy {
   readonly folders: readonly LocalCopyPaths[];
-  readonly writers: Writers;
+  readonly writers: VolumeWriters;
 }
 
 export interface LocalCopyPaths {
@@ -222,7 +222,7 @@ export interface HostPathQuery {
   readonly reserved: readonly string[];
 }
 
-export interface HostFill extends HostPathTarget, Pick<HostPathQuery, "reserved"> {
+export interface HostPathRestoreRequest extends HostPathTarget, Pick<HostPathQuery, "reserved"> {
   /** Name of the empty directory inside the staging directory. */
   readonly inner: string;
 }
@@ -231,19 +231,19 @@ export interface HostFill extends HostPathTarget, Pick<HostPathQuery, "reserved"
  * `kept` means that the path has existing files, which stay. `restored` means that an interrupted restore was
  * completed.
  */
-export type HostFillStart =
+export type HostPathRestoreStart =
   { readonly state: "kept" | "restored" } | { readonly state: "staged"; readonly stage: string };
 
 /** A `refusal` says why the snapshot's content is unacceptable, which no retry can change. */
-export type HostFillEnd = "restored" | "replaced" | "kept" | { readonly refusal: string };
+export type HostPathRestoreResult = "restored" | "replaced" | "kept" | { readonly refusal: string };
 
-export interface RestingView {
+export interface IdleVolumeMounts {
   readonly folders: readonly Pick<LocalCopyPaths, "from" | "isResolved" | "to">[];
   /** Wall-clock time before which each volume must have last changed. */
   readonly changedBeforeMs: number;
 }
 
-export interface LocalFill {
+export interface LocalVolumeRestore {
   readonly path: string;
   readonly inner: string;
   readonly capacityBytes: number;
@@ -251,14 +251,14 @@ export interface LocalFill {
 }
 
 /** The pods that may write to a volume while it is being copied. */
-export interface Writers {
+export interface VolumeWriters {
   readonly podUids: readonly string[];
   readonly freezeMsMax: number;
 }
 
-export interface LocalReceipt extends Pick<LocalTransfer, "sizeBytes"> {
+export interface VolumeReceiveRequest extends Pick<VolumeTransferRequest, "sizeBytes"> {
   /** If `socketPath` is set, connect through that Unix socket, which leads into a tunnel. */
-  readonly from: LocalTransfer["from"] & { readonly socketPath?: string | undefined };
+  readonly from: VolumeTransferRequest["from"] & { readonly socketPath?: string | undefined };
   readonly to: string;
   readonly isLast: boolean;
   readonly tls: PeerTls;
@@ -272,7 +272,7 @@ interface PeerTls {
 }
 
 /** Returns the source with the address to dial, which may be a tunnel's, and the TLS credentials to use. */
-export type ReachPeer = (from: LocalReceipt["from"]) => Promise<Pick<LocalReceipt, "from" | "tls">>;
+export type ResolvePeer = (from: VolumeReceiveRequest["from"]) => Promise<Pick<VolumeReceiveRequest, "from" | "tls">>;
 
 /** A point-in-time copy could not be made. The message explains why, and what to do. */
 export class InconsistentCopyError extends Error {

@@ -3,7 +3,7 @@
  * while it has a pod with such a projection. Private keys are generated here, and never sent to the API.
  */
 import { type Client, createInformer, resourceReferences, type RunningInformer } from "#api/client/index.ts";
-import { canonicalJson, keyOf, outcomeOf, parseTime } from "#api/index.ts";
+import { canonicalJson, keyOf, terminalConditionOf, parseTime } from "#api/index.ts";
 import type { ClusterTrustBundle, PodCertificateRequest } from "#api/types/certificates.v1.ts";
 import type { Pod, PodCertificateProjection } from "#api/types/core.v1.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
@@ -21,14 +21,14 @@ export interface CertificateSourcesOptions {
 }
 
 /** PEM-encoded. */
-export interface Credential {
+export interface PodCertificateCredential {
   readonly key: string;
   readonly chain: string;
 }
 
 /** The state of one projection. During a renewal it has both the old credential and a request. */
 interface Slot {
-  credential?: Credential;
+  credential?: PodCertificateCredential;
   request?: { readonly key: string; readonly objectKey: string };
   /** Why there is no newer credential. */
   problem: string;
@@ -73,7 +73,7 @@ export class CertificateSources {
   }
 
   /** Throws until the first certificate is issued. */
-  credentialOf(pod: Pod, projection: PodCertificateProjection): Credential {
+  credentialOf(pod: Pod, projection: PodCertificateProjection): PodCertificateCredential {
     const slot = this.#pods.get(pod.metadata.uid!)?.get(slotKey(projection));
     if (!slot?.credential) throw new Error(`credential bundle is not issued yet: ${slot?.problem}`);
     return slot.credential;
@@ -112,7 +112,7 @@ export class CertificateSources {
     const requests = createInformer({ world, client, resource: podCertificateRequests, fieldSelector });
     bundles.subscribe(() => this.#pods.keys().forEach((podUid) => onChange(podUid)));
     requests.subscribe(({ object }) => {
-      if (outcomeOf(object)) onChange(object.spec.podUID);
+      if (terminalConditionOf(object)) onChange(object.spec.podUID);
     });
     bundles.start();
     requests.start();
@@ -121,7 +121,7 @@ export class CertificateSources {
 
   #takeAnswer(pod: Pod, slot: Slot): void {
     const answered = slot.request && this.#informers?.requests.get(slot.request.objectKey);
-    const outcome = answered && outcomeOf(answered);
+    const outcome = answered && terminalConditionOf(answered);
     if (!outcome) return;
     const { key } = slot.request!;
     delete slot.request;

@@ -3,7 +3,7 @@ import { escapeFieldValue, type KubeObject } from "#api/index.ts";
 import type { ConfigMap, PersistentVolumeClaim, Pod, Secret } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
 import { type Client, createInformer, resourceReferences, type RunningInformer } from "#api/client/index.ts";
-import type { References } from "../containers/environment.ts";
+import type { ConfigSourceLookup } from "../containers/environment.ts";
 import { claimNameOf, containersOf, specOf } from "../pod/pod-spec.ts";
 
 const watchedKinds = {
@@ -19,7 +19,7 @@ export interface ObjectReferenceKey {
 }
 
 /** Every object that the pod's containers, volumes and image pulls may need. */
-export function referencesOf(pod: Pod): readonly ObjectReferenceKey[] {
+export function referencedObjectsOf(pod: Pod): readonly ObjectReferenceKey[] {
   const namespace = pod.metadata.namespace!;
   const spec = specOf(pod);
   const configMaps = new Set<string | undefined>();
@@ -54,7 +54,7 @@ export interface ReferenceCache {
   follow(podUid: string, keys: readonly ObjectReferenceKey[]): void;
   /** Resolves once each of the pod's objects has been fetched or found missing. Rejects after 10 seconds. */
   synced(podUid: string): Promise<void>;
-  in(namespace: string): References;
+  in(namespace: string): ConfigSourceLookup;
   claim(namespace: string, name: string): PersistentVolumeClaim | undefined;
   stop(): void;
 }

@@ -6,7 +6,7 @@ import type { ImageMount, Mount, RuntimeVersion } from "#node/runtime/index.ts";
 import { ContainerConfigError } from "../containers/container-config-error.ts";
 import { type ImageVolumeMount, isRecursiveReadOnly } from "../containers/container-mounts.ts";
 import type { EnvironmentVariable } from "../containers/environment.ts";
-import { Expander, referencesIn } from "../containers/expansion.ts";
+import { VariableExpander, variableReferencesIn } from "../containers/expansion.ts";
 import type { KubeletHost } from "../host.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import type { PodStorage } from "../storage/pod-storage.ts";
@@ -27,7 +27,7 @@ export interface MountsInput {
 /** Limited because the kubelet and the runtime compare each mount with all others. */
 const mountsMax = 1_000;
 
-export async function mountsOf(input: MountsInput): Promise<Mount[]> {
+export async function containerMountsOf(input: MountsInput): Promise<Mount[]> {
   const { host, pod, container, env, features, storage, sourceOf } = input;
   const paths = (container.volumeMounts ?? []).map(containerPathOf);
   if (paths.length > mountsMax) {
@@ -92,9 +92,9 @@ function nestedPaths(paths: readonly string[], outer: VolumeMount): readonly str
 function subPathOf({ subPath = "", subPathExpr }: VolumeMount, env: readonly EnvironmentVariable[]): string {
   if (!subPathExpr) return subPath;
   const values = new Map(env.map(({ name, value }) => [name, value]));
-  const missing = referencesIn(subPathExpr).find((name) => !values.get(name));
+  const missing = variableReferencesIn(subPathExpr).find((name) => !values.get(name));
   if (missing !== undefined) throw new ContainerConfigError(`missing value for ${JSON.stringify(missing)}`);
-  return new Expander().expand(subPathExpr, (name) => values.get(name));
+  return new VariableExpander().expand(subPathExpr, (name) => values.get(name));
 }
 
 function checkSubPath(subPath: string): void {

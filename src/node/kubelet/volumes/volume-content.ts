@@ -18,16 +18,16 @@ import type {
 } from "#api/types/core.v1.ts";
 import { certificatePem, readPem, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { ClusterTrustBundle } from "#api/types/certificates.v1.ts";
-import { fieldValue, type DownwardFacts, resourceFieldValue } from "../containers/downward-api.ts";
-import { decodeBase64, type References } from "../containers/environment.ts";
+import { podFieldValue, type DownwardApiInput, resourceFieldValue } from "../containers/downward-api.ts";
+import { decodeBase64, type ConfigSourceLookup } from "../containers/environment.ts";
 import type { VolumeFile, VolumeOwner } from "../host.ts";
 import { containersOf, specOf } from "../pod/pod-spec.ts";
 import type { CertificateSources } from "./certificate-sources.ts";
 
 export interface VolumeContentInput {
   readonly pod: Pod;
-  readonly references: References;
-  readonly facts: DownwardFacts;
+  readonly references: ConfigSourceLookup;
+  readonly facts: DownwardApiInput;
   /** The pod's service account tokens, by `tokenKey`. */
   readonly tokens: ReadonlyMap<string, string>;
   readonly certificates: Pick<CertificateSources, "credentialOf" | "trustBundles">;
@@ -56,7 +56,7 @@ function sizeLimit(): (bytes: number) => void {
 }
 
 /** Returns `references` with a limit on the total size of the objects that are read. */
-function limited(references: References): References {
+function limited(references: ConfigSourceLookup): ConfigSourceLookup {
   const count = sizeLimit();
   const counted = <T>(object: T): T => {
     count(JSON.stringify(object ?? {}).length);
@@ -200,7 +200,7 @@ function downwardFiles(
   const count = sizeLimit();
   return items.map(({ path, mode, fieldRef, resourceFieldRef }) => {
     const text = fieldRef
-      ? fieldValue(pod, fieldRef.fieldPath!, facts)
+      ? podFieldValue(pod, fieldRef.fieldPath!, facts)
       : resourceFieldValue(pod, undefined, resourceFieldRef!, facts);
     if (text === undefined) throw new Error(`unsupported fieldPath: ${fieldRef!.fieldPath}`);
     count(text.length);

@@ -10,12 +10,12 @@ import { hostMountsOf, hostPathOfVolume, isEmptyDirOnDisk } from "#api/index.ts"
 import type { Container, EmptyDirVolumeSource, Pod, Volume } from "#api/types/core.v1.ts";
 import { untilAborted, type World } from "#lib/base/index.ts";
 import type { DeviceMapping, Mount, RuntimeVersion } from "#node/runtime/index.ts";
-import type { DownwardFacts } from "../containers/downward-api.ts";
+import type { DownwardApiInput } from "../containers/downward-api.ts";
 import type { EnvironmentVariable } from "../containers/environment.ts";
 import type { KubeletHost } from "../host.ts";
 import { pageBytesOf } from "../node/huge-pages.ts";
-import { isStaticPod, specOf, units, usedVolumesOf } from "../pod/pod-spec.ts";
-import type { WorkMetrics } from "../stats/work-metrics.ts";
+import { isStaticPod, specOf, parseQuantityValue, usedVolumesOf } from "../pod/pod-spec.ts";
+import type { PodWorkerMetrics } from "../stats/work-metrics.ts";
 import type { PathGuard } from "../storage/identity/path-guard.ts";
 import { isPluginVolume, type PodStorage } from "../storage/pod-storage.ts";
 import type { CertificateSources } from "./certificate-sources.ts";
@@ -23,7 +23,7 @@ import { podCgroupOf } from "../resize/sizes.ts";
 import type { ReferenceCache } from "./configmaps-and-secrets.ts";
 import { volumePathOf } from "../layout/volume-paths.ts";
 import { type VolumeDirectory, volumeDirectoriesOf } from "./directory-mounts.ts";
-import { mountsOf } from "./mounts.ts";
+import { containerMountsOf } from "./mounts.ts";
 import { ServiceAccountTokens } from "./service-account-tokens.ts";
 import { isContentVolume, volumeContent } from "./volume-content.ts";
 import { VolumeError } from "./volume-error.ts";
@@ -34,7 +34,7 @@ export interface VolumeManager {
    * Sets up or refreshes all of the pod's volumes, skipping content that is current. Returns the time of the next
    * refresh, since tokens and certificates expire. Rejects with a VolumeError.
    */
-  setUp(pod: Pod, facts: DownwardFacts, signal: AbortSignal): Promise<{ readonly refreshAtMs: number | undefined }>;
+  setUp(pod: Pod, facts: DownwardApiInput, signal: AbortSignal): Promise<{ readonly refreshAtMs: number | undefined }>;
   /** Makes the next `setUp` replace tokens that another key has signed. Returns whether the pod's files may have one. */
   expireTokens(pod: Pod, keyId: string): boolean;
   /** Unmounts the pod's claim, CSI and NFS volumes. Idempotent. */
@@ -62,7 +62,7 @@ export interface VolumeManagerOptions {
   readonly world: World;
   readonly client: Client;
   readonly host: KubeletHost;
-  readonly metrics: WorkMetrics;
+  readonly metrics: PodWorkerMetrics;
   readonly references: ReferenceCache;
   readonly certificates: CertificateSources;
   readonly storage: PodStorage;
@@ -118,7 +118,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     storage.get(pod, volume.name!)?.path ??
     `${options.podDirectory(pod.metadata.uid!)}/${volumePathOf(volume)}`;
 
-  async function setUpVolume(pod: Pod, volume: Volume, facts: DownwardFacts): Promise<void> {
+  async function setUpVolume(pod: Pod, volume: Volume, facts: DownwardApiInput): Promise<void> {
     // Image volumes are mounted by the runtime.
     if (volume.image) return;
     const path = directoryOf(pod, volume);
@@ -153,7 +153,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     pod: Pod,
     { medium, sizeLimit }: EmptyDirVolumeSource,
     path: string,
-    facts: DownwardFacts,
+    facts: DownwardApiInput,
   ): Promise<void> {
     const isOnDisk = isEmptyDirOnDisk({ medium });
     if (isOnDisk && medium) throw new Error(`unknown storage medium ${JSON.stringify(medium)}`);
@@ -162,7 +162,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     const isReady = [path, marker].every((each) => names.includes(basename(each)));
     if (!isReady) await host.makeDirectory(path, 0o777);
     const size = medium?.startsWith("HugePages")
-      ? { sizeBytes: units(sizeLimit), pageBytes: pageBytesOf(pod, medium) }
+      ? { sizeBytes: parseQuantityValue(sizeLimit), pageBytes: pageBytesOf(pod, medium) }
       : { sizeBytes: tmpfsBytes(pod, sizeLimit, facts) };
     // After a reboot, the marker still exists but the mount does not.
     const isNewMount = !isOnDisk && (await host.mountTmpfs(path, size));
@@ -185,7 +185,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
   }
 
   /** Continues after a failure, so that a deleted ConfigMap does not let the pod's token expire. */
-  async function writeContent(pod: Pod, facts: DownwardFacts) {
+  async function writeContent(pod: Pod, facts: DownwardApiInput) {
     const failures: unknown[] = [];
     const note = (error: unknown) => void failures.push(error);
     const times = [await tokens.renew(pod).catch(note), await certificates.renew(pod).catch(note)];
@@ -265,7 +265,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       // A privileged container is root on the node anyway.
       for (const { path, holdsData, isPrivileged } of directories)
         if (holdsData && !isPrivileged) await guard.distrust(path);
-      return mountsOf({
+      return containerMountsOf({
         host,
         pod,
         container,
@@ -302,9 +302,11 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
 /**
  * The files count toward the pod's memory, so the pod's memory limit caps the size too. 0 selects the kernel's default.
  */
-function tmpfsBytes(pod: Pod, sizeLimit: string | undefined, { allocatable }: DownwardFacts): number {
-  const limits = [units(sizeLimit), podCgroupOf(pod).memoryLimitBytes, units(allocatable.memory)].filter(
-    (bytes) => bytes > 0,
-  );
+function tmpfsBytes(pod: Pod, sizeLimit: string | undefined, { allocatable }: DownwardApiInput): number {
+  const limits = [
+    parseQuantityValue(sizeLimit),
+    podCgroupOf(pod).memoryLimitBytes,
+    parseQuantityValue(allocatable.memory),
+  ].filter((bytes) => bytes > 0);
   return limits.length === 0 ? 0 : Math.min(...limits);
 }

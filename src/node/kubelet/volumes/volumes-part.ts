@@ -7,15 +7,15 @@ import type { KubeletBase } from "../base.ts";
 import { deviceRequestsOf } from "../devices/allocation-plan.ts";
 import { DeviceAllocations } from "../devices/device-allocations.ts";
 import { DevicePlugins } from "../devices/device-plugins.ts";
-import { Drivers } from "../devices/drivers.ts";
+import { DraDrivers } from "../devices/drivers.ts";
 import { PodDevices } from "../devices/pod-devices.ts";
 import { PreparedClaims } from "../devices/prepared-claims.ts";
-import type { NodePart } from "../node/node-part.ts";
+import type { NodeSubsystem } from "../node/node-part.ts";
 import type { PluginCall, PluginWatch } from "../plugins/plugin-call.ts";
 import { PluginRegistry } from "../plugins/plugin-registry.ts";
 import { socketPaths } from "../server/socket-paths.ts";
 import { createStorage } from "../storage/create-storage.ts";
-import type { Freezes } from "../storage/freezes.ts";
+import type { PodFreezeTracker } from "../storage/freezes.ts";
 import type { PathGuard } from "../storage/identity/path-guard.ts";
 import type { LocalVolumes, LocalVolumesOptions } from "../storage/local-volumes.ts";
 import type { MountMonitor } from "../storage/mount-monitor.ts";
@@ -25,7 +25,7 @@ import { createReferenceCache, type ReferenceCache } from "./configmaps-and-secr
 import { createVolumeManager, type VolumeManager } from "./volume-manager.ts";
 import { VolumeViews } from "./volume-views.ts";
 
-export interface VolumesPart extends Disposable {
+export interface VolumeSubsystem extends Disposable {
   readonly volumes: VolumeManager;
   readonly devices: PodDevices;
   readonly devicePlugins: DevicePlugins;
@@ -36,7 +36,7 @@ export interface VolumesPart extends Disposable {
   /** Returns the path of one of the pod's claims or NFS shares, or undefined if it is not set up. */
   readonly mountPathOf: (pod: Pod, volumeName: string) => string | undefined;
   readonly hasBrokenMount: MountMonitor["hasBrokenMount"];
-  readonly wasFrozen: Freezes["wasFrozen"];
+  readonly wasFrozen: PodFreezeTracker["wasFrozen"];
   readonly measureClaims: PodStorage["measure"];
   /**
    * Starts to replace the projected tokens that another key has signed. Returns the running pods that still have such a
@@ -61,8 +61,8 @@ export interface VolumesPart extends Disposable {
   startDrivers(): Promise<void>;
 }
 
-export interface VolumesPartOptions {
-  readonly node: Pick<NodePart, "object" | "follow" | "refresh">;
+export interface VolumeSubsystemOptions {
+  readonly node: Pick<NodeSubsystem, "object" | "follow" | "refresh">;
   /** Returns the pods that are bound to this node. */
   readonly boundPods: () => Iterable<Pod>;
   readonly callPlugin: PluginCall;
@@ -71,10 +71,10 @@ export interface VolumesPartOptions {
   readonly admitHostPaths: (paths: readonly string[], signal: AbortSignal) => Promise<void>;
 }
 
-export function createVolumesPart(
+export function createVolumeSubsystem(
   base: KubeletBase,
-  { node, boundPods, callPlugin: call, watchPlugin: watch, reachPeer, admitHostPaths }: VolumesPartOptions,
-): VolumesPart {
+  { node, boundPods, callPlugin: call, watchPlugin: watch, reachPeer, admitHostPaths }: VolumeSubsystemOptions,
+): VolumeSubsystem {
   const { world, client, host, events, nodeName, directory, podDirectory, driverDirectory } = base;
   const listeners: ((podUid: string | undefined) => void)[] = [];
   const onChange = (podUid?: string): void => {
@@ -124,7 +124,7 @@ export function createVolumesPart(
     paths: storage.paths,
     admitHostPaths,
   });
-  const drivers = new Drivers({ world, client, nodeName, plugins });
+  const drivers = new DraDrivers({ world, client, nodeName, plugins });
   const claims = new PreparedClaims({ world, client, host, drivers, call, directory: `${directory}/resource-claims` });
   /** Wakes the pods that wait for plugin devices or report their health. */
   const wakeDeviceUsers = (): void => {

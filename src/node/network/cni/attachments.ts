@@ -2,27 +2,27 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
-import { formats } from "#lib/base/index.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { replaceFile } from "#lib/base/io.ts";
-import { decodeVersionedJson, type Infer, opaque } from "#lib/base/schema/index.ts";
+import { decodeVersionedJson, type Infer, opaqueObject } from "#lib/base/schema/index.ts";
 import type { AttachRequest } from "../types.ts";
 import { configListSchema } from "./config-list.ts";
-import { resultSchema } from "./result.ts";
+import { cniResultSchema } from "./result.ts";
 
 const attachmentSchema = v.object({
-  request: opaque<AttachRequest>(),
+  request: opaqueObject<AttachRequest>(),
   /** The configuration at the time of ADD. The file may have changed since. */
   list: configListSchema,
   /** Absent until ADD has succeeded. */
-  result: v.optional(resultSchema),
+  result: v.optional(cniResultSchema),
   /** The host end of the pod's veth pair, if it has one. */
   device: v.optional(v.string()),
 });
-export type Attachment = Infer<typeof attachmentSchema>;
+export type CniAttachment = Infer<typeof attachmentSchema>;
 
-export class Attachments {
+export class CniAttachments {
   readonly #directory: string;
-  readonly #bySandbox = new Map<string, Attachment>();
+  readonly #bySandbox = new Map<string, CniAttachment>();
 
   constructor(directory: string) {
     this.#directory = directory;
@@ -41,7 +41,7 @@ export class Attachments {
     }
   }
 
-  get(sandboxId: string): Attachment | undefined {
+  get(sandboxId: string): CniAttachment | undefined {
     return this.#bySandbox.get(sandboxId);
   }
 
@@ -53,9 +53,12 @@ export class Attachments {
     return join(this.#directory, `${sandboxId}.json`);
   }
 
-  async save(attachment: Attachment): Promise<void> {
+  async save(attachment: CniAttachment): Promise<void> {
     const { sandboxId } = attachment.request;
-    await replaceFile(this.pathOf(sandboxId), JSON.stringify({ version: formats.cniAttachment.writes, ...attachment }));
+    await replaceFile(
+      this.pathOf(sandboxId),
+      JSON.stringify({ version: formatVersions.cniAttachment.writes, ...attachment }),
+    );
     this.#bySandbox.set(sandboxId, attachment);
   }
 

@@ -8,7 +8,7 @@ import {
   errorMessage,
   formatCidr,
   KeyedLock,
-  within,
+  raceTimeout,
   type World,
 } from "#lib/base/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
@@ -16,13 +16,13 @@ import { redirectDockerDns } from "../docker-dns.ts";
 import { ownerIdOf } from "../network.ts";
 import { recordDnsNamespace } from "../pool.ts";
 import type { AttachRequest, PodNetwork } from "../types.ts";
-import { type Attachment, Attachments } from "./attachments.ts";
+import { type CniAttachment, CniAttachments } from "./attachments.ts";
 import type { ConfigList, PluginConfig } from "./config-list.ts";
 import { type CniDirectories, standardCniDirectories } from "./directories.ts";
-import { AddError, PluginExecutor, type PluginFailure } from "./execute.ts";
+import { CniAddError, PluginExecutor, type PluginFailure } from "./execute.ts";
 import { ConfigurationMonitor } from "./monitor.ts";
 import { NamedNamespaces } from "./named-namespaces.ts";
-import { removeOwnPlugin, serveOwnPlugin } from "./own-plugin.ts";
+import { removeBuiltInPlugin, serveBuiltInPlugin } from "./own-plugin.ts";
 import { type CniResult, podIpsOf } from "./result.ts";
 import { deletePodInterface, readVethPair, routeRepliesThroughNode, setLoopbackUp } from "./veth-pair.ts";
 
@@ -67,7 +67,7 @@ export class CniNetwork implements PodNetwork {
   readonly #builtIn: PodNetwork | undefined;
   readonly #directories: CniDirectories;
   readonly #executor: PluginExecutor;
-  readonly #attachments: Attachments;
+  readonly #attachments: CniAttachments;
   readonly #namespaces: NamedNamespaces;
   readonly #locks = new KeyedLock();
   /** Sandboxes whose plugins must run again, because the built-in network is about to repair their interface. */
@@ -85,7 +85,7 @@ export class CniNetwork implements PodNetwork {
     this.#builtIn = builtIn;
     this.#directories = directories;
     this.#executor = new PluginExecutor(execution);
-    this.#attachments = new Attachments(join(directory, "cni"));
+    this.#attachments = new CniAttachments(join(directory, "cni"));
     this.#namespaces = new NamedNamespaces(ownerIdOf(directory));
   }
 
@@ -126,7 +126,7 @@ export class CniNetwork implements PodNetwork {
       if (this.#attachments.get(sandboxId)) return await this.#locks.run(sandboxId, () => this.#reattach(sandboxId));
       return await this.#builtIn!.attach(request);
     } catch (error) {
-      if (!isKnown) await this.#detach(sandboxId, error instanceof AddError ? error.unused : []);
+      if (!isKnown) await this.#detach(sandboxId, error instanceof CniAddError ? error.unused : []);
       throw error;
     }
   }
@@ -139,7 +139,7 @@ export class CniNetwork implements PodNetwork {
     let createdMac: string | undefined;
     await using _plugin =
       builtIn &&
-      serveOwnPlugin(pod.uid, async () => {
+      serveBuiltInPlugin(pod.uid, async () => {
         const { ips } = await builtIn.attach(request);
         createdMac = readVethPair(netnsPath)?.pod.mac;
         return ips;
@@ -202,7 +202,7 @@ export class CniNetwork implements PodNetwork {
     if (this.#leaving.has(sandboxId)) return;
     if (this.#attachments.get(sandboxId) === undefined) return this.#release(sandboxId);
     this.#leaving.set(sandboxId, { failures: 0, unused });
-    await within(this.#options.world.clock, detachWaitMs, { result: this.#leave(sandboxId), late: undefined });
+    await raceTimeout(this.#options.world.clock, detachWaitMs, { result: this.#leave(sandboxId), late: undefined });
   }
 
   /** Tries DEL once, unless it is already running. Never rejects. */
@@ -226,7 +226,7 @@ export class CniNetwork implements PodNetwork {
     }));
   }
 
-  async #delete({ list, request, result }: Attachment): Promise<readonly PluginFailure[]> {
+  async #delete({ list, request, result }: CniAttachment): Promise<readonly PluginFailure[]> {
     const { sandboxId } = request;
     const netnsPath = this.#namespaces.has(sandboxId) ? request.netnsPath : "";
     // A user who has deleted the file has given up on the plugin.
@@ -279,7 +279,7 @@ export class CniNetwork implements PodNetwork {
     });
     await Promise.all(deletions);
     this.#namespaces.retain([]);
-    removeOwnPlugin(this.#directories);
+    removeBuiltInPlugin(this.#directories);
     await this.#builtIn?.destroy();
     removeTreeSync(this.#options.directory);
   }

@@ -1,9 +1,15 @@
 import { describe, expect, test } from "bun:test";
-import { type ConfigList, ownFileName, ownFileText, requestFor, selectConfiguration } from "./config-list.ts";
+import {
+  type ConfigList,
+  builtInConflistName,
+  builtInConflistText,
+  pluginStdinFor,
+  selectConfiguration,
+} from "./config-list.ts";
 
 const listOf = (name: string, ...types: string[]) =>
   JSON.stringify({ cniVersion: "1.0.0", name, plugins: types.map((type) => ({ type })) });
-const own = { [ownFileName]: ownFileText };
+const own = { [builtInConflistName]: builtInConflistText };
 const flannel = { "10-flannel.conflist": listOf("cbr0", "flannel", "portmap") };
 const multusWith = (more: object) => ({
   "00-multus.conf": JSON.stringify({ cniVersion: "0.4.0", name: "multus", type: "multus", ...more }),
@@ -27,7 +33,11 @@ describe("with the built-in network", () => {
   });
 
   test.each([
-    ["an edit of kubun's file", { [ownFileName]: listOf("kubun", "kubun", "bandwidth") }, ["kubun", "bandwidth"]],
+    [
+      "an edit of kubun's file",
+      { [builtInConflistName]: listOf("kubun", "kubun", "bandwidth") },
+      ["kubun", "bandwidth"],
+    ],
     [
       "a file that sorts after kubun's",
       { ...own, "50-mine.conflist": listOf("mine", "kubun", "tuning") },
@@ -35,14 +45,14 @@ describe("with the built-in network", () => {
     ],
     [
       "Multus with an inline delegate",
-      { ...own, ...multusWith({ delegates: [JSON.parse(ownFileText)] }) },
+      { ...own, ...multusWith({ delegates: [JSON.parse(builtInConflistText)] }) },
       ["kubun", "multus"],
     ],
     [
       "Multus with the path of an edited file",
       {
-        [ownFileName]: listOf("kubun", "kubun", "bandwidth"),
-        ...multusWith({ clusterNetwork: `/host/etc/cni/net.d/${ownFileName}` }),
+        [builtInConflistName]: listOf("kubun", "kubun", "bandwidth"),
+        ...multusWith({ clusterNetwork: `/host/etc/cni/net.d/${builtInConflistName}` }),
       },
       ["kubun", "multus", "bandwidth"],
     ],
@@ -56,14 +66,14 @@ describe("with the built-in network", () => {
   });
 
   test.each([
-    ["a syntax error", ownFileText.slice(0, -3), "is invalid"],
-    ["a future version", ownFileText.replace("0.4.0", "2.0.0"), "kubun supports up to 1.1.0"],
+    ["a syntax error", builtInConflistText.slice(0, -3), "is invalid"],
+    ["a future version", builtInConflistText.replace("0.4.0", "2.0.0"), "kubun supports up to 1.1.0"],
     ["a path as a plugin's type", listOf("kubun", "kubun", "../../bin/sh"), "plugins.1.type"],
     ["no plugins", listOf("kubun"), "lists no plugins"],
   ])("an edit with %s stops new pods instead of falling back", (_, text, reason) => {
-    expect(select({ [ownFileName]: text }).selection).toEqual({
+    expect(select({ [builtInConflistName]: text }).selection).toEqual({
       type: "invalid",
-      file: ownFileName,
+      file: builtInConflistName,
       reason: expect.stringContaining(reason),
     });
   });
@@ -95,7 +105,7 @@ test("a plugin gets the network's name and version, and only the capabilities th
   const plugin = { type: "portmap", snat: true, capabilities: { portMappings: true, bandwidth: false } };
   const list: ConfigList = { name: "lan", cniVersion: "1.0.0", plugins: [plugin] };
   const input = { capabilityArguments: { portMappings: [1], bandwidth: {} }, previousResult: { ips: [] } };
-  expect(JSON.parse(requestFor(list, plugin, input))).toEqual({
+  expect(JSON.parse(pluginStdinFor(list, plugin, input))).toEqual({
     ...plugin,
     name: "lan",
     cniVersion: "1.0.0",

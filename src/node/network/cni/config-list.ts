@@ -11,16 +11,16 @@ import { decodeJson, type Infer } from "#lib/base/schema/index.ts";
 export const cniVersions = ["0.1.0", "0.2.0", "0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"] as const;
 export type CniVersion = (typeof cniVersions)[number];
 
-export const isAtLeast = (version: CniVersion, minimum: CniVersion): boolean =>
+export const isCniVersionAtLeast = (version: CniVersion, minimum: CniVersion): boolean =>
   cniVersions.indexOf(version) >= cniVersions.indexOf(minimum);
 
-export const ownPluginType = "kubun";
+export const builtInPluginType = "kubun";
 
 /** Sorts after Multus's `00-multus.conf`, and before the files of other plugins, because CRI runtimes use the first. */
-export const ownFileName = "01-kubun.conflist";
+export const builtInConflistName = "01-kubun.conflist";
 
 /** Version 0.4.0 is the newest that containerd 1.5 and the reference plugins 0.9 support. */
-export const ownFileText = `${JSON.stringify({ cniVersion: "0.4.0", name: "kubun", plugins: [{ type: ownPluginType }] }, undefined, 2)}\n`;
+export const builtInConflistText = `${JSON.stringify({ cniVersion: "0.4.0", name: "kubun", plugins: [{ type: builtInPluginType }] }, undefined, 2)}\n`;
 
 /** Both names end up in paths. */
 const nameSchema = v.pipe(v.string(), v.regex(/^[A-Za-z0-9][\w.-]*$/, "must be a plain file name"));
@@ -49,15 +49,15 @@ export interface ConfigFile {
   readonly text: string;
 }
 
-export type Selection =
+export type CniSelection =
   /** Only kubun's plugin is configured, so no process is needed. */
   | { readonly type: "in-process" }
   | { readonly type: "plugins"; readonly file: string; readonly list: ConfigList }
   | { readonly type: "invalid"; readonly file: string; readonly reason: string }
   | { readonly type: "missing" };
 
-export interface Configuration {
-  readonly selection: Selection;
+export interface CniConfiguration {
+  readonly selection: CniSelection;
   /** Files that were written for the other kind of pod network, and therefore have no effect. */
   readonly ignored: readonly string[];
   /** The plugins that new pods get, such as `["kubun", "bandwidth"]`. Empty unless `selection` has plugins. */
@@ -70,18 +70,18 @@ export interface Configuration {
  *
  * If that file is invalid, no other is tried, because pods would start without a plugin that may protect them.
  */
-export function selectConfiguration(files: readonly ConfigFile[], hasBuiltInNetwork: boolean): Configuration {
+export function selectConfiguration(files: readonly ConfigFile[], hasBuiltInNetwork: boolean): CniConfiguration {
   const candidates = files
-    .filter(({ name, text }) => !name.includes("/") && !(name === ownFileName && text === ownFileText))
+    .filter(({ name, text }) => !name.includes("/") && !(name === builtInConflistName && text === builtInConflistText))
     .toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const fits = (file: ConfigFile) => usesOwnPlugin(file) === hasBuiltInNetwork;
   const ignored = candidates.filter((file) => !fits(file)).map(({ name }) => name);
   const first = candidates.find(fits);
-  const without = (selection: Selection) => ({ selection, ignored, pluginTypes: [] });
+  const without = (selection: CniSelection) => ({ selection, ignored, pluginTypes: [] });
   if (first === undefined) return without({ type: hasBuiltInNetwork ? "in-process" : "missing" });
   try {
     const list = parseConfigList(first, files);
-    const own = [...(hasBuiltInNetwork ? [ownPluginType] : []), ...list.plugins.map(({ type }) => type)];
+    const own = [...(hasBuiltInNetwork ? [builtInPluginType] : []), ...list.plugins.map(({ type }) => type)];
     // Multus delegates to a network in its own file or in another.
     const delegated = own.some((type) => type.startsWith("multus")) ? candidates.filter(fits).flatMap(typesIn) : [];
     const pluginTypes = [...new Set([...own, ...delegated])];
@@ -99,8 +99,8 @@ const typesIn = ({ text }: ConfigFile): readonly string[] =>
  * inline, or in `clusterNetwork` by name or path.
  */
 const usesOwnPlugin = (file: ConfigFile): boolean =>
-  file.name === ownFileName ||
-  typesIn(file).includes(ownPluginType) ||
+  file.name === builtInConflistName ||
+  typesIn(file).includes(builtInPluginType) ||
   /"clusterNetwork"\s*:\s*"(kubun|[^"]*\/01-kubun\.conflist)"/.test(file.text);
 
 function parseConfigList({ name: fileName, text }: ConfigFile, files: readonly ConfigFile[]): ConfigList {
@@ -127,7 +127,7 @@ export interface PluginInput {
 }
 
 /** Returns the JSON that a plugin reads from its standard input. */
-export function requestFor(list: ConfigList, plugin: PluginConfig, input: PluginInput): string {
+export function pluginStdinFor(list: ConfigList, plugin: PluginConfig, input: PluginInput): string {
   const { capabilities = {}, ...config } = plugin;
   const declared = Object.entries(input.capabilityArguments).filter(
     ([name, value]) => capabilities[name] === true && value !== undefined,

@@ -7,18 +7,18 @@ import { readdir, readFile } from "node:fs/promises";
 import { type Clock, errorMessage, sleep } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
 import { decodeJson } from "#lib/base/schema/index.ts";
-import { identifyProcess, isAlive, signalProcess } from "#lib/linux/io.ts";
+import { identifyProcess, isProcessAlive, signalProcess } from "#lib/linux/io.ts";
 import type { AttachRequest } from "../types.ts";
-import { type ConfigList, isAtLeast, type PluginConfig, requestFor } from "./config-list.ts";
+import { type ConfigList, isCniVersionAtLeast, type PluginConfig, pluginStdinFor } from "./config-list.ts";
 import { type CniDirectories, findPlugin } from "./directories.ts";
 import {
-  argumentsOf,
+  cniArgsOf,
   capabilityArgumentsOf,
   type CniResult,
-  errorSchema,
-  errorTextOf,
+  cniErrorSchema,
+  cniErrorMessage,
   podInterface,
-  resultSchema,
+  cniResultSchema,
 } from "./result.ts";
 
 export interface ExecutorOptions {
@@ -47,7 +47,7 @@ export interface PluginFailure {
   readonly error: unknown;
 }
 
-export class AddError extends Error {
+export class CniAddError extends Error {
   /** The plugin that failed, and the plugins after it, which did not run. */
   readonly unused: readonly PluginConfig[];
 
@@ -65,15 +65,15 @@ export class PluginExecutor {
     this.#options = options;
   }
 
-  /** Returns the result of the last plugin, or rejects with an `AddError`. */
+  /** Returns the result of the last plugin, or rejects with an `CniAddError`. */
   async add(list: ConfigList, request: AttachRequest): Promise<CniResult> {
     let previousResult: CniResult | undefined;
     for (const [index, plugin] of list.plugins.entries()) {
       try {
         const output = await this.#run({ command: "ADD", list, plugin, request, previousResult });
-        previousResult = decodeJson(resultSchema, output, `the output of CNI plugin "${plugin.type}"`);
+        previousResult = decodeJson(cniResultSchema, output, `the output of CNI plugin "${plugin.type}"`);
       } catch (error) {
-        throw new AddError(error, list.plugins.slice(index));
+        throw new CniAddError(error, list.plugins.slice(index));
       }
     }
     return previousResult!;
@@ -92,7 +92,7 @@ export class PluginExecutor {
     result: CniResult | undefined,
   ): Promise<readonly PluginFailure[]> {
     if (result === undefined) await this.#endLeftovers(request.sandboxId);
-    const previousResult = isAtLeast(list.cniVersion, "0.4.0") ? result : undefined;
+    const previousResult = isCniVersionAtLeast(list.cniVersion, "0.4.0") ? result : undefined;
     const failures: PluginFailure[] = [];
     for (const plugin of list.plugins.toReversed())
       await this.#run({ command: "DEL", list, plugin, request, previousResult }).catch((error: unknown) =>
@@ -103,7 +103,7 @@ export class PluginExecutor {
 
   /** Resolves if all plugins can accept pods. Before version 1.1.0, plugins cannot be asked. */
   async checkStatus(list: ConfigList): Promise<void> {
-    if (!isAtLeast(list.cniVersion, "1.1.0")) return;
+    if (!isCniVersionAtLeast(list.cniVersion, "1.1.0")) return;
     for (const plugin of list.plugins) await this.#run({ command: "STATUS", list, plugin });
   }
 
@@ -115,7 +115,7 @@ export class PluginExecutor {
     if (path === undefined) throw fail(`it is not installed in ${directories.plugins[0]}`);
     const capabilityArguments = request ? capabilityArgumentsOf(request) : {};
     const { exitCode, stdout, stderr } = await runProgram([path], {
-      input: requestFor(list, plugin, { capabilityArguments, previousResult }),
+      input: pluginStdinFor(list, plugin, { capabilityArguments, previousResult }),
       env: {
         PATH: searchPath,
         CNI_COMMAND: command,
@@ -124,7 +124,7 @@ export class PluginExecutor {
           CNI_CONTAINERID: request.sandboxId,
           CNI_NETNS: request.netnsPath,
           CNI_IFNAME: podInterface,
-          CNI_ARGS: argumentsOf(request),
+          CNI_ARGS: cniArgsOf(request),
         }),
       },
       exitCodes: "any",
@@ -144,7 +144,7 @@ export class PluginExecutor {
    */
   async #endLeftovers(sandboxId: string): Promise<void> {
     for (let poll = 1; ; poll++) {
-      const leftovers = (await findProcessesWith(`CNI_CONTAINERID=${sandboxId}`)).filter(isAlive);
+      const leftovers = (await findProcessesWith(`CNI_CONTAINERID=${sandboxId}`)).filter(isProcessAlive);
       if (leftovers.length === 0) return;
       if (poll === leftoverWait.polls) return leftovers.forEach((each) => signalProcess(each));
       await sleep(this.#options.clock, leftoverWait.pauseMs);
@@ -154,7 +154,7 @@ export class PluginExecutor {
 
 function reportedErrorOf(stdout: string): string | undefined {
   try {
-    return errorTextOf(decodeJson(errorSchema, stdout, "the error"));
+    return cniErrorMessage(decodeJson(cniErrorSchema, stdout, "the error"));
   } catch {
     return undefined;
   }

@@ -2,10 +2,10 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Diagnosis, errorMessage } from "#lib/base/index.ts";
-import { type Configuration, type Selection, selectConfiguration } from "./config-list.ts";
+import { type CniConfiguration, type CniSelection, selectConfiguration } from "./config-list.ts";
 import { findPlugin, readConfigFiles } from "./directories.ts";
 import { type ExecutorOptions, PluginExecutor } from "./execute.ts";
-import { installOwnPlugin } from "./own-plugin.ts";
+import { installBuiltInPlugin } from "./own-plugin.ts";
 
 type ConfigurationProblem = Diagnosis<"CniNotInstalled" | "CniNotWorking" | "CniConfigIgnored">;
 
@@ -33,7 +33,7 @@ export class ConfigurationMonitor {
    *
    * @throws if pods cannot be connected
    */
-  select(): Extract<Selection, { type: "in-process" | "plugins" }> {
+  select(): Extract<CniSelection, { type: "in-process" | "plugins" }> {
     const { selection } = this.#read();
     const failure = this.#failureOf(selection);
     if (failure === undefined && (selection.type === "in-process" || selection.type === "plugins")) return selection;
@@ -80,13 +80,13 @@ export class ConfigurationMonitor {
     this.#installed.resolve();
   }
 
-  #read(): Configuration {
+  #read(): CniConfiguration {
     const { directories, agentCommand, hasBuiltInNetwork } = this.#options;
     const configuration = selectConfiguration(readConfigFiles(directories), hasBuiltInNetwork);
     // On a machine without /etc/cni, nothing would read the files.
     if (!hasBuiltInNetwork || !existsSync(dirname(directories.configuration))) return configuration;
     try {
-      installOwnPlugin(directories, agentCommand);
+      installBuiltInPlugin(directories, agentCommand);
     } catch (error) {
       // /etc and /opt are read-only on some distributions, which matters only once the plugin has to be executed.
       if (configuration.selection.type === "plugins") throw error;
@@ -94,7 +94,7 @@ export class ConfigurationMonitor {
     return configuration;
   }
 
-  #failureOf(selection: Selection): ConfigurationProblem | undefined {
+  #failureOf(selection: CniSelection): ConfigurationProblem | undefined {
     const { directories } = this.#options;
     const { configuration, plugins } = directories;
     switch (selection.type) {

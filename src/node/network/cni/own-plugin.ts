@@ -8,20 +8,20 @@ import * as v from "valibot";
 import { makeDirectorySync, replaceFileSync } from "#lib/base/io.ts";
 import { decodeJson } from "#lib/base/schema/index.ts";
 import { shellQuote } from "#lib/base/index.ts";
-import { cniVersions, ownFileName, ownFileText, ownPluginType } from "./config-list.ts";
+import { cniVersions, builtInConflistName, builtInConflistText, builtInPluginType } from "./config-list.ts";
 import { type CniDirectories, findPlugin } from "./directories.ts";
 import { type AddRequest, pluginSocketOf } from "./entry.ts";
-import { ownResultOf, podInterface } from "./result.ts";
+import { builtInPluginResult, podInterface } from "./result.ts";
 import { readVethPair } from "./veth-pair.ts";
 
 const scriptHead = '#!/bin/sh\n# Written by kubun. "agent reset" removes it.\n';
 
 /** Installs the plugin, and its configuration unless that exists, because users and other plugins edit it. */
-export function installOwnPlugin(directories: CniDirectories, agentCommand: readonly string[]): void {
+export function installBuiltInPlugin(directories: CniDirectories, agentCommand: readonly string[]): void {
   const command = [...agentCommand, "init", "cni"].map(shellQuote).join(" ");
-  installFile(join(directories.plugins[0]!, ownPluginType), scriptOf(`exec ${command}`), 0o755);
-  const configuration = join(directories.configuration, ownFileName);
-  if (!existsSync(configuration)) installFile(configuration, ownFileText, 0o644);
+  installFile(join(directories.plugins[0]!, builtInPluginType), scriptOf(`exec ${command}`), 0o755);
+  const configuration = join(directories.configuration, builtInConflistName);
+  if (!existsSync(configuration)) installFile(configuration, builtInConflistText, 0o644);
 }
 
 /** containerd also calls a `loopback` plugin. A stub is enough, because the pod network brings `lo` up itself. */
@@ -31,12 +31,12 @@ export function installLoopbackStub(directories: CniDirectories): void {
 }
 
 /** Keeps a configuration that was edited. */
-export function removeOwnPlugin({ configuration, plugins }: CniDirectories): void {
+export function removeBuiltInPlugin({ configuration, plugins }: CniDirectories): void {
   const removeIf = (path: string, isOwn: (text: string) => boolean) => {
     if (existsSync(path) && isOwn(readFileSync(path, "latin1"))) rmSync(path, { force: true });
   };
-  removeIf(join(configuration, ownFileName), (text) => text === ownFileText);
-  for (const name of [ownPluginType, "loopback"])
+  removeIf(join(configuration, builtInConflistName), (text) => text === builtInConflistText);
+  for (const name of [builtInPluginType, "loopback"])
     removeIf(join(plugins[0]!, name), (text) => text.startsWith(scriptHead));
 }
 
@@ -47,7 +47,7 @@ const configSchema = v.object({ cniVersion: v.picklist(cniVersions), prevResult:
  *
  * @param attach connects the sandbox to the built-in network, and returns its addresses
  */
-export function serveOwnPlugin(
+export function serveBuiltInPlugin(
   podUid: string,
   attach: (request: AddRequest) => Promise<readonly string[]>,
 ): AsyncDisposable {
@@ -64,7 +64,7 @@ export function serveOwnPlugin(
         throw new Error(`kubun must be the first plugin of the default network, because it creates ${podInterface}`);
       const addresses = await attach(request);
       const { netnsPath } = request;
-      return Response.json(ownResultOf(cniVersion, { netnsPath, pair: readVethPair(netnsPath), addresses }));
+      return Response.json(builtInPluginResult(cniVersion, { netnsPath, pair: readVethPair(netnsPath), addresses }));
     },
     error: ({ message }) => Response.json({ code: 100, msg: message }, { status: 500 }),
   });

@@ -5,32 +5,32 @@
  * @see https://www.cni.dev/docs/conventions/ for the capabilities
  */
 import * as v from "valibot";
-import { familyOf, hostCidr, isIp } from "#lib/base/index.ts";
+import { ipFamilyOf, hostCidr, isIp } from "#lib/base/index.ts";
 import type { Infer } from "#lib/base/schema/index.ts";
 import type { AttachRequest } from "../types.ts";
-import { type CniVersion, isAtLeast } from "./config-list.ts";
+import { type CniVersion, isCniVersionAtLeast } from "./config-list.ts";
 
 export const podInterface = "eth0";
 
 const legacyIpSchema = v.nullish(v.looseObject({ ip: v.string() }));
 
 /** Unknown fields are kept, because the result is passed on to the next plugin. */
-export const resultSchema = v.looseObject({
+export const cniResultSchema = v.looseObject({
   interfaces: v.nullish(v.array(v.looseObject({ name: v.string(), sandbox: v.optional(v.string()) }))),
   ips: v.nullish(v.array(v.looseObject({ address: v.string(), interface: v.nullish(v.number()) }))),
   // Versions before 0.3.0.
   ip4: legacyIpSchema,
   ip6: legacyIpSchema,
 });
-export type CniResult = Infer<typeof resultSchema>;
+export type CniResult = Infer<typeof cniResultSchema>;
 
-export const errorSchema = v.looseObject({ msg: v.string(), details: v.optional(v.string()) });
+export const cniErrorSchema = v.looseObject({ msg: v.string(), details: v.optional(v.string()) });
 
 /**
  * Returns the text of a plugin's error. Multus surrounds the cause with a copy of the request, which is left out, because
  * it is so long that Events and `agent status` would cut off the cause.
  */
-export function errorTextOf({ msg, details }: Infer<typeof errorSchema>): string {
+export function cniErrorMessage({ msg, details }: Infer<typeof cniErrorSchema>): string {
   const cause = /\bERRORED: (.*?)\s*(?:': StdinData: .*)?$/s.exec(msg)?.[1] ?? msg;
   return details ? `${cause}: ${details}` : cause;
 }
@@ -43,7 +43,7 @@ export function podIpsOf({ interfaces, ips, ip4, ip6 }: CniResult): readonly str
   const addresses = [...onPodInterface.map(({ address }) => address), ip4?.ip, ip6?.ip]
     .map((cidr = "") => cidr.split("/")[0]!)
     .filter(isIp);
-  return [...Map.groupBy(addresses, familyOf).values()].map(([first]) => first!);
+  return [...Map.groupBy(addresses, ipFamilyOf).values()].map(([first]) => first!);
 }
 
 export interface VethPair {
@@ -58,16 +58,16 @@ interface OwnAttachment {
 }
 
 /** Returns the result of kubun's plugin. It names both ends of the pair, which `bandwidth` needs. */
-export function ownResultOf(cniVersion: CniVersion, { netnsPath, pair, addresses }: OwnAttachment): CniResult {
-  if (!isAtLeast(cniVersion, "0.3.0")) {
-    const entries = addresses.map((ip) => [familyOf(ip) === "IPv4" ? "ip4" : "ip6", { ip: hostCidr(ip) }]);
+export function builtInPluginResult(cniVersion: CniVersion, { netnsPath, pair, addresses }: OwnAttachment): CniResult {
+  if (!isCniVersionAtLeast(cniVersion, "0.3.0")) {
+    const entries = addresses.map((ip) => [ipFamilyOf(ip) === "IPv4" ? "ip4" : "ip6", { ip: hostCidr(ip) }]);
     return { cniVersion, ...Object.fromEntries(entries) };
   }
   return {
     cniVersion,
     interfaces: [{ name: podInterface, ...pair?.pod, sandbox: netnsPath }, ...(pair ? [pair.host] : [])],
     ips: addresses.map((ip) => ({
-      ...(!isAtLeast(cniVersion, "1.0.0") && { version: familyOf(ip) === "IPv4" ? "4" : "6" }),
+      ...(!isCniVersionAtLeast(cniVersion, "1.0.0") && { version: ipFamilyOf(ip) === "IPv4" ? "4" : "6" }),
       address: hostCidr(ip),
       interface: 0,
     })),
@@ -75,7 +75,7 @@ export function ownResultOf(cniVersion: CniVersion, { netnsPath, pair, addresses
 }
 
 /** Returns the value of `CNI_ARGS`, with the keys that Kubernetes runtimes pass. */
-export const argumentsOf = ({ sandboxId, pod }: AttachRequest): string =>
+export const cniArgsOf = ({ sandboxId, pod }: AttachRequest): string =>
   `IgnoreUnknown=1;K8S_POD_NAMESPACE=${pod.namespace};K8S_POD_NAME=${pod.name};` +
   `K8S_POD_INFRA_CONTAINER_ID=${sandboxId};K8S_POD_UID=${pod.uid}`;
 

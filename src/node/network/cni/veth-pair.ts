@@ -1,7 +1,7 @@
 /** Inspects and adjusts a pod's `eth0` from the host. */
-import { anyAddress, familyOf, hostCidr } from "#lib/base/index.ts";
+import { anyAddress, ipFamilyOf, hostCidr } from "#lib/base/index.ts";
 import { inNetworkNamespace } from "#lib/linux/io.ts";
-import { type Link, RouteSocket, RTPROT_KUBUN, scopes } from "#lib/netlink/index.ts";
+import { type Link, RouteSocket, RTPROT_KUBUN, routeScopes } from "#lib/netlink/index.ts";
 import { podInterface, type VethPair } from "./result.ts";
 
 /** Returns undefined unless the namespace's `eth0` is a veth whose other end is on the host. */
@@ -33,10 +33,10 @@ export function routeRepliesThroughNode(netnsPath: string, ips: readonly string[
   using pod = inNetworkNamespace(netnsPath, () => new RouteSocket());
   const interfaceIndex = pod.link(podInterface)?.index;
   for (const ip of ips) {
-    const family = familyOf(ip);
+    const family = ipFamilyOf(ip);
     const hasOtherNetwork = pod
       .addresses(family)
-      .some((each) => each.interfaceIndex !== interfaceIndex && each.scope === scopes.universe);
+      .some((each) => each.interfaceIndex !== interfaceIndex && each.scope === routeScopes.universe);
     if (!hasOtherNetwork || interfaceIndex === undefined) continue;
     // The default route does not show the gateway, because Multus can move it to another interface.
     const toGateway = pod

@@ -1,7 +1,7 @@
 /** The interface that each kind of host firewall implements. */
 import { createHash } from "node:crypto";
 import type { IpFamily } from "#lib/base/index.ts";
-import { type Admission, markOf, type OwnPort, type PodTraffic } from "./plan.ts";
+import { type AcceptRule, ruleCommentPrefix, type FirewallPort, type PodTraffic } from "./plan.ts";
 
 export interface Firewall {
   /** The firewall's name in messages. */
@@ -20,19 +20,19 @@ export interface Firewall {
 export interface PortsToOpen {
   readonly family: IpFamily;
   /** All ports have the same protocol. */
-  readonly ports: readonly OwnPort[];
+  readonly ports: readonly FirewallPort[];
   /** The only address or CIDR that may reach the ports. Defaults to any address. */
   readonly from?: string;
 }
 
 /** Returns the comment for the jump to kubun's chain. The comment contains a hash of that chain's rules. */
-export function commentOf({ devicePrefix }: PodTraffic, admissions: readonly Admission[]): string {
+export function jumpRuleCommentOf({ devicePrefix }: PodTraffic, admissions: readonly AcceptRule[]): string {
   const text = JSON.stringify(admissions, (_, value: unknown) => (typeof value === "bigint" ? `${value}` : value));
-  return `${markOf(devicePrefix)} ${createHash("sha256").update(text).digest("hex").slice(0, 8)}`;
+  return `${ruleCommentPrefix(devicePrefix)} ${createHash("sha256").update(text).digest("hex").slice(0, 8)}`;
 }
 
-export const ofFamily = <T>(family: IpFamily, ipv4: T, ipv6: T): T => (family === "IPv4" ? ipv4 : ipv6);
+export const selectByFamily = <T>(family: IpFamily, ipv4: T, ipv6: T): T => (family === "IPv4" ? ipv4 : ipv6);
 
 /** Also searches the sbin directories, which PATH often lacks. */
-export const findProgram = (name: string): string | undefined =>
+export const findExecutable = (name: string): string | undefined =>
   Bun.which(name, { PATH: `${process.env["PATH"]}:/usr/sbin:/sbin:/usr/bin` }) ?? undefined;

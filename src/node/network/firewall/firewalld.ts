@@ -6,7 +6,7 @@
 import { formatCidr } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
 import { NftSocket } from "#lib/netlink/index.ts";
-import { findProgram, type Firewall, ofFamily, type PortsToOpen } from "./firewall.ts";
+import { findExecutable, type Firewall, selectByFamily, type PortsToOpen } from "./firewall.ts";
 import type { PodTraffic } from "./plan.ts";
 
 export const firewalldTable = "firewalld";
@@ -53,7 +53,7 @@ export class Firewalld implements Firewall {
     const flags = ports.map(({ protocol, number }) =>
       from === undefined
         ? `--add-port=${number}/${protocol}`
-        : `--add-rich-rule='rule family=${ofFamily(family, "ipv4", "ipv6")} source address=${from} port port=${number} protocol=${protocol} accept'`,
+        : `--add-rich-rule='rule family=${selectByFamily(family, "ipv4", "ipv6")} source address=${from} port port=${number} protocol=${protocol} accept'`,
     );
     const command = `firewall-cmd ${flags.join(" ")}`;
     return `${command} && ${command} --permanent`;
@@ -72,7 +72,7 @@ async function changeRules(verb: "add" | "remove", rules: readonly string[]): Pr
 
 /** Uses high priority numbers, so that the administrator's rules come first. */
 function richRulesOf({ clusterCidr, podCidr, ports, gatewayPorts = [] }: PodTraffic): readonly string[] {
-  const from = `family="${ofFamily(clusterCidr.family, "ipv4", "ipv6")}" source address="${formatCidr(clusterCidr)}"`;
+  const from = `family="${selectByFamily(clusterCidr.family, "ipv4", "ipv6")}" source address="${formatCidr(clusterCidr)}"`;
   const toNode = `destination address="${formatCidr(podCidr)}"`;
   return [
     ...ports.map(
@@ -89,7 +89,7 @@ const hasSource = async (source: string, flags: readonly string[]): Promise<bool
   (await inTrustedZone([...flags, `--query-source=${source}`], [0, 1])).trim() === "yes";
 
 function inTrustedZone(args: readonly string[], codes = [0]): Promise<string> {
-  const program = findProgram("firewall-cmd");
+  const program = findExecutable("firewall-cmd");
   if (program === undefined) throw new Error("its rules are active, but firewall-cmd is not installed");
   return runProgram([program, "--zone=trusted", ...args], { exitCodes: codes }).then(({ stdout }) => stdout);
 }

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { type Diagnosis, errorMessage, type IpFamily, type Logger } from "#lib/base/index.ts";
 import { NftSocket } from "#lib/netlink/index.ts";
-import { type Firewall, ofFamily, type PortsToOpen } from "./firewall.ts";
+import { type Firewall, selectByFamily, type PortsToOpen } from "./firewall.ts";
 import { Firewalld, firewalldTable } from "./firewalld.ts";
 import { Iptables } from "./iptables.ts";
 import { NftTable } from "./nftables.ts";
@@ -97,7 +97,7 @@ function withFallback(iptables: Firewall, table: Firewall): Firewall {
  * installed, the table is almost always empty.
  */
 function legacyFirewallOf(family: IpFamily): readonly Firewall[] {
-  const path = `/proc/thread-self/net/${ofFamily(family, "ip_tables_names", "ip6_tables_names")}`;
+  const path = `/proc/thread-self/net/${selectByFamily(family, "ip_tables_names", "ip6_tables_names")}`;
   const firewall = new Iptables("legacy");
   const isLoaded = existsSync(path) && /^filter$/m.test(readFileSync(path, "utf8"));
   return isLoaded && firewall.programFor(family) !== undefined ? [firewall] : [];
@@ -107,7 +107,7 @@ function legacyFirewallOf(family: IpFamily): readonly Firewall[] {
  * Returns the firewalls that block ports on this host, and the shell command that opens `ports` in those firewalls.
  * Returns undefined if no firewall blocks ports. Changes nothing.
  */
-export async function findOpening(
+export async function findBlockingFirewalls(
   ports: PortsToOpen,
 ): Promise<{ readonly firewalls: string; readonly command: string } | undefined> {
   const all = [...firewallsOfNftables(ports.family, new Firewalld()), ...legacyFirewallOf(ports.family)];

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { cidrOf } from "#lib/base/index.ts";
-import { parseChains, planCommands } from "./iptables.ts";
+import { parseChains, planIptablesCommands } from "./iptables.ts";
 import type { PodTraffic } from "./plan.ts";
 
 const traffic: PodTraffic = {
@@ -12,7 +12,7 @@ const traffic: PodTraffic = {
 };
 
 const plan = (listing: readonly string[], isWanted = true) =>
-  planCommands(parseChains(listing.join("\n")), traffic, isWanted);
+  planIptablesCommands(parseChains(listing.join("\n")), traffic, isWanted);
 
 test.each([
   ["lets everything pass", ["-P INPUT ACCEPT", "-A INPUT -s 10.0.0.1/32 -j DROP"], undefined],
@@ -53,7 +53,7 @@ test("correct rules are kept, flushed ones are restored, and all can be removed"
 });
 
 test("only pods reach the ports for metrics, and only in the pod network", () => {
-  expect(planCommands(parseChains("-P INPUT DROP"), { ...traffic, gatewayPorts: [9153] }, true)).toContain(
+  expect(planIptablesCommands(parseChains("-P INPUT DROP"), { ...traffic, gatewayPorts: [9153] }, true)).toContain(
     "-A kub1-input -s 10.42.0.0/16 -d 10.42.0.0/24 -p tcp --dport 9153 -j ACCEPT",
   );
 });

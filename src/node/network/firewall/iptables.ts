@@ -5,15 +5,15 @@
 import { basename } from "node:path";
 import { formatCidr, type IpFamily } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
-import { commentOf, findProgram, type Firewall, ofFamily, type PortsToOpen } from "./firewall.ts";
+import { jumpRuleCommentOf, findExecutable, type Firewall, selectByFamily, type PortsToOpen } from "./firewall.ts";
 import {
-  type Admission,
-  admissionIndexOf,
-  admissionsOf,
+  type AcceptRule,
+  acceptRuleIndexOf,
+  acceptRulesOf,
   type FirewallChain,
   type FirewallRule,
-  hooks,
-  planRepair,
+  firewallHooks,
+  planChainRepair,
   type PodTraffic,
 } from "./plan.ts";
 
@@ -28,7 +28,7 @@ export class Iptables implements Firewall {
 
   /** Returns undefined if the command is not installed. */
   programFor(family: IpFamily): string | undefined {
-    return findProgram(`${ofFamily(family, "iptables", "ip6tables")}-${this.#variant}`);
+    return findExecutable(`${selectByFamily(family, "iptables", "ip6tables")}-${this.#variant}`);
   }
 
   admit(traffic: PodTraffic): Promise<boolean> {
@@ -43,7 +43,7 @@ export class Iptables implements Firewall {
     const program = this.programFor(family)!;
     const chains = await readChains(program);
     const find = (name: string): FirewallChain => chains.get(name) ?? { policy: "accept", rules: [] };
-    if (admissionIndexOf(find("INPUT"), find) === undefined) return undefined;
+    if (acceptRuleIndexOf(find("INPUT"), find) === undefined) return undefined;
     const { protocol } = ports[0]!;
     const numbers = ports.map(({ number }) => number).join();
     if ([...chains.keys()].some((name) => /^ufw6?-user-input$/.test(name)))
@@ -55,7 +55,7 @@ export class Iptables implements Firewall {
     const program = this.programFor(traffic.podCidr.family);
     if (program === undefined)
       throw new Error(`${this.name} rules are active, but the ${this.name} command is not installed`);
-    const commands = planCommands(await readChains(program), traffic, isWanted);
+    const commands = planIptablesCommands(await readChains(program), traffic, isWanted);
     if (commands.length === 0) return false;
     const input = ["*filter", ...commands, "COMMIT", ""].join("\n");
     await runProgram([`${program}-restore`, "--noflush", "-w", "5"], { input });
@@ -94,7 +94,7 @@ export function parseChains(listing: string): ReadonlyMap<string, ListedChain> {
 }
 
 /** Returns the input for `iptables-restore --noflush`, which applies all changes atomically. */
-export function planCommands(
+export function planIptablesCommands(
   chains: ReadonlyMap<string, ListedChain>,
   traffic: PodTraffic,
   isWanted: boolean,
@@ -102,14 +102,14 @@ export function planCommands(
   const { devicePrefix } = traffic;
   const find = (name: string): ListedChain => chains.get(name) ?? { policy: "accept", rules: [] };
   const deletions = (name: string, stale: readonly number[]) => stale.map((at) => `-D ${find(name).rules[at]!.text}`);
-  const all = admissionsOf(traffic);
-  return hooks.flatMap((hook) => {
+  const all = acceptRulesOf(traffic);
+  return firewallHooks.flatMap((hook) => {
     const name = hook.toUpperCase();
     const own = `${devicePrefix}-${hook}`;
     const admissions = all[hook];
-    const comment = isWanted ? commentOf(traffic, admissions) : undefined;
+    const comment = isWanted ? jumpRuleCommentOf(traffic, admissions) : undefined;
     const isTargetIntact = chains.get(own)?.rules.length === admissions.length;
-    const repair = planRepair(find(name), { devicePrefix, comment, isTargetIntact, find });
+    const repair = planChainRepair(find(name), { devicePrefix, comment, isTargetIntact, find });
     const removal = chains.has(own) ? [`-F ${own}`, `-X ${own}`] : [];
     if (repair === undefined) return find(name).rules.some((rule) => rule.comment === comment) ? [] : removal;
     if (repair.insertAt === undefined) return [...deletions(name, repair.stale), ...removal];
@@ -126,7 +126,7 @@ const readChains = async (program: string) => parseChains((await runProgram([pro
 
 const connectionStates = { established: "RELATED,ESTABLISHED", translated: "DNAT" } as const;
 
-const argumentsOf = ({ devicePrefix, source, destination, connection, port }: Admission): readonly string[] =>
+const argumentsOf = ({ devicePrefix, source, destination, connection, port }: AcceptRule): readonly string[] =>
   [
     devicePrefix && `-i ${devicePrefix}+`,
     source && `-s ${formatCidr(source)}`,

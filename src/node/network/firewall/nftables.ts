@@ -13,8 +13,16 @@ import {
   NftSocket,
   type TableFamily,
 } from "#lib/netlink/index.ts";
-import { commentOf, type Firewall, ofFamily, type PortsToOpen } from "./firewall.ts";
-import { type Admission, admissionIndexOf, admissionsOf, hooks, markOf, planRepair, type PodTraffic } from "./plan.ts";
+import { jumpRuleCommentOf, type Firewall, selectByFamily, type PortsToOpen } from "./firewall.ts";
+import {
+  type AcceptRule,
+  acceptRuleIndexOf,
+  acceptRulesOf,
+  firewallHooks,
+  ruleCommentPrefix,
+  planChainRepair,
+  type PodTraffic,
+} from "./plan.ts";
 
 const familyKeywords = { IPv4: "ip", IPv6: "ip6", inet: "inet" } as const;
 
@@ -46,7 +54,7 @@ export class NftTable implements Firewall {
     const commands = socket
       .chains()
       .filter((chain) => chain.table === table && chain.hook === hookNumbers.input)
-      .filter(({ name, policy }) => admissionIndexOf({ ...find(name), policy }, find) !== undefined)
+      .filter(({ name, policy }) => acceptRuleIndexOf({ ...find(name), policy }, find) !== undefined)
       // These names come from other software and end up in a command for root, so allow only safe characters.
       .filter(({ name }) => /^[\w.-]+$/.test(table + name))
       .map(({ name }) => `nft 'insert rule ${familyKeywords[this.#family]} ${table} ${name} ${rule}'`);
@@ -62,20 +70,25 @@ export class NftTable implements Firewall {
     const batch = new NftBatch(family, this.#family);
     // In an `inet` table, both IP families have jumps in the same chains. The rules for one family must not touch the
     // other family's jumps.
-    const devicePrefix = `${traffic.devicePrefix}-${ofFamily(family, "ip4", "ip6")}`;
+    const devicePrefix = `${traffic.devicePrefix}-${selectByFamily(family, "ip4", "ip6")}`;
     const isOfOtherFamily = ({ comment }: NftRule) =>
-      comment.startsWith(`${markOf(traffic.devicePrefix)}-`) && !comment.startsWith(markOf(devicePrefix));
+      comment.startsWith(`${ruleCommentPrefix(traffic.devicePrefix)}-`) &&
+      !comment.startsWith(ruleCommentPrefix(devicePrefix));
     const find = (name: string) => ({ policy: "accept", rules: rulesOf(name) }) as const;
-    for (const hook of hooks) {
+    for (const hook of firewallHooks) {
       const own = `${devicePrefix}-${hook}`;
-      const admissions = admissionsOf(traffic)[hook];
-      const comment = isWanted ? commentOf({ ...traffic, devicePrefix }, admissions) : undefined;
+      const admissions = acceptRulesOf(traffic)[hook];
+      const comment = isWanted ? jumpRuleCommentOf({ ...traffic, devicePrefix }, admissions) : undefined;
       const hasOwn = chains.some(({ name }) => name === own);
       const isTargetIntact = hasOwn && rulesOf(own).length === admissions.length;
       const bases = chains.filter((chain) => chain.hook === hookNumbers[hook]).map(inspect);
       function inspect({ name, policy }: NftChain) {
         const rules = rulesOf(name).filter((rule) => !isOfOtherFamily(rule));
-        return { name, rules, repair: planRepair({ policy, rules }, { devicePrefix, comment, isTargetIntact, find }) };
+        return {
+          name,
+          rules,
+          repair: planChainRepair({ policy, rules }, { devicePrefix, comment, isTargetIntact, find }),
+        };
       }
       if (bases.some(({ repair }) => repair?.insertAt !== undefined)) {
         batch.addChain(table, own).flushChain(table, own);
@@ -97,7 +110,7 @@ export class NftTable implements Firewall {
     return isChanged;
   }
 
-  #ruleOf({ devicePrefix, source, destination, connection, port }: Admission, family: IpFamily): Expression[] {
+  #ruleOf({ devicePrefix, source, destination, connection, port }: AcceptRule, family: IpFamily): Expression[] {
     const { first } = nft.registers;
     const { established, related } = nft.ctState;
     const conditions = [

@@ -1,10 +1,10 @@
 /** Decides which firewall rules a node's pods need, and where they go among the administrator's rules. Pure. */
-import { type Cidr, cidrOf, familyOf, hostCidr } from "#lib/base/index.ts";
+import { type Cidr, cidrOf, ipFamilyOf, hostCidr } from "#lib/base/index.ts";
 
-export const hooks = ["input", "forward", "output"] as const;
-export type Hook = (typeof hooks)[number];
+export const firewallHooks = ["input", "forward", "output"] as const;
+export type FirewallHook = (typeof firewallHooks)[number];
 
-export interface OwnPort {
+export interface FirewallPort {
   readonly protocol: "tcp" | "udp";
   readonly number: number;
 }
@@ -16,7 +16,7 @@ export interface PodTraffic {
   readonly podCidr: Cidr;
   readonly clusterCidr: Cidr;
   /** Node ports that pods may reach, on any of the node's addresses. */
-  readonly ports: readonly OwnPort[];
+  readonly ports: readonly FirewallPort[];
   /** TCP ports that the pods of all nodes may reach on this node's address in `podCidr`. */
   readonly gatewayPorts?: readonly number[];
   /** Addresses of the nodes whose packets arrive without a tunnel. */
@@ -26,21 +26,21 @@ export interface PodTraffic {
 }
 
 /** An accept rule. A packet must match all conditions that are present. */
-export interface Admission {
+export interface AcceptRule {
   readonly devicePrefix?: string;
   readonly source?: Cidr;
   readonly destination?: Cidr;
   /** `translated` matches DNAT connections, that is, those to a Service or host port. */
   readonly connection?: "established" | "translated";
-  readonly port?: OwnPort;
+  readonly port?: FirewallPort;
 }
 
-export function admissionsOf(traffic: PodTraffic): Readonly<Record<Hook, readonly Admission[]>> {
+export function acceptRulesOf(traffic: PodTraffic): Readonly<Record<FirewallHook, readonly AcceptRule[]>> {
   const { devicePrefix, podCidr, clusterCidr, ports, gatewayPorts = [], peers, routedNetworks = [] } = traffic;
   return {
     input: [
       ...ports.map((port) => ({ devicePrefix, port })),
-      ...gatewayPorts.map((number): Admission => ({
+      ...gatewayPorts.map((number): AcceptRule => ({
         source: clusterCidr,
         destination: podCidr,
         port: { protocol: "tcp", number },
@@ -56,7 +56,7 @@ export function admissionsOf(traffic: PodTraffic): Readonly<Record<Hook, readonl
       // When a peer forwards an external client's traffic to a pod on this node, the peer masquerades that traffic with
       // its own address.
       ...peers
-        .filter((address) => familyOf(address) === podCidr.family)
+        .filter((address) => ipFamilyOf(address) === podCidr.family)
         .map((address) => ({ source: cidrOf(hostCidr(address)), destination: clusterCidr })),
       ...routedNetworks.map((source) => ({ source, destination: clusterCidr })),
     ],
@@ -86,7 +86,7 @@ const depthMax = 16;
  * Returns the index in `chain.rules` at which to accept pod traffic, or undefined if the chain already lets pod traffic
  * pass. The index is right before the default reject, so that all of the administrator's rules for pods still apply.
  */
-export function admissionIndexOf(chain: FirewallChain, find: (name: string) => FirewallChain): number | undefined {
+export function acceptRuleIndexOf(chain: FirewallChain, find: (name: string) => FirewallChain): number | undefined {
   const refuses = ({ always }: FirewallRule, depth = 0): boolean =>
     typeof always === "object"
       ? depth < depthMax &&
@@ -107,13 +107,13 @@ export interface ChainRepair {
 }
 
 /** Prefix of the comment on every rule that kubun adds to another tool's chain. */
-export const markOf = (devicePrefix: string): string => `kubun ${devicePrefix}`;
+export const ruleCommentPrefix = (devicePrefix: string): string => `kubun ${devicePrefix}`;
 
 /**
  * Compares a chain with its desired state, and returns undefined if they match. `comment` identifies the desired jump,
  * or is undefined if no jump is wanted. An existing jump counts as correct only if `isTargetIntact` is set.
  */
-export function planRepair(
+export function planChainRepair(
   chain: FirewallChain,
   wanted: {
     readonly devicePrefix: string;
@@ -122,10 +122,10 @@ export function planRepair(
     readonly find: (name: string) => FirewallChain;
   },
 ): ChainRepair | undefined {
-  const isOwn = ({ comment }: FirewallRule) => comment.startsWith(markOf(wanted.devicePrefix));
+  const isOwn = ({ comment }: FirewallRule) => comment.startsWith(ruleCommentPrefix(wanted.devicePrefix));
   const stale = chain.rules.flatMap((rule, index) => (isOwn(rule) ? [index] : []));
   const others = { ...chain, rules: chain.rules.filter((rule) => !isOwn(rule)) };
-  const insertAt = wanted.comment === undefined ? undefined : admissionIndexOf(others, wanted.find);
+  const insertAt = wanted.comment === undefined ? undefined : acceptRuleIndexOf(others, wanted.find);
   const isRight =
     insertAt === undefined
       ? stale.length === 0

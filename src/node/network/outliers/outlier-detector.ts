@@ -9,12 +9,12 @@ import {
   errorMessage,
   formatCidr,
   type IpAddress,
-  networkOf,
+  maskedCidr,
   repeat,
   type World,
 } from "#lib/base/index.ts";
 import { gatewayOf, isPodAddress } from "../ranges.ts";
-import { PeerHealth, roundMs } from "./peer-health.ts";
+import { PeerHealth, peerPingIntervalMs } from "./peer-health.ts";
 
 export interface OutlierPeer {
   /** The primary CIDR first. */
@@ -129,7 +129,7 @@ export class OutlierDetector {
   /** Returns undefined for the addresses that kubun's own probes use. */
   #ownerOf(address: IpAddress): string | undefined {
     for (const prefixLength of this.#prefixLengths[address.family]) {
-      const podCidr = networkOf({ ...address, prefixLength });
+      const podCidr = maskedCidr({ ...address, prefixLength });
       const name = this.#owners.get(formatCidr(podCidr));
       if (name !== undefined) return isPodAddress(podCidr, address) ? name : undefined;
     }
@@ -149,7 +149,7 @@ export class OutlierDetector {
       if (this.#watches.has(name) || this.#watches.size >= watchesMax || !hasTraffic(name)) continue;
       const pinger = openPinger(gatewayOf(this.#peers.get(name)!.podCidrs[0]!));
       this.#watches.set(name, { pinger, health: new PeerHealth() });
-      this.#cancelRounds ??= repeat(world.clock, roundMs, () => this.#round());
+      this.#cancelRounds ??= repeat(world.clock, peerPingIntervalMs, () => this.#round());
     }
   }
 

@@ -9,7 +9,7 @@
  * replied is never ejected, because its firewall may drop pings.
  */
 
-export const roundMs = 100;
+export const peerPingIntervalMs = 100;
 /** At 3% round-trip loss, six replies in a row are lost about once in four years. */
 const silentRoundsMax = 6;
 /** Rounds for which an ejected peer must reply. Each ejection doubles the probation, which damps flapping. */
@@ -31,7 +31,7 @@ export class PeerHealth {
   }
 
   get silentMs(): number {
-    return this.#silentRounds * roundMs;
+    return this.#silentRounds * peerPingIntervalMs;
   }
 
   get isPingDue(): boolean {

@@ -1,14 +1,14 @@
 /** Turns paths into kernel configuration: a route for each pod CIDR, and the WireGuard peers. Pure. */
-import { familyOf, hostCidr, type IpFamily } from "#lib/base/index.ts";
+import { ipFamilyOf, hostCidr, type IpFamily } from "#lib/base/index.ts";
 import { overlayPort } from "../overlay-port.ts";
 import type { PeerRoute, Encapsulation } from "../types.ts";
-import { type Endpoint, isPrivateIp, type Member, shareSite } from "./member.ts";
-import { type Path, type PlanFacts, shareSegment } from "./plan.ts";
-import { addressIn } from "./targets.ts";
+import { type Endpoint, isPrivateIp, type MeshMember, inSameSite } from "./member.ts";
+import { type MeshPath, type PathPlanInput, inSameSegment } from "./plan.ts";
+import { memberAddressOf } from "./targets.ts";
 
-export interface ForwardingFacts extends PlanFacts {
+export interface ForwardingFacts extends PathPlanInput {
   /** Returns the address and port from which a node last answered a probe. */
-  readonly endpointOf: (peer: Member) => Endpoint | undefined;
+  readonly endpointOf: (peer: MeshMember) => Endpoint | undefined;
   /**
    * Returns whether the address already has another meaning on this host: a Service, or a host in a network that this
    * host routes to.
@@ -26,7 +26,7 @@ export interface WireGuardPeer {
   readonly keepsAlive: boolean;
 }
 
-export interface Forwarding {
+export interface ForwardingPlan {
   /** Keyed by the name of the node that runs the pods. */
   readonly routes: ReadonlyMap<string, readonly PeerRoute[]>;
   readonly wireguard: readonly WireGuardPeer[];
@@ -49,7 +49,7 @@ export function innerMtu(encapsulation: Encapsulation, outer: IpFamily, mtu: num
 /** Combined size of the IP and UDP headers. */
 export const udpHeaderBytes = { IPv4: 28, IPv6: 48 } as const;
 
-export function planForwarding(facts: ForwardingFacts, paths: readonly Path[]): Forwarding {
+export function planForwarding(facts: ForwardingFacts, paths: readonly MeshPath[]): ForwardingPlan {
   const { self, peers, endpointOf, isTaken } = facts;
   const claims = Map.groupBy(
     [self, ...peers].flatMap(({ addresses, publicAddresses }) => [...new Set([...addresses, ...publicAddresses])]),
@@ -59,13 +59,13 @@ export function planForwarding(facts: ForwardingFacts, paths: readonly Path[]): 
   const isUnambiguous = (address: string) =>
     claims.get(address)!.length === 1 && isPrivateIp(address) && !isTaken(address);
 
-  const routesOf = (path: Path): readonly PeerRoute[] => {
+  const routesOf = (path: MeshPath): readonly PeerRoute[] => {
     const { peer, relay, hops } = path;
     const endpoint = hops[0].encapsulation === "routes" ? undefined : endpointOf(peer);
     const isBehindNat = relay !== undefined || (endpoint !== undefined && !peer.addresses.includes(endpoint.address));
     return peer.podCidrs.flatMap((podCidr) => {
       const route = planRoute(facts, path, podCidr);
-      const address = addressIn(familyOf(podCidr), peer);
+      const address = memberAddressOf(ipFamilyOf(podCidr), peer);
       if (route === undefined) return [];
       return isBehindNat && address && isUnambiguous(address) ? { ...route, nodeAddress: address } : route;
     });
@@ -77,12 +77,12 @@ export function planForwarding(facts: ForwardingFacts, paths: readonly Path[]): 
     Map.groupBy(encrypted, ({ peer, relay }) => relay ?? peer),
     ([next, through]): WireGuardPeer => {
       const found = endpointOf(next);
-      const address = shareSite(self, next) ? commonAddress(self, next, "IPv4") : undefined;
+      const address = inSameSite(self, next) ? commonAddress(self, next, "IPv4") : undefined;
       return {
         key: next.record!.wireguard!.key,
         endpoint: found ?? (address === undefined ? undefined : { address, port: overlayPort }),
-        allowedIps: through.flatMap(({ peer }) => routes.get(peer.name)!.flatMap(destinationsOf)),
-        keepsAlive: found !== undefined && !shareSite(self, next),
+        allowedIps: through.flatMap(({ peer }) => routes.get(peer.name)!.flatMap(routeDestinationsOf)),
+        keepsAlive: found !== undefined && !inSameSite(self, next),
       };
     },
   );
@@ -93,50 +93,56 @@ export function planForwarding(facts: ForwardingFacts, paths: readonly Path[]): 
  * Returns routes to guest nodes that run on this host. A host without a network is not a member of the mesh and probes
  * nothing. It can still run a local node pool behind a bridge, and those guests' default route points back to the host.
  */
-export const routesToOwnGuests = (peers: readonly Member[], isOnLink: PlanFacts["isOnLink"]): readonly PeerRoute[] =>
+export const localGuestRoutes = (
+  peers: readonly MeshMember[],
+  isOnLink: PathPlanInput["isOnLink"],
+): readonly PeerRoute[] =>
   peers.flatMap((peer) =>
     peer.podCidrs.flatMap((podCidr) => {
-      const address = addressIn(familyOf(podCidr), peer);
+      const address = memberAddressOf(ipFamilyOf(podCidr), peer);
       return address !== undefined && isOnLink(address) ? { podCidr, address, encapsulation: "routes" as const } : [];
     }),
   );
 
-export const destinationsOf = ({ podCidr, nodeAddress }: PeerRoute): readonly string[] =>
+export const routeDestinationsOf = ({ podCidr, nodeAddress }: PeerRoute): readonly string[] =>
   nodeAddress === undefined ? [podCidr] : [podCidr, hostCidr(nodeAddress)];
 
 /**
  * Returns the peer's address in the preferred IP family if both nodes have that family, and otherwise in the other
  * family.
  */
-function commonAddress(self: Member, peer: Member, preferred: IpFamily): string | undefined {
-  const usable = peer.addresses.filter((address) => addressIn(familyOf(address), self));
-  return usable.find((address) => familyOf(address) === preferred) ?? usable[0];
+function commonAddress(self: MeshMember, peer: MeshMember, preferred: IpFamily): string | undefined {
+  const usable = peer.addresses.filter((address) => memberAddressOf(ipFamilyOf(address), self));
+  return usable.find((address) => ipFamilyOf(address) === preferred) ?? usable[0];
 }
 
-function planRoute(facts: ForwardingFacts, { peer, relay, hops }: Path, podCidr: string): PeerRoute | undefined {
+function planRoute(facts: ForwardingFacts, { peer, relay, hops }: MeshPath, podCidr: string): PeerRoute | undefined {
   const { self, endpointOf, isOnLink } = facts;
   const next = relay ?? peer;
-  const family = familyOf(podCidr);
+  const family = ipFamilyOf(podCidr);
   const [first, second] = hops;
   const endpoint = first.encapsulation === "routes" ? undefined : endpointOf(next);
   const address = endpoint?.address ?? commonAddress(self, next, family);
   if (address === undefined) return undefined;
 
   // Until a probe has found a node behind NAT, that node's private address may belong to an unrelated host.
-  if (first.encapsulation === "vxlan" && !endpoint && !shareSite(self, next)) return undefined;
-  const outer = familyOf(address);
+  if (first.encapsulation === "vxlan" && !endpoint && !inSameSite(self, next)) return undefined;
+  const outer = ipFamilyOf(address);
   const isRoutable =
     outer === family && (next.addresses.length === 1 || isOnLink(address) || !next.addresses.some(isOnLink));
   const encapsulation = first.encapsulation === "routes" && !isRoutable ? "vxlan" : first.encapsulation;
-  const beyondRelay = second ? innerMtu(second.encapsulation, familyOf(peer.addresses.at(-1)!), second.mtu!) : Infinity;
+  const beyondRelay = second
+    ? innerMtu(second.encapsulation, ipFamilyOf(peer.addresses.at(-1)!), second.mtu!)
+    : Infinity;
   const mtu =
     first.mtu &&
     Math.max(Math.min(innerMtu(encapsulation, outer, first.mtu), beyondRelay), family === "IPv6" ? ipv6MtuMin : 0);
-  if (encapsulation === "routes") return { podCidr, encapsulation, address, mtu, source: addressIn(family, self) };
+  if (encapsulation === "routes")
+    return { podCidr, encapsulation, address, mtu, source: memberAddressOf(family, self) };
   if (encapsulation !== "vxlan") return { podCidr, encapsulation, address, mtu };
 
   // Within a segment, let the source port vary per flow, so that NICs spread packets across their queues.
-  const port = outer === "IPv4" && !shareSegment(self, next) ? endpoint?.port : undefined;
+  const port = outer === "IPv4" && !inSameSegment(self, next) ? endpoint?.port : undefined;
   const isTranslated = endpoint !== undefined && outer === "IPv4" && !next.addresses.includes(address);
   return {
     podCidr,
@@ -146,7 +152,7 @@ function planRoute(facts: ForwardingFacts, { peer, relay, hops }: Path, podCidr:
     port,
     firstPodCidr: next.podCidrs[0]!,
     // Hosts usually have several IPv6 addresses, and the kernel would prefer a temporary one.
-    source: outer === "IPv6" ? addressIn(outer, self) : undefined,
+    source: outer === "IPv6" ? memberAddressOf(outer, self) : undefined,
     senders: isTranslated && port !== undefined ? [] : [address, ...next.addresses],
   };
 }

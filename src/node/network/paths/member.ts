@@ -9,7 +9,7 @@ import { dictionary, type Infer } from "#lib/base/schema/index.ts";
 const networkModes = ["auto", "routes", "vxlan", "wireguard"] as const;
 export type NetworkMode = (typeof networkModes)[number];
 
-export interface Member {
+export interface MeshMember {
   readonly name: string;
   /**
    * Only servers act as relays. A relay can read and forge the traffic that it forwards, and a server holds all cluster
@@ -52,7 +52,7 @@ export type PublicKey = Infer<typeof publicKeySchema>;
 
 /** Maps a peer's name to the path MTU, or to 0 if probes get no reply. */
 const measurementsSchema = dictionary(v.union([v.literal(0), mtuSchema]));
-export type Measurements = Infer<typeof measurementsSchema>;
+export type PathMeasurements = Infer<typeof measurementsSchema>;
 
 /** The record that each node publishes. Its size does not grow with the cluster. */
 const networkRecordSchema = v.object({
@@ -77,7 +77,7 @@ export const endpointSchema = v.object({
 export type Endpoint = Infer<typeof endpointSchema>;
 
 /** Returns undefined for an invalid record, and drops unknown fields. A node can write anything to its own Node. */
-export function parseRecord(text: string): NetworkRecord | undefined {
+export function parseNetworkRecord(text: string): NetworkRecord | undefined {
   const { success, output } = v.safeParse(v.pipe(v.string(), v.parseJson(), networkRecordSchema), text);
   return success ? output : undefined;
 }
@@ -88,5 +88,5 @@ const privateRanges = cidrsOf("10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.
 export const isPrivateIp = (address: string): boolean => privateRanges.some((range) => cidrHas(range, address));
 
 /** A node that has not measured its paths to the servers has no site labels, and is assumed not to be behind NAT. */
-export const shareSite = (a: Member, b: Member): boolean =>
+export const inSameSite = (a: MeshMember, b: MeshMember): boolean =>
   a.sites.length === 0 || b.sites.length === 0 || a.sites.some((site) => b.sites.includes(site));

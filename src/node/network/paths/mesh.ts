@@ -18,7 +18,7 @@ import {
   cidrOf,
   cidrSize,
   cidrsOf,
-  familyOf,
+  ipFamilyOf,
   formatCidr,
   getKey,
   isLoopbackIp,
@@ -27,22 +27,22 @@ import {
 import { RouteSocket, RTPROT_KUBUN } from "#lib/netlink/index.ts";
 import type { NodePodNetwork } from "../network.ts";
 import type { PeerRoute } from "../types.ts";
-import { planForwarding, routesToOwnGuests } from "./forwarding.ts";
+import { planForwarding, localGuestRoutes } from "./forwarding.ts";
 import { type KeyPair, sharedSecret, withoutCopiedKeys } from "./keys.ts";
 import {
   type Endpoint,
-  type Measurements,
-  type Member,
+  type PathMeasurements,
+  type MeshMember,
   mtuRange,
   type NetworkMode,
   type NetworkRecord,
 } from "./member.ts";
-import { measurementOf, type Path, planPaths } from "./plan.ts";
+import { measuredMtuOf, type MeshPath, planPaths } from "./plan.ts";
 import { ProbeSockets } from "./probe-sockets.ts";
 import { PathProber } from "./prober.ts";
 import { StateFile } from "./state-file.ts";
-import { neighborsInRing, planTargets, type ProbeTarget } from "./targets.ts";
-import { type Implementation, WireGuardDevice } from "./wireguard.ts";
+import { neighborsInRing, planProbeTargets, type ProbeTarget } from "./targets.ts";
+import { type WireGuardImplementation, WireGuardDevice } from "./wireguard.ts";
 
 export interface MeshOptions {
   readonly world: World;
@@ -54,12 +54,12 @@ export interface MeshOptions {
   readonly serviceCidr: string;
   readonly mode: NetworkMode;
   /** Defaults to the best implementation available on the host. */
-  readonly wireguard?: Implementation | undefined;
+  readonly wireguard?: WireGuardImplementation | undefined;
   /** Requests a call to `apply`, after which `record` may have changed. */
   readonly onChange: () => void;
 }
 
-export interface AppliedPath extends Path {
+export interface AppliedPath extends MeshPath {
   readonly routes: readonly PeerRoute[];
 }
 
@@ -81,7 +81,7 @@ export class Mesh {
   readonly #wireguard: WireGuardDevice;
   readonly #sockets: ProbeSockets;
   readonly #prober: PathProber;
-  #neighbors: ReadonlySet<Member> = new Set();
+  #neighbors: ReadonlySet<MeshMember> = new Set();
   #measured: Pick<NetworkRecord, "routes" | "tunnels"> = { routes: {}, tunnels: {} };
   #cancelKeySwitch: Cancel | undefined;
 
@@ -116,7 +116,7 @@ export class Mesh {
   /** Returns the record that this node should currently publish. */
   record(): NetworkRecord {
     const { mode, address } = this.#options;
-    const own = this.#route.addresses(familyOf(address)).find((each) => each.address.startsWith(`${address}/`));
+    const own = this.#route.addresses(ipFamilyOf(address)).find((each) => each.address.startsWith(`${address}/`));
     const { implementation } = this.#wireguard;
     const { key, proof } = this.#state.wireguardKeys[0]!;
     return {
@@ -132,7 +132,7 @@ export class Mesh {
   /** Returns the subnets in which this host has an address and can have neighbors, oldest interface first. */
   segments(): readonly string[] {
     const networks = this.#options.network.podCidrs
-      .flatMap((range) => this.#route.addresses(familyOf(range)))
+      .flatMap((range) => this.#route.addresses(ipFamilyOf(range)))
       .filter(({ address }) => !isLoopbackIp(address) && !address.startsWith("fe80:"))
       .sort((a, b) => a.interfaceIndex - b.interfaceIndex)
       .map(({ address }) => cidrOf(address));
@@ -144,7 +144,7 @@ export class Mesh {
    *
    * @param rangesOfHost if this node runs on the host of a server that has no network, that server's pod CIDRs
    */
-  async apply(members: readonly Member[], rangesOfHost: readonly string[] = []): Promise<void> {
+  async apply(members: readonly MeshMember[], rangesOfHost: readonly string[] = []): Promise<void> {
     const { network, nodeName, mode, address } = this.#options;
     const all = withoutCopiedKeys(members);
     const self = all.find(({ name }) => name === nodeName);
@@ -153,15 +153,15 @@ export class Mesh {
       if (!isLoopbackIp(address)) return;
       if (mode === "wireguard")
         throw new Error("WireGuard needs an address, and this node has started without a network");
-      return network.setPeers(routesToOwnGuests(all, isOnLink));
+      return network.setPeers(localGuestRoutes(all, isOnLink));
     }
     const peers = all.filter((member) => member !== self);
     const facts = { self, peers, mustEncrypt: mode === "wireguard", isOnLink };
     const paths = planPaths(facts);
     this.#neighbors = neighborsInRing(self, peers);
-    const targets = planTargets(facts, paths, this.#neighbors);
+    const targets = planProbeTargets(facts, paths, this.#neighbors);
     this.#measure(self, targets);
-    const endpointOf = (peer: Member) => this.#endpointOf(peer);
+    const endpointOf = (peer: MeshMember) => this.#endpointOf(peer);
     const { routes, wireguard } = planForwarding({ ...facts, endpointOf, isTaken: this.#takenAddresses() }, paths);
     this.paths = new Map(paths.map((path) => [path.peer.name, { ...path, routes: routes.get(path.peer.name)! }]));
 
@@ -185,7 +185,7 @@ export class Mesh {
 
   #byDefaultRoute(podCidr: string): readonly PeerRoute[] {
     const found = this.#route
-      .routes(familyOf(podCidr))
+      .routes(ipFamilyOf(podCidr))
       .find(({ destination }) => cidrOf(destination).prefixLength === 0);
     return found?.gateway ? [{ podCidr, encapsulation: "routes", address: found.gateway }] : [];
   }
@@ -199,11 +199,11 @@ export class Mesh {
   }
 
   /** Updates the prober's targets, and collects its results. */
-  #measure(self: Member, targets: readonly ProbeTarget[]): void {
+  #measure(self: MeshMember, targets: readonly ProbeTarget[]): void {
     this.#prober.setTargets(targets, ({ peer, carrier }) =>
       carrier === "tunnel"
-        ? { mtu: measurementOf("tunnels", self, peer), endpoint: this.#endpointOf(peer) }
-        : { mtu: measurementOf("routes", self, peer), endpoint: undefined },
+        ? { mtu: measuredMtuOf("tunnels", self, peer), endpoint: this.#endpointOf(peer) }
+        : { mtu: measuredMtuOf("routes", self, peer), endpoint: undefined },
     );
     const { tunnels = [], routes = [] } = Object.groupBy(this.#prober.measurements(), ({ target }) =>
       target.carrier === "tunnel" ? "tunnels" : "routes",
@@ -220,9 +220,9 @@ export class Mesh {
    * enough to show that the path between the two works.
    */
   #toPublish(
-    all: readonly { readonly target: { readonly peer: Member }; readonly mtu: number | undefined }[],
-  ): Measurements {
-    const isEssential = (peer: Member) => peer.isServer || this.#neighbors.has(peer);
+    all: readonly { readonly target: { readonly peer: MeshMember }; readonly mtu: number | undefined }[],
+  ): PathMeasurements {
+    const isEssential = (peer: MeshMember) => peer.isServer || this.#neighbors.has(peer);
     const entries = [...Map.groupBy(all, ({ target }) => target.peer)]
       // Take the minimum, because routes must work in every IP family.
       .map(([peer, results]) => ({ peer, mtu: Math.min(...results.map(({ mtu }) => mtu ?? NaN)) }))
@@ -235,7 +235,7 @@ export class Mesh {
    * Rotates the WireGuard key. Generates a new key when the current key is old, and retires the old key once the new
    * key is published.
    */
-  #keyInUse(self: Member): KeyPair {
+  #keyInUse(self: MeshMember): KeyPair {
     const { world, onChange } = this.#options;
     const [newest, former] = this.#state.wireguardKeys;
     if (former === undefined) {
@@ -252,7 +252,7 @@ export class Mesh {
     return former ?? newest!;
   }
 
-  #endpointOf({ name }: Member): Endpoint | undefined {
+  #endpointOf({ name }: MeshMember): Endpoint | undefined {
     return getKey(this.#state.endpoints, name) as Endpoint | undefined;
   }
 
@@ -266,7 +266,7 @@ export class Mesh {
   }
 
   #kernelRoutes() {
-    return this.#options.network.podCidrs.flatMap((podCidr) => this.#route.routes(familyOf(podCidr)));
+    return this.#options.network.podCidrs.flatMap((podCidr) => this.#route.routes(ipFamilyOf(podCidr)));
   }
 
   /** Reads the kernel's routes lazily, since they are only needed for a node behind NAT. */

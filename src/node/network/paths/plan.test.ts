@@ -2,16 +2,20 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { planForwarding } from "./forwarding.ts";
 import { keyPairOf, withoutCopiedKeys } from "./keys.ts";
-import { type Member, type NetworkRecord, parseRecord } from "./member.ts";
+import { type MeshMember, type NetworkRecord, parseNetworkRecord } from "./member.ts";
 import { isEncrypted, planPaths } from "./plan.ts";
-import { neighborsInRing, planTargets } from "./targets.ts";
+import { neighborsInRing, planProbeTargets } from "./targets.ts";
 
 const seed = Buffer.alloc(32, 7).toString("base64");
 const { key, proof } = keyPairOf(seed, "n1");
 const kernel = { key, proof, inKernel: true };
 const program = { key, proof, inKernel: false };
 
-const member = (number: number, record: Partial<NetworkRecord> | undefined, more: Partial<Member> = {}): Member => ({
+const member = (
+  number: number,
+  record: Partial<NetworkRecord> | undefined,
+  more: Partial<MeshMember> = {},
+): MeshMember => ({
   name: `n${number}`,
   isServer: false,
   isRemote: false,
@@ -33,14 +37,14 @@ const member = (number: number, record: Partial<NetworkRecord> | undefined, more
   ...more,
 });
 
-const factsOf = (self: Member, all: readonly Member[]) => ({
+const factsOf = (self: MeshMember, all: readonly MeshMember[]) => ({
   self,
   peers: all.filter((each) => each !== self),
   mustEncrypt: self.record?.mode === "wireguard",
   isOnLink: () => true,
 });
 
-const pathOf = (from: Member, to: Member, all = [from, to]) =>
+const pathOf = (from: MeshMember, to: MeshMember, all = [from, to]) =>
   planPaths(factsOf(from, all)).find(({ peer }) => peer === to)!;
 
 test.each<[string, Partial<NetworkRecord>, Partial<NetworkRecord> | undefined, string]>([
@@ -90,7 +94,7 @@ test("both ends and their relay agree, and a node that must encrypt uses only Wi
     fc.tuple(fc.option(record, { nil: undefined }), place).map((parts) => member(number, ...parts)),
   );
   let relayed = 0;
-  const agree = (a: Member, b: Member, ...others: Member[]) => {
+  const agree = (a: MeshMember, b: MeshMember, ...others: MeshMember[]) => {
     const all = [a, b, ...others];
     const there = pathOf(a, b, all);
     const back = pathOf(b, a, all.toReversed());
@@ -131,7 +135,7 @@ test("among 5,000 nodes of a segment, a server probes 16, which also probe it, a
   );
   const facts = factsOf(all[0]!, all);
   const paths = planPaths(facts);
-  const targets = planTargets(facts, paths, neighborsInRing(facts.self, facts.peers));
+  const targets = planProbeTargets(facts, paths, neighborsInRing(facts.self, facts.peers));
   expect(new Set(paths.map(({ hops }) => hops[0].encapsulation))).toEqual(new Set(["routes"]));
   expect(targets).toHaveLength(16);
   for (const { peer } of targets) expect(neighborsInRing(peer, factsOf(peer, all).peers).has(facts.self)).toBe(true);
@@ -160,7 +164,7 @@ test("a copied WireGuard key does not harm its owner", () => {
 
 test("a malformed record is treated as missing", () => {
   const { record } = member(1, { wireguard: kernel });
-  expect(parseRecord(JSON.stringify(record))).toEqual(record!);
+  expect(parseNetworkRecord(JSON.stringify(record))).toEqual(record!);
   const faults = [
     { mode: "x" },
     { mtu: 1 },
@@ -170,5 +174,5 @@ test("a malformed record is treated as missing", () => {
     { wireguard: null },
     { wireguard: { key: "x\n" } },
   ];
-  for (const fault of faults) expect(parseRecord(JSON.stringify({ ...record, ...fault }))).toBeUndefined();
+  for (const fault of faults) expect(parseNetworkRecord(JSON.stringify({ ...record, ...fault }))).toBeUndefined();
 });

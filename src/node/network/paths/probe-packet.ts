@@ -24,12 +24,16 @@ export interface ProbePacket {
 }
 
 /** `context` includes the sender, receiver and carrier, so a packet cannot be replayed on another path. */
-export interface Signing {
+export interface ProbeSigningKey {
   readonly secret: Uint8Array;
   readonly context: string;
 }
 
-export function encodeProbe({ type, sender, sequence, size }: ProbePacket, signing: Signing, length = 0): Buffer {
+export function encodeProbe(
+  { type, sender, sequence, size }: ProbePacket,
+  signing: ProbeSigningKey,
+  length = 0,
+): Buffer {
   const bytes = Buffer.alloc(Math.max(length, packetBytesMin));
   bytes.set([probeFirstByte, types.indexOf(type)]);
   bytes.writeUInt32BE(sender, 2);
@@ -46,10 +50,10 @@ export function decodeProbe(bytes: Buffer): ProbePacket | undefined {
   return { type, sender: bytes.readUInt32BE(2), sequence: bytes.readUIntBE(6, 6), size: bytes.readUInt16BE(12) };
 }
 
-export const isAuthentic = (bytes: Buffer, signing: Signing): boolean =>
+export const isProbeAuthentic = (bytes: Buffer, signing: ProbeSigningKey): boolean =>
   timingSafeEqual(bytes.subarray(signedBytes, packetBytesMin), signatureOf(bytes, signing));
 
-const signatureOf = (bytes: Buffer, { secret, context }: Signing): Buffer =>
+const signatureOf = (bytes: Buffer, { secret, context }: ProbeSigningKey): Buffer =>
   createHmac("sha256", secret)
     .update(bytes.subarray(0, signedBytes))
     .update(context)

@@ -1,19 +1,19 @@
 /** The prober's sockets: one for tunnels, and one per IP family for plain routes. */
-import { anyAddress, cidrOf, familyOf, formatIp, isIp, withoutMapping } from "#lib/base/index.ts";
+import { anyAddress, cidrOf, ipFamilyOf, formatIp, isIp, unmapIpv4 } from "#lib/base/index.ts";
 import { prepareForProbes, sendDatagram } from "#lib/linux/io.ts";
-import { kernelHas } from "#lib/netlink/index.ts";
+import { kernelSupportsFamily } from "#lib/netlink/index.ts";
 import { localPorts, routeProbePort } from "../overlay-port.ts";
 import type { Endpoint } from "./member.ts";
-import type { Carrier } from "./targets.ts";
+import type { ProbeTransport } from "./targets.ts";
 
-type Receive = (carrier: Carrier, bytes: Buffer, from: Endpoint) => void;
+type Receive = (carrier: ProbeTransport, bytes: Buffer, from: Endpoint) => void;
 /** Bun's type declarations lack `fd`. */
 type Socket = Bun.udp.Socket<"buffer"> & { readonly fd: number };
 
 export class ProbeSockets {
   readonly #podCidrs: readonly string[];
   readonly #receive: Receive;
-  readonly #sockets = new Map<Carrier, Socket>();
+  readonly #sockets = new Map<ProbeTransport, Socket>();
 
   constructor(podCidrs: readonly string[], receive: Receive) {
     this.#podCidrs = podCidrs;
@@ -21,7 +21,7 @@ export class ProbeSockets {
   }
 
   /** Opens the sockets of these carriers, and closes all others. */
-  async retain(carriers: ReadonlySet<Carrier>): Promise<void> {
+  async retain(carriers: ReadonlySet<ProbeTransport>): Promise<void> {
     for (const [carrier, socket] of this.#sockets) {
       if (carriers.has(carrier)) continue;
       socket.close();
@@ -30,20 +30,20 @@ export class ProbeSockets {
     for (const carrier of carriers.difference(this.#sockets)) this.#sockets.set(carrier, await this.#open(carrier));
   }
 
-  send(carrier: Carrier, bytes: Uint8Array, to: Endpoint): void {
+  send(carrier: ProbeTransport, bytes: Uint8Array, to: Endpoint): void {
     const socket = this.#sockets.get(carrier);
     if (socket !== undefined) sendDatagram(socket.fd, bytes, to);
   }
 
-  async #open(carrier: Carrier): Promise<Socket> {
-    const podCidr = this.#podCidrs.find((each) => familyOf(each) === carrier);
+  async #open(carrier: ProbeTransport): Promise<Socket> {
+    const podCidr = this.#podCidrs.find((each) => ipFamilyOf(each) === carrier);
     const socket = (await Bun.udpSocket({
-      hostname: podCidr ? formatIp(cidrOf(podCidr)) : anyAddress[kernelHas("IPv6") ? "IPv6" : "IPv4"],
+      hostname: podCidr ? formatIp(cidrOf(podCidr)) : anyAddress[kernelSupportsFamily("IPv6") ? "IPv6" : "IPv4"],
       port: podCidr ? routeProbePort : localPorts.probe,
       socket: {
         data: (_, bytes, port, address) => {
           // A link-local source has a zone, as in `fe80::1%eth0`, which no route or tunnel can use as an endpoint.
-          if (isIp(address)) this.#receive(carrier, bytes, { address: withoutMapping(address), port });
+          if (isIp(address)) this.#receive(carrier, bytes, { address: unmapIpv4(address), port });
         },
         error() {}, // A failed probe counts as a lost packet.
       },

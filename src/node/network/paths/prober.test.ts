@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import type { Endpoint, Member } from "./member.ts";
+import type { Endpoint, MeshMember } from "./member.ts";
 import { PathProber } from "./prober.ts";
 
 const minuteMs = 60_000;
@@ -16,7 +16,7 @@ function connect({ isMetered = false, loss = 0, mtu = 1_500 } = {}) {
         isServer: index === 1,
         podCidrs: [`10.42.${index}.0/24`],
         record: { probeKey: "" },
-      }) as unknown as Member,
+      }) as unknown as MeshMember,
   );
   const endpointOf = (index: number): Endpoint => ({
     address: `192.0.2.${index}`,

@@ -10,15 +10,15 @@
  *
  * Only a reply to a fresh request changes an endpoint, so a replayed packet cannot redirect traffic.
  */
-import { type Cancel, cidrOf, equalJson, familyOf, formatIp, type World } from "#lib/base/index.ts";
-import { digestOf } from "../ranges.ts";
+import { type Cancel, cidrOf, equalJson, ipFamilyOf, formatIp, type World } from "#lib/base/index.ts";
+import { addressHashOf } from "../ranges.ts";
 import { udpHeaderBytes } from "./forwarding.ts";
-import type { Endpoint, Member } from "./member.ts";
+import type { Endpoint, MeshMember } from "./member.ts";
 import { MtuSearch } from "./mtu-search.ts";
-import { decodeProbe, encodeProbe, isAuthentic, type ProbePacket, type Signing } from "./probe-packet.ts";
-import type { Carrier, ProbeTarget } from "./targets.ts";
+import { decodeProbe, encodeProbe, isProbeAuthentic, type ProbePacket, type ProbeSigningKey } from "./probe-packet.ts";
+import type { ProbeTransport, ProbeTarget } from "./targets.ts";
 
-export interface Measured {
+export interface PathProbeResult {
   /** 0 if the path is lost, and undefined if it has not been measured. */
   readonly mtu: number | undefined;
   readonly endpoint: Endpoint | undefined;
@@ -26,11 +26,11 @@ export interface Measured {
 
 export interface ProberOptions {
   readonly world: Pick<World, "clock" | "random">;
-  readonly self: Pick<Member, "name" | "podCidrs">;
+  readonly self: Pick<MeshMember, "name" | "podCidrs">;
   /** Returns the secret that this node shares with the owner of a key. */
   readonly secretWith: (probeKey: string) => Uint8Array;
   readonly mtuMax: () => number;
-  readonly send: (carrier: Carrier, bytes: Uint8Array, to: Endpoint) => void;
+  readonly send: (carrier: ProbeTransport, bytes: Uint8Array, to: Endpoint) => void;
   readonly onChange: () => void;
 }
 
@@ -83,7 +83,7 @@ export class PathProber {
   }
 
   /** A new target starts from the result of `formerOf`, which an earlier process may have measured. */
-  setTargets(targets: readonly ProbeTarget[], formerOf: (target: ProbeTarget) => Measured): void {
+  setTargets(targets: readonly ProbeTarget[], formerOf: (target: ProbeTarget) => PathProbeResult): void {
     const before = this.#sessions;
     this.#sessions = new Map();
     for (const target of targets) {
@@ -111,7 +111,7 @@ export class PathProber {
     }
   }
 
-  measurements(): Iterable<Measured & { readonly target: ProbeTarget }> {
+  measurements(): Iterable<PathProbeResult & { readonly target: ProbeTarget }> {
     return this.#sessions.values();
   }
 
@@ -120,10 +120,10 @@ export class PathProber {
     this.#timer?.cancel();
   }
 
-  receive(carrier: Carrier, bytes: Buffer, from: Endpoint): void {
+  receive(carrier: ProbeTransport, bytes: Buffer, from: Endpoint): void {
     const packet = decodeProbe(bytes);
     const session = packet && this.#sessions.get(keyOf(carrier, packet.sender));
-    if (!packet || !session || !isAuthentic(bytes, this.#signing(session, "in"))) return;
+    if (!packet || !session || !isProbeAuthentic(bytes, this.#signing(session, "in"))) return;
     // A network that translates pod addresses cannot carry plain routes.
     if (carrier !== "tunnel" && from.address !== session.target.candidates[0]!.address) return;
     if (packet.type === "reply") return this.#onReply(session, packet, from);
@@ -207,11 +207,11 @@ export class PathProber {
 
   #request(session: Session, to: Endpoint, size = 0): void {
     const packet = { type: "request", sender: this.#id, sequence: ++this.#sequence, size } as const;
-    const bytes = encodeProbe(packet, this.#signing(session, "out"), size - udpHeaderBytes[familyOf(to.address)]);
+    const bytes = encodeProbe(packet, this.#signing(session, "out"), size - udpHeaderBytes[ipFamilyOf(to.address)]);
     this.#options.send(session.target.carrier, bytes, to);
   }
 
-  #signing({ secret, target: { carrier, peer } }: Session, direction: "in" | "out"): Signing {
+  #signing({ secret, target: { carrier, peer } }: Session, direction: "in" | "out"): ProbeSigningKey {
     const ends = [this.#options.self.name, peer.name];
     return { secret, context: [carrier, ...(direction === "out" ? ends : ends.reverse())].join(" ") };
   }
@@ -238,10 +238,10 @@ export class PathProber {
 const sequencesInFlightMax = 32;
 const unused = { unanswered: 0, challenges: 0, dueMs: 0, search: undefined, searchDueMs: 0 } as const;
 
-const keyOf = (carrier: Carrier, id: number): string => `${carrier} ${id}`;
+const keyOf = (carrier: ProbeTransport, id: number): string => `${carrier} ${id}`;
 
-const idOf = ({ podCidrs }: Pick<Member, "podCidrs">): number =>
-  Buffer.from(digestOf(formatIp(cidrOf(podCidrs[0]!)))).readUInt32BE();
+const idOf = ({ podCidrs }: Pick<MeshMember, "podCidrs">): number =>
+  Buffer.from(addressHashOf(formatIp(cidrOf(podCidrs[0]!)))).readUInt32BE();
 
 function paceOf({ carrier, isMetered, peer }: ProbeTarget) {
   if (isMetered) return peer.isServer && carrier === "tunnel" ? paces.metered : paces.meteredWorker;

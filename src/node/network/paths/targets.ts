@@ -2,17 +2,17 @@
  * Decides which nodes probe each other, and at which addresses. The choice is symmetric, because either end may be
  * behind NAT. Pure.
  */
-import { cidrOf, familyOf, formatIp, getKey, type IpFamily } from "#lib/base/index.ts";
+import { cidrOf, ipFamilyOf, formatIp, getKey, type IpFamily } from "#lib/base/index.ts";
 import { overlayPort, routeProbePort } from "../overlay-port.ts";
-import { type Endpoint, type Member, shareSite } from "./member.ts";
-import { allowsRoutes, type Path, type PlanFacts } from "./plan.ts";
+import { type Endpoint, type MeshMember, inSameSite } from "./member.ts";
+import { allowsRoutes, type MeshPath, type PathPlanInput } from "./plan.ts";
 
 /** What a probe travels over: the tunnel port, or a plain route of one IP family. */
-export type Carrier = "tunnel" | IpFamily;
+export type ProbeTransport = "tunnel" | IpFamily;
 
 export interface ProbeTarget {
-  readonly peer: Member;
-  readonly carrier: Carrier;
+  readonly peer: MeshMember;
+  readonly carrier: ProbeTransport;
   /** If several endpoints reply, the last one is used. */
   readonly candidates: readonly Endpoint[];
   /** For a route probe, the next hop: the peer's own address. */
@@ -25,8 +25,8 @@ export interface ProbeTarget {
 const reach = { usual: 8, metered: 2 } as const;
 
 /** Nodes of the same site and segment are adjacent in the ring. */
-export function neighborsInRing(self: Member, peers: readonly Member[]): ReadonlySet<Member> {
-  const sortKeyOf = ({ sites, addresses, name }: Member) => `${sites[0] ?? ""} ${addresses[0]} ${name}`;
+export function neighborsInRing(self: MeshMember, peers: readonly MeshMember[]): ReadonlySet<MeshMember> {
+  const sortKeyOf = ({ sites, addresses, name }: MeshMember) => `${sites[0] ?? ""} ${addresses[0]} ${name}`;
   const ring = [self, ...peers]
     .map((member) => ({ member, sortKey: sortKeyOf(member) }))
     .sort((a, b) => (a.sortKey < b.sortKey ? -1 : 1))
@@ -41,19 +41,19 @@ export function neighborsInRing(self: Member, peers: readonly Member[]): Readonl
 }
 
 /** A node probes its neighbors in the ring, and the servers of other sites. */
-export function planTargets(
-  { self, isOnLink }: PlanFacts,
-  paths: readonly Path[],
-  neighbors: ReadonlySet<Member>,
+export function planProbeTargets(
+  { self, isOnLink }: PathPlanInput,
+  paths: readonly MeshPath[],
+  neighbors: ReadonlySet<MeshMember>,
 ): readonly ProbeTarget[] {
   return paths.flatMap(({ peer, relay, hops: [{ encapsulation }] }): ProbeTarget[] => {
-    const joinsSites = (self.isServer || peer.isServer) && !shareSite(self, peer);
+    const joinsSites = (self.isServer || peer.isServer) && !inSameSite(self, peer);
     if (!peer.record || !(joinsSites || neighbors.has(peer))) return [];
     const isMetered = self.isRemote || peer.isRemote;
     const routes = peer.podCidrs.flatMap((podCidr) => {
-      const carrier = familyOf(podCidr);
-      const own = addressIn(carrier, self);
-      const gateway = addressIn(carrier, peer);
+      const carrier = ipFamilyOf(podCidr);
+      const own = memberAddressOf(carrier, self);
+      const gateway = memberAddressOf(carrier, peer);
       if (!allowsRoutes(self, peer) || !own || !gateway || own === gateway || !isOnLink(gateway)) return [];
       const candidates = [{ address: formatIp(cidrOf(podCidr)), port: routeProbePort }];
       return [{ peer, carrier, candidates, gateway, isMetered }];
@@ -63,10 +63,10 @@ export function planTargets(
   });
 }
 
-export const addressIn = (family: IpFamily, { addresses }: Member): string | undefined =>
-  addresses.find((address) => familyOf(address) === family);
+export const memberAddressOf = (family: IpFamily, { addresses }: MeshMember): string | undefined =>
+  addresses.find((address) => ipFamilyOf(address) === family);
 
-function candidatesOf(self: Member, peer: Member): readonly Endpoint[] {
+function candidatesOf(self: MeshMember, peer: MeshMember): readonly Endpoint[] {
   const ofApi = getKey(self.serverAddresses, peer.name) as string | undefined;
   const bestFirst = new Set([...peer.addresses, ...(ofApi ? [ofApi] : []), ...peer.publicAddresses]);
   return [...bestFirst]

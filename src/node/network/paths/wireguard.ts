@@ -13,7 +13,7 @@ import { localPorts } from "../overlay-port.ts";
 import type { WireGuardPeer } from "./forwarding.ts";
 import { changeWireGuardGo, findWireGuardGo, readWireGuardGo, startWireGuardGo } from "./wireguard-go.ts";
 
-export type Implementation = "kernel" | "wireguard-go";
+export type WireGuardImplementation = "kernel" | "wireguard-go";
 
 const keepaliveSeconds = 25;
 
@@ -23,12 +23,12 @@ export class WireGuardDevice {
   #applied: readonly WireGuardPeer[] | undefined;
 
   /** Defaults to the kernel implementation if that is available. */
-  constructor(name: string, implementation?: Implementation) {
+  constructor(name: string, implementation?: WireGuardImplementation) {
     this.#name = name;
     this.#inKernel = implementation && implementation === "kernel";
   }
 
-  get implementation(): Implementation | undefined {
+  get implementation(): WireGuardImplementation | undefined {
     // Check only once, because each check makes the kernel search for its module.
     if ((this.#inKernel ??= kernelHasWireGuard())) return "kernel";
     return findWireGuardGo() === undefined ? undefined : "wireguard-go";

@@ -40,7 +40,7 @@ export async function createDataplanes(options: DataplaneOptions): Promise<reado
     const { family } = serviceCidr;
     const clusterCidr = cidrsOf(options.clusterCidr).find((range) => range.family === family)!;
     const layout = { log, table, family, clusterCidr, serviceCidr, markBit };
-    if (kind === "nftables") return new NftDataplane({ ...layout, seesSockets: seesSockets(family) });
+    if (kind === "nftables") return new NftDataplane({ ...layout, seesSockets: supportsNftSocket(family) });
     return kind === "iptables" ? new IptablesDataplane(layout) : new UserspaceDataplane({ world, family });
   });
 }
@@ -63,7 +63,7 @@ async function chooseKind(mode: ProxyMode, families: readonly IpFamily[], log: L
 }
 
 /** Returns whether rules can match local sockets, which needs the nft_socket module. */
-export function seesSockets(family: IpFamily): boolean {
+export function supportsNftSocket(family: IpFamily): boolean {
   const table = `kubun-probe-socket-${process.pid}`;
   try {
     using socket = new NftSocket(family);

@@ -2,7 +2,7 @@
  * Tests all kernel dataplanes in both IP families with real packets: a node in its own network namespace, pods attached
  * by the pod network, and a second host behind it. Nothing here touches the namespace in which the tests were started.
  */
-import { anyAddress, cidrOf, familyOf, hostCidr, ipFamilies, type IpFamily } from "#lib/base/index.ts";
+import { anyAddress, cidrOf, ipFamilyOf, hostCidr, ipFamilies, type IpFamily } from "#lib/base/index.ts";
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { openSync, closeSync } from "node:fs";
 import { join } from "node:path";
@@ -10,15 +10,15 @@ import { allPortsAnnotation } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { kernelHas, NftBatch, NftSocket, readSysctl, RouteSocket, writeSysctl } from "#lib/netlink/index.ts";
+import { kernelSupportsFamily, NftBatch, NftSocket, readSysctl, RouteSocket, writeSysctl } from "#lib/netlink/index.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
-import { codeOf, Connection, connectMachines, isRoot, Listener, TestNamespace } from "#test/netns/netns.ts";
+import { thrownErrorCode, Connection, connectMachines, isRoot, Listener, TestNamespace } from "#test/netns/netns.ts";
 import type { HammerReport } from "#test/netns/hammer.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { notReady, service, slice, terminating, testNode } from "#test/netns/objects.ts";
 import type { Dataplane } from "../dataplane.ts";
-import { seesSockets } from "./create-dataplane.ts";
+import { supportsNftSocket } from "./create-dataplane.ts";
 import { IptablesDataplane } from "./iptables.ts";
 import { releasePorts } from "./release-ports.ts";
 import { NftDataplane } from "./nftables.ts";
@@ -76,7 +76,7 @@ const iptablesSkipReason = isRoot ? await IptablesDataplane.unsupportedReason("I
 cannotRun(iptablesSkipReason);
 cannotRun(noIpv6);
 const runnable = ipFamilies
-  .filter(kernelHas)
+  .filter(kernelSupportsFamily)
   .flatMap((family) =>
     (iptablesSkipReason === undefined ? ["nftables", "iptables"] : ["nftables"]).map((name) => ({ name, family })),
   );
@@ -106,7 +106,7 @@ function outside(): TestNamespace {
   });
   using route = machine.run(() => new RouteSocket());
   route.setRoute({
-    destination: `${anyAddress[familyOf(addresses.node)]}/0`,
+    destination: `${anyAddress[ipFamilyOf(addresses.node)]}/0`,
     gateway: addresses.node,
     interfaceIndex: route.link("eth0")?.index ?? 0,
   });
@@ -141,7 +141,7 @@ async function hammer(...args: readonly string[]): Promise<{ report(): Promise<H
 }
 
 function serve(where: Pod, port = 8080): Listener {
-  const listener = where.namespace.listen(anyAddress[familyOf(where.ip)], port);
+  const listener = where.namespace.listen(anyAddress[ipFamilyOf(where.ip)], port);
   cleanUp.push(listener);
   return listener;
 }
@@ -221,7 +221,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     proxy.start();
     await applied();
     if (family === "IPv4") expect(talk(node, "127.0.0.1", 30080, listener)).toBe(gateway);
-    else expect(codeOf(() => node.connect("::1", 30080))).toBe("ECONNREFUSED");
+    else expect(thrownErrorCode(() => node.connect("::1", 30080))).toBe("ECONNREFUSED");
     expect(talk(node, nodeAddress, 30080, listener)).toBe(nodeAddress);
     expect(talk(client.namespace, nodeAddress, 30080, listener)).toBe(client.ip);
     expect(talk(client.namespace, gateway, 30080, listener)).toBe(client.ip);
@@ -257,7 +257,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
       there.setRoute({ destination: "127.0.0.1/32", gateway: nodeAddress, interfaceIndex, onlink: true });
       const knock = () => {
         forger.send("knock", { address: "127.0.0.1", port: 7777 });
-        return codeOf(() => secret.receive({ timeoutMs: 20 }));
+        return thrownErrorCode(() => secret.receive({ timeoutMs: 20 }));
       };
       proxy.start();
       await applied();
@@ -312,14 +312,14 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     proxy.start();
     await applied();
     for (const from of [client.namespace, node]) {
-      expect(codeOf(() => from.connect(vip, 80))).toBe("ECONNREFUSED");
+      expect(thrownErrorCode(() => from.connect(vip, 80))).toBe("ECONNREFUSED");
       using udp = from.udp(any).connect(vip, 53);
       // For a local sender, the kernel already fails the send, with a different error.
-      expect(codeOf(() => udp.send("x").receive())).toBe(from === node ? "EPERM" : "ECONNREFUSED");
-      expect(codeOf(() => from.connect(gateway, 30080))).toBe("ECONNREFUSED");
+      expect(thrownErrorCode(() => udp.send("x").receive())).toBe(from === node ? "EPERM" : "ECONNREFUSED");
+      expect(thrownErrorCode(() => from.connect(gateway, 30080))).toBe("ECONNREFUSED");
       // No such port, and no such Service.
-      expect(codeOf(() => from.connect(vip, 81))).toBe("ECONNREFUSED");
-      expect(codeOf(() => from.connect(otherVip, 80))).toBe("ECONNREFUSED");
+      expect(thrownErrorCode(() => from.connect(vip, 81))).toBe("ECONNREFUSED");
+      expect(thrownErrorCode(() => from.connect(otherVip, 80))).toBe("ECONNREFUSED");
     }
   });
 
@@ -355,10 +355,10 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     expect(talk(client.namespace, vip, 80, youngListener)).toBe(client.ip);
     endpointSlices.put(slice("web", [], [{ port: 8080 }]));
     await applied();
-    expect(codeOf(() => client.namespace.connect(vip, 80))).toBe("ECONNREFUSED");
+    expect(thrownErrorCode(() => client.namespace.connect(vip, 80))).toBe("ECONNREFUSED");
     services.delete(service("web", vip, []));
     await applied();
-    expect(codeOf(() => client.namespace.connect(vip, 80))).toBe("ECONNREFUSED");
+    expect(thrownErrorCode(() => client.namespace.connect(vip, 80))).toBe("ECONNREFUSED");
   });
 
   // iptables-nft rewrites chains while packets traverse them, so it cannot guarantee this.
@@ -450,7 +450,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     expect(talk(client.namespace, vip, 80, listenerB)).toBe(client.ip);
     expect(() => client.namespace.connect(external, 8080, { timeoutMs: 50 })).toThrow();
     await lead();
-    expect(codeOf(() => client.namespace.connect(vip, 8080))).toBe("ECONNREFUSED");
+    expect(thrownErrorCode(() => client.namespace.connect(vip, 8080))).toBe("ECONNREFUSED");
   });
 
   test("a connection attempt moves when its dead endpoint is removed, and an open connection stays", async () => {
@@ -549,12 +549,12 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     // No local endpoint: external packets are dropped (another node may have one), and internal clients are served.
     endpointSlices.put(slice("web", [remote], [{ port: 8080 }]));
     await applied();
-    expect(codeOf(() => machine.connect(nodeAddress, 30080, { timeoutMs: 100 }))).toBe("EINPROGRESS");
+    expect(thrownErrorCode(() => machine.connect(nodeAddress, 30080, { timeoutMs: 100 }))).toBe("EINPROGRESS");
     client.namespace.connect(gateway, 30080)[Symbol.dispose]();
   });
 
   if (name === "nftables")
-    test.skipIf(cannotRun(noRoot, !seesSockets(family) && "this kernel lacks the socket expression of nftables"))(
+    test.skipIf(cannotRun(noRoot, !supportsNftSocket(family) && "this kernel lacks the socket expression of nftables"))(
       "a host process keeps its port, and the load balancer gets it otherwise",
       async () => {
         const machine = outside();
@@ -581,7 +581,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
           await applied();
           expect(talk(machine, nodeAddress, 5432, program)).toBe(outsideAddress);
         }
-        expect(codeOf(() => machine.connect(nodeAddress, 5432))).toBe("ECONNREFUSED");
+        expect(thrownErrorCode(() => machine.connect(nodeAddress, 5432))).toBe("ECONNREFUSED");
       },
     );
 
@@ -597,7 +597,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
       }),
       status: { loadBalancer: { ingress: [{ ip: nodeAddress }] } },
     });
-    const blocked = (from: TestNamespace) => codeOf(() => from.connect(nodeAddress, 80, { timeoutMs: 100 }));
+    const blocked = (from: TestNamespace) => thrownErrorCode(() => from.connect(nodeAddress, 80, { timeoutMs: 100 }));
     services.put(balanced(...sourceRanges));
     endpointSlices.put(slice("web", [server.ip], [{ port: 8080 }]));
     proxy.start();
@@ -676,7 +676,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     proxy = newProxy();
     proxy.start();
     await applied();
-    expect(codeOf(() => client.namespace.connect(otherVip, 80))).toBe("ECONNREFUSED");
+    expect(thrownErrorCode(() => client.namespace.connect(otherVip, 80))).toBe("ECONNREFUSED");
     expect(talk(client.namespace, vip, 80, listener)).toBe(client.ip);
     connection.write("hello");
     expect(accepted.read()).toBe("hello");
@@ -705,7 +705,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     endpointSlices.put(slice("web", [server.ip], [{ port: 8080 }]));
     proxy.start();
     await applied();
-    expect(codeOf(() => node.connect("127.0.0.1", 30080))).toBe("ECONNREFUSED");
+    expect(thrownErrorCode(() => node.connect("127.0.0.1", 30080))).toBe("ECONNREFUSED");
     expect(await newDataplane().isIntact()).toBe(name === "iptables");
     await proxy.destroy();
     expect(nft.tables().filter((table) => table.startsWith("kubun-services"))).toEqual([]);

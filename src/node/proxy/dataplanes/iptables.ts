@@ -1,12 +1,12 @@
 /** The iptables dataplane, for kernels or containers without access to nf_tables. */
 import type { IpFamily, Logger } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
-import { forgetConnections, forgetUnanswered } from "#lib/netlink/index.ts";
+import { deleteConntrackEntries, deleteUnrepliedEntries } from "#lib/netlink/index.ts";
 import type { Dataplane } from "../dataplane.ts";
 import {
   chainPrefix,
   iptablesHooks,
-  restoreInput,
+  iptablesRestoreInput,
   type IptablesLayout,
   type IptablesTable,
 } from "../rules/iptables-plan.ts";
@@ -114,7 +114,7 @@ export class IptablesDataplane implements Dataplane {
   }
 
   async #restore(frontends: readonly Frontend[]): Promise<void> {
-    await mustRun(restoreCommand(this.#program), restoreInput(frontends, this.#options, await this.#chains()));
+    await mustRun(restoreCommand(this.#program), iptablesRestoreInput(frontends, this.#options, await this.#chains()));
   }
 
   /** Returns kubun's existing chains, by table. */
@@ -131,12 +131,12 @@ export class IptablesDataplane implements Dataplane {
   }
 
   forgetAttempts(endpoints: ReadonlySet<string>): void {
-    forgetUnanswered(this.family, endpoints);
+    deleteUnrepliedEntries(this.family, endpoints);
   }
 
   #forget(changes: readonly FrontendChange[]): void {
     const isStale = staleUdpFlows(changes);
-    if (isStale !== undefined) forgetConnections(this.family, isStale);
+    if (isStale !== undefined) deleteConntrackEntries(this.family, isStale);
   }
 }
 

@@ -1,16 +1,16 @@
 /** The nf_tables dataplane: converts frontends to set elements and commits them over netlink. */
 import type { IpFamily, Logger } from "#lib/base/index.ts";
-import { forgetConnections, forgetUnanswered, NftBatch, NftSocket } from "#lib/netlink/index.ts";
+import { deleteConntrackEntries, deleteUnrepliedEntries, NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import type { Dataplane } from "../dataplane.ts";
 import { AffinityChains } from "../rules/affinity-chains.ts";
-import { commitChange, emptyState, planChange, planReplacement } from "../rules/nft-diff.ts";
-import { addEndpointChain, beginTable, type Layout } from "../rules/nft-layout.ts";
+import { recordNftChange, emptyNftState, planNftChange, planNftReplacement } from "../rules/nft-diff.ts";
+import { addEndpointChain, beginTable, type NftLayout } from "../rules/nft-layout.ts";
 import type { Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
 import { staleUdpFlows } from "../rules/udp-flows.ts";
 import { prepareHost, restoreHost } from "./host.ts";
 
-export interface NftDataplaneOptions extends Layout {
+export interface NftDataplaneOptions extends NftLayout {
   readonly log: Logger;
 }
 
@@ -25,8 +25,8 @@ export class NftDataplane implements Dataplane {
   readonly #options: NftDataplaneOptions;
   #socket: NftSocket | undefined;
   /** The layout of the current table, including its name. */
-  #layout: Layout;
-  #state = emptyState();
+  #layout: NftLayout;
+  #state = emptyNftState();
   #affinity: AffinityChains;
   #generation = 0;
   #tableHandle = 0n;
@@ -49,7 +49,7 @@ export class NftDataplane implements Dataplane {
     const [first, second] = tableNames(this.#options.table);
     const layout = { ...this.#options, table: old === first ? second : first };
     const batch = beginTable(layout);
-    const change = planReplacement(this.family, frontends);
+    const change = planNftReplacement(this.family, frontends);
     for (const chain of change.newChains) addEndpointChain(batch, layout, chain);
     const affinity = new AffinityChains(layout);
     affinity.set(
@@ -61,15 +61,15 @@ export class NftDataplane implements Dataplane {
     this.#commit(batch);
     this.#layout = layout;
     this.#affinity = affinity;
-    this.#state = emptyState();
-    commitChange(this.#state, change);
+    this.#state = emptyNftState();
+    recordNftChange(this.#state, change);
     this.#tableHandle = this.#nft.table(layout.table)?.handle ?? 0n;
     if (old !== undefined) this.#commit(new NftBatch(this.family).deleteTable(old));
     this.#forget(staleUdpFlows(frontends.map((after) => ({ before: undefined, after }))));
   }
 
   async update(changes: readonly FrontendChange[]): Promise<void> {
-    const change = planChange(this.family, this.#state, changes);
+    const change = planNftChange(this.family, this.#state, changes);
     // Commit chains first, in their own transaction. During a commit, a packet sees new elements but not the rules of
     // new chains, so the packet would leave untranslated.
     const chains = new NftBatch(this.family);
@@ -81,7 +81,7 @@ export class NftDataplane implements Dataplane {
     for (const [set, elements] of change.add) batch.addElements(this.#layout.table, set, elements);
     this.#affinity.deleteUnused(batch, changes);
     this.#commit(batch);
-    commitChange(this.#state, change);
+    recordNftChange(this.#state, change);
     this.#forget(staleUdpFlows(changes));
   }
 
@@ -123,12 +123,12 @@ export class NftDataplane implements Dataplane {
   }
 
   forgetAttempts(endpoints: ReadonlySet<string>): void {
-    forgetUnanswered(this.family, endpoints);
+    deleteUnrepliedEntries(this.family, endpoints);
   }
 
   #forget(isStale: ReturnType<typeof staleUdpFlows>): void {
     if (isStale === undefined) return;
-    const flows = forgetConnections(this.family, isStale);
+    const flows = deleteConntrackEntries(this.family, isStale);
     if (flows > 0) this.#options.log.debug("deleted stale UDP conntrack entries", { flows });
   }
 }

@@ -4,9 +4,9 @@
  */
 import type { IpFamily } from "#lib/base/index.ts";
 import { nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
-import type { Counted, PacketCounters } from "../connection-meter.ts";
+import type { PacketCounts, PacketCounters } from "../connection-meter.ts";
 import type { Frontend } from "../plan.ts";
-import { addLookups, serviceKey, setNames } from "../rules/nft-layout.ts";
+import { addVerdictMapLookups, serviceKey, setNames } from "../rules/nft-layout.ts";
 
 const table = "kubun-traffic";
 const map = setNames.services;
@@ -30,7 +30,7 @@ export class NftPacketCounters implements PacketCounters {
     this.#services = [...services.keys()];
   }
 
-  read(): ReadonlyMap<string, Counted> {
+  read(): ReadonlyMap<string, PacketCounts> {
     if (this.#services.length === 0) return new Map();
     using socket = new NftSocket(this.#family);
     const chains = Map.groupBy(socket.counters(table), ({ chain }) => chain);
@@ -60,7 +60,7 @@ export class NftPacketCounters implements PacketCounters {
     batch.addElements(table, map, elements);
     for (const hook of ["prerouting", "output"] as const) {
       batch.addChain(table, hook, { type: "filter", hook, priority });
-      addLookups(batch, { table, family: this.#family }, hook, { set: map });
+      addVerdictMapLookups(batch, { table, family: this.#family }, hook, { set: map });
     }
   }
 }

@@ -19,7 +19,7 @@ import type { Dataplane } from "../dataplane.ts";
 import type { Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
 import { EndpointChooser } from "../rules/sessions.ts";
-import { TakenPorts } from "../taken-ports.ts";
+import { PortConflicts } from "../taken-ports.ts";
 
 export interface UserspaceOptions {
   readonly world: World;
@@ -52,14 +52,14 @@ export class UserspaceDataplane implements Dataplane {
   readonly description =
     "proxying Services in userspace: only node ports work, not cluster IPs, and endpoints see this host as the client; run as root on a kernel with nf_tables for full support";
   readonly family: IpFamily;
-  readonly takenPorts: TakenPorts;
+  readonly takenPorts: PortConflicts;
   readonly #options: UserspaceOptions;
   readonly #ports = new Map<string, NodePort>();
   readonly #clients = new ConnectionsByAddress<Socket<Side>>();
 
   constructor(options: UserspaceOptions) {
     this.family = options.family;
-    this.takenPorts = new TakenPorts(options.world.log);
+    this.takenPorts = new PortConflicts(options.world.log);
     this.#options = options;
   }
 

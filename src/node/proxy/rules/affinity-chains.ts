@@ -2,12 +2,12 @@
 import type { NftBatch } from "#lib/netlink/index.ts";
 import type { Backend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
-import { affinityChainsOf, type Layout, setAffinityChain } from "./nft-layout.ts";
+import { affinityChainsOf, type NftLayout, setAffinityChain } from "./nft-layout.ts";
 
 const keyOf = ({ address, port }: Backend): string => `${address} ${port}`;
 
 export class AffinityChains {
-  readonly #layout: Layout;
+  readonly #layout: NftLayout;
   /**
    * Endpoint IDs, by chain name. An endpoint that is removed and added again gets a new ID, so that its former clients
    * stay with the endpoints that they have moved to.
@@ -15,7 +15,7 @@ export class AffinityChains {
   readonly #ids = new Map<string, ReadonlyMap<string, number>>();
   #lastId = 0;
 
-  constructor(layout: Layout) {
+  constructor(layout: NftLayout) {
     this.#layout = layout;
   }
 

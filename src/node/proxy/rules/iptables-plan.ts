@@ -5,7 +5,7 @@
  */
 import { type Cidr, formatCidr, hostCidr, type IpFamily, joinHostPort } from "#lib/base/index.ts";
 import { fnv1a32 } from "#api/index.ts";
-import { endpointsOfFrontend, type Backend, type Frontend, type Target } from "../plan.ts";
+import { endpointsOfFrontend, type Backend, type Frontend, type FrontendTarget } from "../plan.ts";
 
 export interface IptablesLayout {
   readonly family: IpFamily;
@@ -47,7 +47,7 @@ const dialects = {
 const tables = ["mangle", "filter", "nat"] as const;
 
 /** `leftOver` lists kubun's existing chains by table. Chains that are no longer needed are deleted. */
-export function restoreInput(
+export function iptablesRestoreInput(
   frontends: readonly Frontend[],
   layout: IptablesLayout,
   leftOver: Readonly<Partial<Record<IptablesTable, readonly string[]>>> = {},
@@ -157,7 +157,7 @@ function natTable(frontends: readonly Frontend[], layout: IptablesLayout): Table
   return { chains, rules: [...dispatch, ...rules, ...postrouting] };
 }
 
-function endpointRules(chain: string, frontend: Frontend, target: Target, mark: string): string[] {
+function endpointRules(chain: string, frontend: Frontend, target: FrontendTarget, mark: string): string[] {
   if (target.type !== "endpoints") return [];
   const protocol = frontend.protocol.toLowerCase();
   const { endpoints } = target;

@@ -7,7 +7,7 @@ import fc from "fast-check";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { notReady, ready, service, slice, terminating, testNode } from "#test/netns/objects.ts";
-import { commitChange, elementId, emptyState, planChange, planReplacement } from "./nft-diff.ts";
+import { recordNftChange, elementId, emptyNftState, planNftChange, planNftReplacement } from "./nft-diff.ts";
 import { chainName, type SetElement } from "./nft-layout.ts";
 import { planService } from "../plan.ts";
 import { RuleTable } from "../rule-table.ts";
@@ -99,15 +99,15 @@ test("incremental changes match a fresh start, and packets reach only allowed en
         const world: World = { services: new Map(), slices: new Map() };
         const table = new RuleTable();
         const kernel = new Kernel();
-        const state = emptyState();
+        const state = emptyNftState();
         for (const batch of batches) {
           for (const step of batch) apply(world, step, table);
-          const change = planChange("IPv4", state, table.takeChanges());
+          const change = planNftChange("IPv4", state, table.takeChanges());
           for (const elements of change.remove.values()) kernel.remove(elements);
           for (const elements of change.add.values()) kernel.add(elements);
-          commitChange(state, change);
+          recordNftChange(state, change);
           const fresh = new Kernel();
-          const replacement = planReplacement("IPv4", table.frontends());
+          const replacement = planNftReplacement("IPv4", table.frontends());
           for (const elements of replacement.add.values()) fresh.add(elements);
           expect(new Map([...kernel.elements].toSorted())).toEqual(new Map([...fresh.elements].toSorted()));
           expect(state.hairpins).toEqual(new Map(replacement.hairpins));

@@ -1,10 +1,10 @@
 /** Turns changed frontends into changed set elements and chains of the nf_tables layout. */
 import type { IpFamily } from "#lib/base/index.ts";
-import type { Element } from "#lib/netlink/index.ts";
+import type { NftElement } from "#lib/netlink/index.ts";
 import {
   chainName,
-  chainsOf,
-  elementsOf,
+  endpointChainsOf,
+  setElementsOf,
   hairpinElement,
   setNames,
   type EndpointChain,
@@ -14,8 +14,8 @@ import {
 import { endpointsOfFrontend, type Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
 
-/** The parts of the table that several frontends share. Only {@link commitChange} modifies it. */
-export interface SharedState {
+/** The parts of the table that several frontends share. Only {@link recordNftChange} modifies it. */
+export interface NftSharedState {
   /** There is one chain per endpoint count. Unused ones stay until the next replacement. */
   readonly chains: Set<string>;
   /** For each local endpoint, the number of frontends that point to it. */
@@ -31,10 +31,10 @@ export interface NftChange {
   readonly hairpins: ReadonlyMap<string, number>;
 }
 
-export const emptyState = (): SharedState => ({ chains: new Set(), hairpins: new Map() });
+export const emptyNftState = (): NftSharedState => ({ chains: new Set(), hairpins: new Map() });
 
 /** Call this after the commit. Its cost is proportional to the change. */
-export function commitChange(state: SharedState, change: Pick<NftChange, "newChains" | "hairpins">): void {
+export function recordNftChange(state: NftSharedState, change: Pick<NftChange, "newChains" | "hairpins">): void {
   for (const chain of change.newChains) state.chains.add(chainName(chain));
   for (const [address, uses] of change.hairpins) {
     if (uses > 0) state.hairpins.set(address, uses);
@@ -43,16 +43,16 @@ export function commitChange(state: SharedState, change: Pick<NftChange, "newCha
 }
 
 /** Each frontend appears at most once in `changes`. */
-export function planChange(family: IpFamily, state: SharedState, changes: readonly FrontendChange[]): NftChange {
+export function planNftChange(family: IpFamily, state: NftSharedState, changes: readonly FrontendChange[]): NftChange {
   const newChains = new Map<string, EndpointChain>();
   const hairpins = new Map<string, number>();
   const add: SetElement[] = [];
   const remove: SetElement[] = [];
   for (const { before, after } of changes) {
     const old = new Map(
-      (before === undefined ? [] : elementsOf(family, before)).map((each) => [elementId(each), each]),
+      (before === undefined ? [] : setElementsOf(family, before)).map((each) => [elementId(each), each]),
     );
-    for (const element of after === undefined ? [] : elementsOf(family, after)) {
+    for (const element of after === undefined ? [] : setElementsOf(family, after)) {
       const id = elementId(element);
       const present = old.get(id);
       if (present !== undefined && isSameData(present, element)) old.delete(id);
@@ -62,7 +62,7 @@ export function planChange(family: IpFamily, state: SharedState, changes: readon
     if (before !== undefined) countHairpins(hairpins, state.hairpins, before, -1);
     if (after === undefined) continue;
     countHairpins(hairpins, state.hairpins, after, 1);
-    for (const chain of chainsOf(after)) {
+    for (const chain of endpointChainsOf(after)) {
       if (!state.chains.has(chainName(chain))) newChains.set(chainName(chain), chain);
     }
   }
@@ -75,16 +75,16 @@ export function planChange(family: IpFamily, state: SharedState, changes: readon
 }
 
 /**
- * Equivalent to `planChange` from an empty state, but skips the comparisons, because the first replacement may have
+ * Equivalent to `planNftChange` from an empty state, but skips the comparisons, because the first replacement may have
  * 50,000 elements.
  */
-export function planReplacement(family: IpFamily, frontends: readonly Frontend[]): Omit<NftChange, "remove"> {
+export function planNftReplacement(family: IpFamily, frontends: readonly Frontend[]): Omit<NftChange, "remove"> {
   const chains = new Map<string, EndpointChain>();
   const hairpins = new Map<string, number>();
   const add = new Map<SetName, SetElement[]>(Object.values(setNames).map((set) => [set, []]));
   for (const frontend of frontends) {
-    for (const chain of chainsOf(frontend)) chains.set(chainName(chain), chain);
-    for (const element of elementsOf(family, frontend)) add.get(element.set)?.push(element);
+    for (const chain of endpointChainsOf(frontend)) chains.set(chainName(chain), chain);
+    for (const element of setElementsOf(family, frontend)) add.get(element.set)?.push(element);
     countHairpins(hairpins, hairpins, frontend, 1);
   }
   for (const address of hairpins.keys()) add.get(setNames.hairpin)?.push(hairpinElement(address));
@@ -104,7 +104,7 @@ function countHairpins(
   }
 }
 
-function isSameData(a: Element, b: Element): boolean {
+function isSameData(a: NftElement, b: NftElement): boolean {
   if (a.data === undefined || b.data === undefined) return a.data === b.data;
   if (a.data instanceof Uint8Array || b.data instanceof Uint8Array) return String(a.data) === String(b.data);
   if (a.data.type !== b.data.type) return false;

@@ -30,12 +30,12 @@ import {
   ipBytes,
   type IpFamily,
   loopbackNetworks,
-  networkOf,
+  maskedCidr,
 } from "#lib/base/index.ts";
-import { nft, NftBatch, type Element, type Expression } from "#lib/netlink/index.ts";
-import { type Backend, type Frontend, type Target } from "../plan.ts";
+import { nft, NftBatch, type NftElement, type Expression } from "#lib/netlink/index.ts";
+import { type Backend, type Frontend, type FrontendTarget } from "../plan.ts";
 
-export interface Layout {
+export interface NftLayout {
   readonly table: string;
   readonly family: IpFamily;
   readonly clusterCidr: Cidr;
@@ -71,7 +71,7 @@ export const serviceSets = [
 ] as const;
 export type SetName = (typeof setNames)[keyof typeof setNames];
 
-export interface SetElement extends Element {
+export interface SetElement extends NftElement {
   readonly set: SetName;
 }
 
@@ -98,7 +98,7 @@ export function chainName(chain: EndpointChain): string {
 }
 
 /** Returns a new table without frontends. */
-export function beginTable(layout: Layout): NftBatch {
+export function beginTable(layout: NftLayout): NftBatch {
   const { table } = layout;
   const batch = new NftBatch(layout.family).addTable(table);
   const service = ["address", "protocol", "port"] as const;
@@ -125,9 +125,9 @@ export function beginTable(layout: Layout): NftBatch {
 }
 
 /**
- * Returns the set elements that belong to this frontend alone. Its chains (`chainsOf`) and hairpin elements are shared.
+ * Returns the set elements that belong to this frontend alone. Its chains (`endpointChainsOf`) and hairpin elements are shared.
  */
-export function elementsOf(family: IpFamily, frontend: Frontend): SetElement[] {
+export function setElementsOf(family: IpFamily, frontend: Frontend): SetElement[] {
   if (frontend.protocol === "ALL") return allPortsElements(frontend);
   const { target, internalTarget } = frontend;
   const outside = internalTarget !== undefined;
@@ -151,7 +151,7 @@ export function hairpinElement(address: string): SetElement {
   return { set: setNames.hairpin, key: join(bytes, bytes) };
 }
 
-export function chainsOf(frontend: Frontend): EndpointChain[] {
+export function endpointChainsOf(frontend: Frontend): EndpointChain[] {
   return [
     { target: frontend.target, internal: false },
     { target: frontend.internalTarget, internal: true },
@@ -160,7 +160,7 @@ export function chainsOf(frontend: Frontend): EndpointChain[] {
   );
 }
 
-export function addEndpointChain(batch: NftBatch, layout: Layout, chain: EndpointChain): void {
+export function addEndpointChain(batch: NftBatch, layout: NftLayout, chain: EndpointChain): void {
   const name = chainName(chain);
   const { table, family } = layout;
   const { first } = nft.registers;
@@ -218,7 +218,7 @@ export function affinityChainsOf(frontend: Frontend | undefined): readonly Affin
  */
 export function setAffinityChain(
   batch: NftBatch,
-  { table, family, markBit }: Layout,
+  { table, family, markBit }: NftLayout,
   { name, frontend, endpoints, fallback }: AffinityChain,
   idOf: (endpoint: Backend) => number,
 ): void {
@@ -253,7 +253,7 @@ export function setAffinityChain(
   batch.addRule(table, name, [nft.verdict({ type: "goto", chain: chainName(fallback) })]);
 }
 
-function yieldToHostListeners(batch: NftBatch, { table, family, seesSockets }: Layout, chain: string): void {
+function yieldToHostListeners(batch: NftBatch, { table, family, seesSockets }: NftLayout, chain: string): void {
   if (seesSockets !== true) return;
   batch.addRule(table, chain, [
     ...loadServiceKey(family),
@@ -264,7 +264,7 @@ function yieldToHostListeners(batch: NftBatch, { table, family, seesSockets }: L
 }
 
 /** Leaves loopback addresses to host processes, for node ports with `skipsLoopback`. ::1 never has node ports. */
-function skipLoopback(batch: NftBatch, { table, family }: Layout, chain: string): void {
+function skipLoopback(batch: NftBatch, { table, family }: NftLayout, chain: string): void {
   if (family !== "IPv4") return;
   batch.addRule(table, chain, [
     ...nft.inNetwork("destination", "==", loopbackNetworks.IPv4),
@@ -278,7 +278,7 @@ function skipLoopback(batch: NftBatch, { table, family }: Layout, chain: string)
  * Checks source ranges. The set stores the first and last address of each range, so there is one lookup per possible
  * prefix length. Only new connections to restricted frontends reach this chain.
  */
-function addSourceCheck(batch: NftBatch, { table, family }: Layout): void {
+function addSourceCheck(batch: NftBatch, { table, family }: NftLayout): void {
   const source = 8 + nft.addressRegisters(family) + 2;
   const last = source + nft.addressRegisters(family);
   batch.addChain(table, sourcesChain);
@@ -300,7 +300,7 @@ function addSourceCheck(batch: NftBatch, { table, family }: Layout): void {
  * route_localnet makes node ports work on 127.0.0.1. Without this guard, route_localnet would also let neighbors reach
  * the host's loopback.
  */
-function addLoopbackGuard(batch: NftBatch, { table }: Layout): void {
+function addLoopbackGuard(batch: NftBatch, { table }: NftLayout): void {
   batch.addChain(table, "guard", { type: "filter", hook: "prerouting", priority: priorities.guard });
   batch.addRule(table, "guard", [
     nft.loadMeta("iif", 8),
@@ -310,7 +310,7 @@ function addLoopbackGuard(batch: NftBatch, { table }: Layout): void {
   ]);
 }
 
-function addRefusals(batch: NftBatch, layout: Layout): void {
+function addRefusals(batch: NftBatch, layout: NftLayout): void {
   const { table, family } = layout;
   batch.addChain(table, rejectChain);
   batch.addRule(table, rejectChain, [
@@ -333,10 +333,10 @@ function addRefusals(batch: NftBatch, layout: Layout): void {
         nft.verdict({ type: "jump", chain: sourcesChain }),
       ]);
     }
-    addLookups(batch, layout, chain, { set: setNames.refused });
+    addVerdictMapLookups(batch, layout, chain, { set: setNames.refused });
     batch.addRule(table, chain, lookUpAddress(family, setNames.allPortsRefused));
     if (hook === "prerouting") {
-      addLookups(batch, layout, chain, { set: setNames.refusedOutside, when: fromCluster(layout, "!=") });
+      addVerdictMapLookups(batch, layout, chain, { set: setNames.refusedOutside, when: fromCluster(layout, "!=") });
     }
   }
 
@@ -353,20 +353,20 @@ function addRefusals(batch: NftBatch, layout: Layout): void {
   }
 }
 
-function addDispatch(batch: NftBatch, layout: Layout): void {
+function addDispatch(batch: NftBatch, layout: NftLayout): void {
   const { table } = layout;
   for (const hook of ["prerouting", "output"] as const) {
     batch.addChain(table, hook, { type: "nat", hook, priority: priorities.destinationNat });
     const when = hook === "prerouting" ? fromCluster(layout, "==") : [];
     if (hook === "prerouting") yieldToHostListeners(batch, layout, hook);
     else skipLoopback(batch, layout, hook);
-    addLookups(batch, layout, hook, { set: setNames.servicesInternal, when });
-    addLookups(batch, layout, hook, { set: setNames.services });
+    addVerdictMapLookups(batch, layout, hook, { set: setNames.servicesInternal, when });
+    addVerdictMapLookups(batch, layout, hook, { set: setNames.services });
     batch.addRule(table, hook, lookUpAddress(layout.family, setNames.allPorts));
   }
 }
 
-function addPostrouting(batch: NftBatch, layout: Layout): void {
+function addPostrouting(batch: NftBatch, layout: NftLayout): void {
   const { table, family } = layout;
   const second = 8 + nft.addressRegisters(family);
   const chain = "postrouting";
@@ -404,9 +404,9 @@ function addPostrouting(batch: NftBatch, layout: Layout): void {
 }
 
 /** Adds rules that look up the packet's frontend in a verdict map, first by address and then as a node port. */
-export function addLookups(
+export function addVerdictMapLookups(
   batch: NftBatch,
-  layout: Pick<Layout, "table" | "family">,
+  layout: Pick<NftLayout, "table" | "family">,
   chain: string,
   options: { readonly set: SetName; readonly when?: readonly Expression[] },
 ): void {
@@ -430,7 +430,7 @@ const lookUpAddress = (family: IpFamily, set: SetName): Expression[] => [
   nft.lookup({ set, key: 8, into: nft.registers.verdict }),
 ];
 
-const fromCluster = (layout: Layout, how: "==" | "!="): Expression[] =>
+const fromCluster = (layout: NftLayout, how: "==" | "!="): Expression[] =>
   nft.inNetwork("source", how, layout.clusterCidr);
 
 /** Loads the address, protocol and port. */
@@ -458,7 +458,7 @@ function sourceElements(key: Uint8Array, ranges: readonly string[]): SetElement[
   const networks = new Map(
     ranges
       .map(cidrOf)
-      .map(networkOf)
+      .map(maskedCidr)
       .map((cidr) => [formatCidr(cidr), cidr]),
   );
   return [
@@ -492,7 +492,7 @@ function allPortsElements(frontend: Frontend): SetElement[] {
 function targetElements(
   frontend: Frontend,
   key: Uint8Array,
-  target: Target,
+  target: FrontendTarget,
   where: { readonly internal: boolean; readonly refused: "refused" | "refusedOutside" },
 ): SetElement[] {
   if (target.type !== "endpoints") return [{ set: setNames[where.refused], key, data: refusals[target.type] }];
@@ -513,7 +513,7 @@ function targetElements(
 
 function endpointChain(
   frontend: Frontend,
-  target: Target & { readonly type: "endpoints" },
+  target: FrontendTarget & { readonly type: "endpoints" },
   internal: boolean,
 ): EndpointChain {
   return {

@@ -2,7 +2,7 @@
  * Picks endpoints for the userspace dataplane. The choice is random, except that a client with session affinity gets
  * its previous endpoint.
  */
-import type { Backend, Target } from "../plan.ts";
+import type { Backend, FrontendTarget } from "../plan.ts";
 
 /** Maximum session affinity entries per frontend. The least recently used is evicted. */
 const affineClientsMax = 65_536;
@@ -12,7 +12,7 @@ export class EndpointChooser {
 
   /** Returns undefined if there are no endpoints. `chance` is a random number in [0, 1). */
   choose(request: {
-    readonly target: Target;
+    readonly target: FrontendTarget;
     readonly affinitySeconds: number;
     readonly client: string;
     readonly nowMs: number;

@@ -4,7 +4,7 @@
  * Conntrack sends all packets of a UDP flow to the first packet's endpoint, regardless of the current rules. A client
  * with a fixed source port would therefore reach a removed endpoint forever. TCP connections are left to drain.
  */
-import type { Connection } from "#lib/netlink/index.ts";
+import type { ConntrackEntry } from "#lib/netlink/index.ts";
 import { endpointsOfFrontend, type Backend, type Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
 
@@ -13,7 +13,7 @@ const UDP = 17;
 const connectionless = [1, UDP, 58];
 
 /** Returns a predicate for stale flows, or undefined if none can be stale, which saves reading the conntrack table. */
-export function staleUdpFlows(changes: readonly FrontendChange[]): ((flow: Connection) => boolean) | undefined {
+export function staleUdpFlows(changes: readonly FrontendChange[]): ((flow: ConntrackEntry) => boolean) | undefined {
   /** The current endpoints of each frontend, by `address:port`. A node port has an empty address. */
   const present = new Map<string, ReadonlySet<string>>();
   for (const { before, after } of changes) {

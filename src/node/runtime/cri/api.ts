@@ -3,7 +3,7 @@ import {
   bool,
   bytes,
   type ClientMethod,
-  type Init,
+  type MessageInit,
   int,
   ints,
   list,
@@ -23,16 +23,16 @@ const map = (number: number) => list(number, () => Entry);
 const one = <T>(number: number, type: MessageType<T>) => nested(number, () => type);
 const many = <T>(number: number, type: MessageType<T>) => list(number, () => type);
 
-export type Entries = readonly MessageOf<typeof Entry>[];
+export type MapEntries = readonly MessageOf<typeof Entry>[];
 
-export const entriesOf = (record: Readonly<Record<string, string>>): Entries =>
+export const toMapEntries = (record: Readonly<Record<string, string>>): MapEntries =>
   Object.entries(record).map(([key, value]) => ({ key, value }));
 
-export const recordOf = (entries: Entries): Record<string, string> =>
+export const fromMapEntries = (entries: MapEntries): Record<string, string> =>
   Object.fromEntries(entries.map(({ key, value }) => [key, value]));
 
 export const namespaceModes = { pod: 0, container: 1, node: 2, target: 3 } as const;
-export const propagations = { private: 0, hostToContainer: 1, bidirectional: 2 } as const;
+export const mountPropagations = { private: 0, hostToContainer: 1, bidirectional: 2 } as const;
 export const profileTypes = { runtimeDefault: 0, unconfined: 1, localhost: 2 } as const;
 export const protocols = ["TCP", "UDP"] as const;
 export const sandboxStates = ["ready", "notReady"] as const;
@@ -49,7 +49,7 @@ const SandboxNetwork = message({ ip: string(1), additionalIps: many(2, message({
 
 const HugepageLimit = message({ pageSize: string(1), limit: int(2) });
 
-const Resources = message({
+const CriResources = message({
   cpuPeriod: int(1),
   cpuQuota: int(2),
   cpuShares: int(3),
@@ -59,7 +59,7 @@ const Resources = message({
   unified: map(9),
   memorySwapLimitInBytes: int(10),
 });
-export type Resources = Init<MessageOf<typeof Resources>>;
+export type CriResources = MessageInit<MessageOf<typeof CriResources>>;
 
 const PodSandboxConfig = message({
   metadata: one(1, SandboxMetadata),
@@ -81,7 +81,7 @@ const PodSandboxConfig = message({
     }),
   ),
 });
-export type PodSandboxConfig = Init<MessageOf<typeof PodSandboxConfig>>;
+export type PodSandboxConfig = MessageInit<MessageOf<typeof PodSandboxConfig>>;
 
 const Mount = message({
   containerPath: string(1),
@@ -110,7 +110,7 @@ const SecurityContext = message({
   /** 1 means strict. */
   supplementalGroupsPolicy: int(17),
 });
-export type SecurityContext = Init<MessageOf<typeof SecurityContext>>;
+export type SecurityContext = MessageInit<MessageOf<typeof SecurityContext>>;
 
 const ContainerConfig = message({
   metadata: one(1, ContainerMetadata),
@@ -127,10 +127,10 @@ const ContainerConfig = message({
   stdin: bool(12),
   stdinOnce: bool(13),
   tty: bool(14),
-  linux: one(15, message({ resources: one(1, Resources), securityContext: one(2, SecurityContext) })),
+  linux: one(15, message({ resources: one(1, CriResources), securityContext: one(2, SecurityContext) })),
   stopSignal: int(18),
 });
-export type CriContainerConfig = Init<MessageOf<typeof ContainerConfig>>;
+export type CriContainerConfig = MessageInit<MessageOf<typeof ContainerConfig>>;
 
 const PodSandbox = message({
   id: string(1),
@@ -234,7 +234,7 @@ export const cri = {
   startContainer: runtime("StartContainer", Id, Empty),
   stopContainer: runtime("StopContainer", message({ id: string(1), timeout: int(2) }), Empty),
   removeContainer: runtime("RemoveContainer", Id, Empty),
-  updateContainer: runtime("UpdateContainerResources", message({ id: string(1), linux: one(2, Resources) }), Empty),
+  updateContainer: runtime("UpdateContainerResources", message({ id: string(1), linux: one(2, CriResources) }), Empty),
   containerStatus: runtime("ContainerStatus", ById, message({ status: one(1, ContainerStatus), info: map(2) })),
   containerStats: runtime(
     "ContainerStats",

@@ -1,6 +1,6 @@
 /** A gRPC connection to a CRI runtime's Unix socket. If the connection closes, the next call reconnects. */
 import type { Clock } from "#lib/base/index.ts";
-import { type ClientMethod, connectGrpc, type GrpcConnection, type Init, RpcError } from "#lib/grpc/index.ts";
+import { type ClientMethod, connectGrpc, type GrpcConnection, type MessageInit, RpcError } from "#lib/grpc/index.ts";
 import { RuntimeError, type RuntimeErrorType } from "../types.ts";
 
 export interface CallOptions {
@@ -24,7 +24,7 @@ export class CriConnection {
   /** Rejects with an RpcError, whose code is `Unavailable` if the runtime is down. */
   async call<Request, Response>(
     method: ClientMethod<Request, Response>,
-    request: Init<Request>,
+    request: MessageInit<Request>,
     { timeoutMs = defaultTimeoutMs, signal }: CallOptions = {},
   ): Promise<Response> {
     const connection = await this.#connect();
@@ -52,7 +52,7 @@ export class CriConnection {
     const connection = await this.#connect();
     await new Promise<void>((resolve, reject) => {
       const call = connection.call(method, { onMessage, onEnd: (error) => (error ? reject(error) : resolve()) });
-      call.send({} as Init<Request>);
+      call.send({} as MessageInit<Request>);
       call.end();
     });
   }
@@ -75,12 +75,12 @@ export class CriConnection {
   }
 }
 
-export const hasCode = (error: unknown, code: RpcError["code"]): boolean =>
+export const hasGrpcCode = (error: unknown, code: RpcError["code"]): boolean =>
   error instanceof RpcError && error.code === code;
 
 /** A `catch` handler that ignores NotFound errors. */
 export function ignoreNotFound(error: unknown): undefined {
-  if (!hasCode(error, "NotFound")) throw error;
+  if (!hasGrpcCode(error, "NotFound")) throw error;
 }
 
 /** Returns a `catch` handler that converts an RpcError to a RuntimeError of this type. */

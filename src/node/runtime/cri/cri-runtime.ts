@@ -1,7 +1,7 @@
 /** Runs pods on a CRI runtime such as containerd, which must be on the same host. */
 import { existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type Cancel, KeyedLock, repeat, sleep, timerMsMax, within, type World } from "#lib/base/index.ts";
+import { type Cancel, KeyedLock, repeat, sleep, timerMsMax, raceTimeout, type World } from "#lib/base/index.ts";
 import { kill } from "#lib/linux/io.ts";
 import { parseSignal } from "#lib/linux/index.ts";
 import type { PodNetwork } from "#node/network/index.ts";
@@ -9,19 +9,19 @@ import { ownerDigestOf, readJsonFile, replaceFileSync } from "#lib/base/io.ts";
 import {
   type CniDirectories,
   installLoopbackStub,
-  installOwnPlugin,
+  installBuiltInPlugin,
   recordDnsNamespace,
   redirectDockerDns,
-  removeOwnPlugin,
-  serveOwnPlugin,
+  removeBuiltInPlugin,
+  serveBuiltInPlugin,
 } from "#node/network/io.ts";
 import { attachRequestOf } from "../attach-request.ts";
 import { allPodsCgroupAt } from "../all-pods-cgroup.ts";
 import { readNodeStats } from "../node-stats.ts";
 import { canLimitSwap, type CgroupLayout, detectCgroups, updatePodCgroup } from "../embedded/cgroup.ts";
-import { logFilesOf, measureLog, shiftLogFiles } from "../logs/log-files.ts";
+import { logFilesOf, measureLog, rotateLogFiles } from "../logs/log-files.ts";
 import { readCriLog } from "../logs/read-cri-log.ts";
-import { dialIn } from "../streams/dial.ts";
+import { dialInNamespace } from "../streams/dial.ts";
 import {
   type ByteStream,
   type CgroupResources,
@@ -44,10 +44,10 @@ import { detectAppArmor } from "../apparmor.ts";
 import { ProcessUsage } from "../usage/process-usage.ts";
 import type { SandboxUsage } from "../usage/types.ts";
 import { cri } from "./api.ts";
-import { conditionOf, type Daemon, daemonOf } from "./daemon.ts";
+import { runtimeConditionOf, type CriDaemon, describeCriDaemon } from "./daemon.ts";
 import { addedMountsOf, type ContainerRecord, normalizeLogTime, type SandboxRecord } from "./records.ts";
-import { containerRequest, type RequestContext, resourcesOf, sandboxRequest } from "./requests.ts";
-import { CriConnection, defaultTimeoutMs, hasCode, ignoreNotFound, rethrowAs } from "./connection.ts";
+import { containerRequest, type RequestContext, criResourcesOf, sandboxRequest } from "./requests.ts";
+import { CriConnection, defaultTimeoutMs, hasGrpcCode, ignoreNotFound, rethrowAs } from "./connection.ts";
 import { createCriImages, findImage } from "./images.ts";
 import { pinMounts, unpinAll, unpinMounts } from "../pinned-mounts.ts";
 import { createPodCgroup, removePodCgroup } from "./pod-cgroups.ts";
@@ -104,7 +104,7 @@ class CriRuntime implements Runtime {
   readonly #locks = new KeyedLock();
   /** Keyed by sandbox ID. */
   readonly #ips = new Map<string, readonly string[]>();
-  #daemon!: Daemon;
+  #daemon!: CriDaemon;
   #imageDirectory = "";
   #started: Promise<void> | undefined;
   #stopUpkeep: Cancel | undefined;
@@ -141,7 +141,7 @@ class CriRuntime implements Runtime {
     if (network) {
       await network.start();
       installLoopbackStub(cni);
-      installOwnPlugin(cni, agentCommand);
+      installBuiltInPlugin(cni, agentCommand);
       await this.#untilReady("NetworkReady");
     }
     await this.#state.start();
@@ -152,19 +152,19 @@ class CriRuntime implements Runtime {
     );
   }
 
-  async #untilReady(type: "RuntimeReady" | "NetworkReady"): Promise<Daemon> {
+  async #untilReady(type: "RuntimeReady" | "NetworkReady"): Promise<CriDaemon> {
     const { world, socketPath } = this.#options;
     const endMs = world.clock.monotonicMs() + startWaitMs;
     for (;;) {
       try {
         const status = await this.#connection.call(cri.status, { verbose: true });
-        const condition = conditionOf(status, type);
+        const condition = runtimeConditionOf(status, type);
         if (!condition.status) throw new Error(condition.message);
         const config = await this.#connection.call(cri.runtimeConfig, {}).catch(() => undefined);
         const version = await this.#connection.call(cri.version, {});
-        return daemonOf({ ...version, status, cgroupDriver: config?.linux?.cgroupDriver });
+        return describeCriDaemon({ ...version, status, cgroupDriver: config?.linux?.cgroupDriver });
       } catch (error) {
-        if (hasCode(error, "Unimplemented")) {
+        if (hasGrpcCode(error, "Unimplemented")) {
           const advice = 'In containerd\'s config.toml, remove "cri" from disabled_plugins';
           throw new RuntimeError("Unsupported", `the server at ${socketPath} does not speak CRI v1. ${advice}`, error);
         }
@@ -220,7 +220,9 @@ class CriRuntime implements Runtime {
       let attachedId: string | undefined;
       await using _plugin =
         this.#options.network &&
-        serveOwnPlugin(podUid, ({ sandboxId, netnsPath }) => this.#attach((attachedId = sandboxId), netnsPath, config));
+        serveBuiltInPlugin(podUid, ({ sandboxId, netnsPath }) =>
+          this.#attach((attachedId = sandboxId), netnsPath, config),
+        );
       try {
         mkdirSync(config.logDirectory, { recursive: true });
         if (this.#podCgroups) createPodCgroup(this.#podCgroups, config);
@@ -328,7 +330,7 @@ class CriRuntime implements Runtime {
 
   async updateContainerResources(id: string, resources: CgroupResources): Promise<void> {
     this.#running(id);
-    const request = { id, linux: resourcesOf(resources, -1) };
+    const request = { id, linux: criResourcesOf(resources, -1) };
     await this.#connection.call(cri.updateContainer, request).catch(rethrowAs("UpdateFailed"));
   }
 
@@ -356,7 +358,7 @@ class CriRuntime implements Runtime {
     if (pid === 0) return false;
     kill(pid, parseSignal(ignoredStopSignal) ?? sigterm);
     const late = { result: this.#untilEnded(status.id), late: undefined };
-    await within(this.#options.world.clock, Math.min(graceSeconds * 1000, timerMsMax), late);
+    await raceTimeout(this.#options.world.clock, Math.min(graceSeconds * 1000, timerMsMax), late);
     return true;
   }
 
@@ -396,7 +398,7 @@ class CriRuntime implements Runtime {
     // The stream ends without an exit code, and can also end early when its stdin is closed.
     const exited = session.exited.then(async () => {
       const ended = { result: this.#untilEnded(id), late: undefined };
-      await within(this.#options.world.clock, exitReportMsMax, ended);
+      await raceTimeout(this.#options.world.clock, exitReportMsMax, ended);
       return this.#state.containers.get(id)?.status.exitCode ?? 0;
     });
     exited.catch(() => undefined);
@@ -406,7 +408,7 @@ class CriRuntime implements Runtime {
   async dial(sandboxId: string, port: number): Promise<ByteStream> {
     const { pid } = this.#state.sandbox(sandboxId);
     if (pid === 0) throw new RuntimeError("NotRunning", `sandbox ${sandboxId} is not ready`);
-    return dialIn(`/proc/${pid}/ns/net`, port);
+    return dialInNamespace(`/proc/${pid}/ns/net`, port);
   }
 
   async *readLog(id: string, options: LogOptions): AsyncIterable<LogRecord> {
@@ -464,7 +466,7 @@ class CriRuntime implements Runtime {
       const size = statSync(logPath, { throwIfNoEntry: false })?.size;
       if (status.state !== "running" || (size !== undefined && size < logSizeMax)) continue;
       // A missing file means that the last rotation was interrupted.
-      if (size !== undefined) shiftLogFiles(logPath, logFilesMax);
+      if (size !== undefined) rotateLogFiles(logPath, logFilesMax);
       await this.#connection.call(cri.reopenLog, { id }).catch(() => undefined);
     }
   }
@@ -556,7 +558,7 @@ export async function destroyCriRuntime(world: World, directory: string): Promis
     await connection.close();
     await unpinAll(join(directory, "mounts"), () => true);
   }
-  removeOwnPlugin(installation.cni);
+  removeBuiltInPlugin(installation.cni);
   rmSync(installationPath(directory));
 }
 

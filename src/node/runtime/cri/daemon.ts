@@ -2,16 +2,16 @@
 import { lookupTable } from "#lib/base/index.ts";
 import type { CniDirectories } from "#node/network/io.ts";
 import type { RuntimeVersion } from "../types.ts";
-import { cgroupDrivers, recordOf, type StatusResponse } from "./api.ts";
+import { cgroupDrivers, fromMapEntries, type StatusResponse } from "./api.ts";
 
-export interface Daemon {
+export interface CriDaemon {
   readonly version: RuntimeVersion;
   readonly cgroupDriver: (typeof cgroupDrivers)[number];
   /** Where the runtime looks for CNI configuration and plugins. */
   readonly cni: CniDirectories;
 }
 
-export interface DaemonAnswers {
+export interface CriDaemonResponses {
   readonly runtimeName: string;
   readonly runtimeVersion: string;
   /** The response to a verbose Status request. */
@@ -38,8 +38,13 @@ const firstWithImageMounts = lookupTable<readonly [major: number, minor: number]
   "cri-o": [1, 33],
 });
 
-export function daemonOf({ runtimeName, runtimeVersion, status, cgroupDriver: told }: DaemonAnswers): Daemon {
-  const { cni, containerd } = JSON.parse(recordOf(status.info)["config"] ?? "{}") as ContainerdConfig;
+export function describeCriDaemon({
+  runtimeName,
+  runtimeVersion,
+  status,
+  cgroupDriver: told,
+}: CriDaemonResponses): CriDaemon {
+  const { cni, containerd } = JSON.parse(fromMapEntries(status.info)["config"] ?? "{}") as ContainerdConfig;
   const usesSystemd = containerd?.runtimes?.[containerd.defaultRuntimeName ?? ""]?.options?.SystemdCgroup === true;
   const cgroupDriver = cgroupDrivers[told ?? -1] ?? (usesSystemd ? "systemd" : "cgroupfs");
   const [major = 0, minor = 0] = runtimeVersion.match(/\d+/g)?.map(Number) ?? [];
@@ -64,6 +69,6 @@ export function daemonOf({ runtimeName, runtimeVersion, status, cgroupDriver: to
   };
 }
 
-export function conditionOf({ status }: StatusResponse, type: "RuntimeReady" | "NetworkReady") {
+export function runtimeConditionOf({ status }: StatusResponse, type: "RuntimeReady" | "NetworkReady") {
   return status?.conditions.find((each) => each.type === type) ?? { status: false, message: `${type} is not reported` };
 }

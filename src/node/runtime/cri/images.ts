@@ -3,7 +3,7 @@ import { parseReference } from "../images/reference.ts";
 import { pullFailureTypeOf } from "../pull-failure.ts";
 import type { ImageService, ImageStatus } from "../types.ts";
 import { cri, type Image } from "./api.ts";
-import { type CriConnection, hasCode, ignoreNotFound, rethrowAs } from "./connection.ts";
+import { type CriConnection, hasGrpcCode, ignoreNotFound, rethrowAs } from "./connection.ts";
 
 /** containerd 1.6 waits forever for a stalled registry. */
 const pullMsMax = 60 * 60_000;
@@ -32,7 +32,7 @@ export function createCriImages(connection: CriConnection): ImageService {
       try {
         lastList = (await connection.call(cri.listImages, {}, { timeoutMs: 10_000 })).images.map(statusOf);
       } catch (error) {
-        if (!hasCode(error, "Unavailable") && !hasCode(error, "DeadlineExceeded")) throw error;
+        if (!hasGrpcCode(error, "Unavailable") && !hasGrpcCode(error, "DeadlineExceeded")) throw error;
       }
       return lastList;
     },

@@ -8,13 +8,13 @@ import type { ContainerStatus, SandboxConfig, SandboxStatus } from "../types.ts"
 import {
   containerStates,
   type CriContainerStatus,
-  type Entries,
+  type MapEntries,
   type PodSandbox,
-  recordOf,
+  fromMapEntries,
   sandboxStates,
 } from "./api.ts";
 
-export const keys = {
+export const criMetadataKeys = {
   /** Label that marks this node's sandboxes and containers. */
   owner: "runtime.kubun.dev/owner",
   /** Annotation with the SandboxConfig as JSON, which CRI requires again for each container. */
@@ -42,8 +42,8 @@ export interface ContainerRecord {
 }
 
 /** `info` comes from a verbose status. */
-export function sandboxRecordOf(sandbox: PodSandbox, info: Entries, ips: readonly string[] = []): SandboxRecord {
-  const config = JSON.parse(recordOf(sandbox.annotations)[keys.sandbox]!) as SandboxConfig;
+export function sandboxRecordOf(sandbox: PodSandbox, info: MapEntries, ips: readonly string[] = []): SandboxRecord {
+  const config = JSON.parse(fromMapEntries(sandbox.annotations)[criMetadataKeys.sandbox]!) as SandboxConfig;
   const { podNamespace, podName, podUid, attempt, labels, annotations } = config;
   const status: SandboxStatus = {
     id: sandbox.id,
@@ -60,8 +60,8 @@ export function sandboxRecordOf(sandbox: PodSandbox, info: Entries, ips: readonl
   return { status, config, pid: pidOf(info) };
 }
 
-export function containerRecordOf(sandboxId: string, given: CriContainerStatus, info: Entries): ContainerRecord {
-  const annotations = recordOf(given.annotations);
+export function containerRecordOf(sandboxId: string, given: CriContainerStatus, info: MapEntries): ContainerRecord {
+  const annotations = fromMapEntries(given.annotations);
   const user = given.user?.linux;
   const status: ContainerStatus = {
     id: given.id,
@@ -76,25 +76,25 @@ export function containerRecordOf(sandboxId: string, given: CriContainerStatus, 
     signal: 0,
     reason: given.reason,
     message: given.message,
-    image: annotations[keys.image] ?? "",
+    image: annotations[criMetadataKeys.image] ?? "",
     imageId: given.imageRef,
     ...(user ? { user: { uid: user.uid, gid: user.gid, groups: user.supplementalGroups } } : {}),
     labels: withoutOwn(given.labels),
     annotations: withoutOwn(given.annotations),
   };
-  const ignoredStopSignal = given.stopSignal === 0 ? annotations[keys.stopSignal] : undefined;
+  const ignoredStopSignal = given.stopSignal === 0 ? annotations[criMetadataKeys.stopSignal] : undefined;
   return { status, logPath: given.logPath, pid: pidOf(info), ignoredStopSignal };
 }
 
-const ownKeys: ReadonlySet<string> = new Set(Object.values(keys));
-const withoutOwn = (entries: Entries) => recordOf(entries.filter(({ key }) => !ownKeys.has(key)));
+const ownKeys: ReadonlySet<string> = new Set(Object.values(criMetadataKeys));
+const withoutOwn = (entries: MapEntries) => fromMapEntries(entries.filter(({ key }) => !ownKeys.has(key)));
 
 /** Go's zero time is before 1970. */
 const millisecondsOf = (nanoseconds: number): number => Math.max(0, Math.floor(nanoseconds / 1e6));
 
 /** The content of `info` is runtime-specific, but containerd and CRI-O both include the PID. */
-function pidOf(info: Entries): number {
-  return (JSON.parse(recordOf(info)["info"] ?? "{}") as { readonly pid?: number }).pid ?? 0;
+function pidOf(info: MapEntries): number {
+  return (JSON.parse(fromMapEntries(info)["info"] ?? "{}") as { readonly pid?: number }).pid ?? 0;
 }
 
 /** `2026-01-02T05:04:05.12+02:00` → `2026-01-02T03:04:05.120000000Z`. Go writes local time, without trailing zeros. */
@@ -113,8 +113,8 @@ const specMountsSchema = v.object({
  * Reads `ContainerDiskSpace.addedMounts` from a verbose container status. containerd and CRI-O keep these files in
  * directories that are named after the container or its sandbox. /dev/shm counts as memory.
  */
-export function addedMountsOf(info: Entries, ids: readonly string[]): readonly string[] {
-  return (tryDecodeJson(specMountsSchema, recordOf(info)["info"])?.runtimeSpec.mounts ?? [])
+export function addedMountsOf(info: MapEntries, ids: readonly string[]): readonly string[] {
+  return (tryDecodeJson(specMountsSchema, fromMapEntries(info)["info"])?.runtimeSpec.mounts ?? [])
     .filter(({ source, destination }) => destination !== "/dev/shm" && ids.some((id) => source.includes(`/${id}/`)))
     .map(({ source }) => source);
 }

@@ -8,23 +8,23 @@ import {
 } from "../types.ts";
 import {
   type CriContainerConfig,
-  entriesOf,
+  toMapEntries,
   type Image,
   namespaceModes,
   type PodSandboxConfig,
   profileTypes,
-  propagations,
+  mountPropagations,
   protocols,
-  type Resources,
+  type CriResources,
   type SecurityContext,
   signalValueOf,
 } from "./api.ts";
-import type { Daemon } from "./daemon.ts";
-import { keys } from "./records.ts";
+import type { CriDaemon } from "./daemon.ts";
+import { criMetadataKeys } from "./records.ts";
 
 export interface RequestContext {
   readonly owner: string;
-  readonly cgroupDriver: Daemon["cgroupDriver"];
+  readonly cgroupDriver: CriDaemon["cgroupDriver"];
   readonly cgroupVersion: 1 | 2;
   readonly canLimitSwap?: boolean | undefined;
   /** False with the built-in network, which handles host ports itself. */
@@ -48,22 +48,26 @@ export function sandboxRequest(config: SandboxConfig, context: RequestContext): 
       ...each,
       protocol: protocols.indexOf(each.protocol),
     })),
-    labels: entriesOf({ ...config.labels, [keys.owner]: owner }),
-    annotations: entriesOf({ ...config.annotations, ...bandwidth, [keys.sandbox]: JSON.stringify(config) }),
+    labels: toMapEntries({ ...config.labels, [criMetadataKeys.owner]: owner }),
+    annotations: toMapEntries({
+      ...config.annotations,
+      ...bandwidth,
+      [criMetadataKeys.sandbox]: JSON.stringify(config),
+    }),
     linux: {
-      cgroupParent: `/${cgroupDriver === "systemd" ? sliceOf(config.cgroupParent) : config.cgroupParent}`,
+      cgroupParent: `/${cgroupDriver === "systemd" ? systemdSliceOf(config.cgroupParent) : config.cgroupParent}`,
       securityContext: {
         namespaceOptions: namespacesOf(config),
         privileged: config.hasPrivilegedContainer,
         seccomp: { profileType: profileTypes.runtimeDefault },
       },
-      sysctls: entriesOf(config.sysctls),
+      sysctls: toMapEntries(config.sysctls),
     },
   };
 }
 
 /** `kubepods/pod1-2` → `kubepods.slice/kubepods-pod1_2.slice`. In a systemd slice name, a dash separates levels. */
-export function sliceOf(path: string): string {
+export function systemdSliceOf(path: string): string {
   const names = path.split("/").map((name) => name.replaceAll("-", "_"));
   return names.map((_, index) => `${names.slice(0, index + 1).join("-")}.slice`).join("/");
 }
@@ -86,7 +90,7 @@ export function containerRequest(config: ContainerConfig, context: ContainerCont
     hostPath,
     readonly: readOnly,
     recursiveReadOnly: isRecursiveReadOnly,
-    propagation: propagations[propagation],
+    propagation: mountPropagations[propagation],
   }));
   const imageMounts = (config.imageMounts ?? []).map(({ containerPath, image, subPath }) => ({
     containerPath,
@@ -112,18 +116,18 @@ export function containerRequest(config: ContainerConfig, context: ContainerCont
       hostPath,
       permissions: readOnly ? "rm" : "rwm",
     })),
-    labels: entriesOf({ ...config.labels, [keys.owner]: context.owner }),
-    annotations: entriesOf({
+    labels: toMapEntries({ ...config.labels, [criMetadataKeys.owner]: context.owner }),
+    annotations: toMapEntries({
       ...config.annotations,
-      [keys.image]: config.image,
-      ...(stopSignal === undefined ? {} : { [keys.stopSignal]: stopSignal }),
+      [criMetadataKeys.image]: config.image,
+      ...(stopSignal === undefined ? {} : { [criMetadataKeys.stopSignal]: stopSignal }),
     }),
     linux: {
       resources: {
-        ...resourcesOf(config.resources, 0),
+        ...criResourcesOf(config.resources, 0),
         oomScoreAdj: config.resources.oomScoreAdj,
         // Make the OOM killer kill all of the container's processes together.
-        unified: context.cgroupVersion === 2 ? entriesOf({ "memory.oom.group": "1", ...swap }) : [],
+        unified: context.cgroupVersion === 2 ? toMapEntries({ "memory.oom.group": "1", ...swap }) : [],
       },
       securityContext: securityOf(config, context),
     },
@@ -135,10 +139,10 @@ export function containerRequest(config: ContainerConfig, context: ContainerCont
  * `noQuota` is the value for "no CPU limit": 0 for a new container, but -1 in an update, where 0 would keep the old
  * quota.
  */
-export function resourcesOf(
+export function criResourcesOf(
   resources: CgroupResources & Pick<ContainerResources, "hugePages">,
   noQuota: 0 | -1,
-): Resources {
+): CriResources {
   const { cpuShares, cpuQuotaUs, cpuPeriodUs, memoryLimitBytes, hugePages } = resources;
   return {
     cpuShares,

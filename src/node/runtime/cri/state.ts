@@ -4,9 +4,15 @@
  */
 import { type Cancel, sleep, type World } from "#lib/base/index.ts";
 import { RuntimeError } from "../types.ts";
-import { containerStates, cri, entriesOf, type PodSandbox, sandboxStates } from "./api.ts";
-import { type ContainerRecord, containerRecordOf, keys, type SandboxRecord, sandboxRecordOf } from "./records.ts";
-import { type CriConnection, hasCode, ignoreNotFound } from "./connection.ts";
+import { containerStates, cri, toMapEntries, type PodSandbox, sandboxStates } from "./api.ts";
+import {
+  type ContainerRecord,
+  containerRecordOf,
+  criMetadataKeys,
+  type SandboxRecord,
+  sandboxRecordOf,
+} from "./records.ts";
+import { type CriConnection, hasGrpcCode, ignoreNotFound } from "./connection.ts";
 
 export interface CriStateOptions {
   readonly world: World;
@@ -115,13 +121,13 @@ export class CriState {
     const error = await connection
       .follow(cri.events, () => void this.refresh().catch(() => undefined))
       .catch((reason: unknown) => reason);
-    this.#events = hasCode(error, "Unimplemented") ? "unsupported" : "none";
+    this.#events = hasGrpcCode(error, "Unimplemented") ? "unsupported" : "none";
     this.#planNext();
   }
 
   async #list(): Promise<void> {
     const { connection, owner, world, onGone } = this.#options;
-    const filter = { labelSelector: entriesOf({ [keys.owner]: owner }) };
+    const filter = { labelSelector: toMapEntries({ [criMetadataKeys.owner]: owner }) };
     // List containers first, so that each container's sandbox is in the second list.
     const listed = await connection.call(cri.listContainers, { filter }, { timeoutMs: listTimeoutMs });
     const { items } = await connection.call(cri.listSandboxes, { filter }, { timeoutMs: listTimeoutMs });

@@ -1,9 +1,9 @@
 /** Covers what the contract suite cannot with Debian's containerd: systemd, other runtimes, other time zones. */
 import { expect, test } from "bun:test";
 import { cri, type StatusResponse, signalValueOf } from "./api.ts";
-import { daemonOf } from "./daemon.ts";
+import { describeCriDaemon } from "./daemon.ts";
 import { normalizeLogTime } from "./records.ts";
-import { sliceOf } from "./requests.ts";
+import { systemdSliceOf } from "./requests.ts";
 
 const statusWith = (config?: object): StatusResponse => {
   const info = config ? [{ key: "config", value: JSON.stringify(config) }] : [];
@@ -16,7 +16,7 @@ test("containerd 1 reports its cgroup driver and CNI directories in its configur
     containerd: { defaultRuntimeName: "crun", runtimes: { crun: { options: { SystemdCgroup: true } } } },
   });
   expect(
-    daemonOf({ runtimeName: "containerd", runtimeVersion: "v1.7.24", status, cgroupDriver: undefined }),
+    describeCriDaemon({ runtimeName: "containerd", runtimeVersion: "v1.7.24", status, cgroupDriver: undefined }),
   ).toMatchObject({
     cgroupDriver: "systemd",
     cni: { configuration: "/etc/cni/own", plugins: ["/usr/lib/cni"] },
@@ -26,7 +26,7 @@ test("containerd 1 reports its cgroup driver and CNI directories in its configur
 
 test("a runtime without such a configuration uses the default directories", () => {
   expect(
-    daemonOf({ runtimeName: "cri-o", runtimeVersion: "1.34.1", status: statusWith(), cgroupDriver: 1 }),
+    describeCriDaemon({ runtimeName: "cri-o", runtimeVersion: "1.34.1", status: statusWith(), cgroupDriver: 1 }),
   ).toMatchObject({
     cgroupDriver: "cgroupfs",
     cni: { configuration: "/etc/cni/net.d", plugins: ["/opt/cni/bin"] },
@@ -35,7 +35,7 @@ test("a runtime without such a configuration uses the default directories", () =
 });
 
 test("converts cgroup paths to systemd slice names", () => {
-  expect(sliceOf("kubepods/burstable/pod1-2")).toBe(
+  expect(systemdSliceOf("kubepods/burstable/pod1-2")).toBe(
     "kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod1_2.slice",
   );
 });

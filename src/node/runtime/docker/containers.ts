@@ -6,9 +6,9 @@ import type { Readable } from "node:stream";
 import type Docker from "dockerode";
 import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import { RuntimeError } from "../types.ts";
-import { labels } from "./create-options.ts";
+import { dockerLabelKeys } from "./create-options.ts";
 import { statusCodeOf } from "./daemon.ts";
-import { type DockerRecord, isSandbox, recordOf } from "./records.ts";
+import { type DockerRecord, isSandbox, dockerRecordOf } from "./records.ts";
 
 const reconnectMs = 1000;
 /** A daemon restart must not cause the node's pods to be evicted. */
@@ -51,14 +51,14 @@ export class DockerContainers {
   }
 
   ofSandbox(sandboxId: string): readonly DockerRecord[] {
-    return this.all().filter((record) => record.labels[labels.sandbox] === sandboxId);
+    return this.all().filter((record) => record.labels[dockerLabelKeys.sandbox] === sandboxId);
   }
 
   /** Re-reads one container's record. Returns undefined if the container is gone. */
   async inspect(id: string): Promise<DockerRecord | undefined> {
     try {
-      const record = recordOf(await (await this.#docker()).getContainer(id).inspect());
-      if (record.labels[labels.owner] !== this.#owner) return undefined;
+      const record = dockerRecordOf(await (await this.#docker()).getContainer(id).inspect());
+      if (record.labels[dockerLabelKeys.owner] !== this.#owner) return undefined;
       this.#records.set(record.id, record);
       return record;
     } catch (error) {
@@ -87,7 +87,7 @@ export class DockerContainers {
 
   /** Subscribes to events before listing, so that no change is missed in between. */
   async follow(): Promise<void> {
-    const label = [`${labels.owner}=${this.#owner}`];
+    const label = [`${dockerLabelKeys.owner}=${this.#owner}`];
     const api = await this.#docker();
     const events = await api.getEvents({ filters: JSON.stringify({ type: ["container"], label }) });
     this.#read(events as unknown as Readable);
@@ -159,7 +159,7 @@ export class DockerContainers {
 
   /** Notifies the listeners of a change in the record's sandbox. */
   notify(record: DockerRecord): void {
-    const sandboxId = isSandbox(record) ? record.id : record.labels[labels.sandbox];
+    const sandboxId = isSandbox(record) ? record.id : record.labels[dockerLabelKeys.sandbox];
     if (sandboxId) for (const listener of [...this.#listeners]) listener(sandboxId);
   }
 }

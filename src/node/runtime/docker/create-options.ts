@@ -4,7 +4,7 @@ import { type CgroupResources, type ContainerConfig, RuntimeError, type SandboxC
 import { pauseCommand, pauseImage } from "./pause-image.ts";
 
 /** Container labels that store the parts of a status which Docker does not track. */
-export const labels = {
+export const dockerLabelKeys = {
   /** Identifies the owning runtime, because several nodes may share one Docker daemon. */
   owner: "dev.kubun.runtime.owner",
   type: "dev.kubun.runtime.type",
@@ -44,15 +44,15 @@ export function sandboxOptions(owner: string, config: SandboxConfig, daemon: Dae
     Cmd: [pauseCommand],
     ...(config.hostNetwork ? {} : { Hostname: config.hostname }),
     Labels: {
-      [labels.owner]: owner,
-      [labels.type]: "sandbox",
-      [labels.podNamespace]: config.podNamespace,
-      [labels.podName]: config.podName,
-      [labels.podUid]: config.podUid,
-      [labels.attempt]: String(config.attempt),
-      [labels.hostNetwork]: String(config.hostNetwork),
-      [labels.labels]: JSON.stringify(config.labels),
-      [labels.annotations]: JSON.stringify(config.annotations),
+      [dockerLabelKeys.owner]: owner,
+      [dockerLabelKeys.type]: "sandbox",
+      [dockerLabelKeys.podNamespace]: config.podNamespace,
+      [dockerLabelKeys.podName]: config.podName,
+      [dockerLabelKeys.podUid]: config.podUid,
+      [dockerLabelKeys.attempt]: String(config.attempt),
+      [dockerLabelKeys.hostNetwork]: String(config.hostNetwork),
+      [dockerLabelKeys.labels]: JSON.stringify(config.labels),
+      [dockerLabelKeys.annotations]: JSON.stringify(config.annotations),
     },
     HostConfig: {
       // kubun's pod network attaches the namespace.
@@ -104,14 +104,14 @@ export function containerOptions(config: ContainerConfig, context: ContainerCont
     StdinOnce: config.stdinOnce,
     Tty: config.tty,
     Labels: {
-      [labels.owner]: owner,
-      [labels.type]: "container",
-      [labels.sandbox]: sandboxId,
-      [labels.name]: config.name,
-      [labels.attempt]: String(config.attempt),
-      [labels.image]: config.image,
-      [labels.labels]: JSON.stringify(config.labels),
-      [labels.annotations]: JSON.stringify(config.annotations),
+      [dockerLabelKeys.owner]: owner,
+      [dockerLabelKeys.type]: "container",
+      [dockerLabelKeys.sandbox]: sandboxId,
+      [dockerLabelKeys.name]: config.name,
+      [dockerLabelKeys.attempt]: String(config.attempt),
+      [dockerLabelKeys.image]: config.image,
+      [dockerLabelKeys.labels]: JSON.stringify(config.labels),
+      [dockerLabelKeys.annotations]: JSON.stringify(config.annotations),
     },
     HostConfig: {
       Devices: (config.devices ?? []).map(({ hostPath, containerPath, readOnly }) => {

@@ -18,13 +18,13 @@ export async function connectDocker(socketPath: string | undefined): Promise<Doc
 export const statusCodeOf = (error: unknown): number | undefined => (error as { statusCode?: number }).statusCode;
 
 /** Returns the daemon's own message, without dockerode's `(HTTP code 404) no such container - …`. */
-export function messageOf(error: unknown): string {
+export function dockerErrorMessage(error: unknown): string {
   const { json } = error as { json?: { message?: string } };
   return json?.message ?? (error instanceof Error ? error.message : String(error));
 }
 
 /** Returns undefined if the daemon responds with one of `statusCodes`. */
-export async function ignoring<T>(statusCodes: readonly number[], call: Promise<T>): Promise<T | undefined> {
+export async function ignoreStatusCodes<T>(statusCodes: readonly number[], call: Promise<T>): Promise<T | undefined> {
   try {
     return await call;
   } catch (error) {
@@ -45,7 +45,7 @@ export function openStream(api: Docker, path: string, options: object): Promise<
 
 /** Imports the image that sandbox containers run, unless the daemon has it. */
 export async function ensurePauseImage(api: Docker): Promise<void> {
-  const present = await ignoring([404], api.getImage(pauseImage).inspect());
+  const present = await ignoreStatusCodes([404], api.getImage(pauseImage).inspect());
   if (present) return;
   if (process.arch !== "x64" && process.arch !== "arm64") {
     throw new RuntimeError("Unsupported", `there is no pause executable for ${process.arch}`);

@@ -12,7 +12,7 @@ import { removeTree } from "#lib/linux/io.ts";
 import type { PodNetwork } from "#node/network/index.ts";
 import { attachRequestOf, type NetworkConfig } from "../attach-request.ts";
 import { type CgroupLayout, createCgroup, detectCgroups, removeCgroup, updatePodCgroup } from "../embedded/cgroup.ts";
-import { requireOrdinaryHandler } from "../runtime-handler.ts";
+import { requireDefaultRuntimeHandler } from "../runtime-handler.ts";
 import { allPodsCgroupAt } from "../all-pods-cgroup.ts";
 import { readNodeStats } from "../node-stats.ts";
 import {
@@ -39,17 +39,17 @@ import {
   containerName,
   containerOptions,
   type DaemonFacts,
-  labels,
+  dockerLabelKeys,
   resourceOptions,
   sandboxName,
   sandboxOptions,
 } from "./create-options.ts";
-import { connectDocker, ensurePauseImage, ignoring, messageOf, statusCodeOf } from "./daemon.ts";
-import { dialIn } from "../streams/dial.ts";
+import { connectDocker, ensurePauseImage, ignoreStatusCodes, dockerErrorMessage, statusCodeOf } from "./daemon.ts";
+import { dialInNamespace } from "../streams/dial.ts";
 import { createDockerImages } from "./images.ts";
 import { ProcessUsage } from "../usage/process-usage.ts";
 import type { SandboxUsage } from "../usage/types.ts";
-import { attachTo, execIn, readLogOf } from "./processes.ts";
+import { attachToContainer, execInContainer, readDockerLog } from "./processes.ts";
 import { containerStatusOf, type DockerRecord, isRunning, isSandbox, sandboxStatusOf } from "./records.ts";
 
 const repairMs = 10_000;
@@ -148,13 +148,13 @@ class DockerRuntime implements Runtime {
   }
 
   async runSandbox(config: SandboxConfig): Promise<string> {
-    requireOrdinaryHandler(config, this.name);
+    requireDefaultRuntimeHandler(config, this.name);
     if (config.isFenced) throw cannotFence();
     if (!config.hostUsers) {
       throw new RuntimeError("Unsupported", "the docker runtime does not support per-pod user namespaces");
     }
     const id = await this.#create(sandboxName(this.#owner, config), sandboxOptions(this.#owner, config, this.#daemon));
-    await ignoring([304], (await this.#container(id)).start());
+    await ignoreStatusCodes([304], (await this.#container(id)).start());
     const record = await this.#containers.inspect(id);
     if (!record || !isRunning(record)) {
       throw new RuntimeError("CreateFailed", `the sandbox exited immediately: ${record?.error ?? "gone"}`);
@@ -168,7 +168,7 @@ class DockerRuntime implements Runtime {
       if (!config.hostNetwork) await this.#attachNetwork(record, config);
     } catch (error) {
       await this.removeContainer(id);
-      throw new RuntimeError("CreateFailed", `pod network: ${messageOf(error)}`, error);
+      throw new RuntimeError("CreateFailed", `pod network: ${dockerErrorMessage(error)}`, error);
     }
     this.#containers.notify(record);
     return id;
@@ -237,10 +237,10 @@ class DockerRuntime implements Runtime {
   async startContainer(id: string): Promise<void> {
     this.#containers.require(id);
     try {
-      await ignoring([304], (await this.#container(id)).start());
+      await ignoreStatusCodes([304], (await this.#container(id)).start());
     } catch (error) {
       const isGone = statusCodeOf(error) === 404 && !this.#containers.get(id);
-      throw new RuntimeError(isGone ? "NotFound" : "StartFailed", messageOf(error), error);
+      throw new RuntimeError(isGone ? "NotFound" : "StartFailed", dockerErrorMessage(error), error);
     } finally {
       await this.#containers.refresh(id);
     }
@@ -251,21 +251,21 @@ class DockerRuntime implements Runtime {
     try {
       await (await this.#container(id)).update(resourceOptions(resources));
     } catch (error) {
-      throw new RuntimeError("UpdateFailed", messageOf(error), error);
+      throw new RuntimeError("UpdateFailed", dockerErrorMessage(error), error);
     }
   }
 
   async stopContainer(id: string, graceSeconds: number): Promise<void> {
     const record = this.#containers.get(id);
     if (!record || !isRunning(record)) return;
-    await ignoring([304, 404], (await this.#container(id)).stop({ t: Math.max(0, Math.ceil(graceSeconds)) }));
+    await ignoreStatusCodes([304, 404], (await this.#container(id)).stop({ t: Math.max(0, Math.ceil(graceSeconds)) }));
     await this.#containers.refresh(id);
   }
 
   async removeContainer(id: string): Promise<void> {
     const record = this.#containers.get(id);
     // 409 means that the daemon is already removing the container.
-    await ignoring([404, 409], (await this.#container(id)).remove({ force: true, v: true }));
+    await ignoreStatusCodes([404, 409], (await this.#container(id)).remove({ force: true, v: true }));
     this.#containers.forget(id);
     if (record && !isSandbox(record)) await unpinMounts(this.#mountsOf(containerStatusOf(record)));
   }
@@ -296,7 +296,7 @@ class DockerRuntime implements Runtime {
 
   async exec(id: string, options: ExecOptions): Promise<ProcessSession> {
     this.#requireRunning(id, "container");
-    return execIn(await this.#container(id), options, this.#options.world.clock);
+    return execInContainer(await this.#container(id), options, this.#options.world.clock);
   }
 
   async attach(
@@ -304,23 +304,23 @@ class DockerRuntime implements Runtime {
     { stdin, tty }: { readonly stdin: boolean; readonly tty: boolean },
   ): Promise<ProcessSession> {
     const record = this.#requireRunning(id, "container");
-    return attachTo(await this.#container(id), { stdin, tty: tty || record.tty });
+    return attachToContainer(await this.#container(id), { stdin, tty: tty || record.tty });
   }
 
   async dial(sandboxId: string, port: number): Promise<ByteStream> {
     const { pid } = this.#requireRunning(sandboxId, "sandbox");
-    return dialIn(`/proc/${pid}/ns/net`, port);
+    return dialInNamespace(`/proc/${pid}/ns/net`, port);
   }
 
   async *readLog(id: string, options: LogOptions): AsyncGenerator<LogRecord> {
-    yield* readLogOf(await this.#docker(), this.#containers.require(id), options);
+    yield* readDockerLog(await this.#docker(), this.#containers.require(id), options);
   }
 
   async usage(): Promise<readonly SandboxUsage[]> {
     const records = this.#containers.all().filter(isRunning);
     return this.#usage.read(
       records.filter(isSandbox).map(({ id }) => id),
-      records.map(({ id, pid, labels: own }) => ({ id, pid, sandboxId: own[labels.sandbox] })),
+      records.map(({ id, pid, labels: own }) => ({ id, pid, sandboxId: own[dockerLabelKeys.sandbox] })),
     );
   }
 
@@ -333,7 +333,7 @@ class DockerRuntime implements Runtime {
       this.#cgroups = this.#daemon.hasCgroupPaths ? detectCgroups() : undefined;
       this.#imageDirectory = info.DockerRootDir;
     } catch (error) {
-      const message = `no Docker daemon answers: ${messageOf(error)}. Start one, or set DOCKER_HOST.`;
+      const message = `no Docker daemon answers: ${dockerErrorMessage(error)}. Start one, or set DOCKER_HOST.`;
       throw new RuntimeError("Unsupported", message, error);
     }
     await mkdir(directory, { recursive: true, mode: 0o700 });
@@ -370,15 +370,15 @@ class DockerRuntime implements Runtime {
       return (await api.createContainer(request)).id;
     } catch (error) {
       if (statusCodeOf(error) === 409) return (await api.getContainer(name).inspect()).Id;
-      if (statusCodeOf(error) === 404) throw new RuntimeError("ImageNotFound", messageOf(error), error);
-      throw new RuntimeError("CreateFailed", messageOf(error), error);
+      if (statusCodeOf(error) === 404) throw new RuntimeError("ImageNotFound", dockerErrorMessage(error), error);
+      throw new RuntimeError("CreateFailed", dockerErrorMessage(error), error);
     }
   }
 
   async #kill(id: string): Promise<void> {
     const container = await this.#container(id);
-    await ignoring([404, 409], container.kill({ signal: "KILL" }));
-    await ignoring([404], container.wait({ condition: "not-running" }));
+    await ignoreStatusCodes([404, 409], container.kill({ signal: "KILL" }));
+    await ignoreStatusCodes([404], container.wait({ condition: "not-running" }));
     await this.#containers.inspect(id);
   }
 
@@ -413,9 +413,9 @@ class DockerRuntime implements Runtime {
 export async function destroyDockerRuntime(directory: string, socketPath?: string): Promise<void> {
   await unpinAll(join(directory, "mounts"), () => true);
   const api = await connectDocker(socketPath);
-  const filters = { label: [`${labels.owner}=${ownerOf(directory)}`] };
+  const filters = { label: [`${dockerLabelKeys.owner}=${ownerOf(directory)}`] };
   for (const { Id } of await api.listContainers({ all: true, filters })) {
-    await ignoring([404, 409], api.getContainer(Id).remove({ force: true, v: true }));
+    await ignoreStatusCodes([404, 409], api.getContainer(Id).remove({ force: true, v: true }));
   }
   await removeTree(directory);
 }
@@ -425,7 +425,7 @@ const ownerOf = (directory: string): string => ownerDigestOf(directory).toString
 /** A fence must work without the agent, and no kubun process runs alongside Docker's containers to enforce a fence. */
 const cannotFence = (): RuntimeError => new RuntimeError("Unsupported", "the docker runtime cannot fence pods");
 
-const isHostNetwork = (record: DockerRecord): boolean => record.labels[labels.hostNetwork] === "true";
+const isHostNetwork = (record: DockerRecord): boolean => record.labels[dockerLabelKeys.hostNetwork] === "true";
 
 function resolvConf({ dns }: SandboxConfig): string {
   const lines = [

@@ -2,7 +2,7 @@
 import type Docker from "dockerode";
 import { pullFailureTypeOf } from "../pull-failure.ts";
 import { type ImageService, type ImageStatus, RuntimeError } from "../types.ts";
-import { awaitProgress, messageOf, statusCodeOf } from "./daemon.ts";
+import { awaitProgress, dockerErrorMessage, statusCodeOf } from "./daemon.ts";
 
 /** All images are pinned, because other users of the daemon may need any of them. */
 const pinned = { pinned: true } as const;
@@ -33,7 +33,7 @@ export function createDockerImages(docker: () => Promise<Docker>): ImageService 
       try {
         progress = await api.pull(withTag(reference), auth ? { authconfig: { ...auth, serveraddress: "" } } : {});
       } catch (error) {
-        const message = messageOf(error);
+        const message = dockerErrorMessage(error);
         // The daemon has no dedicated error code for an invalid reference.
         const isInvalid = statusCodeOf(error) === 400 && /invalid reference/.test(message);
         throw new RuntimeError(isInvalid ? "InvalidImageName" : pullFailureTypeOf(message), message, error);
@@ -43,7 +43,7 @@ export function createDockerImages(docker: () => Promise<Docker>): ImageService 
       try {
         await awaitProgress(api, progress);
       } catch (error) {
-        throw new RuntimeError(pullFailureTypeOf(messageOf(error)), messageOf(error), error);
+        throw new RuntimeError(pullFailureTypeOf(dockerErrorMessage(error)), dockerErrorMessage(error), error);
       } finally {
         signal?.removeEventListener("abort", abort);
       }

@@ -13,11 +13,11 @@ import {
 } from "../types.ts";
 import { openStream } from "./daemon.ts";
 import type { DockerRecord } from "./records.ts";
-import { readLogRecords, sessionOf } from "./streams.ts";
+import { readLogRecords, hijackedSessionOf } from "./streams.ts";
 
 const execPollMs = 5;
 
-export async function execIn(
+export async function execInContainer(
   container: Docker.Container,
   { command, tty, stdin, user }: ExecOptions,
   clock: Clock,
@@ -28,7 +28,7 @@ export async function execIn(
   // Start reading now, because a short-lived process may close its stream before `untilStarted` resolves.
   const bytes = byteStreamOf(socket);
   await untilStarted(process, bytes, clock);
-  return sessionOf(bytes, {
+  return hijackedSessionOf(bytes, {
     tty,
     exited: async (ended) => {
       await ended;
@@ -68,13 +68,13 @@ async function killProcess(exec: Docker.Exec): Promise<void> {
   }
 }
 
-export async function attachTo(
+export async function attachToContainer(
   container: Docker.Container,
   { stdin, tty }: { readonly stdin: boolean; readonly tty: boolean },
 ): Promise<ProcessSession> {
   const options = { stream: true, stdin, stdout: true, stderr: true, hijack: true };
   const socket = (await container.attach(options)) as Duplex;
-  return sessionOf(byteStreamOf(socket), {
+  return hijackedSessionOf(byteStreamOf(socket), {
     tty,
     exited: async (ended) => {
       await ended;
@@ -86,7 +86,7 @@ export async function attachTo(
   });
 }
 
-export async function* readLogOf(
+export async function* readDockerLog(
   api: Docker,
   { id, tty }: DockerRecord,
   { follow, tailLines, sinceMs, signal }: LogOptions,

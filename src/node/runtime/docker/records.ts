@@ -1,7 +1,7 @@
 /** Converts Docker's container inspection into the runtime interface's statuses. */
 import type { ContainerInspectInfo } from "dockerode";
 import type { ContainerStatus, SandboxStatus } from "../types.ts";
-import { labels } from "./create-options.ts";
+import { dockerLabelKeys } from "./create-options.ts";
 
 /** The inspection fields that the runtime uses. */
 export interface DockerRecord {
@@ -19,7 +19,7 @@ export interface DockerRecord {
   readonly tty: boolean;
 }
 
-export function recordOf(info: ContainerInspectInfo): DockerRecord {
+export function dockerRecordOf(info: ContainerInspectInfo): DockerRecord {
   const { State: state } = info;
   return {
     id: info.Id,
@@ -40,7 +40,7 @@ export function recordOf(info: ContainerInspectInfo): DockerRecord {
 /** Docker's zero time is the year 1. */
 const timeOf = (text: string | undefined): number => Math.max(0, Date.parse(text ?? "") || 0);
 
-export const isSandbox = (record: DockerRecord): boolean => record.labels[labels.type] === "sandbox";
+export const isSandbox = (record: DockerRecord): boolean => record.labels[dockerLabelKeys.type] === "sandbox";
 export const isRunning = ({ status }: DockerRecord): boolean => status === "running" || status === "paused";
 
 const parsed = (text: string | undefined): Readonly<Record<string, string>> => JSON.parse(text ?? "{}");
@@ -48,15 +48,15 @@ const parsed = (text: string | undefined): Readonly<Record<string, string>> => J
 export function sandboxStatusOf(record: DockerRecord, ips: readonly string[]): SandboxStatus {
   return {
     id: record.id,
-    podNamespace: record.labels[labels.podNamespace] ?? "",
-    podName: record.labels[labels.podName] ?? "",
-    podUid: record.labels[labels.podUid] ?? "",
-    attempt: Number(record.labels[labels.attempt] ?? 0),
+    podNamespace: record.labels[dockerLabelKeys.podNamespace] ?? "",
+    podName: record.labels[dockerLabelKeys.podName] ?? "",
+    podUid: record.labels[dockerLabelKeys.podUid] ?? "",
+    attempt: Number(record.labels[dockerLabelKeys.attempt] ?? 0),
     state: isRunning(record) ? "ready" : "notReady",
     createdAtMs: record.createdAtMs,
     ips,
-    labels: parsed(record.labels[labels.labels]),
-    annotations: parsed(record.labels[labels.annotations]),
+    labels: parsed(record.labels[dockerLabelKeys.labels]),
+    annotations: parsed(record.labels[dockerLabelKeys.annotations]),
   };
 }
 
@@ -66,9 +66,9 @@ export function containerStatusOf(record: DockerRecord): ContainerStatus {
   const neverRan = exited && record.startedAtMs === 0;
   return {
     id: record.id,
-    sandboxId: record.labels[labels.sandbox] ?? "",
-    name: record.labels[labels.name] ?? "",
-    attempt: Number(record.labels[labels.attempt] ?? 0),
+    sandboxId: record.labels[dockerLabelKeys.sandbox] ?? "",
+    name: record.labels[dockerLabelKeys.name] ?? "",
+    attempt: Number(record.labels[dockerLabelKeys.attempt] ?? 0),
     state,
     createdAtMs: record.createdAtMs,
     startedAtMs: neverRan ? record.createdAtMs : record.startedAtMs,
@@ -78,10 +78,10 @@ export function containerStatusOf(record: DockerRecord): ContainerStatus {
     signal: 0,
     reason: exited ? reasonOf(record, neverRan) : "",
     message: exited ? record.error : "",
-    image: record.labels[labels.image] ?? "",
+    image: record.labels[dockerLabelKeys.image] ?? "",
     imageId: record.imageId,
-    labels: parsed(record.labels[labels.labels]),
-    annotations: parsed(record.labels[labels.annotations]),
+    labels: parsed(record.labels[dockerLabelKeys.labels]),
+    annotations: parsed(record.labels[dockerLabelKeys.annotations]),
   };
 }
 

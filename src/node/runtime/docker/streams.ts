@@ -28,7 +28,7 @@ export async function* readFrames(
 }
 
 /** Wraps a process behind a hijacked connection. `exited` fetches the exit code, which the stream does not carry. */
-export function sessionOf(
+export function hijackedSessionOf(
   { readable, writable }: ByteStream,
   options: {
     readonly tty: boolean;

@@ -14,18 +14,18 @@ import { type Capability, capabilityNames, capabilityNumber, encodeCapabilities 
 import type { ProcessSpec } from "./records.ts";
 import { buildDefaultFilter } from "./seccomp/default-filter.ts";
 import {
-  type Argument,
+  type SyscallArgument,
   close,
   closeAllBut,
-  keepNoFiles,
+  markFdsCloseOnExec,
   openPath,
   resetSignals,
-  type Step,
+  type SyscallStep,
   step,
   stringList,
 } from "./steps.ts";
 
-export interface LastStepsPlan {
+export interface ExecvePlan {
   readonly architecture: Architecture;
   /** The descriptor on which the child reports a failure. A successful execve closes it. */
   readonly statusFd: number;
@@ -33,29 +33,29 @@ export interface LastStepsPlan {
 }
 
 /** With `dropBounding`, the process can never gain capabilities beyond its initial set. */
-export function becomeProcess(plan: LastStepsPlan, dropBounding: boolean): Step[] {
+export function planExecve(plan: ExecvePlan, dropBounding: boolean): SyscallStep[] {
   const { seccompFilter } = plan.process;
   // Install a profile's filter last, so that execve is the only setup call that the profile has to allow.
-  const confine = seccompFilter === undefined ? [] : [installFilter(Uint8Array.fromBase64(seccompFilter))];
+  const confine = seccompFilter === undefined ? [] : [seccompFilterStep(Uint8Array.fromBase64(seccompFilter))];
   return [...becomeUser(plan, dropBounding), ...execute(plan.process, confine)];
 }
 
-export function installFilter(filter: Uint8Array): Step {
-  const program: Argument = { words: [filter.byteLength / instructionBytes, filter] };
+export function seccompFilterStep(filter: Uint8Array): SyscallStep {
+  const program: SyscallArgument = { words: [filter.byteLength / instructionBytes, filter] };
   return step("seccomp", "install seccomp filter", [SECCOMP_SET_MODE_FILTER, 0, program]);
 }
 
-function becomeUser(plan: LastStepsPlan, dropBounding: boolean): Step[] {
+function becomeUser(plan: ExecvePlan, dropBounding: boolean): SyscallStep[] {
   const { process } = plan;
   const { user } = process;
   const kept = new Set(process.capabilities);
-  const steps: Step[] = [...resetSignals(), ...closeFiles(plan.statusFd)];
+  const steps: SyscallStep[] = [...resetSignals(), ...closeFiles(plan.statusFd)];
   if (process.noNewPrivileges) steps.push(step("prctl", "set no_new_privs", [PR.SET_NO_NEW_PRIVS, 1, 0, 0, 0]));
   // Install the filter before dropping capabilities, because installing a filter requires a capability unless
   // no_new_privs is set. The default filter allows the remaining steps.
   const hasProfile = process.seccompFilter !== undefined;
   if (process.seccomp && !hasProfile)
-    steps.push(installFilter(buildDefaultFilter(plan.architecture, process.capabilities)));
+    steps.push(seccompFilterStep(buildDefaultFilter(plan.architecture, process.capabilities)));
   if (dropBounding) {
     for (const name of capabilityNames) {
       if (kept.has(name)) continue;
@@ -88,22 +88,22 @@ function becomeUser(plan: LastStepsPlan, dropBounding: boolean): Step[] {
  * Changes directory without following magic links such as `/proc/1/cwd`, which could escape the container
  * (CVE-2024-21626).
  */
-function enterWorkingDirectory(path: string): Step[] {
+function enterWorkingDirectory(path: string): SyscallStep[] {
   const what = `chdir to cwd ("${path}") set in config failed`;
   const open = openPath(AT_FDCWD, path, RESOLVE.NO_MAGICLINKS, what);
   return [open, step("fchdir", what, [{ resultOf: open }]), close({ resultOf: open })];
 }
 
-function setCapabilities(capabilities: readonly Capability[]): Step {
+function setCapabilities(capabilities: readonly Capability[]): SyscallStep {
   const { header, data } = encodeCapabilities(capabilities);
   return step("capset", "set capabilities", [header, data]);
 }
 
 /** Closes the host's descriptors early, so that no path such as `/proc/self/fd/7` leads to a host file. */
-export const closeFiles = (statusFd: number): Step[] => [...closeAllBut([statusFd]), keepNoFiles];
+export const closeFiles = (statusFd: number): SyscallStep[] => [...closeAllBut([statusFd]), markFdsCloseOnExec];
 
 /** Looks up the command like `execvp`, with the same messages as other runtimes. `confine` runs just before execve. */
-function execute(process: ProcessSpec, confine: readonly Step[]): Step[] {
+function execute(process: ProcessSpec, confine: readonly SyscallStep[]): SyscallStep[] {
   const [command = ""] = process.argv;
   const argv = stringList(process.argv);
   const env = stringList(process.env);
@@ -141,6 +141,6 @@ function searchPath(env: readonly string[]): readonly string[] {
 }
 
 /** Returns the message for a failed start. An undefined `step` means that the command was not found. */
-export function describeFailure(step: Step | undefined, errnoText: string, command: string): string {
+export function describeFailure(step: SyscallStep | undefined, errnoText: string, command: string): string {
   return step ? `${step.what}: ${errnoText}` : `exec: "${command}": executable file not found in $PATH`;
 }

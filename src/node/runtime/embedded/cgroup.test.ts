@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
-import { cpuWeight, updatePodCgroup, v2Settings } from "./cgroup.ts";
+import { cpuWeight, updatePodCgroup, cgroupV2Settings } from "./cgroup.ts";
 
 test("with cgroup v2, a pod gets its limits and its parent cgroups get their weights", () => {
   const root = mkdtempSync(join(tmpdir(), "kubun-cgroup-"));
@@ -27,7 +27,7 @@ test("with cgroup v2, a pod gets its limits and its parent cgroups get their wei
 const none = { cpuShares: 0, cpuQuotaUs: 0, cpuPeriodUs: 0, memoryLimitBytes: 0, oomScoreAdj: 0, pidsLimit: 0 };
 
 test("with cgroup v2, a container without a memory limit cannot swap", () => {
-  expect(v2Settings(none).find(({ file }) => file === "memory.swap.max")?.value).toBe("0");
+  expect(cgroupV2Settings(none).find(({ file }) => file === "memory.swap.max")?.value).toBe("0");
 });
 
 test("cgroup v2 limits huge pages when they are reserved, not only when they are touched", () => {
@@ -35,7 +35,7 @@ test("cgroup v2 limits huge pages when they are reserved, not only when they are
     { pageBytes: 2 ** 21, bytes: 2 ** 23 },
     { pageBytes: 2 ** 30, bytes: 0 },
   ];
-  const settings = v2Settings({ ...none, hugePages }).filter(({ controller }) => controller === "hugetlb");
+  const settings = cgroupV2Settings({ ...none, hugePages }).filter(({ controller }) => controller === "hugetlb");
   expect(settings.map(({ file, value }) => `${file} ${value}`)).toEqual([
     "hugetlb.2MB.max 8388608",
     "hugetlb.2MB.rsvd.max 8388608",

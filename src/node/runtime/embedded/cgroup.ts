@@ -70,7 +70,7 @@ export function createCgroup(
 ): void {
   if (layout.version === 2) enableControllers(layout.mounts["unified"]!, path);
   for (const directory of cgroupDirectories(layout, path)) mkdirSync(directory, { recursive: true });
-  if (resources) writeSettings(layout, path, settingsOf(layout, resources));
+  if (resources) writeCgroupSettings(layout, path, settingsOf(layout, resources));
 }
 
 function settingsOf(
@@ -78,13 +78,13 @@ function settingsOf(
   resources: ContainerResources | Pick<ContainerResources, "pidsLimit">,
 ): readonly CgroupSetting[] {
   if (!("cpuShares" in resources)) return pidsSettings(resources.pidsLimit);
-  return version === 1 ? v1Settings(resources) : v2Settings(resources);
+  return version === 1 ? cgroupV1Settings(resources) : cgroupV2Settings(resources);
 }
 
 /** Replaces the limits of an existing cgroup. Throws `UpdateFailed` on error, possibly after setting some of them. */
 export function updateCgroup(layout: CgroupLayout, path: string, resources: CgroupResources): void {
   try {
-    writeSettings(layout, path, updateSettings(layout.version, resources));
+    writeCgroupSettings(layout, path, cgroupUpdateSettings(layout.version, resources));
   } catch (error) {
     throw new RuntimeError("UpdateFailed", `cannot set the limits of ${path}: ${(error as Error).message}`, error);
   }
@@ -112,12 +112,12 @@ export function updatePodCgroup(layout: CgroupLayout, path: string, resources: C
   };
   for (let group = dirname(path); Object.hasOwn(weights, basename(group)); group = dirname(group)) {
     const value = String(Math.min(scale(262_144), Math.max(scale(2), weights[basename(group)]!(group))));
-    writeSettings(layout, group, [{ controller: "cpu", file, value, optional: true }]);
+    writeCgroupSettings(layout, group, [{ controller: "cpu", file, value, optional: true }]);
   }
 }
 
 /** Returns the settings for an update. Unlike the settings for a new cgroup, these can also remove limits. */
-export function updateSettings(version: 1 | 2, resources: CgroupResources): readonly CgroupSetting[] {
+export function cgroupUpdateSettings(version: 1 | 2, resources: CgroupResources): readonly CgroupSetting[] {
   const lift = (controller: string, file: string, isLifted: boolean): CgroupSetting[] =>
     isLifted ? [{ controller, file, value: version === 1 ? "-1" : "max", optional: true }] : [];
   const all = { ...resources, oomScoreAdj: 0, pidsLimit: 0 };
@@ -126,7 +126,7 @@ export function updateSettings(version: 1 | 2, resources: CgroupResources): read
       ...lift("cpu", "cpu.max", resources.cpuQuotaUs === 0),
       ...lift("memory", "memory.max", resources.memoryLimitBytes === 0),
       // On a pod's cgroup, this setting would kill all containers when one of them runs out of memory.
-      ...v2Settings(all).filter(({ file }) => file !== "memory.oom.group"),
+      ...cgroupV2Settings(all).filter(({ file }) => file !== "memory.oom.group"),
     ];
   }
   return [
@@ -134,11 +134,11 @@ export function updateSettings(version: 1 | 2, resources: CgroupResources): read
     // The kernel rejects a memory limit above the memory+swap limit.
     ...lift("memory", "memory.memsw.limit_in_bytes", true),
     ...lift("memory", "memory.limit_in_bytes", resources.memoryLimitBytes === 0),
-    ...v1Settings(all),
+    ...cgroupV1Settings(all),
   ];
 }
 
-export function writeSettings(layout: CgroupLayout, path: string, settings: readonly CgroupSetting[]): void {
+export function writeCgroupSettings(layout: CgroupLayout, path: string, settings: readonly CgroupSetting[]): void {
   for (const { controller, file, value, optional } of settings) {
     const mountPoint = layout.mounts[layout.version === 1 ? controller : "unified"];
     if (mountPoint === undefined) continue;
@@ -167,7 +167,7 @@ export interface CgroupSetting {
   readonly optional?: boolean;
 }
 
-export function v1Settings(resources: ContainerResources): readonly CgroupSetting[] {
+export function cgroupV1Settings(resources: ContainerResources): readonly CgroupSetting[] {
   const settings: CgroupSetting[] = [];
   if (resources.cpuShares > 0) {
     settings.push({ controller: "cpu", file: "cpu.shares", value: String(resources.cpuShares) });
@@ -190,7 +190,7 @@ export function v1Settings(resources: ContainerResources): readonly CgroupSettin
   return [...settings, ...pidsSettings(resources.pidsLimit)];
 }
 
-export function v2Settings(resources: ContainerResources): readonly CgroupSetting[] {
+export function cgroupV2Settings(resources: ContainerResources): readonly CgroupSetting[] {
   const settings: CgroupSetting[] = [];
   if (resources.cpuShares > 0) {
     settings.push({

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { testFolder } from "#test/support/test-folder.ts";
-import { type Connection, connectShim, listenShim } from "./connection.ts";
+import { type ShimConnection, connectShim, listenShim } from "./connection.ts";
 
 test("delivers the last message even if an acknowledgment hits the closed socket", async () => {
   const path = join(testFolder(), "shim.sock");
-  const accepted = Promise.withResolvers<Connection>();
+  const accepted = Promise.withResolvers<ShimConnection>();
   const listener = listenShim(path, accepted.resolve);
   using _stop = { [Symbol.dispose]: listener.stop };
   const agent = await connectShim(path);

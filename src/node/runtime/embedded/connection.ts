@@ -16,7 +16,7 @@ import {
   windowBytes,
 } from "./frames.ts";
 
-export interface ConnectionHandlers {
+export interface ShimConnectionHandlers {
   message?: (message: unknown) => void;
   /** The receiver calls `connection.acknowledge` when it is done with the bytes. */
   data?: (stream: number, bytes: Uint8Array) => void;
@@ -31,17 +31,17 @@ interface OutgoingStream {
   waiting: { readonly until: number; readonly resolve: () => void; readonly reject: (error: Error) => void }[];
 }
 
-export class Connection {
+export class ShimConnection {
   /** The handlers for the current phase of the protocol. Frames without a handler are queued until one is set. */
-  #handlers: ConnectionHandlers = {};
-  readonly #early: { readonly kind: keyof ConnectionHandlers; readonly deliver: () => void }[] = [];
+  #handlers: ShimConnectionHandlers = {};
+  readonly #early: { readonly kind: keyof ShimConnectionHandlers; readonly deliver: () => void }[] = [];
   readonly #decoder = new FrameDecoder();
   readonly #outgoing = new Map<number, OutgoingStream>();
   /** Set by the socket's `open` callback, before any other code sees the connection. */
   #writer: BufferedWriter | undefined;
   #closed = false;
 
-  attach(socket: Socket<Connection>): void {
+  attach(socket: Socket<ShimConnection>): void {
     this.#writer = new BufferedWriter(socket);
   }
 
@@ -49,7 +49,7 @@ export class Connection {
     return this.#closed;
   }
 
-  handle(handlers: ConnectionHandlers): void {
+  handle(handlers: ShimConnectionHandlers): void {
     this.#handlers = handlers;
     for (const { kind, deliver } of this.#early.splice(0)) this.#dispatch(kind, deliver);
     if (this.#closed) handlers.close?.();
@@ -148,7 +148,7 @@ export class Connection {
     }
   }
 
-  #dispatch(kind: keyof ConnectionHandlers, deliver: () => void): void {
+  #dispatch(kind: keyof ShimConnectionHandlers, deliver: () => void): void {
     if (this.#handlers[kind]) deliver();
     else this.#early.push({ kind, deliver });
   }
@@ -174,7 +174,7 @@ export class Connection {
 }
 
 const socketEvents = {
-  data: (socket: Socket<Connection>, chunk: Uint8Array) => {
+  data: (socket: Socket<ShimConnection>, chunk: Uint8Array) => {
     try {
       socket.data.received(chunk);
     } catch {
@@ -182,15 +182,15 @@ const socketEvents = {
       socket.terminate();
     }
   },
-  drain: (socket: Socket<Connection>) => socket.data.drained(),
-  close: (socket: Socket<Connection>) => socket.data.lost(),
-  error: (socket: Socket<Connection>) => socket.data.lost(),
+  drain: (socket: Socket<ShimConnection>) => socket.data.drained(),
+  close: (socket: Socket<ShimConnection>) => socket.data.lost(),
+  error: (socket: Socket<ShimConnection>) => socket.data.lost(),
 };
 
 /** Throws if nothing is listening on the socket. */
-export async function connectShim(path: string): Promise<Connection> {
-  const connection = new Connection();
-  await Bun.connect<Connection>({
+export async function connectShim(path: string): Promise<ShimConnection> {
+  const connection = new ShimConnection();
+  await Bun.connect<ShimConnection>({
     unix: path,
     data: connection,
     socket: { ...socketEvents, open: (socket) => connection.attach(socket) },
@@ -198,13 +198,13 @@ export async function connectShim(path: string): Promise<Connection> {
   return connection;
 }
 
-export function listenShim(path: string, accept: (connection: Connection) => void): { stop(): void } {
-  const listener = Bun.listen<Connection>({
+export function listenShim(path: string, accept: (connection: ShimConnection) => void): { stop(): void } {
+  const listener = Bun.listen<ShimConnection>({
     unix: path,
     socket: {
       ...socketEvents,
       open: (socket) => {
-        socket.data = new Connection();
+        socket.data = new ShimConnection();
         socket.data.attach(socket);
         accept(socket.data);
       },

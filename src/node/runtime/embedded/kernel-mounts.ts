@@ -10,17 +10,17 @@ import { AT_FDCWD, MOUNT_ATTR, RESOLVE, S_IFCHR, S_IFREG } from "#lib/linux/inde
 import type { ContainerSecurity } from "../types.ts";
 import type { CgroupLayout } from "./cgroup.ts";
 import {
-  attach,
-  attachBelow,
+  attachMount,
+  attachMountAt,
   attachBindMount,
   type BindMount,
   cloneMount,
   newFileSystem,
-  type Opened,
+  type OpenFdSteps,
   restrictMount,
-  segmentsOf,
+  pathSegmentsOf,
 } from "./mount-steps.ts";
-import { type Argument, close, jump, openPath, type Step, step, unlessError } from "./steps.ts";
+import { type SyscallArgument, close, skipSteps, openPath, type SyscallStep, step, unlessError } from "./steps.ts";
 
 export interface DeviceNode {
   readonly path: string;
@@ -57,13 +57,13 @@ export interface KernelMounts {
    * Creates procfs and sysfs. In a user namespace, the kernel allows creating them only while the host's procfs and
    * sysfs are visible.
    */
-  readonly create: readonly Step[];
+  readonly create: readonly SyscallStep[];
   /** Attaches and protects all three file systems. Runs after `pivot_root`, and before any volume is attached. */
-  readonly attach: readonly Step[];
+  readonly attach: readonly SyscallStep[];
   /** Devices whose path is outside of /dev. They are attached together with the volumes. */
   readonly otherDevices: readonly BindMount[];
   /** Reapplies the protections that these volumes hide, as when the host's /sys is mounted at /sys. */
-  protectVolumes(volumes: readonly BindMount[]): Step[];
+  protectVolumes(volumes: readonly BindMount[]): SyscallStep[];
 }
 
 /** The directories that the runtime mounts over, whatever the image contains. */
@@ -82,7 +82,7 @@ export function planKernelMounts(plan: KernelMountsPlan): KernelMounts {
   const nullDevice = { resultOf: openNull };
 
   const inKernelMount = (path: string): Location => {
-    const [top, ...rest] = segmentsOf(path);
+    const [top, ...rest] = pathSegmentsOf(path);
     const parent = top === "proc" ? proc.fd : top === "sys" ? sys.fd : undefined;
     if (parent === undefined || rest.length === 0) throw new RangeError(`cannot protect ${path}: not in /proc or /sys`);
     return { path, parent, name: rest.join("/") };
@@ -95,10 +95,10 @@ export function planKernelMounts(plan: KernelMountsPlan): KernelMounts {
   return {
     create: [...proc.steps, ...sys.steps],
     attach: [
-      ...attachBelow(AT_FDCWD, "/proc", proc.fd, "mount proc on /proc"),
-      ...attachBelow(AT_FDCWD, "/sys", sys.fd, "mount sysfs on /sys"),
+      ...attachMountAt(AT_FDCWD, "/proc", proc.fd, "mount proc on /proc"),
+      ...attachMountAt(AT_FDCWD, "/sys", sys.fd, "mount sysfs on /sys"),
       ...dev.steps,
-      ...attachBelow(AT_FDCWD, "/dev", dev.fd, "mount tmpfs on /dev"),
+      ...attachMountAt(AT_FDCWD, "/dev", dev.fd, "mount tmpfs on /dev"),
       ...populateDev(plan, dev.fd),
       ...devices.steps,
       ...mountCgroups(plan.cgroups, sys.fd, sysAttributes),
@@ -117,52 +117,59 @@ export function planKernelMounts(plan: KernelMountsPlan): KernelMounts {
 interface Location {
   /** The path in the container, for error messages. */
   readonly path: string;
-  readonly parent: Argument;
+  readonly parent: SyscallArgument;
   /** Relative to `parent`. */
   readonly name: string;
   readonly isInVolume?: boolean;
 }
 
 /** Opens a path and runs `then` on it. Skips a path that this kernel lacks. Any other error fails the start. */
-function ifPresent({ parent, name, isInVolume }: Location, what: string, then: (target: Argument) => Step[]): Step[] {
+function ifPresent(
+  { parent, name, isInVolume }: Location,
+  what: string,
+  then: (target: SyscallArgument) => SyscallStep[],
+): SyscallStep[] {
   // A volume may have any other kind of file at this path, and that file then hides the kernel's file.
   const absent = isInVolume ? (["ENOENT", "ENOTDIR", "ELOOP"] as const) : (["ENOENT"] as const);
   const open = openPath(parent, name, RESOLVE.NO_SYMLINKS, what);
   return unlessError(open, absent, (target) => [...then(target), close(target)]);
 }
 
-function makeReadOnly(location: Location): Step[] {
+function makeReadOnly(location: Location): SyscallStep[] {
   const what = `make ${location.path} read-only`;
   return ifPresent(location, what, (target) => {
     const copy = cloneMount(target, what);
     return [
       ...copy.steps,
       restrictMount(copy.fd, restricted | MOUNT_ATTR.RDONLY, what, { isRecursive: true }),
-      attach({ mount: copy.fd, target }, what),
+      attachMount({ mount: copy.fd, target }, what),
       close(copy.fd),
     ];
   });
 }
 
 /** Covers a directory with an empty read-only file system, and a file with the null device. */
-function mask(location: Location, nullDevice: Argument): Step[] {
+function mask(location: Location, nullDevice: SyscallArgument): SyscallStep[] {
   const what = `mask ${location.path}`;
   return ifPresent(location, what, (target) => {
-    const coverWith = ({ steps, fd }: Opened) => [...steps, attach({ mount: fd, target }, what), close(fd)];
+    const coverWith = ({ steps, fd }: OpenFdSteps) => [...steps, attachMount({ mount: fd, target }, what), close(fd)];
     const maskFile = coverWith(cloneMount(nullDevice, what));
     const maskDirectory = coverWith(newFileSystem("tmpfs", restricted | MOUNT_ATTR.RDONLY, ["ro"]));
     const isDirectory = step("faccessat", what, [target, ".", 0]);
-    return [...unlessError(isDirectory, ["ENOTDIR"], () => [...maskDirectory, jump(maskFile.length)]), ...maskFile];
+    return [
+      ...unlessError(isDirectory, ["ENOTDIR"], () => [...maskDirectory, skipSteps(maskFile.length)]),
+      ...maskFile,
+    ];
   });
 }
 
 /** Lets the container read its own limits, which language runtimes use to size their heaps and thread pools. */
-function mountCgroups(layout: CgroupLayout | undefined, sys: Argument, attributes: number): Step[] {
+function mountCgroups(layout: CgroupLayout | undefined, sys: SyscallArgument, attributes: number): SyscallStep[] {
   if (!layout) return [];
   const what = "mount /sys/fs/cgroup";
-  const mountBelow = (parent: Argument, name: string, { steps, fd }: Opened) => [
+  const mountBelow = (parent: SyscallArgument, name: string, { steps, fd }: OpenFdSteps) => [
     ...steps,
-    ...attachBelow(parent, name, fd, what),
+    ...attachMountAt(parent, name, fd, what),
   ];
   if (layout.version === 2) return mountBelow(sys, "fs/cgroup", newFileSystem("cgroup2", attributes));
 
@@ -184,7 +191,7 @@ function mountCgroups(layout: CgroupLayout | undefined, sys: Argument, attribute
 }
 
 /** Creating a hierarchy fails with EBUSY if its controller shares a hierarchy with other controllers on the host. */
-function skipIfBusy(steps: readonly Step[]): Step[] {
+function skipIfBusy(steps: readonly SyscallStep[]): SyscallStep[] {
   const create = steps.findIndex(({ call }) => call === "fsmount") - 1;
   return [...steps.slice(0, create), ...unlessError(steps[create]!, ["EBUSY"], () => steps.slice(create + 1))];
 }
@@ -210,13 +217,13 @@ const deviceLinks = {
 };
 
 /** Adds everything to /dev except the device nodes. */
-function populateDev(plan: KernelMountsPlan, dev: Argument): Step[] {
+function populateDev(plan: KernelMountsPlan, dev: SyscallArgument): SyscallStep[] {
   const mqueue = newFileSystem("mqueue", restricted);
   return [
-    ...attachBelow(dev, "pts", plan.devptsFd, "mount devpts on /dev/pts"),
+    ...attachMountAt(dev, "pts", plan.devptsFd, "mount devpts on /dev/pts"),
     ...mqueue.steps,
-    ...attachBelow(dev, "mqueue", mqueue.fd, "mount mqueue on /dev/mqueue"),
-    ...attachBelow(dev, "shm", plan.shmFd, "mount /dev/shm"),
+    ...attachMountAt(dev, "mqueue", mqueue.fd, "mount mqueue on /dev/mqueue"),
+    ...attachMountAt(dev, "shm", plan.shmFd, "mount /dev/shm"),
     ...Object.entries(deviceLinks).map(([name, to]) => step("symlinkat", `create /dev/${name}`, [to, dev, name])),
     ...(plan.terminal
       ? [
@@ -228,7 +235,7 @@ function populateDev(plan: KernelMountsPlan, dev: Argument): Step[] {
 }
 
 interface Devices {
-  readonly steps: readonly Step[];
+  readonly steps: readonly SyscallStep[];
   readonly others: readonly BindMount[];
 }
 
@@ -244,7 +251,7 @@ function mountHostDevices(mounts: readonly BindMount[]): Devices {
 }
 
 /** All other mounts have `nodev`, so a device with a path outside of /dev is created in /dev and mounted at its path. */
-function makeDevices(plan: KernelMountsPlan, dev: Argument): Devices {
+function makeDevices(plan: KernelMountsPlan, dev: SyscallArgument): Devices {
   const nodes = permittedDevices(plan.devices).map((node, index) => ({
     ...node,
     name: nameInDev(node.path) ?? `.given/${index}`,
@@ -272,7 +279,7 @@ function makeDevices(plan: KernelMountsPlan, dev: Argument): Devices {
 /** Returns the directories above the relative `paths`, each after its parent. */
 function parentsOf(paths: readonly string[]): readonly string[] {
   const all = paths.flatMap((path) => {
-    const segments = segmentsOf(path).slice(0, -1);
+    const segments = pathSegmentsOf(path).slice(0, -1);
     return segments.map((_, index) => segments.slice(0, index + 1).join("/"));
   });
   return [...new Set(all)];
@@ -282,28 +289,31 @@ function parentsOf(paths: readonly string[]): readonly string[] {
  * Makes each permitted device node a mount of its own and sets `nodev` on /dev, so device nodes that the container
  * creates are useless.
  */
-function confineDevices(dev: Argument, names: readonly string[]): Step[] {
+function confineDevices(dev: SyscallArgument, names: readonly string[]): SyscallStep[] {
   return [
     ...names.flatMap((name) => bindInDev(dev, { source: name, target: name })),
     restrictMount(dev, restricted, "confine /dev"),
   ];
 }
 
-function cloneInDev(dev: Argument, name: string): Opened {
+function cloneInDev(dev: SyscallArgument, name: string): OpenFdSteps {
   const what = `bind /dev/${name}`;
   const open = openPath(dev, name, RESOLVE.NO_SYMLINKS, what);
   const copy = cloneMount({ resultOf: open }, what);
   return { steps: [open, ...copy.steps, close({ resultOf: open })], fd: copy.fd };
 }
 
-function bindInDev(dev: Argument, { source, target }: Readonly<Record<"source" | "target", string>>): Step[] {
+function bindInDev(
+  dev: SyscallArgument,
+  { source, target }: Readonly<Record<"source" | "target", string>>,
+): SyscallStep[] {
   const what = `mount /dev/${target}`;
   const copy = cloneInDev(dev, source);
   const open = openPath(dev, target, RESOLVE.NO_SYMLINKS, what);
   return [
     ...copy.steps,
     open,
-    attach({ mount: copy.fd, target: { resultOf: open } }, what),
+    attachMount({ mount: copy.fd, target: { resultOf: open } }, what),
     close({ resultOf: open }),
     close(copy.fd),
   ];

@@ -4,12 +4,12 @@
  *
  * The monitor keeps the container's streams open and preserves the container's exit status. It kills the container when
  * the sandbox's fence expires or the sandbox's pause process exits. Later versions of kubun adopt running monitors, so
- * `monitorFiles` and `record` must not change.
+ * `monitorFds` and `record` must not change.
  */
 import {
   type Architecture,
-  assemble,
-  type Call,
+  assembleExecutable,
+  type SyscallInstruction,
   CLOCK,
   P_PIDFD,
   POLLIN,
@@ -18,10 +18,10 @@ import {
   WNOWAIT,
 } from "#lib/linux/index.ts";
 import { type ExitStatus, killedBy } from "./exit-status.ts";
-import { becomeResident } from "./resident.ts";
-import { fork, step, type Step } from "./steps.ts";
+import { planHelperExec } from "./resident.ts";
+import { fork, step, type SyscallStep } from "./steps.ts";
 
-export const monitorFiles = {
+export const monitorFds = {
   /** An in-memory file with the layout of `record`. */
   record: 3,
   lifeline: 4,
@@ -41,7 +41,7 @@ export const monitorFiles = {
 const child = 0;
 
 /** Field offsets, both in the record and in the monitor's memory. */
-export const record = {
+export const monitorRecordOffsets = {
   /** A 32-bit PID, written by the process that forked the container's process. */
   pid: 0,
   /** A double, written by the shim after a successful start. */
@@ -56,30 +56,36 @@ export const record = {
 } as const;
 
 const pollBytes = 8;
-const causes = [child, monitorFiles.fence, monitorFiles.sandbox];
-const releases = [monitorFiles.release, monitorFiles.sandbox];
+const causes = [child, monitorFds.fence, monitorFds.sandbox];
+const releases = [monitorFds.release, monitorFds.sandbox];
 
-const calls: readonly Call[] = [
-  ["pread64", monitorFiles.record, { addressOf: record.pid }, 4, record.pid],
-  ["pidfd_open", { valueAt: record.pid }],
-  ["ppoll", { addressOf: record.causes }, causes.length],
+const calls: readonly SyscallInstruction[] = [
+  ["pread64", monitorFds.record, { addressOf: monitorRecordOffsets.pid }, 4, monitorRecordOffsets.pid],
+  ["pidfd_open", { valueAt: monitorRecordOffsets.pid }],
+  ["ppoll", { addressOf: monitorRecordOffsets.causes }, causes.length],
   // A no-op if the process has already exited.
   ["pidfd_send_signal", child, signals.SIGKILL],
   // Do not reap the process yet, so that its PID is not reused while the shim may still signal it.
-  ["waitid", P_PIDFD, child, { addressOf: record.exit }, WEXITED | WNOWAIT],
-  ["clock_gettime", CLOCK.REALTIME, { addressOf: record.finishedAt }],
-  ["pwrite64", monitorFiles.record, { addressOf: record.causes }, record.bytes - record.causes, record.causes],
-  ["close", monitorFiles.lifelineEnd],
-  ["ppoll", { addressOf: record.bytes }, releases.length],
-  ["waitid", P_PIDFD, child, { addressOf: record.exit }, WEXITED],
+  ["waitid", P_PIDFD, child, { addressOf: monitorRecordOffsets.exit }, WEXITED | WNOWAIT],
+  ["clock_gettime", CLOCK.REALTIME, { addressOf: monitorRecordOffsets.finishedAt }],
+  [
+    "pwrite64",
+    monitorFds.record,
+    { addressOf: monitorRecordOffsets.causes },
+    monitorRecordOffsets.bytes - monitorRecordOffsets.causes,
+    monitorRecordOffsets.causes,
+  ],
+  ["close", monitorFds.lifelineEnd],
+  ["ppoll", { addressOf: monitorRecordOffsets.bytes }, releases.length],
+  ["waitid", P_PIDFD, child, { addressOf: monitorRecordOffsets.exit }, WEXITED],
 ];
 
 export function monitorProgram(architecture: Architecture): Uint8Array {
-  const data = new Uint8Array(record.bytes + releases.length * pollBytes);
+  const data = new Uint8Array(monitorRecordOffsets.bytes + releases.length * pollBytes);
   const polls = (fds: readonly number[]) => new Uint8Array(Int32Array.from(fds.flatMap((fd) => [fd, POLLIN])).buffer);
-  data.set(polls(causes), record.causes);
-  data.set(polls(releases), record.bytes);
-  return assemble(architecture, calls, data);
+  data.set(polls(causes), monitorRecordOffsets.causes);
+  data.set(polls(releases), monitorRecordOffsets.bytes);
+  return assembleExecutable(architecture, calls, data);
 }
 
 export interface MonitorPlan {
@@ -88,21 +94,28 @@ export interface MonitorPlan {
   readonly program: number;
   /** The container's directory, which is shown in the process list. */
   readonly directory: string;
-  readonly files: Readonly<Record<keyof typeof monitorFiles, number | undefined>>;
+  readonly files: Readonly<Record<keyof typeof monitorFds, number | undefined>>;
   /** The namespaces to create for the child (CLONE.NEW…). */
   readonly cloneFlags: number;
-  /** Whether the child calls `forkSuccessor` instead of becoming the container's process itself. */
+  /** Whether the child calls `forkSiblingAndExit` instead of becoming the container's process itself. */
   readonly hasSuccessor: boolean;
 }
 
 /** Returns steps that fork and turn the parent into the monitor. Subsequent steps run in the child. */
-export function planMonitor({ statusFd, program, directory, files, cloneFlags, hasSuccessor }: MonitorPlan): Step[] {
+export function planMonitor({
+  statusFd,
+  program,
+  directory,
+  files,
+  cloneFlags,
+  hasSuccessor,
+}: MonitorPlan): SyscallStep[] {
   return fork({
     flags: cloneFlags,
     tell: hasSuccessor ? undefined : { statusFd, pidFile: files.record },
     parent: (pid) => [
       ...(hasSuccessor ? [step("wait4", "wait for the first process", [pid, 0, 0, 0])] : []),
-      ...becomeResident({ program, argv: ["kubun-monitor", directory], files, places: monitorFiles }),
+      ...planHelperExec({ program, argv: ["kubun-monitor", directory], files, places: monitorFds }),
     ],
   });
 }
@@ -124,13 +137,16 @@ export interface MonitorRecord {
 const CLD_EXITED = 1;
 
 export function decodeMonitorRecord(bytes: Buffer): MonitorRecord {
-  const start = { pid: bytes.readInt32LE(record.pid), startedAtMs: bytes.readDoubleLE(record.startedAtMs) };
-  const code = bytes.readInt32LE(record.exit + 8);
+  const start = {
+    pid: bytes.readInt32LE(monitorRecordOffsets.pid),
+    startedAtMs: bytes.readDoubleLE(monitorRecordOffsets.startedAtMs),
+  };
+  const code = bytes.readInt32LE(monitorRecordOffsets.exit + 8);
   if (code === 0) return { ...start, exit: undefined };
-  const value = bytes.readInt32LE(record.exit + 24);
+  const value = bytes.readInt32LE(monitorRecordOffsets.exit + 24);
   const status = code === CLD_EXITED ? { exitCode: value, signal: 0 } : killedBy(value);
-  const nanoseconds = bytes.readBigInt64LE(record.finishedAt + 8);
-  const finishedAtMs = Number(bytes.readBigInt64LE(record.finishedAt) * 1000n + nanoseconds / 1_000_000n);
-  const fenceEvents = bytes.readInt16LE(record.causes + causes.indexOf(monitorFiles.fence) * pollBytes + 6);
+  const nanoseconds = bytes.readBigInt64LE(monitorRecordOffsets.finishedAt + 8);
+  const finishedAtMs = Number(bytes.readBigInt64LE(monitorRecordOffsets.finishedAt) * 1000n + nanoseconds / 1_000_000n);
+  const fenceEvents = bytes.readInt16LE(monitorRecordOffsets.causes + causes.indexOf(monitorFds.fence) * pollBytes + 6);
   return { ...start, exit: { ...status, finishedAtMs, isFenced: fenceEvents !== 0 && value === signals.SIGKILL } };
 }

@@ -22,17 +22,17 @@ import {
   OPEN_TREE_CLONE,
   RESOLVE,
 } from "#lib/linux/index.ts";
-import { type Argument, close, openPath, type Step, step } from "./steps.ts";
+import { type SyscallArgument, close, openPath, type SyscallStep, step } from "./steps.ts";
 
 /** Steps that open a file, and the descriptor that they leave open. */
-export interface Opened {
-  readonly steps: readonly Step[];
-  readonly fd: Argument;
+export interface OpenFdSteps {
+  readonly steps: readonly SyscallStep[];
+  readonly fd: SyscallArgument;
 }
 
 export interface BindMount {
   /** A detached mount whose attributes are already set. */
-  readonly fd: Argument;
+  readonly fd: SyscallArgument;
   readonly containerPath: string;
   readonly isDirectory: boolean;
   /** Names the source in error messages. */
@@ -45,7 +45,7 @@ export interface BindMount {
  * @param attributes a combination of `MOUNT_ATTR` flags
  * @param options entries such as `mode=755` or `cpuset`
  */
-export function newFileSystem(type: string, attributes: number, options: readonly string[] = []): Opened {
+export function newFileSystem(type: string, attributes: number, options: readonly string[] = []): OpenFdSteps {
   const context = step("fsopen", `fsopen ${type}`, [type, FSOPEN_CLOEXEC]);
   const fd = { resultOf: context };
   const configure = [`source=${type}`, ...options].map((option) => {
@@ -59,48 +59,61 @@ export function newFileSystem(type: string, attributes: number, options: readonl
 }
 
 /** Creates a detached bind mount of an open file or directory, including the mounts below it. */
-export function cloneMount(source: Argument, what: string): Opened {
+export function cloneMount(source: SyscallArgument, what: string): OpenFdSteps {
   const clone = step("open_tree", what, [source, "", OPEN_TREE_CLONE | O.CLOEXEC | AT_EMPTY_PATH | AT_RECURSIVE]);
   return { steps: [clone], fd: { resultOf: clone } };
 }
 
 /** Attaches a detached mount to an open mount point. */
-export function attach({ mount, target }: Readonly<Record<"mount" | "target", Argument>>, what: string): Step {
+export function attachMount(
+  { mount, target }: Readonly<Record<"mount" | "target", SyscallArgument>>,
+  what: string,
+): SyscallStep {
   return step("move_mount", what, [mount, "", target, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH]);
 }
 
 /** Adds `MOUNT_ATTR` flags to a mount. */
-export function restrictMount(mount: Argument, attributes: number, what: string, { isRecursive = false } = {}): Step {
+export function restrictMount(
+  mount: SyscallArgument,
+  attributes: number,
+  what: string,
+  { isRecursive = false } = {},
+): SyscallStep {
   const flags = AT_EMPTY_PATH | (isRecursive ? AT_RECURSIVE : 0);
   return step("mount_setattr", what, [mount, "", flags, { words: [attributes, 0, 0, 0] }, 32]);
 }
 
 /** Attaches `mount` to the directory `name` of `parent`. Creates the directory if it is missing, and rejects a symlink. */
-export function attachBelow(parent: Argument, name: string, mount: Argument, what: string): Step[] {
+export function attachMountAt(
+  parent: SyscallArgument,
+  name: string,
+  mount: SyscallArgument,
+  what: string,
+): SyscallStep[] {
   const open = openPath(parent, `${name}/`, RESOLVE.NO_SYMLINKS, what);
   const target = { resultOf: open };
   return [
     step("mkdirat", what, [parent, name, 0o755], ["EEXIST", "EROFS"]),
     open,
-    attach({ mount, target }, what),
+    attachMount({ mount, target }, what),
     close(target),
   ];
 }
 
 /** Attaches a volume, and creates its mount point if needed. */
-export function attachBindMount({ fd, containerPath, isDirectory, source }: BindMount): Step[] {
+export function attachBindMount({ fd, containerPath, isDirectory, source }: BindMount): SyscallStep[] {
   const what = `error mounting "${source}" to "${containerPath}"`;
-  const target = isDirectory ? openDirectory(segmentsOf(containerPath), what) : openFile(containerPath, what);
-  return [...target.steps, attach({ mount: fd, target: target.fd }, what), close(target.fd)];
+  const target = isDirectory ? openDirectory(pathSegmentsOf(containerPath), what) : openFile(containerPath, what);
+  return [...target.steps, attachMount({ mount: fd, target: target.fd }, what), close(target.fd)];
 }
 
 /**
  * Creates a directory and its parents where possible. If that fails, the first step that uses the directory reports the
  * error.
  */
-export function tryDirectory(path: string): Step[] {
+export function tryMakeDirectories(path: string): SyscallStep[] {
   const tolerate: readonly ErrnoName[] = ["EEXIST", "EROFS", "ENOTDIR", "EACCES", "EPERM", "ENOENT", "ELOOP"];
-  const segments = segmentsOf(path);
+  const segments = pathSegmentsOf(path);
   return segments.flatMap((name, index) => {
     const what = `mkdir ${path}`;
     const parent = `/${segments.slice(0, index).join("/")}`;
@@ -109,10 +122,10 @@ export function tryDirectory(path: string): Step[] {
   });
 }
 
-export const segmentsOf = (path: string): readonly string[] => path.split("/").filter(Boolean);
+export const pathSegmentsOf = (path: string): readonly string[] => path.split("/").filter(Boolean);
 
 /** Opens a directory segment by segment, and creates the missing ones. */
-function openDirectory(segments: readonly string[], what: string): Opened {
+function openDirectory(segments: readonly string[], what: string): OpenFdSteps {
   const root = openPath(AT_FDCWD, "/", RESOLVE.NO_MAGICLINKS, what);
   const steps = [root];
   let fd = { resultOf: root };
@@ -129,8 +142,8 @@ function openDirectory(segments: readonly string[], what: string): Opened {
  * `/etc/resolv.conf` is often such a symlink. The file is opened for reading, because a file that is open for writing
  * would keep its mount from becoming read-only.
  */
-function openFile(path: string, what: string): Opened {
-  const segments = segmentsOf(path);
+function openFile(path: string, what: string): OpenFdSteps {
+  const segments = pathSegmentsOf(path);
   const name = segments.at(-1) ?? ".";
   const parent = openDirectory(segments.slice(0, -1), what);
   const how = { words: [O.CREAT | O.NOCTTY | O.NONBLOCK | O.CLOEXEC, 0o644, RESOLVE.NO_MAGICLINKS] };

@@ -20,10 +20,10 @@ const replaceableProcFiles: ReadonlySet<string> = new Set(
 const isReplaceable = (path: string) => replaceableProcFiles.has(path) || /^\/proc\/(\d+\/)?net\/dev$/.test(path);
 
 /** Contains only the paths that exist in the node's kernel. */
-export type Protections = Pick<ContainerSecurity, "privileged" | "maskedPaths" | "readonlyPaths">;
+export type MountProtections = Pick<ContainerSecurity, "privileged" | "maskedPaths" | "readonlyPaths">;
 
 /** Checks a container's mount table. Returns why the container must not start, or undefined if it may. */
-export function findMountViolation(table: readonly MountEntry[], protections: Protections): string | undefined {
+export function findMountViolation(table: readonly MountEntry[], protections: MountProtections): string | undefined {
   const roots = table.filter(({ point }) => point === "/");
   if (roots.length !== 1) return "a volume cannot be mounted at /";
   const childOf = (parent: MountEntry, path: string) =>

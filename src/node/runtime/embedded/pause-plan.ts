@@ -1,17 +1,17 @@
 /** The system calls that create a sandbox's namespaces and the pause process that holds them. */
 import { type Architecture, CLONE, PR } from "#lib/linux/index.ts";
 import type { SandboxConfig } from "../types.ts";
-import { installFilter } from "./become-process.ts";
-import { becomeResident } from "./resident.ts";
+import { seccompFilterStep } from "./become-process.ts";
+import { planHelperExec } from "./resident.ts";
 import { buildDefaultFilter } from "./seccomp/default-filter.ts";
-import { resetSignals, step, waitAt, type Step, writeSetting } from "./steps.ts";
+import { resetSignals, step, waitAtGate, type SyscallStep, writeKernelFile } from "./steps.ts";
 import { becomeRoot, idsPerSandbox } from "./user-namespace.ts";
 
 /**
  * The descriptors of a pause process. Later versions of kubun adopt running pause processes, so the numbers must not
  * change.
  */
-export const pauseFiles = { lifeline: 3, lifelineEnd: 4, fence: 5 } as const;
+export const pauseFds = { lifeline: 3, lifelineEnd: 4, fence: 5 } as const;
 
 export interface PausePlan {
   readonly config: SandboxConfig;
@@ -21,7 +21,7 @@ export interface PausePlan {
   readonly directory: string;
   /** A pipe on which the process waits until the shim has recorded the process and written its ID mappings. */
   readonly gate: number;
-  readonly files: Readonly<Record<keyof typeof pauseFiles, number>>;
+  readonly files: Readonly<Record<keyof typeof pauseFds, number>>;
   readonly architecture: Architecture;
   /** An empty read-only file system. Set if the containers share the PID namespace, and so can see the process. */
   readonly emptyRoot: number | undefined;
@@ -36,10 +36,10 @@ export function planPause({
   files,
   architecture,
   emptyRoot,
-}: PausePlan): readonly Step[] {
+}: PausePlan): readonly SyscallStep[] {
   const isVisible = emptyRoot !== undefined;
   return [
-    ...waitAt(gate, "wait for the shim"),
+    ...waitAtGate(gate, "wait for the shim"),
     ...(config.hostUsers ? [] : becomeRoot),
     step("unshare", "create namespaces", [sandboxNamespaces(config)]),
     ...(config.hostNetwork ? [] : prepareNetwork(config)),
@@ -47,7 +47,7 @@ export function planPause({
     // Signals stay blocked, so that a service manager that stops the agent's cgroup does not stop pods. The exception
     // is PID 1 of a namespace, which ignores signals anyway, and for which blocked signals would pile up.
     ...(isVisible ? [...resetSignals(), ...confine(emptyRoot, architecture)] : []),
-    ...becomeResident({ program, argv: isVisible ? ["/pause"] : ["/pause", directory], files, places: pauseFiles }),
+    ...planHelperExec({ program, argv: isVisible ? ["/pause"] : ["/pause", directory], files, places: pauseFds }),
   ];
 }
 
@@ -58,7 +58,7 @@ const pauseUser = 65_535;
  * Drops all access to the host, because a container with SYS_PTRACE can open `/proc/1/root` and run code in this
  * process.
  */
-function confine(emptyRoot: number, architecture: Architecture): Step[] {
+function confine(emptyRoot: number, architecture: Architecture): SyscallStep[] {
   return [
     step("fchdir", "enter an empty root", [emptyRoot]),
     step("chroot", "enter an empty root", ["."]),
@@ -66,25 +66,25 @@ function confine(emptyRoot: number, architecture: Architecture): Step[] {
     step("setresgid", `set group ${pauseUser}`, [pauseUser, pauseUser, pauseUser]),
     step("setresuid", `set user ${pauseUser}`, [pauseUser, pauseUser, pauseUser]),
     step("prctl", "set no_new_privs", [PR.SET_NO_NEW_PRIVS, 1, 0, 0, 0]),
-    installFilter(buildDefaultFilter(architecture, [])),
+    seccompFilterStep(buildDefaultFilter(architecture, [])),
   ];
 }
 
-export const sharesProcesses = (config: SandboxConfig): boolean => config.shareProcessNamespace && !config.hostPid;
+export const sharesPidNamespace = (config: SandboxConfig): boolean => config.shareProcessNamespace && !config.hostPid;
 
 export const pauseCloneFlags = (config: SandboxConfig): number =>
-  (config.hostUsers ? 0 : CLONE.NEWUSER) | (sharesProcesses(config) ? CLONE.NEWPID : 0);
+  (config.hostUsers ? 0 : CLONE.NEWUSER) | (sharesPidNamespace(config) ? CLONE.NEWPID : 0);
 
 const sandboxNamespaces = (config: SandboxConfig): number =>
   (config.hostNetwork ? 0 : CLONE.NEWNET | CLONE.NEWUTS) | (config.hostIpc ? 0 : CLONE.NEWIPC);
 
 /** Enters the network, UTS and IPC namespaces of a sandbox. `pause` is a pidfd. */
-export function enterSandbox(config: SandboxConfig, pause: number): Step[] {
+export function enterSandbox(config: SandboxConfig, pause: number): SyscallStep[] {
   const flags = sandboxNamespaces(config);
   return flags === 0 ? [] : [step("setns", "enter the sandbox", [pause, flags])];
 }
 
-function prepareNetwork({ hostname, hostUsers }: SandboxConfig): Step[] {
+function prepareNetwork({ hostname, hostUsers }: SandboxConfig): SyscallStep[] {
   return [
     step("sethostname", "sethostname", [hostname, Buffer.byteLength(hostname)]),
     // In a pod's own network namespace, ping and ports below 1024 need no privilege, as with other runtimes.
@@ -93,8 +93,8 @@ function prepareNetwork({ hostname, hostUsers }: SandboxConfig): Step[] {
   ];
 }
 
-function writeSysctl(name: string, value: string): Step[] {
+function writeSysctl(name: string, value: string): SyscallStep[] {
   const what = `sysctl ${name}=${value}`;
   const path = `/proc/sys/${name.includes("/") ? name : name.replaceAll(".", "/")}`;
-  return writeSetting(path, value, what);
+  return writeKernelFile(path, value, what);
 }

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
 import { RESOLVE } from "#lib/linux/index.ts";
-import type { Step } from "./steps.ts";
-import { cpuWeight, detectCgroups, updateSettings, v1Settings, v2Settings } from "./cgroup.ts";
+import type { SyscallStep } from "./steps.ts";
+import { cpuWeight, detectCgroups, cgroupUpdateSettings, cgroupV1Settings, cgroupV2Settings } from "./cgroup.ts";
 import { decodeExitStatus } from "./exit-status.ts";
 import { describeFailure } from "./become-process.ts";
 import { type ContainerPlan, planContainer, planExec } from "./plan.ts";
-import { findMissing, type HostFacts } from "./agent/preflight.ts";
+import { findUnmetRequirements, type HostFacts } from "./agent/preflight.ts";
 import { resolveProcess } from "./process-spec.ts";
 import { resolveUser } from "./users.ts";
 
@@ -55,7 +55,7 @@ function containerPlan(change: Partial<ContainerPlan> = {}): ContainerPlan {
 
 describe("a container's plan", () => {
   const steps = planContainer(containerPlan());
-  const position = (call: Step["call"], what = "") =>
+  const position = (call: SyscallStep["call"], what = "") =>
     steps.findIndex((step) => step.call === call && step.what.includes(what));
 
   test("joins its cgroup before it uses any resources", () => {
@@ -182,7 +182,7 @@ describe("cgroups", () => {
     Object.fromEntries(settings.map(({ file, value }) => [file, value]));
 
   test("limits are mapped to cgroup v1 files", () => {
-    expect(written(v1Settings(resources))).toEqual({
+    expect(written(cgroupV1Settings(resources))).toEqual({
       "cpu.shares": "512",
       "cpu.cfs_period_us": "100000",
       "cpu.cfs_quota_us": "50000",
@@ -190,11 +190,13 @@ describe("cgroups", () => {
       "memory.memsw.limit_in_bytes": "1024",
       "pids.max": "9",
     });
-    expect(v1Settings({ ...resources, cpuShares: 0, cpuQuotaUs: 0, memoryLimitBytes: 0, pidsLimit: 0 })).toEqual([]);
+    expect(cgroupV1Settings({ ...resources, cpuShares: 0, cpuQuotaUs: 0, memoryLimitBytes: 0, pidsLimit: 0 })).toEqual(
+      [],
+    );
   });
 
   test("limits are mapped to cgroup v2 files", () => {
-    expect(written(v2Settings(resources))).toEqual({
+    expect(written(cgroupV2Settings(resources))).toEqual({
       "cpu.weight": "20",
       "cpu.max": "50000 100000",
       "memory.max": "1024",
@@ -202,7 +204,7 @@ describe("cgroups", () => {
       "memory.oom.group": "1",
       "pids.max": "9",
     });
-    expect(written(updateSettings(2, { ...resources, cpuQuotaUs: 0, memoryLimitBytes: 0 }))).toEqual({
+    expect(written(cgroupUpdateSettings(2, { ...resources, cpuQuotaUs: 0, memoryLimitBytes: 0 }))).toEqual({
       "cpu.max": "max",
       "memory.max": "max",
       "memory.swap.max": "0",
@@ -243,16 +245,16 @@ test("reports every unmet host requirement", () => {
     namespaces: ["net", "uts", "ipc", "pid", "mnt", "cgroup"],
     hasControlGroups: true,
   };
-  expect(findMissing(good)).toEqual([]);
-  expect(findMissing({ ...good, uid: 1000, kernelRelease: "5.4.0", fileSystems: "", hasControlGroups: false })).toEqual(
-    [
-      "it needs root: run it with sudo",
-      "it needs Linux 5.12 or later, this is 5.4.0",
-      "the kernel has no overlayfs: run `modprobe overlay`",
-      "no cgroups are mounted: run `mount -t cgroup2 none /sys/fs/cgroup`",
-    ],
-  );
-  expect(findMissing({ ...good, platform: "darwin" })).toEqual(["it needs Linux, this is darwin"]);
+  expect(findUnmetRequirements(good)).toEqual([]);
+  expect(
+    findUnmetRequirements({ ...good, uid: 1000, kernelRelease: "5.4.0", fileSystems: "", hasControlGroups: false }),
+  ).toEqual([
+    "it needs root: run it with sudo",
+    "it needs Linux 5.12 or later, this is 5.4.0",
+    "the kernel has no overlayfs: run `modprobe overlay`",
+    "no cgroups are mounted: run `mount -t cgroup2 none /sys/fs/cgroup`",
+  ]);
+  expect(findUnmetRequirements({ ...good, platform: "darwin" })).toEqual(["it needs Linux, this is darwin"]);
 });
 
 describe("users", () => {

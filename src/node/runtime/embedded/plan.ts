@@ -22,26 +22,33 @@ import {
   RLIMIT,
   TIOCSCTTY,
 } from "#lib/linux/index.ts";
-import { becomeProcess, closeFiles, type LastStepsPlan } from "./become-process.ts";
+import { planExecve, closeFiles, type ExecvePlan } from "./become-process.ts";
 import type { ContainerHook } from "../types.ts";
 import { type KernelMountsPlan, planKernelMounts } from "./kernel-mounts.ts";
-import { attachBindMount, type BindMount, cloneMount, restrictMount, segmentsOf, tryDirectory } from "./mount-steps.ts";
+import {
+  attachBindMount,
+  type BindMount,
+  cloneMount,
+  restrictMount,
+  pathSegmentsOf,
+  tryMakeDirectories,
+} from "./mount-steps.ts";
 import type { ResolvedImageMount, RootChanges } from "./records.ts";
 import {
-  type Argument,
+  type SyscallArgument,
   enterPidNamespace,
-  forkSuccessor,
+  forkSiblingAndExit,
   openPath,
-  reportAndWaitAt,
+  reportAndWaitAtGate,
   resetSignals,
-  type Step,
+  type SyscallStep,
   step,
   stringList,
-  writeSetting,
+  writeKernelFile,
 } from "./steps.ts";
-import { enterUsers, type UserNamespace } from "./user-namespace.ts";
+import { enterUserNamespace, type UserNamespace } from "./user-namespace.ts";
 
-export interface ProcessPlan extends LastStepsPlan {
+export interface ProcessPlan extends ExecvePlan {
   /** The files from `openCgroupProcs`. */
   readonly cgroupProcs: readonly number[];
   readonly stdio: readonly [stdin: number, stdout: number, stderr: number];
@@ -71,10 +78,10 @@ export interface ContainerPlan extends ProcessPlan, KernelMountsPlan {
    */
   readonly gate: number;
   /** If absent, the container runs in the host's user namespace. */
-  readonly users?: ContainerUsers | undefined;
+  readonly users?: ContainerUserNamespace | undefined;
 }
 
-export interface ContainerUsers extends UserNamespace {
+export interface ContainerUserNamespace extends UserNamespace {
   /** A detached mount of the layers directory, ID-mapped to the user namespace. */
   readonly layers: number;
   /** The namespaces to create for the container (CLONE.NEW…). */
@@ -104,7 +111,7 @@ export interface ExecPlan extends ProcessPlan {
 
 const mountOptionsMax = 4095;
 
-export function planContainer(plan: ContainerPlan): readonly Step[] {
+export function planContainer(plan: ContainerPlan): readonly SyscallStep[] {
   const { security } = plan;
   const images = (plan.imageMounts ?? []).map((image, index) => openImage(image, `${plan.rootDirectory}-${index}`));
   const onHost = images.flatMap(({ steps }) => steps);
@@ -115,7 +122,7 @@ export function planContainer(plan: ContainerPlan): readonly Step[] {
     isWithin(containerPath, "/sys") && security.maskedPaths.some((path) => isWithin(containerPath, path));
   const volumes = [...kernel.otherDevices, ...plan.mounts, ...images.map(({ mount }) => mount)]
     .filter((mount) => !isMasked(mount))
-    .toSorted((a, b) => segmentsOf(a.containerPath).length - segmentsOf(b.containerPath).length);
+    .toSorted((a, b) => pathSegmentsOf(a.containerPath).length - pathSegmentsOf(b.containerPath).length);
   return [
     ...joinCgroup(plan.cgroupProcs),
     ...setInheritedAttributes(plan),
@@ -126,11 +133,11 @@ export function planContainer(plan: ContainerPlan): readonly Step[] {
     ...kernel.attach,
     ...volumes.flatMap(attachBindMount),
     ...kernel.protectVolumes(volumes),
-    ...tryDirectory(plan.workingDirectoryTarget ?? plan.process.workingDirectory),
-    ...reportAndWaitAt(plan.gate, plan.statusFd, "wait for the check of the mounts"),
+    ...tryMakeDirectories(plan.workingDirectoryTarget ?? plan.process.workingDirectory),
+    ...reportAndWaitAtGate(plan.gate, plan.statusFd, "wait for the check of the mounts"),
     // Hooks run while the process waits at the gate, and may write to the root file system.
     ...(security.readOnlyRootFilesystem ? makeRootReadOnly() : []),
-    ...becomeProcess(plan, !security.privileged),
+    ...planExecve(plan, !security.privileged),
   ];
 }
 
@@ -139,33 +146,40 @@ export function planContainer(plan: ContainerPlan): readonly Step[] {
  * all pods. It enters the container's mount namespace and forks, so that the container only ever sees the second
  * process.
  */
-export function planExec(plan: ExecPlan): readonly Step[] {
+export function planExec(plan: ExecPlan): readonly SyscallStep[] {
   const { pid, mnt, cgroup } = plan.namespaces;
   return [
     ...setInheritedAttributes(plan),
     step("setns", "enter mnt namespace", [mnt, 0]),
     ...enterPidNamespace(pid),
-    ...forkSuccessor(0, plan.statusFd),
+    ...forkSiblingAndExit(0, plan.statusFd),
     ...joinCgroup(plan.cgroupProcs),
-    ...(plan.users ? enterUsers(plan.users) : []),
+    ...(plan.users ? enterUserNamespace(plan.users) : []),
     ...enterSession(plan),
     ...(cgroup === undefined ? [] : [step("setns", "enter cgroup namespace", [cgroup, 0])]),
-    ...becomeProcess(plan, true),
+    ...planExecve(plan, true),
   ];
 }
 
-function makeRootReadOnly(): Step[] {
+function makeRootReadOnly(): SyscallStep[] {
   const what = "make root file system read-only";
   const root = openPath(AT_FDCWD, "/", RESOLVE.NO_SYMLINKS, what);
   return [root, restrictMount({ resultOf: root }, MOUNT_ATTR.RDONLY, what)];
 }
 
 /** Only for host paths. For paths in a container, use the steps in mount-steps.ts. */
-const moveMount = (fd: Argument, hostPath: string, what: string): Step =>
+const moveMount = (fd: SyscallArgument, hostPath: string, what: string): SyscallStep =>
   step("move_mount", what, [fd, "", AT_FDCWD, hostPath, MOVE_MOUNT_F_EMPTY_PATH]);
 
 /** A hook sees the host's mounts, with the container's mounts moved to the path that the hook expects. */
-export function planHook({ statusFd, mountNamespace, host, rootDirectory, stdio, hook }: HookPlan): readonly Step[] {
+export function planHook({
+  statusFd,
+  mountNamespace,
+  host,
+  rootDirectory,
+  stdio,
+  hook,
+}: HookPlan): readonly SyscallStep[] {
   const covered = "/proc";
   return [
     step("setns", "enter mnt namespace", [mountNamespace, 0]),
@@ -186,7 +200,7 @@ export function planHook({ statusFd, mountNamespace, host, rootDirectory, stdio,
  * Plans a process that exits once the file systems of `paths` have responded. Errors are left for the container's start
  * to report.
  */
-export function planVolumeCheck(cgroupProcs: readonly number[], paths: readonly string[]): readonly Step[] {
+export function planVolumeCheck(cgroupProcs: readonly number[], paths: readonly string[]): readonly SyscallStep[] {
   return [
     ...joinCgroup(cgroupProcs),
     // Unlike `stat`, `statfs` is never answered from a cache.
@@ -194,15 +208,15 @@ export function planVolumeCheck(cgroupProcs: readonly number[], paths: readonly 
   ];
 }
 
-const joinCgroup = (procs: readonly number[]): Step[] =>
+const joinCgroup = (procs: readonly number[]): SyscallStep[] =>
   procs.map((fd) => step("write", "join control group", [fd, "0", 1]));
 
 /** These steps need the host's privileges and the host's /proc. Their effects survive a fork. */
-function setInheritedAttributes(plan: ProcessPlan): Step[] {
+function setInheritedAttributes(plan: ProcessPlan): SyscallStep[] {
   return [
     // Lowering the score below the parent's value requires a privilege that the host may lack if it is itself a
     // container.
-    ...writeSetting("/proc/self/oom_score_adj", String(plan.oomScoreAdj), "set oom_score_adj", ["EACCES", "EPERM"]),
+    ...writeKernelFile("/proc/self/oom_score_adj", String(plan.oomScoreAdj), "set oom_score_adj", ["EACCES", "EPERM"]),
     ...applyAtExec(plan.process.appArmorProfile),
     ...limit(RLIMIT.NOFILE, plan.filesMax, plan.filesMax),
     // No core files, unless the container asks for them with `ulimit -c`.
@@ -214,13 +228,13 @@ function setInheritedAttributes(plan: ProcessPlan): Step[] {
 }
 
 /** Goes through the host's /proc, so the container cannot divert the write to a file of its own (CVE-2019-16884). */
-function applyAtExec(appArmorProfile: string | undefined): Step[] {
+function applyAtExec(appArmorProfile: string | undefined): SyscallStep[] {
   if (appArmorProfile === undefined) return [];
   const what = `apply AppArmor profile "${appArmorProfile}"`;
-  return writeSetting("/proc/self/attr/apparmor/exec", `exec ${appArmorProfile}`, what);
+  return writeKernelFile("/proc/self/attr/apparmor/exec", `exec ${appArmorProfile}`, what);
 }
 
-function enterSession(plan: ProcessPlan): Step[] {
+function enterSession(plan: ProcessPlan): SyscallStep[] {
   return [
     step("setsid", "setsid", []),
     // Keyrings are not namespaced, so without this, root in a container could read the keys of the node's root. Some
@@ -232,7 +246,7 @@ function enterSession(plan: ProcessPlan): Step[] {
   ];
 }
 
-function limit(resource: number, soft: number, hard: number): Step[] {
+function limit(resource: number, soft: number, hard: number): SyscallStep[] {
   // Raising a hard limit requires a privilege that the host may lack if it is itself a container. In that case, keep
   // the existing limit.
   return [step("prlimit64", "set resource limit", [0, resource, { words: [soft, hard] }, 0], ["EPERM"])];
@@ -242,7 +256,7 @@ function limit(resource: number, soft: number, hard: number): Step[] {
  * Mounts a read-only overlay of the image's layers on `directory`, and clones the requested path as a detached mount.
  * Must run in the layers directory. The empty `directory` is the lowest layer, because an overlay needs at least two.
  */
-function openImage(image: ResolvedImageMount, directory: string): { steps: Step[]; mount: BindMount } {
+function openImage(image: ResolvedImageMount, directory: string): { steps: SyscallStep[]; mount: BindMount } {
   const options = overlayOptions([...image.layers, directory]);
   const source = openPath(AT_FDCWD, directory + image.path, RESOLVE.NO_SYMLINKS, "open image volume");
   const copy = cloneMount({ resultOf: source }, "open image volume");
@@ -270,7 +284,7 @@ function overlayOptions(layers: readonly string[], ...others: readonly string[])
  *
  * @param onHost steps that run in the directory of the layers, while the host is still visible
  */
-function prepareRoot(plan: ContainerPlan, onHost: readonly Step[]): Step[] {
+function prepareRoot(plan: ContainerPlan, onHost: readonly SyscallStep[]): SyscallStep[] {
   return [
     ...enterSession(plan),
     ...(plan.cgroups ? [step("unshare", "unshare cgroup namespace", [CLONE.NEWCGROUP])] : []),
@@ -285,7 +299,11 @@ function prepareRoot(plan: ContainerPlan, onHost: readonly Step[]): Step[] {
  * may do. The first process then enters the user namespace and forks, so that the second process's namespaces are owned
  * by that user namespace.
  */
-function prepareRootInUserNamespace(plan: ContainerPlan, users: ContainerUsers, onHost: readonly Step[]): Step[] {
+function prepareRootInUserNamespace(
+  plan: ContainerPlan,
+  users: ContainerUserNamespace,
+  onHost: readonly SyscallStep[],
+): SyscallStep[] {
   const { layersDirectory, rootDirectory } = plan;
   const root = step("open_tree", "open root file system", [AT_FDCWD, rootDirectory, OPEN_TREE_CLONE | O.CLOEXEC]);
   const flags = users.cloneFlags | (plan.cgroups ? CLONE.NEWCGROUP : 0);
@@ -293,9 +311,9 @@ function prepareRootInUserNamespace(plan: ContainerPlan, users: ContainerUsers, 
     ...mountRoot(plan, moveMount(users.layers, layersDirectory, "mount the layers for the users of the container")),
     ...onHost,
     root,
-    ...enterUsers(users),
+    ...enterUserNamespace(users),
     ...enterPidNamespace(users.pidNamespace),
-    ...forkSuccessor(flags, plan.statusFd, users.pidFile),
+    ...forkSiblingAndExit(flags, plan.statusFd, users.pidFile),
     ...enterSession(plan),
     // The container's users cannot reach the runtime's directory, and every host has /proc.
     moveMount({ resultOf: root }, "/proc", "mount root file system"),
@@ -304,14 +322,14 @@ function prepareRootInUserNamespace(plan: ContainerPlan, users: ContainerUsers, 
 }
 
 /** Makes the working directory the root and detaches the host's mounts. */
-const pivot: readonly Step[] = [
+const pivot: readonly SyscallStep[] = [
   step("pivot_root", "pivot_root", [".", "."]),
   step("umount2", "unmount the host", [".", MNT_DETACH]),
   step("chdir", "chdir /", ["/"]),
 ];
 
 /** Runs while the image is the only mount, so that the image's paths cannot reach into another mount. */
-function changeImage({ rootChanges }: ContainerPlan): Step[] {
+function changeImage({ rootChanges }: ContainerPlan): SyscallStep[] {
   return (rootChanges?.directories ?? []).flatMap(({ path, mode, uid, gid }) => [
     // EINVAL means that the owner is not mapped in the container's user namespace.
     step("fchownat", `set the owner of ${path}`, [AT_FDCWD, path, uid, gid, 0], ["EINVAL"]),
@@ -319,7 +337,7 @@ function changeImage({ rootChanges }: ContainerPlan): Step[] {
   ]);
 }
 
-function mountRoot(plan: ContainerPlan, ...before: readonly Step[]): Step[] {
+function mountRoot(plan: ContainerPlan, ...before: readonly SyscallStep[]): SyscallStep[] {
   const overlay = overlayOptions(
     plan.lowerDirectories,
     `upperdir=${plan.upperDirectory}`,

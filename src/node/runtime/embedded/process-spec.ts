@@ -5,7 +5,7 @@ import { checkPathLength } from "../images/layered-root.ts";
 import { type ContainerConfig, RuntimeError } from "../types.ts";
 import type { ProcessSpec } from "./records.ts";
 import { buildProfileFilter } from "./seccomp/profile-filter.ts";
-import { type ProfileContext, readProfile } from "./seccomp/profile.ts";
+import { type ProfileContext, parseSeccompProfile } from "./seccomp/profile.ts";
 import { type ResolvedUser, resolveUser } from "./users.ts";
 
 /** The part of an OCI image configuration that describes how to run the image. */
@@ -99,7 +99,7 @@ function compileProfile({ config, seccompProfile }: ProcessContext, capabilities
   if (typeof seccomp === "string" || privileged) return {};
   const { text, ...machine } = seccompProfile!;
   try {
-    return { seccompFilter: buildProfileFilter(readProfile(text, { ...machine, capabilities })).toBase64() };
+    return { seccompFilter: buildProfileFilter(parseSeccompProfile(text, { ...machine, capabilities })).toBase64() };
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     throw new RuntimeError("CreateFailed", `invalid seccomp profile "${seccomp.path}": ${error.message}`, error);

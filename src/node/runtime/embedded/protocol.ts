@@ -36,7 +36,7 @@ export type ShimRequest =
   /** Stops all processes of the sandbox, responds, and closes the sandbox's socket. */
   | { readonly type: "shutdown" };
 
-export type ShimAnswer =
+export type ShimResponse =
   { readonly type: "ok" } | { readonly type: "error"; readonly errorType: RuntimeErrorType; readonly message: string };
 
 export interface StateEvent {
@@ -52,6 +52,6 @@ export interface ExitEvent {
 }
 
 /** Makes the shim exit once pending starts have completed. Containers keep running. */
-export const retireSignal = "SIGUSR2";
+export const shimStopSignal = "SIGUSR2";
 
-export const streams = { stdin: 0, stdout: 1, stderr: 2 } as const;
+export const stdioStreamIds = { stdin: 0, stdout: 1, stderr: 2 } as const;

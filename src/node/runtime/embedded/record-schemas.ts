@@ -1,6 +1,6 @@
 /** Schemas of the sandbox and container records. The shim imports only the types, so it does not load valibot. */
 import * as v from "valibot";
-import { type Infer, opaque } from "#lib/base/schema/index.ts";
+import { type Infer, opaqueObject } from "#lib/base/schema/index.ts";
 import type { ContainerConfig, ResourceLimit, SandboxConfig } from "../types.ts";
 import type { Capability } from "./capabilities.ts";
 import type { ResolvedUser } from "./users.ts";
@@ -37,10 +37,10 @@ const processSpecSchema = v.object({
   /** Entries of the form `NAME=value`. */
   env: v.array(v.string()),
   workingDirectory: v.string(),
-  user: opaque<ResolvedUser>(),
+  user: opaqueObject<ResolvedUser>(),
   capabilities: v.array(v.custom<Capability>((name) => typeof name === "string")),
   /** Overrides of the default resource limits. */
-  limits: v.optional(v.array(opaque<ResourceLimit>())),
+  limits: v.optional(v.array(opaqueObject<ResourceLimit>())),
   noNewPrivileges: v.boolean(),
   seccomp: v.boolean(),
   /** A base64-encoded `struct sock_filter[]`. If absent, the default filter applies. */
@@ -54,7 +54,7 @@ export const sandboxRecordSchema = v.object({
   version: v.number(),
   id: v.string(),
   createdAtMs: v.number(),
-  config: opaque<SandboxConfig>(),
+  config: opaqueObject<SandboxConfig>(),
   /** The host UID that UID 0 maps to, if the sandbox has a user namespace. */
   hostId: v.optional(v.number()),
   /** Set once `runSandbox` has succeeded. A record without this flag is left over from an incomplete creation. */
@@ -71,7 +71,7 @@ export const containerRecordSchema = v.object({
   id: v.string(),
   sandboxId: v.string(),
   createdAtMs: v.number(),
-  config: opaque<ContainerConfig>(),
+  config: opaqueObject<ContainerConfig>(),
   imageId: v.string(),
   /** Subdirectories of the layers directory, topmost first. */
   layers: v.array(v.string()),

@@ -6,12 +6,12 @@
  * signals that the process has closed the pipe or has exited.
  */
 import { AT_EMPTY_PATH, F_DUPFD_CLOEXEC } from "#lib/linux/index.ts";
-import { keepNoFiles, step, stringList, type Step } from "./steps.ts";
+import { markFdsCloseOnExec, step, stringList, type SyscallStep } from "./steps.ts";
 
 /** All fixed descriptor numbers are lower than this. */
-export const unplacedFdMin = 16;
+export const dynamicFdMin = 16;
 
-export interface ResidentPlan<Name extends string> {
+export interface HelperExecPlan<Name extends string> {
   /** An open descriptor of the executable. */
   readonly program: number;
   readonly argv: readonly string[];
@@ -21,9 +21,14 @@ export interface ResidentPlan<Name extends string> {
 }
 
 /** Executes the program with these files and no others. */
-export function becomeResident<Name extends string>({ program, argv, files, places }: ResidentPlan<Name>): Step[] {
+export function planHelperExec<Name extends string>({
+  program,
+  argv,
+  files,
+  places,
+}: HelperExecPlan<Name>): SyscallStep[] {
   // A file may occupy another file's target number, so first move all of them above the fixed range.
-  const moveAway = (fd: number) => step("fcntl", "duplicate file", [fd, F_DUPFD_CLOEXEC, unplacedFdMin]);
+  const moveAway = (fd: number) => step("fcntl", "duplicate file", [fd, F_DUPFD_CLOEXEC, dynamicFdMin]);
   const executable = moveAway(program);
   const moves = (Object.keys(places) as Name[]).flatMap((name) => {
     const fd = files[name];
@@ -33,7 +38,7 @@ export function becomeResident<Name extends string>({ program, argv, files, plac
     step("setsid", "setsid", []),
     executable,
     ...moves.map(({ copy }) => copy),
-    keepNoFiles,
+    markFdsCloseOnExec,
     ...moves.map(({ copy, place }) => step("dup3", "place file", [{ resultOf: copy }, place, 0])),
     step("close_range", "close standard streams", [0, 2, 0]),
     step("execveat", `exec ${argv[0]}`, [

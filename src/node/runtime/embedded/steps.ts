@@ -11,7 +11,7 @@ import {
   type SystemCall,
 } from "#lib/linux/index.ts";
 
-export type Argument =
+export type SyscallArgument =
   | number
   | bigint
   /** Passed as a pointer to the NUL-terminated string. */
@@ -19,13 +19,13 @@ export type Argument =
   /** Passed as a pointer to the bytes. */
   | Uint8Array
   /** Passed as a pointer to 8-byte words, such as a struct or a null-terminated argv. */
-  | { readonly words: readonly Argument[] }
+  | { readonly words: readonly SyscallArgument[] }
   /** The result of an earlier step, such as a file descriptor. */
-  | { readonly resultOf: Step };
+  | { readonly resultOf: SyscallStep };
 
-export interface Step {
+export interface SyscallStep {
   readonly call: SystemCall;
-  readonly args: readonly Argument[];
+  readonly args: readonly SyscallArgument[];
   /** Describes the step in error messages, such as `mount proc on /proc`. */
   readonly what: string;
   /** Errors that do not abort the program. */
@@ -37,23 +37,23 @@ export interface Step {
 export function step(
   call: SystemCall,
   what: string,
-  args: readonly Argument[],
+  args: readonly SyscallArgument[],
   tolerate?: readonly ErrnoName[],
   skip?: number,
-): Step {
+): SyscallStep {
   return { call, what, args, ...(tolerate ? { tolerate } : {}), ...(skip ? { skip } : {}) };
 }
 
-export function stringList(texts: readonly string[]): Argument {
+export function stringList(texts: readonly string[]): SyscallArgument {
   return { words: [...texts, 0] };
 }
 
 /** Runs `first`, and then the steps of `then` unless `first` failed with one of `errors`. */
 export function unlessError(
-  first: Step,
+  first: SyscallStep,
   errors: readonly ErrnoName[],
-  then: (result: Argument) => readonly Step[],
-): Step[] {
+  then: (result: SyscallArgument) => readonly SyscallStep[],
+): SyscallStep[] {
   const test = { ...first, tolerate: errors, skip: 0 };
   const rest = then({ resultOf: test });
   test.skip = rest.length;
@@ -61,49 +61,55 @@ export function unlessError(
 }
 
 /** Skips the next `count` steps, using a call that always fails. */
-export const jump = (count: number): Step => step("faccessat", "jump", [AT_FDCWD, "", 0], ["ENOENT"], count);
+export const skipSteps = (count: number): SyscallStep =>
+  step("faccessat", "jump", [AT_FDCWD, "", 0], ["ENOENT"], count);
 
 /**
  * Opens a path as a reference (`O_PATH`). With a trailing slash, the path must be a directory.
  *
  * @param resolve a combination of `RESOLVE` flags
  */
-export function openPath(parent: Argument, path: string, resolve: number, what: string): Step {
+export function openPath(parent: SyscallArgument, path: string, resolve: number, what: string): SyscallStep {
   return step("openat2", what, [parent, path, { words: [O.PATH | O.CLOEXEC, 0, resolve] }, 24]);
 }
 
-export const close = (fd: Argument): Step => step("close", "close", [fd]);
+export const close = (fd: SyscallArgument): SyscallStep => step("close", "close", [fd]);
 
 /** Writes a value to a kernel file, such as a sysctl. */
-export function writeSetting(path: string, value: string, what: string, tolerate?: readonly ErrnoName[]): Step[] {
+export function writeKernelFile(
+  path: string,
+  value: string,
+  what: string,
+  tolerate?: readonly ErrnoName[],
+): SyscallStep[] {
   const open = step("openat", what, [AT_FDCWD, path, O.WRONLY | O.CLOEXEC, 0]);
   const fd = { resultOf: open };
   return [open, step("write", what, [fd, value, Buffer.byteLength(value)], tolerate), close(fd)];
 }
 
 /** Replaces the step index in a report to the shim, and indicates that the second word is a PID. */
-export const pidMark = -1;
+export const pidReportTag = -1;
 /** Indicates that the process has reached its gate. */
-export const gateMark = -2;
+export const gateReportTag = -2;
 
 export interface ForkOptions {
   readonly flags: number;
   /** Where to write the child's PID: as a report to `statusFd`, and into the first four bytes of `pidFile`. */
   readonly tell?: { readonly statusFd: number; readonly pidFile: number | undefined } | undefined;
   /** Returns the parent's remaining steps, which must end with an exit or an execve. */
-  readonly parent: (pid: Argument) => readonly Step[];
+  readonly parent: (pid: SyscallArgument) => readonly SyscallStep[];
 }
 
 /** Returns steps that fork. Subsequent steps run in the child. */
-export function fork({ flags, tell, parent }: ForkOptions): Step[] {
-  const report = new Uint8Array(BigInt64Array.of(BigInt(pidMark), 0n).buffer);
+export function fork({ flags, tell, parent }: ForkOptions): SyscallStep[] {
+  const report = new Uint8Array(BigInt64Array.of(BigInt(pidReportTag), 0n).buffer);
   const pid = report.subarray(8);
   const clone = {
     call: "clone",
     what: "fork",
     args: [flags | CLONE.PARENT_SETTID | SIGCHLD, 0, pid],
     skip: 0,
-  } satisfies Step;
+  } satisfies SyscallStep;
   const steps = [
     ...(tell?.pidFile === undefined ? [] : [step("pwrite64", "record the pid", [tell.pidFile, pid, 4, 0])]),
     // EPIPE means that the shim has exited.
@@ -115,7 +121,7 @@ export function fork({ flags, tell, parent }: ForkOptions): Step[] {
 }
 
 /** Returns steps that fork a sibling and exit. Subsequent steps run in the sibling. */
-export function forkSuccessor(flags: number, statusFd: number, pidFile?: number): Step[] {
+export function forkSiblingAndExit(flags: number, statusFd: number, pidFile?: number): SyscallStep[] {
   return fork({
     flags: flags | CLONE.PARENT,
     tell: { statusFd, pidFile },
@@ -124,36 +130,36 @@ export function forkSuccessor(flags: number, statusFd: number, pidFile?: number)
 }
 
 /** Takes effect for the children of the process. */
-export function enterPidNamespace(namespace: number | undefined): Step[] {
+export function enterPidNamespace(namespace: number | undefined): SyscallStep[] {
   return namespace === undefined ? [] : [step("setns", "enter pid namespace", [namespace, CLONE.NEWPID])];
 }
 
-/** What the shim writes to the pipe of `waitAt`. The value must be a path that exists. */
-export const goAhead = "/";
+/** What the shim writes to the pipe of `waitAtGate`. The value must be a path that exists. */
+export const gateOpenMessage = "/";
 
-/** Waits for `goAhead` on a pipe. Fails if the shim exits without writing it. */
-export function waitAt(gate: number, what: string): Step[] {
+/** Waits for `gateOpenMessage` on a pipe. Fails if the shim exits without writing it. */
+export function waitAtGate(gate: number, what: string): SyscallStep[] {
   const answer = new Uint8Array(2);
   return [step("read", what, [gate, answer, 1]), step("faccessat", what, [AT_FDCWD, answer, 0])];
 }
 
 /** Reports to the shim that the process has reached `gate`, and waits there. */
-export function reportAndWaitAt(gate: number, statusFd: number, what: string): Step[] {
-  const report = new Uint8Array(BigInt64Array.of(BigInt(gateMark), 0n).buffer);
-  return [step("write", what, [statusFd, report, report.byteLength]), ...waitAt(gate, what)];
+export function reportAndWaitAtGate(gate: number, statusFd: number, what: string): SyscallStep[] {
+  const report = new Uint8Array(BigInt64Array.of(BigInt(gateReportTag), 0n).buffer);
+  return [step("write", what, [statusFd, report, report.byteLength]), ...waitAtGate(gate, what)];
 }
 
 /** Leaves the standard streams and `kept` open. */
-export function closeAllBut(kept: readonly number[]): Step[] {
+export function closeAllBut(kept: readonly number[]): SyscallStep[] {
   const limits = [2, ...kept.filter((fd) => fd > 2).toSorted((a, b) => a - b), 2 ** 32];
   const gaps = limits.slice(1).map((next, index) => [limits[index]! + 1, next - 1] as const);
   return gaps.filter(([from, to]) => from <= to).map((gap) => step("close_range", "close files", [...gap, 0]));
 }
 
 /** Marks all descriptors except the standard streams close-on-exec. */
-export const keepNoFiles = step("close_range", "close files", [3, 0xffffffff, CLOSE_RANGE_CLOEXEC]);
+export const markFdsCloseOnExec = step("close_range", "close files", [3, 0xffffffff, CLOSE_RANGE_CLOEXEC]);
 
-export function resetSignals(): Step[] {
+export function resetSignals(): SyscallStep[] {
   const empty = new Uint8Array(32);
   const { SIGKILL, SIGSTOP } = signals as { SIGKILL: number; SIGSTOP: number };
   const all = Array.from({ length: 64 }, (_, index) => index + 1).filter((n) => n !== SIGKILL && n !== SIGSTOP);

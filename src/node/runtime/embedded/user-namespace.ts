@@ -5,7 +5,7 @@
  * container's changed files are stored with host IDs.
  */
 import { CLONE } from "#lib/linux/index.ts";
-import { step, type Step } from "./steps.ts";
+import { step, type SyscallStep } from "./steps.ts";
 
 export interface UserNamespace {
   readonly namespace: number;
@@ -38,12 +38,12 @@ export function nextHostId(taken: ReadonlySet<number>, last: number | undefined)
 export const idMap = (hostId: number): string => `0 ${hostId} ${idsPerSandbox}\n`;
 
 /** Enters the user namespace and becomes root in it. */
-export function enterUsers({ namespace }: UserNamespace): readonly Step[] {
+export function enterUserNamespace({ namespace }: UserNamespace): readonly SyscallStep[] {
   return [step("setns", "enter user namespace", [namespace, CLONE.NEWUSER]), ...becomeRoot];
 }
 
 /** Steps for a process that has just entered a user namespace and still has its host IDs. */
-export const becomeRoot: readonly Step[] = [
+export const becomeRoot: readonly SyscallStep[] = [
   step("setgroups", "leave the groups of the host", [0, 0]),
   step("setresgid", "become group 0", [0, 0, 0]),
   step("setresuid", "become user 0", [0, 0, 0]),

@@ -1,5 +1,5 @@
 /** Writes images as an OCI layout that also has Docker's `manifest.json`, as `docker save` does. */
-import { fileEntry, type NewEntry, writeTar } from "#lib/tar/index.ts";
+import { fileEntry, type NewTarEntry, writeTar } from "#lib/tar/index.ts";
 
 export interface ArchiveBlob {
   readonly digest: string;
@@ -53,7 +53,7 @@ export async function* writeArchive(
     Layers: layers.map(pathOf),
   }));
   yield* writeTar([
-    ...["blobs", "blobs/sha256"].map((name): NewEntry => ({ type: "directory", name, mode: 0o755 })),
+    ...["blobs", "blobs/sha256"].map((name): NewTarEntry => ({ type: "directory", name, mode: 0o755 })),
     ...[...blobs.values()].map(blobEntry),
     // Write these files last, so that a truncated archive cannot be loaded.
     jsonEntry("oci-layout", { imageLayoutVersion: "1.0.0" }),
@@ -76,7 +76,7 @@ async function compressionOf({ content }: ArchiveBlob): Promise<string> {
   return head === "28b52ffd" ? "+zstd" : "";
 }
 
-function blobEntry(blob: ArchiveBlob): NewEntry {
+function blobEntry(blob: ArchiveBlob): NewTarEntry {
   return { type: "file", name: pathOf(blob), mode: 0o644, size: blob.content.size, read: () => readVerified(blob) };
 }
 

@@ -19,7 +19,7 @@ export interface BlobLease extends Disposable {
   add(content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>, expected?: string): Promise<BlobDescriptor>;
 }
 
-export class Blobs {
+export class BlobStore {
   readonly #directory: string;
   readonly #store: Pick<ImageStore, "temporary" | "discard" | "list">;
   /**

@@ -3,7 +3,7 @@ import { closeSync, existsSync, fstatSync, openSync, readSync, realpathSync, sta
 import { basename, dirname, join } from "node:path";
 import { RuntimeError } from "../types.ts";
 import { readElfDependencies } from "./elf.ts";
-import { fileEntry, type NewEntry, writeTar } from "#lib/tar/index.ts";
+import { fileEntry, type NewTarEntry, writeTar } from "#lib/tar/index.ts";
 
 /** The directories that the dynamic linkers of common distributions search. */
 const libraryDirectories = [
@@ -35,20 +35,20 @@ const directories = ["etc", "root", "usr/bin", "var", "run", "home"];
 const certificateFile = "/etc/ssl/certs/ca-certificates.crt";
 
 /** Returns the root file system as a tar stream. The same binary and libraries yield the same bytes on every host. */
-export function selfTar(binary: string): AsyncIterable<Uint8Array> {
+export function agentRootfsTar(binary: string): AsyncIterable<Uint8Array> {
   const files = new Map([["/usr/bin/agent", realpathSync(binary)], ...collectLibraries(binary)]);
   if (existsSync(certificateFile)) files.set(certificateFile, realpathSync(certificateFile));
-  return rootTar(files);
+  return rootfsTar(files);
 }
 
 /**
  * Returns a tar stream of `files`, which maps absolute image paths to host files, plus the directories and users that
  * the agent needs.
  */
-export function rootTar(files: ReadonlyMap<string, string>): AsyncIterable<Uint8Array> {
+export function rootfsTar(files: ReadonlyMap<string, string>): AsyncIterable<Uint8Array> {
   return writeTar([
-    ...directories.map((name): NewEntry => ({ type: "directory", name, mode: 0o755 })),
-    ...["tmp", "var/tmp"].map((name): NewEntry => ({ type: "directory", name, mode: 0o1777 })),
+    ...directories.map((name): NewTarEntry => ({ type: "directory", name, mode: 0o755 })),
+    ...["tmp", "var/tmp"].map((name): NewTarEntry => ({ type: "directory", name, mode: 0o1777 })),
     ...textFiles.map(([name, content]) => fileEntry(name, 0o644, Buffer.from(content))),
     ...[...files].sort(([a], [b]) => (a < b ? -1 : 1)).map(([target, source]) => copyOf(source, target.slice(1))),
     // The link serves `kubectl exec … agent`, and tools that search $PATH.
@@ -57,7 +57,7 @@ export function rootTar(files: ReadonlyMap<string, string>): AsyncIterable<Uint8
   ]);
 }
 
-function copyOf(source: string, name: string): NewEntry {
+function copyOf(source: string, name: string): NewTarEntry {
   const { size, mode } = statSync(source);
   return { type: "file", name, size, mode: mode & 0o111 ? 0o755 : 0o644, read: () => Bun.file(source).stream() };
 }

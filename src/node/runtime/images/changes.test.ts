@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { applyChanges } from "./changes.ts";
+import { applyDockerfileChanges } from "./changes.ts";
 
 test("instructions mean the same as in a Dockerfile", () => {
   const changes = [
@@ -15,7 +15,7 @@ test("instructions mean the same as in a Dockerfile", () => {
     'VOLUME ["/data"]',
     "STOPSIGNAL SIGINT",
   ];
-  expect(applyChanges(changes)).toEqual({
+  expect(applyDockerfileChanges(changes)).toEqual({
     Entrypoint: ["/web", "--port", "80"],
     Cmd: ["/bin/sh", "-c", "echo $HOME"],
     Env: [
@@ -45,5 +45,5 @@ test.each([
   ['ENV A="open', "a quote is not closed"],
   ["EXPOSE 70000", "expected ports such as"],
 ])("rejects %s", (change, message) => {
-  expect(() => applyChanges([change])).toThrow(`--change ${JSON.stringify(change)}: ${message}`);
+  expect(() => applyDockerfileChanges([change])).toThrow(`--change ${JSON.stringify(change)}: ${message}`);
 });

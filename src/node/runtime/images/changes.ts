@@ -43,7 +43,7 @@ const instructions = lookupTable<Instruction>({
 });
 
 /** Applies changes, each with one instruction per line. Throws an error that quotes the invalid line. */
-export function applyChanges(changes: readonly string[]): RunConfig {
+export function applyDockerfileChanges(changes: readonly string[]): RunConfig {
   const lines = changes.flatMap((change) => change.replaceAll("\\\n", "").split("\n"));
   return lines.filter((line) => line.trim() !== "").reduce(applyLine, {});
 }

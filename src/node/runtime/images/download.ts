@@ -1,19 +1,19 @@
 /**
  * Wraps a response body in a stream that cannot hang, cannot exceed its size, and resumes after a broken connection.
  */
-import { type Clock, within } from "#lib/base/index.ts";
+import { type Clock, raceTimeout } from "#lib/base/index.ts";
 
 /** The minimum transfer rate, below which a source is considered stalled. Time spent in the reader does not count. */
-export interface Pace {
+export interface MinTransferRate {
   readonly bytesMin: number;
   readonly periodMs: number;
 }
 
-export const defaultPace: Pace = { bytesMin: 16 * 1024, periodMs: 30_000 };
+export const defaultMinTransferRate: MinTransferRate = { bytesMin: 16 * 1024, periodMs: 30_000 };
 
 export interface DownloadOptions {
   readonly clock: Clock;
-  readonly pace: Pace;
+  readonly pace: MinTransferRate;
   readonly bytesMax: number;
   /** Requests the rest of the body from `offset`. Returns undefined, or is absent, if the source cannot resume. */
   readonly resume?: (offset: number) => Promise<ReadableStream<Uint8Array> | undefined>;
@@ -35,7 +35,10 @@ export function download(body: ReadableStream<Uint8Array>, options: DownloadOpti
 
   async function read(): Promise<Uint8Array | undefined> {
     const beganMs = clock.monotonicMs();
-    const result = await within(clock, pace.periodMs - period.waitedMs, { result: reader.read(), late: undefined });
+    const result = await raceTimeout(clock, pace.periodMs - period.waitedMs, {
+      result: reader.read(),
+      late: undefined,
+    });
     if (result === undefined) throw new Error(`received less than ${pace.bytesMin} bytes in ${pace.periodMs / 1000} s`);
     period.bytes += result.value?.byteLength ?? 0;
     period.waitedMs += clock.monotonicMs() - beganMs;

@@ -3,13 +3,13 @@ import { readlinkSync } from "node:fs";
 import { chmod, chown, opendir, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { streamOf } from "#lib/base/index.ts";
-import { type NewEntry, writeTar } from "#lib/tar/index.ts";
+import { type NewTarEntry, writeTar } from "#lib/tar/index.ts";
 import { syncDirectory } from "#lib/base/io.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
 import type { LayeredFile, LayeredRoot } from "./layered-root.ts";
 import type { Unpacker } from "./unpacker.ts";
 
-export interface FillSource {
+export interface PopulateSource {
   readonly root: LayeredRoot;
   /** Directories whose attributes differ from those in their topmost layer. */
   readonly directories: readonly DirectoryAttributes[];
@@ -23,7 +23,7 @@ const marker = ".kubun-filling";
  * Does nothing if the volume has files or the image has no such directory. Other containers may write to the volume
  * concurrently, so the files are written by the unpacker, which cannot escape the volume.
  */
-export async function fillVolume(volume: string, source: FillSource, unpacker: Unpacker): Promise<void> {
+export async function populateVolume(volume: string, source: PopulateSource, unpacker: Unpacker): Promise<void> {
   const path = source.root.resolve(source.path);
   const top = source.root.find(path);
   if (!top?.stats.isDirectory() || !(await stat(volume)).isDirectory()) return;
@@ -48,13 +48,13 @@ async function isEmpty(volume: string): Promise<boolean> {
   return true;
 }
 
-function attributesOf({ directories }: FillSource, path: string, { stats }: LayeredFile) {
+function attributesOf({ directories }: PopulateSource, path: string, { stats }: LayeredFile) {
   const { uid, gid, mode } = directories.find((each) => each.path === path) ?? stats;
   return { uid, gid, mode: mode & 0o7777, mtime: Math.floor(stats.mtimeMs / 1000) };
 }
 
 /** Skips devices, sockets and pipes. */
-function* entriesBelow(source: FillSource, directory: string, prefix: string): Iterable<NewEntry> {
+function* entriesBelow(source: PopulateSource, directory: string, prefix: string): Iterable<NewTarEntry> {
   for (const [name, file] of source.root.list(directory)) {
     const path = join(directory, name);
     const common = { name: prefix + name, ...attributesOf(source, path, file) };

@@ -5,12 +5,12 @@ import { cachedTool } from "#scripts/tools.ts";
 import {
   buildImage,
   type Bytes,
-  createService,
-  directory,
-  failure,
+  createTestImageService,
+  registryTestDirectory,
+  expectImageError,
   fakeRegistry,
   manifestOf,
-  scratch,
+  newScratchDirectory,
   serveImage,
   sha256,
   tarOf,
@@ -35,8 +35,8 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     const image = buildImage([tar]);
     const { content, manifest } = serveImage(image);
     using registry = fakeRegistry(content);
-    const path = scratch();
-    const service = createService(path);
+    const path = newScratchDirectory();
+    const service = createTestImageService(path);
     const id = await service.pull(`${registry.host}/x:1`, {});
     expect(id).toBe(sha256(image.config));
     const name = `${registry.host}/x`;
@@ -67,7 +67,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     expect(lstatSync(join(root, "srv/soft")).isSymbolicLink()).toBe(true);
     expect(lstatSync(join(root, "srv/pipe")).isFIFO()).toBe(true);
     expect(statSync(join(root, "tmp")).mode & 0o7777).toBe(0o1777);
-    expect(createService(path).find(id)?.layers).toEqual(found.layers);
+    expect(createTestImageService(path).find(id)?.layers).toEqual(found.layers);
   });
 
   test("an explicit pull repairs a damaged layer in all its images, and containers keep the old directory", async () => {
@@ -75,9 +75,9 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     const images = [serveImage(buildImage([base]), "x"), serveImage(buildImage([base, tarOf("touch y")]), "y")];
     using registry = fakeRegistry(new Map(images.flatMap(({ content }) => [...content])));
     const names = ["x", "y"].map((name) => `${registry.host}/${name}:1`);
-    const path = scratch();
+    const path = newScratchDirectory();
     const inUse = new Set([1]);
-    const service = createService(path, { layersInUse: () => inUse });
+    const service = createTestImageService(path, { layersInUse: () => inUse });
     for (const name of names) await service.pull(name, {});
     await service.pull(names[0]!, { mustVerify: true });
     expect([service.find(names[0]!)!.layers, (await service.verify({})).damaged]).toEqual([[1], []]);
@@ -86,7 +86,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     expect([(await service.verify({})).damaged, service.damaged()]).toEqual([names, names]);
     await service.pull(names[0]!, { mustVerify: true });
     expect(await service.verify({})).toMatchObject({ damaged: [], runningDamaged: names });
-    const restarted = createService(path, { layersInUse: () => inUse });
+    const restarted = createTestImageService(path, { layersInUse: () => inUse });
     for (const name of names) expect(restarted.readFile(restarted.find(name)!, "/app")).toBe("good\n");
     restarted.collect();
     expect(existsSync(join(path, "layers/1/app"))).toBe(true);
@@ -96,9 +96,9 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
   });
 
   test("importing an image again repairs its layer and its blobs", async () => {
-    const path = scratch();
-    const service = createService(path);
-    const archive = join(scratch(), "root.tar");
+    const path = newScratchDirectory();
+    const service = createTestImageService(path);
+    const archive = join(newScratchDirectory(), "root.tar");
     writeFileSync(archive, tarOf("echo good > app"));
     const id = await service.import(archive, { reference: "web:1" });
     writeFileSync(join(path, "layers/1/app"), "");
@@ -119,23 +119,23 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     ] as const) {
       const { content } = serveImage(buildImage([tarOf(script, format)], compress));
       using registry = fakeRegistry(content);
-      const path = scratch();
-      const service = createService(path);
+      const path = newScratchDirectory();
+      const service = createTestImageService(path);
       await service.pull(`${registry.host}/x:1`, {});
       expect(readFileSync(join(path, "layers/1", long), "utf8")).toBe("deep\n");
     }
   });
 
   test.each(["gnu", "pax"])("sparse files and times before 1970 in %s archives", async (format) => {
-    const original = join(scratch(), "holes");
+    const original = join(newScratchDirectory(), "holes");
     // The file has enough regions that their map needs several blocks.
     const script = `for n in $(seq 70); do echo $n >> holes; truncate -s $((n * 16384)) holes; done
       cp holes ${original}; echo last > old; touch -d 1960-01-01 old`;
     const tar = tarOf(script, format, "--sparse holes old");
     expect(tar.byteLength).toBeLessThan(statSync(original).size);
     using registry = fakeRegistry(serveImage(buildImage([tar])).content);
-    const path = scratch();
-    await createService(path).pull(`${registry.host}/x:1`, {});
+    const path = newScratchDirectory();
+    await createTestImageService(path).pull(`${registry.host}/x:1`, {});
     expect(sha256(readFileSync(join(path, "layers/1/holes")))).toBe(sha256(readFileSync(original)));
     expect(readFileSync(join(path, "layers/1/old"), "utf8")).toBe("last\n");
   });
@@ -144,8 +144,8 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     const upper = tarOf("mkdir -p a b; touch a/.wh.gone b/.wh..wh..opq b/new");
     const { content } = serveImage(buildImage([tarOf("mkdir a b; echo 1 > a/gone; echo 2 > b/old"), upper]));
     using registry = fakeRegistry(content);
-    const path = scratch();
-    const service = createService(path);
+    const path = newScratchDirectory();
+    const service = createTestImageService(path);
     await service.pull(`${registry.host}/x:1`, {});
     const [, top] = service.find(`${registry.host}/x:1`)!.layers;
     const root = join(path, "layers", String(top));
@@ -156,7 +156,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
   });
 
   test("rejects path traversal in layer entries, including through links", async () => {
-    const outside = join(directory, "outside");
+    const outside = join(registryTestDirectory, "outside");
     mkdirSync(outside, { recursive: true });
     const evil = (name: string) => {
       const tar = Buffer.from(tarOf("echo bad > victim"));
@@ -170,7 +170,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     };
     const traversal = serveImage(buildImage([evil("../../escape")]));
     using registry = fakeRegistry(traversal.content);
-    const error = await failure(createService().pull(`${registry.host}/x:1`, {}));
+    const error = await expectImageError(createTestImageService().pull(`${registry.host}/x:1`, {}));
     expect(error).toMatchObject({ type: "ImagePullFailed", message: expect.stringContaining("refused name") });
 
     const link = tarOf(`ln -s ${outside} out`);
@@ -181,7 +181,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
       ),
     );
     using second = fakeRegistry(through.content);
-    await createService()
+    await createTestImageService()
       .pull(`${second.host}/x:1`, {})
       .catch(() => undefined);
     expect(readdirSync(outside)).toEqual([]);
@@ -197,15 +197,17 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     ];
     for (const [path, body] of lies) {
       using registry = fakeRegistry(new Map([...content, [path, { body }]]));
-      const store = scratch();
-      const service = createService(store);
-      expect((await failure(service.pull(`${registry.host}/x:1`, {}))).message).toContain("content digest mismatch");
+      const store = newScratchDirectory();
+      const service = createTestImageService(store);
+      expect((await expectImageError(service.pull(`${registry.host}/x:1`, {}))).message).toContain(
+        "content digest mismatch",
+      );
       expect(await service.list()).toEqual([]);
       expect(readdirSync(join(store, "layers"))).toEqual([]);
     }
     using registry = fakeRegistry(content);
     const wrong = `${registry.host}/x@sha256:${"0".repeat(64)}`;
-    expect((await failure(createService().pull(wrong, {}))).message).toContain("not found");
+    expect((await expectImageError(createTestImageService().pull(wrong, {}))).message).toContain("not found");
   });
 
   test("selects the manifest for this host from an index", async () => {
@@ -220,9 +222,11 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     });
     content.set("/v2/x/manifests/foreign", { body: index([other]) });
     using registry = fakeRegistry(content);
-    const service = createService();
+    const service = createTestImageService();
     expect(await service.pull(`${registry.host}/x:multi`, {})).toBe(sha256(image.config));
-    expect((await failure(service.pull(`${registry.host}/x:foreign`, {}))).message).toContain("no match for platform");
+    expect((await expectImageError(service.pull(`${registry.host}/x:foreign`, {}))).message).toContain(
+      "no match for platform",
+    );
   });
 
   test("token authentication, and credentials stay with their registry across redirects", async () => {
@@ -234,10 +238,10 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     const blob = `/v2/x/blobs/${sha256(image.layers[0]!.compressed)}`;
     registry.state.redirects.set(blob, `http://${storage.host}${blob}`);
     const auth = { username: "u", password: "p" };
-    const refused = await failure(createService().pull(`${registry.host}/x:1`, { auth }));
+    const refused = await expectImageError(createTestImageService().pull(`${registry.host}/x:1`, { auth }));
     expect([refused.message, storage.state.requests]).toEqual([expect.stringContaining("is a loopback"), []]);
     const registries = () => ({ mirrors: {}, hosts: { [storage.host]: {} }, usesOnlyMirrors: false });
-    await createService(scratch(), { registries }).pull(`${registry.host}/x:1`, { auth });
+    await createTestImageService(newScratchDirectory(), { registries }).pull(`${registry.host}/x:1`, { auth });
     const basic = `Basic ${Buffer.from("u:p").toString("base64")}`;
     expect(registry.state.requests).toContain(`${basic} /token`);
     expect(storage.state.requests).toEqual([`- ${blob}`]);
@@ -251,20 +255,22 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     [503, "RegistryUnavailable"],
   ])("HTTP status %d is reported as %s", async (status, type) => {
     await using registry = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response(null, { status }) });
-    expect(await failure(createService().pull(`${registry.url.host}/x:1`, {}))).toMatchObject({ type });
+    expect(await expectImageError(createTestImageService().pull(`${registry.url.host}/x:1`, {}))).toMatchObject({
+      type,
+    });
   });
 
   test("reports missing images, refused connections, denied access and invalid names", async () => {
     using registry = fakeRegistry(new Map());
-    const service = createService();
-    const missing = await failure(service.pull(`${registry.host}/x:1`, {}));
+    const service = createTestImageService();
+    const missing = await expectImageError(service.pull(`${registry.host}/x:1`, {}));
     expect(missing.message).toBe(`failed to pull image "${registry.host}/x:1": ${registry.host}/x:1: not found`);
-    const refused = await failure(service.pull("127.0.0.1:1/x:1", {}));
+    const refused = await expectImageError(service.pull("127.0.0.1:1/x:1", {}));
     expect(refused).toMatchObject({
       type: "RegistryUnavailable",
       message: expect.stringContaining("connection refused"),
     });
-    expect((await failure(service.pull("UPPER/case", {}))).type).toBe("InvalidImageName");
+    expect((await expectImageError(service.pull("UPPER/case", {}))).type).toBe("InvalidImageName");
   });
 
   test("concurrent pulls share the work, and canceling one does not affect the other", async () => {
@@ -274,7 +280,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     const blob = `/v2/x/blobs/${sha256(image.layers[0]!.compressed)}`;
     const { promise, resolve: release } = Promise.withResolvers<void>();
     registry.state.hold.set(blob, promise);
-    const service = createService();
+    const service = createTestImageService();
     const controller = new AbortController();
     const given = service.pull(`${registry.host}/x:1`, { signal: controller.signal });
     const kept = service.pull(`${registry.host}/x:1`, {});
@@ -290,9 +296,9 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     const first = serveImage(buildImage([base, tarOf("echo one > one")]), "one");
     const second = serveImage(buildImage([base, tarOf("echo two > two")]), "two");
     using registry = fakeRegistry(new Map([...first.content, ...second.content]));
-    const path = scratch();
+    const path = newScratchDirectory();
     let inUse: ReadonlySet<number> = new Set();
-    const service = createService(path, { layersInUse: () => inUse });
+    const service = createTestImageService(path, { layersInUse: () => inUse });
     await service.pull(`${registry.host}/one:1`, {});
     await service.pull(`${registry.host}/two:1`, {});
     const layers = () =>
@@ -315,12 +321,12 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
   });
 
   test("a crash in the middle leaves nothing that the next start keeps", async () => {
-    const path = scratch();
-    createService(path);
+    const path = newScratchDirectory();
+    createTestImageService(path);
     mkdirSync(join(path, "layers/7/half"), { recursive: true });
     mkdirSync(join(path, "tmp/unfinished"));
     writeFileSync(join(path, "records", "damaged.json"), "{");
-    const service = createService(path);
+    const service = createTestImageService(path);
     expect(await service.list()).toEqual([]);
     expect(existsSync(join(path, "layers/7"))).toBe(false);
     expect(existsSync(join(path, "tmp/unfinished"))).toBe(false);
@@ -330,7 +336,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     const tar = tarOf("echo archived > file");
     const image = buildImage([tar]);
     const configName = `${sha256(image.config).slice(7)}.json`;
-    const docker = scratch();
+    const docker = newScratchDirectory();
     mkdirSync(join(docker, "abc"));
     writeFileSync(join(docker, "abc/layer.tar"), tar);
     writeFileSync(join(docker, configName), image.config);
@@ -339,11 +345,11 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
       JSON.stringify([{ Config: configName, RepoTags: ["archived:1"], Layers: ["abc/layer.tar"] }]),
     );
     Bun.spawnSync(["tar", "-czf", `${docker}.tar.gz`, "-C", docker, "."]);
-    const service = createService();
+    const service = createTestImageService();
     expect(await service.load(`${docker}.tar.gz`)).toEqual(["docker.io/library/archived:1"]);
     expect((await service.status("archived:1"))?.id).toBe(sha256(image.config));
 
-    const layout = scratch();
+    const layout = newScratchDirectory();
     const blobs = join(layout, "blobs/sha256");
     mkdirSync(blobs, { recursive: true });
     const manifest = manifestOf(image, "application/vnd.oci.image.layer.v1.tar+gzip");
@@ -354,15 +360,17 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     const index = { schemaVersion: 2, manifests: [{ mediaType: "", digest: sha256(manifest), size: 1, annotations }] };
     writeFileSync(join(layout, "index.json"), JSON.stringify(index));
     Bun.spawnSync(["tar", "-cf", `${layout}.tar`, "-C", layout, "index.json", "blobs"]);
-    const other = createService();
+    const other = createTestImageService();
     expect(await other.load(`${layout}.tar`)).toEqual(["example.com/layout:2"]);
     expect(await other.list()).toHaveLength(1);
-    writeFileSync(join(directory, "no-archive"), "nothing");
-    expect((await failure(other.load(join(directory, "no-archive")))).type).toBe("ImagePullFailed");
+    writeFileSync(join(registryTestDirectory, "no-archive"), "nothing");
+    expect((await expectImageError(other.load(join(registryTestDirectory, "no-archive")))).type).toBe(
+      "ImagePullFailed",
+    );
   });
 
   test.skipIf(cannotRun(noRoot, noTool("registry")))("pulls from a real registry", async () => {
-    const data = scratch();
+    const data = newScratchDirectory();
     const configuration = join(data, "config.yml");
     writeFileSync(
       configuration,
@@ -382,11 +390,11 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
         headers: { "content-type": "application/vnd.oci.image.manifest.v1+json" },
       });
       expect(put.status).toBe(201);
-      const service = createService();
+      const service = createTestImageService();
       expect(await service.pull(`${host}/deep/name:v1`, {})).toBe(sha256(image.config));
       expect(await service.pull(`${host}/deep/name@${sha256(manifest)}`, {})).toBe(sha256(image.config));
       expect(await service.list()).toHaveLength(1);
-      expect((await failure(service.pull(`${host}/deep/name:v2`, {}))).message).toContain("not found");
+      expect((await expectImageError(service.pull(`${host}/deep/name:v2`, {}))).message).toContain("not found");
     } finally {
       server.kill();
       await server.exited;

@@ -1,6 +1,6 @@
 /** Image names and sources, independent of any runtime. */
-export { applyChanges, type RunConfig } from "./changes.ts";
-export { type Credentials, type HostTls, type Mirror, parseEndpoint, type Registries } from "./registries.ts";
+export { applyDockerfileChanges, type RunConfig } from "./changes.ts";
+export { type RegistryCredentials, type HostTls, type Mirror, parseEndpoint, type Registries } from "./registries.ts";
 export { download } from "./download.ts";
 export type {
   BlobSource,
@@ -9,13 +9,20 @@ export type {
   ImportOptions,
   LoadOptions,
   OnSkipped,
-  OwnImage,
-  OwnImages,
+  LocalImage,
+  LocalImageService,
   PushedImage,
   SkippedImage,
   TaggedImage,
 } from "./own-images.ts";
-export { digestPattern, fullName, imageNameHeader, localRegistry, parseReference, referenceName } from "./reference.ts";
+export {
+  digestPattern,
+  normalizeImageName,
+  imageNameHeader,
+  localRegistry,
+  parseReference,
+  referenceName,
+} from "./reference.ts";
 export {
   choosePlatform,
   type ImageManifest,

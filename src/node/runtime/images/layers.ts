@@ -4,7 +4,7 @@ import { type Descriptor, digestMismatch, type ImageManifest, parseImageConfig }
 import type { ImageRecord, ImageStore, StoredLayer } from "./store.ts";
 import type { TarSource, Unpacker } from "./unpacker.ts";
 
-export interface Installation {
+export interface ImageInstallRequest {
   readonly manifest: ImageManifest;
   /** The text whose digest is `manifest.config`. */
   readonly config: string;
@@ -36,7 +36,7 @@ interface PinnedLayer extends Disposable {
   readonly bytes: number;
 }
 
-export class Layers {
+export class LayerInstaller {
   readonly #store: ImageStore;
   readonly #unpacker: Unpacker;
   /** The numbers of the layers that have failed their last verification. */
@@ -49,7 +49,7 @@ export class Layers {
   }
 
   /** Installs an image and returns its ID. */
-  async install(image: Installation): Promise<string> {
+  async install(image: ImageInstallRequest): Promise<string> {
     const { manifest, origin, signal } = image;
     const { diffIds, ...config } = parseImageConfig(image.config);
     if (diffIds.length !== manifest.layers.length) {

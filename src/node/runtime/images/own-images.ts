@@ -4,7 +4,7 @@
  */
 import type { RunConfig } from "./changes.ts";
 
-export interface OwnImages {
+export interface LocalImageService {
   /** The host's Go architecture name, such as `amd64` or `arm64`. */
   readonly architecture: string;
   /** Loads a `docker save` archive or an OCI layout, optionally gzipped. Returns the names or IDs of its images. */
@@ -26,7 +26,7 @@ export interface OwnImages {
    * blobs and layers are replaced.
    */
   copy(
-    image: Omit<OwnImage, "sizeBytes">,
+    image: Omit<LocalImage, "sizeBytes">,
     options: {
       readonly sources: BlobSource[];
       readonly isOwn: boolean;
@@ -39,7 +39,7 @@ export interface OwnImages {
   /** Returns the names of the images with a layer that has failed a verification since the runtime started. */
   damaged(): readonly string[];
   /** Reports whether the image is present under this name with all its blobs, verified against `digest`. */
-  holds(image: Omit<OwnImage, "sizeBytes">): Promise<boolean>;
+  holds(image: Omit<LocalImage, "sizeBytes">): Promise<boolean>;
   /**
    * Returns the images as one archive that `load` and Docker accept. Missing blobs are fetched before the archive's
    * first byte is yielded, and are removed again after its last byte.
@@ -66,7 +66,7 @@ export interface ImageVerification {
   readonly runningDamaged: readonly string[];
 }
 
-export interface OwnImage {
+export interface LocalImage {
   /** The fully qualified reference, such as `docker.io/library/web:1`. */
   readonly reference: string;
   /** The digest of the configuration. */
@@ -77,7 +77,7 @@ export interface OwnImage {
   readonly sizeBytes: number;
 }
 
-export interface PushedImage extends Pick<OwnImage, "digest"> {
+export interface PushedImage extends Pick<LocalImage, "digest"> {
   /** A directory of the verified blobs that this node lacks, each named by its hex digest. */
   readonly folder: string;
 }
@@ -92,7 +92,7 @@ export interface TaggedImage {
   readonly digest: string | undefined;
 }
 
-export interface ImageToSave extends Pick<OwnImage, "reference" | "digest"> {
+export interface ImageToSave extends Pick<LocalImage, "reference" | "digest"> {
   readonly sources: BlobSource[];
 }
 
@@ -108,7 +108,7 @@ export interface LoadOptions {
   /** If set, the archive must be an OCI layout. */
   readonly onSkipped?: OnSkipped;
   /** Called for each name once it points to the new image. */
-  readonly onLoaded?: (image: OwnImage) => Promise<void>;
+  readonly onLoaded?: (image: LocalImage) => Promise<void>;
 }
 
 export interface ImportOptions {

@@ -1,7 +1,7 @@
 /** Image references: `busybox` → `docker.io/library/busybox:latest`. */
 import { RuntimeError } from "../types.ts";
 
-export interface Reference {
+export interface ImageReference {
   /** For example, `docker.io` or `localhost:5000`. */
   readonly registry: string;
   /** For example, `library/busybox`. */
@@ -26,7 +26,7 @@ export const localRegistry = "kubun.local";
 export const imageNameHeader = "kubun-image-names";
 
 /** Expands `web` to `docker.io/library/web:latest`. Returns undefined if `text` is not a valid reference. */
-export function fullName(text: string): string | undefined {
+export function normalizeImageName(text: string): string | undefined {
   try {
     return formatReference(parseReference(text));
   } catch {
@@ -35,7 +35,7 @@ export function fullName(text: string): string | undefined {
 }
 
 /** Throws RuntimeError `InvalidImageName`. */
-export function parseReference(text: string): Reference {
+export function parseReference(text: string): ImageReference {
   const [beforeDigest = "", digest, ...moreDigests] = text.split("@");
   const colon = beforeDigest.lastIndexOf(":");
   const hasTag = colon > beforeDigest.lastIndexOf("/");
@@ -77,12 +77,12 @@ function invalid(text: string, detail?: string): RuntimeError {
 }
 
 /** Returns a name such as `docker.io/library/busybox`. */
-export function referenceName(reference: Reference): string {
+export function referenceName(reference: ImageReference): string {
   return `${reference.registry}/${reference.repository}`;
 }
 
 /** Returns the fully qualified form. A digest takes precedence over a tag, as in a pull. */
-export function formatReference(reference: Reference): string {
+export function formatReference(reference: ImageReference): string {
   const suffix = reference.digest === undefined ? `:${reference.tag ?? "latest"}` : `@${reference.digest}`;
   return referenceName(reference) + suffix;
 }

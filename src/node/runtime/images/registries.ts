@@ -1,12 +1,12 @@
 /** Where images of a registry are pulled from: its mirrors, then the registry itself. */
-import { isLoopback, type Reference } from "./reference.ts";
+import { isLoopback, type ImageReference } from "./reference.ts";
 
 /** The contents of a k3s-style `registries.yaml`, with the files that it references already read. */
 export interface Registries {
   /** Mirrors by registry name, such as `docker.io`. `*` matches all other registries. */
   readonly mirrors: Readonly<Record<string, Mirror>>;
   /** Settings by host, including the port if the URL has one. `*` matches all other hosts. */
-  readonly hosts: Readonly<Record<string, HostSettings>>;
+  readonly hosts: Readonly<Record<string, RegistryHostSettings>>;
   /** Whether to never fall back to a registry that has mirrors. */
   readonly usesOnlyMirrors: boolean;
 }
@@ -18,13 +18,14 @@ export interface Mirror {
   readonly rewrites: readonly { readonly pattern: string; readonly replacement: string }[];
 }
 
-export interface HostSettings {
-  readonly credentials?: Credentials;
+export interface RegistryHostSettings {
+  readonly credentials?: RegistryCredentials;
   readonly tls?: HostTls;
 }
 
 /** An identity token is an OAuth refresh token, which `docker login` receives from some registries. */
-export type Credentials = { readonly username: string; readonly password: string } | { readonly identityToken: string };
+export type RegistryCredentials =
+  { readonly username: string; readonly password: string } | { readonly identityToken: string };
 
 /** TLS settings. The certificates and the key are PEM-encoded. */
 export interface HostTls {
@@ -37,24 +38,24 @@ export interface HostTls {
 
 export const noRegistries: Registries = { mirrors: {}, hosts: {}, usesOnlyMirrors: false };
 
-export interface Endpoint {
+export interface RegistryEndpoint {
   /** The API URL, such as `https://registry-1.docker.io/v2`. */
   readonly url: string;
   readonly repository: string;
   /** For a mirror, the upstream registry. Proxies that serve several registries expect it as `?ns=`. */
   readonly mirrorOf?: string;
-  readonly credentials: Credentials | undefined;
+  readonly credentials: RegistryCredentials | undefined;
 }
 
 /**
  * Returns the endpoints in the order to try. A pod's `pullSecret` is for the registry that the pod specifies, so the
  * secret is never sent to a mirror on another host.
  */
-export function endpointsOf(
-  reference: Reference,
+export function registryEndpointsOf(
+  reference: ImageReference,
   registries: Registries,
-  pullSecret: Credentials | undefined,
-): readonly Endpoint[] {
+  pullSecret: RegistryCredentials | undefined,
+): readonly RegistryEndpoint[] {
   const { registry, repository } = reference;
   const own = apiUrlOf(registry);
   const mirror = entryOf(registries.mirrors, registry);
@@ -62,7 +63,7 @@ export function endpointsOf(
   const isRegistry = (url: string) => new URL(url).host === new URL(own).host;
   const isOwnLeftOut = urls.some(isRegistry) || (registries.usesOnlyMirrors && urls.length > 0);
   return [...urls, ...(isOwnLeftOut ? [] : [own])].map((url) => {
-    const configured = settingsOf(registries, new URL(url).host)?.credentials;
+    const configured = registrySettingsOf(registries, new URL(url).host)?.credentials;
     if (isRegistry(url)) return { url, repository, credentials: pullSecret ?? configured };
     return { url, repository: rewrite(repository, mirror!), mirrorOf: registry, credentials: configured };
   });
@@ -70,12 +71,12 @@ export function endpointsOf(
 
 const dockerHub = { name: "docker.io", host: "registry-1.docker.io" };
 
-export function settingsOf({ hosts }: Registries, host: string): HostSettings | undefined {
+export function registrySettingsOf({ hosts }: Registries, host: string): RegistryHostSettings | undefined {
   return entryOf(hosts, host === dockerHub.host && !Object.hasOwn(hosts, host) ? dockerHub.name : host);
 }
 
 /** Reports whether the administrator has listed this host and port as a registry or a mirror. `*` does not count. */
-export function isListed({ mirrors, hosts }: Registries, host: string): boolean {
+export function isConfiguredRegistry({ mirrors, hosts }: Registries, host: string): boolean {
   const endpoints = Object.values(mirrors).flatMap((each) => each.endpoints);
   const names = [...Object.keys(mirrors), ...Object.keys(hosts), ...endpoints.map((url) => new URL(url).host)];
   return host !== "*" && names.includes(host);

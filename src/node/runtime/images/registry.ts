@@ -5,31 +5,31 @@ import { getCACertificates } from "node:tls";
 import {
   type AddressCheck,
   type Clock,
-  EgressRefusal,
+  EgressDeniedError,
   isIp,
   joinHostPort,
-  type Lookup,
+  type HostResolver,
   permittedAddresses,
-  within,
+  raceTimeout,
 } from "#lib/base/index.ts";
 import { RuntimeError } from "../types.ts";
 import { type Descriptor, manifestMediaTypes } from "./manifest.ts";
 import { isLoopback } from "./reference.ts";
-import type { Endpoint, HostTls } from "./registries.ts";
-import { download, type Pace } from "./download.ts";
+import type { RegistryEndpoint, HostTls } from "./registries.ts";
+import { download, type MinTransferRate } from "./download.ts";
 
 export interface RegistryClientOptions {
   readonly clock: Clock;
-  readonly endpoint: Endpoint;
+  readonly endpoint: RegistryEndpoint;
   /** Returns the TLS settings for a host. Token servers and redirect targets have their own settings. */
   readonly tlsOf: (host: string) => HostTls | undefined;
   readonly egress: {
-    readonly lookup: Lookup;
+    readonly lookup: HostResolver;
     /** Returns whether a host, with its port, is exempt from `check`. */
     readonly isTrusted: (host: string) => boolean;
     readonly check: AddressCheck;
   };
-  readonly pace: Pace;
+  readonly pace: MinTransferRate;
   readonly signal: AbortSignal;
 }
 
@@ -107,7 +107,7 @@ export class RegistryClient {
     const signal = AbortSignal.any([this.#options.signal, giveUp.signal]);
     try {
       const result = this.#send(url, { ...request, redirect: "manual", decompress: false, signal });
-      const response = await within(clock, pace.periodMs, { result, late: undefined });
+      const response = await raceTimeout(clock, pace.periodMs, { result, late: undefined });
       if (response !== undefined) return response;
       giveUp.abort();
       throw new Error(`no response within ${pace.periodMs / 1000} s`);
@@ -115,7 +115,7 @@ export class RegistryClient {
       this.#options.signal.throwIfAborted();
       const why = describeNetworkError(error, url);
       const isRefused =
-        error instanceof EgressRefusal || tlsErrorCodes.test((error as NodeJS.ErrnoException).code ?? "");
+        error instanceof EgressDeniedError || tlsErrorCodes.test((error as NodeJS.ErrnoException).code ?? "");
       throw (isRefused ? failed : unavailable)(
         `failed to do request: Get "${url.origin}${url.pathname}": ${why}`,
         error,
@@ -136,7 +136,9 @@ export class RegistryClient {
     const resolving = permittedAddresses({ host, port }, egress);
     if (isProxied(url)) {
       // The proxy resolves the name, and a node behind a proxy often cannot resolve the name itself.
-      await resolving.catch((error: unknown) => (error instanceof EgressRefusal ? Promise.reject(error) : undefined));
+      await resolving.catch((error: unknown) =>
+        error instanceof EgressDeniedError ? Promise.reject(error) : undefined,
+      );
       return sendByName();
     }
 
@@ -249,7 +251,7 @@ export function parseChallenge(challenge: string): Readonly<Record<string, strin
 }
 
 function describeNetworkError(error: unknown, url: URL): string {
-  if (error instanceof EgressRefusal) {
+  if (error instanceof EgressDeniedError) {
     return `${error.message}; an administrator can allow it by listing "${url.host}" under mirrors in registries.yaml`;
   }
   const { code = "", message } = error as NodeJS.ErrnoException;

@@ -5,7 +5,7 @@ import {
   type DiskReserve,
   errorMessage,
   KeyedLock,
-  type Lookup,
+  type HostResolver,
   untilAborted,
   type World,
 } from "#lib/base/index.ts";
@@ -23,12 +23,12 @@ import {
 } from "../types.ts";
 import { type ImageToWrite, writeArchive } from "./archive-writer.ts";
 import { type ArchivedImage, ImageArchive } from "./archive.ts";
-import { type BlobDescriptor, type BlobLease, Blobs } from "./blobs.ts";
-import { selfTar } from "./build-self.ts";
-import { defaultPace, type Pace } from "./download.ts";
-import { fillVolume } from "./fill-volume.ts";
+import { type BlobDescriptor, type BlobLease, BlobStore } from "./blobs.ts";
+import { agentRootfsTar } from "./build-self.ts";
+import { defaultMinTransferRate, type MinTransferRate } from "./download.ts";
+import { populateVolume } from "./fill-volume.ts";
 import { LayeredRoot } from "./layered-root.ts";
-import { Layers } from "./layers.ts";
+import { LayerInstaller } from "./layers.ts";
 import {
   choosePlatform,
   type Descriptor,
@@ -46,16 +46,22 @@ import type {
   ImportOptions,
   LoadOptions,
   OnSkipped,
-  OwnImages,
+  LocalImageService,
   PushedImage,
   TaggedImage,
 } from "./own-images.ts";
-import { formatReference, localRegistry, parseReference, type Reference, referenceName } from "./reference.ts";
-import { endpointsOf, isListed, noRegistries, type Registries, settingsOf } from "./registries.ts";
+import { formatReference, localRegistry, parseReference, type ImageReference, referenceName } from "./reference.ts";
+import {
+  registryEndpointsOf,
+  isConfiguredRegistry,
+  noRegistries,
+  type Registries,
+  registrySettingsOf,
+} from "./registries.ts";
 import { RegistryClient } from "./registry.ts";
-import { type ImageRecord, ImageStore, loadedTagsOf, statusOf } from "./store.ts";
+import { type ImageRecord, ImageStore, loadedTagsOf, imageStatusOf } from "./store.ts";
 import { Unpacker } from "./unpacker.ts";
-import { nameOf, Verifier } from "./verifier.ts";
+import { imageDisplayName, ImageVerifier } from "./verifier.ts";
 
 export interface EmbeddedImagesOptions {
   readonly world: World;
@@ -68,12 +74,12 @@ export interface EmbeddedImagesOptions {
   /** Returns the free space that a copy with `mustKeepFreeSpace` must leave. */
   readonly diskReserves?: (() => readonly DiskReserve[]) | undefined;
   /** The minimum transfer rate of a registry. */
-  readonly pace?: Pace;
+  readonly pace?: MinTransferRate;
   /** Defaults to the host's resolver. */
-  readonly lookup?: Lookup;
+  readonly lookup?: HostResolver;
 }
 
-export type EmbeddedImages = ImageService & OwnImages;
+export type EmbeddedImages = ImageService & LocalImageService;
 
 export interface FoundImage {
   readonly id: string;
@@ -106,21 +112,21 @@ export class EmbeddedImageService implements EmbeddedImages {
   readonly architecture = hostPlatform().architecture;
   readonly #options: EmbeddedImagesOptions;
   readonly #store: ImageStore;
-  readonly #blobs: Blobs;
-  readonly #layers: Layers;
+  readonly #blobs: BlobStore;
+  readonly #layers: LayerInstaller;
   readonly #unpacker: Unpacker;
-  readonly #verifier: Verifier;
+  readonly #verifier: ImageVerifier;
   readonly #volumes = new KeyedLock();
   readonly #pulls = new Map<string, SharedPull>();
 
   constructor(options: EmbeddedImagesOptions) {
     this.#options = options;
     this.#store = new ImageStore({ world: options.world, directory: options.directory, inUse: options.layersInUse });
-    this.#blobs = new Blobs(join(options.directory, "blobs"), this.#store);
+    this.#blobs = new BlobStore(join(options.directory, "blobs"), this.#store);
     this.#unpacker = new Unpacker(options.agentCommand);
-    this.#layers = new Layers(this.#store, this.#unpacker);
+    this.#layers = new LayerInstaller(this.#store, this.#unpacker);
     const { layersInUse } = options;
-    this.#verifier = new Verifier({ store: this.#store, blobs: this.#blobs, layers: this.#layers, layersInUse });
+    this.#verifier = new ImageVerifier({ store: this.#store, blobs: this.#blobs, layers: this.#layers, layersInUse });
   }
 
   start(): void {
@@ -142,7 +148,7 @@ export class EmbeddedImageService implements EmbeddedImages {
     const root = new LayeredRoot(layers.toReversed().map((number) => this.#store.layerPath(number)));
     const unpin = this.#store.pin(layers);
     try {
-      await this.#volumes.run(hostPath, () => fillVolume(hostPath, { root, directories, path }, this.#unpacker));
+      await this.#volumes.run(hostPath, () => populateVolume(hostPath, { root, directories, path }, this.#unpacker));
     } catch (error) {
       const message = `failed to copy the image's files to the volume at ${path}: ${errorMessage(error)}`;
       throw new RuntimeError("CreateFailed", message, error);
@@ -158,11 +164,11 @@ export class EmbeddedImageService implements EmbeddedImages {
 
   async status(reference: string): Promise<ImageStatus | undefined> {
     const image = this.#find(reference);
-    return image && statusOf(image);
+    return image && imageStatusOf(image);
   }
 
   async list(): Promise<readonly ImageStatus[]> {
-    return this.#store.list().map(statusOf);
+    return this.#store.list().map(imageStatusOf);
   }
 
   async remove(reference: string): Promise<void> {
@@ -177,14 +183,16 @@ export class EmbeddedImageService implements EmbeddedImages {
     await this.#store.deleted();
   }
 
-  verify({ reference, timeMsMax }: Parameters<OwnImages["verify"]>[0]): Promise<ImageVerification> {
+  verify({ reference, timeMsMax }: Parameters<LocalImageService["verify"]>[0]): Promise<ImageVerification> {
     const images = this.#store.list().filter((image) => reference === undefined || image === this.#find(reference));
     return this.#verifier.verify(images, timeMsMax === undefined ? undefined : AbortSignal.timeout(timeMsMax));
   }
 
   damaged(): readonly string[] {
     const { damaged } = this.#layers;
-    return this.#store.list().flatMap((image) => (image.layers.some((each) => damaged.has(each)) ? nameOf(image) : []));
+    return this.#store
+      .list()
+      .flatMap((image) => (image.layers.some((each) => damaged.has(each)) ? imageDisplayName(image) : []));
   }
 
   #find(reference: string): ImageRecord | undefined {
@@ -235,7 +243,7 @@ export class EmbeddedImageService implements EmbeddedImages {
   /**
    * Returns the local image. `kubun.local` is not a registry, so nothing is pulled even with `imagePullPolicy: Always`.
    */
-  #localOnly(reference: Reference): string {
+  #localOnly(reference: ImageReference): string {
     const name = formatReference(reference);
     const image = this.#store.findByName(name);
     if (image) return image.id;
@@ -246,7 +254,7 @@ export class EmbeddedImageService implements EmbeddedImages {
   }
 
   async #pull(
-    reference: Reference,
+    reference: ImageReference,
     {
       auth,
       guard,
@@ -254,16 +262,16 @@ export class EmbeddedImageService implements EmbeddedImages {
     }: { readonly auth: RegistryAuth | undefined; readonly guard: PullGuard; readonly mustVerify: boolean },
     signal: AbortSignal,
   ): Promise<string> {
-    const { world, pace = defaultPace, lookup = lookupAddresses } = this.#options;
+    const { world, pace = defaultMinTransferRate, lookup = lookupAddresses } = this.#options;
     const registries = (await this.#options.registries?.()) ?? noRegistries;
-    const tlsOf = (host: string) => settingsOf(registries, host)?.tls;
+    const tlsOf = (host: string) => registrySettingsOf(registries, host)?.tls;
     const name = formatReference(reference);
     const failures: string[] = [];
     const reasons = new Set<RuntimeError["type"]>();
-    for (const endpoint of endpointsOf(reference, registries, auth)) {
+    for (const endpoint of registryEndpointsOf(reference, registries, auth)) {
       try {
         const isTrusted = (host: string) =>
-          isListed(registries, host) || (guard.trustsRegistry && host === new URL(endpoint.url).host);
+          isConfiguredRegistry(registries, host) || (guard.trustsRegistry && host === new URL(endpoint.url).host);
         const egress = { lookup, isTrusted, check: guard.check };
         const client = new RegistryClient({ clock: world.clock, endpoint, tlsOf, egress, pace, signal });
         return await this.#pullFrom(client, reference, { signal, mustVerify });
@@ -282,7 +290,7 @@ export class EmbeddedImageService implements EmbeddedImages {
 
   async #pullFrom(
     client: RegistryClient,
-    reference: Reference,
+    reference: ImageReference,
     options: Pick<PullOptions, "signal" | "mustVerify">,
   ): Promise<string> {
     const top = await client.manifest(reference.digest ?? reference.tag ?? "latest");
@@ -375,7 +383,7 @@ export class EmbeddedImageService implements EmbeddedImages {
   async buildSelf(options: { readonly binary?: string } & LoadOptions = {}): Promise<string> {
     const { binary = this.#options.agentCommand[0] ?? process.execPath } = options;
     const config = { Entrypoint: ["agent"], WorkingDir: "/" };
-    return this.#importTar(selfTar(binary), { ...options, reference: selfReference, config });
+    return this.#importTar(agentRootfsTar(binary), { ...options, reference: selfReference, config });
   }
 
   async #importTar(tar: AsyncIterable<Uint8Array>, options: ImportOptions & LoadOptions): Promise<string> {
@@ -405,7 +413,9 @@ export class EmbeddedImageService implements EmbeddedImages {
   }
 
   async copy(
-    ...[{ reference, id, digest }, { sources, isOwn, mustKeepFreeSpace, mustVerify }]: Parameters<OwnImages["copy"]>
+    ...[{ reference, id, digest }, { sources, isOwn, mustKeepFreeSpace, mustVerify }]: Parameters<
+      LocalImageService["copy"]
+    >
   ): Promise<void> {
     using lease = this.#blobs.lease();
     if (mustVerify) for (const blob of this.#store.get(id)?.blobs ?? []) await this.#blobs.discardIfDamaged(blob);
@@ -435,7 +445,7 @@ export class EmbeddedImageService implements EmbeddedImages {
     return manifest;
   }
 
-  async holds({ reference, id, digest }: Parameters<OwnImages["holds"]>[0]): Promise<boolean> {
+  async holds({ reference, id, digest }: Parameters<LocalImageService["holds"]>[0]): Promise<boolean> {
     const record = this.#store.findByName(reference);
     if (record?.id !== id || !record.blobs?.includes(digest) || !this.#blobs.get(digest)) return false;
     // The manifest is damaged, or the image has just been removed.

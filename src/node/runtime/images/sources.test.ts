@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { until } from "#test/support/eventually.ts";
 import {
   buildImage,
-  createService,
-  failure,
+  createTestImageService,
+  expectImageError,
   fakeRegistry,
-  scratch,
+  newScratchDirectory,
   serveImage,
   sha256,
   tarOf,
@@ -44,8 +44,10 @@ describe.skipIf(cannotRun(noRoot))("image sources", () => {
     using good = fakeRegistry(content);
     const bad = ["127.0.0.1:1", empty.host, lying.host].map((host) => `http://${host}/v2`);
     let mirrors = mirrorsOf(...bad);
-    const service = createService(scratch(), { registries: () => ({ mirrors, hosts: {}, usesOnlyMirrors: true }) });
-    expect((await failure(service.pull("example.com/x:1", {}))).message).toMatch(
+    const service = createTestImageService(newScratchDirectory(), {
+      registries: () => ({ mirrors, hosts: {}, usesOnlyMirrors: true }),
+    });
+    expect((await expectImageError(service.pull("example.com/x:1", {}))).message).toMatch(
       /mirror 127.0.0.1:1: .*connection refused; mirror .*: not found; mirror .*: content digest mismatch/,
     );
     mirrors = mirrorsOf(...bad, `http://${good.host}/v2`);
@@ -62,7 +64,7 @@ describe.skipIf(cannotRun(noRoot))("image sources", () => {
     using registry = fakeRegistry(content, { cert, key });
     const hosts = { "*": { tls: { ca: authority.certificate, skipsVerification: false } } };
     const pull = (name: string, lookup: () => Promise<string[]>) => {
-      const service = createService(scratch(), {
+      const service = createTestImageService(newScratchDirectory(), {
         lookup,
         registries: () => ({ mirrors: {}, hosts, usesOnlyMirrors: false }),
       });
@@ -75,14 +77,14 @@ describe.skipIf(cannotRun(noRoot))("image sources", () => {
     const several = async () => ["127.0.0.2", "127.0.0.3", "127.0.0.1"];
     expect(await pull("registry.invalid", several)).toBe(id);
     const requestCount = registry.state.requests.length;
-    expect((await failure(pull("other.invalid", async () => ["127.0.0.1"]))).message).toMatch(
+    expect((await expectImageError(pull("other.invalid", async () => ["127.0.0.1"]))).message).toMatch(
       /ALTNAME|certificate|altnames/i,
     );
     expect(registry.state.requests).toHaveLength(requestCount);
 
     const answers = [["127.0.0.1"]];
     const rebinding = async () => answers.shift() ?? ["::ffff:7f00:2"];
-    expect((await failure(pull("registry.invalid", rebinding))).message).toContain("it is forbidden");
+    expect((await expectImageError(pull("registry.invalid", rebinding))).message).toContain("it is forbidden");
     expect(registry.state.requests).toHaveLength(requestCount + 1);
   });
 
@@ -102,13 +104,13 @@ describe.skipIf(cannotRun(noRoot))("image sources", () => {
     const pull = (host: string, tls: Partial<HostTls>) => {
       const hosts = { [host]: { tls: { skipsVerification: false, ...tls } } };
       const registries = () => ({ mirrors: mirrorsOf(`https://${host}/v2`), hosts, usesOnlyMirrors: true });
-      return createService(scratch(), { registries }).pull("example.com/x:1", {});
+      return createTestImageService(newScratchDirectory(), { registries }).pull("example.com/x:1", {});
     };
-    expect((await failure(pull(open.host, {}))).message).toContain("signed by unknown authority");
+    expect((await expectImageError(pull(open.host, {}))).message).toContain("signed by unknown authority");
     expect(await pull(open.host, { skipsVerification: true })).toBe(id);
-    await failure(pull(closed.host, { ca }));
+    await expectImageError(pull(closed.host, { ca }));
     expect(await pull(closed.host, { ca, cert, key })).toBe(id);
-    expect((await failure(pull(plain.host, {}))).message).toContain("http:// endpoint");
+    expect((await expectImageError(pull(plain.host, {}))).message).toContain("http:// endpoint");
   });
 
   test.concurrent("resumes an interrupted download", async () => {
@@ -121,7 +123,7 @@ describe.skipIf(cannotRun(noRoot))("image sources", () => {
       if (from > 0) response.end(layer.subarray(from));
       else response.write(layer.subarray(0, 300_000));
     });
-    const service = createService(scratch(), { pace });
+    const service = createTestImageService(newScratchDirectory(), { pace });
     expect(await service.pull(registry.name, {})).toBe(id);
     expect(offsets).toEqual([0, 300_000]);
   });
@@ -144,12 +146,12 @@ describe.skipIf(cannotRun(noRoot))("image sources", () => {
   test.concurrent.each(faults)("%s gives a reason, leaves no files, and the next pull works", async (_, fault, why) => {
     let send = fault;
     using registry = await unreliableRegistry((request, response) => send(request, response));
-    const path = scratch();
-    const service = createService(path, why.source.endsWith(" s") ? { pace } : {});
-    expect((await failure(service.pull(registry.name, {}))).message).toMatch(why);
+    const path = newScratchDirectory();
+    const service = createTestImageService(path, why.source.endsWith(" s") ? { pace } : {});
+    expect((await expectImageError(service.pull(registry.name, {}))).message).toMatch(why);
     await until(() => readdirSync(join(path, "tmp")).length === 0);
     send = (_request, response) => response.end(layer);
-    expect(await createService(path).pull(registry.name, {})).toBe(id);
+    expect(await createTestImageService(path).pull(registry.name, {})).toBe(id);
   });
 
   test("a slow registry does not block pulls from others", async () => {
@@ -158,7 +160,7 @@ describe.skipIf(cannotRun(noRoot))("image sources", () => {
     const blobs = [...wide.content.keys()].slice(-4);
     for (const path of blobs) slow.state.hold.set(path, new Promise(() => undefined));
     using quick = fakeRegistry(content);
-    const service = createService();
+    const service = createTestImageService();
     const stop = new AbortController();
     const waiting = service.pull(`${slow.host}/x:1`, { signal: stop.signal });
     await until(() => slow.state.requests.length === 2 + 3);

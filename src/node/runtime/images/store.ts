@@ -24,8 +24,8 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
-import { formats, type World } from "#lib/base/index.ts";
-import { type Infer, opaque } from "#lib/base/schema/index.ts";
+import { formatVersions, type World } from "#lib/base/index.ts";
+import { type Infer, opaqueObject } from "#lib/base/schema/index.ts";
 import { removeTree } from "#lib/linux/io.ts";
 import { makeDirectorySync, removeDurablySync, renameDurablySync, replaceFileSync } from "#lib/base/io.ts";
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
@@ -42,10 +42,10 @@ const imageRecordSchema = v.object({
   /** The numbers of the layer directories, lowest first. */
   layers: v.array(v.number()),
   sizeBytes: v.number(),
-  process: opaque<ImageProcessConfig>(),
+  process: opaqueObject<ImageProcessConfig>(),
   tcpPorts: v.array(v.number()),
-  healthcheck: v.optional(opaque<ImageHealthcheck>()),
-  directories: v.optional(v.array(opaque<DirectoryAttributes>())),
+  healthcheck: v.optional(opaqueObject<ImageHealthcheck>()),
+  directories: v.optional(v.array(opaqueObject<DirectoryAttributes>())),
   /** The digests of the image's original files. A pulled image has none. */
   blobs: v.optional(v.array(v.string())),
   /** The subset of `repoTags` that was copied from other nodes. */
@@ -195,7 +195,7 @@ export class ImageStore {
     const existing = this.#images.get(image.id);
     this.#write({
       ...image,
-      version: formats.imageRecord.writes,
+      version: formatVersions.imageRecord.writes,
       repoTags: [...new Set([...(existing?.repoTags ?? []), ...image.repoTags])],
       repoDigests: [...new Set([...(existing?.repoDigests ?? []), ...image.repoDigests])],
       blobs: [...new Set([...(existing?.blobs ?? []), ...(image.blobs ?? [])])],
@@ -313,7 +313,7 @@ export function loadedTagsOf({ repoTags, loadedTags }: ImageRecord): readonly st
   return repoTags.filter((tag) => loadedTags.includes(tag));
 }
 
-export function statusOf(image: ImageRecord): ImageStatus {
+export function imageStatusOf(image: ImageRecord): ImageStatus {
   const { id, repoTags, repoDigests, sizeBytes, copiedTags = [], tcpPorts, healthcheck } = image;
   const { volumes } = image.process;
   // Pin an image that was loaded on this node for as long as the image has the loaded tag, even if the image was also

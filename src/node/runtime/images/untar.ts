@@ -27,9 +27,9 @@ import {
   writeSync,
 } from "node:fs";
 import { posix } from "node:path";
-import { deviceNumber, makeNode, setExtendedAttribute } from "#lib/linux/io.ts";
+import { deviceNumber, makeDeviceNode, setExtendedAttribute } from "#lib/linux/io.ts";
 import { S_IFBLK, S_IFCHR, S_IFIFO } from "#lib/linux/index.ts";
-import { placeContent, type ReadEntry, readTar, type TarEntry } from "#lib/tar/index.ts";
+import { withFileOffsets, type TarEntryWithContent, readTar, type TarEntry } from "#lib/tar/index.ts";
 
 export interface UntarResult {
   readonly entries: number;
@@ -71,7 +71,7 @@ class LayerWriter {
     this.#root = root;
   }
 
-  async add(read: ReadEntry): Promise<void> {
+  async add(read: TarEntryWithContent): Promise<void> {
     const { entry } = read;
     const path = this.#resolve(entry.name);
     const name = posix.basename(path);
@@ -105,7 +105,7 @@ class LayerWriter {
         remove(path);
         const kind = { characterDevice: S_IFCHR, blockDevice: S_IFBLK, fifo: S_IFIFO }[entry.type];
         const device = entry.type === "fifo" ? 0 : deviceNumber(entry.major, entry.minor);
-        makeNode(path, kind | entry.mode, device);
+        makeDeviceNode(path, kind | entry.mode, device);
         chownSync(path, entry.uid, entry.gid);
         chmodSync(path, entry.mode);
         break;
@@ -157,10 +157,10 @@ class LayerWriter {
     this.#directoryTimes.set(path, entry.mtime);
   }
 
-  async #writeFile(path: string, { entry, content, sparse }: ReadEntry): Promise<void> {
+  async #writeFile(path: string, { entry, content, sparse }: TarEntryWithContent): Promise<void> {
     const fd = createFile(path);
     try {
-      for await (const [position, chunk] of placeContent(content, sparse)) {
+      for await (const [position, chunk] of withFileOffsets(content, sparse)) {
         for (let done = 0; done < chunk.byteLength;)
           done += writeSync(fd, chunk, done, chunk.byteLength - done, position + done);
       }
@@ -182,7 +182,7 @@ function whiteOut(path: string): void {
   if (name.startsWith(".wh..wh.")) return;
   const target = posix.join(parent, name.slice(whiteoutPrefix.length));
   const own = lstatSync(target, { throwIfNoEntry: false });
-  if (own === undefined) makeNode(target, S_IFCHR, 0);
+  if (own === undefined) makeDeviceNode(target, S_IFCHR, 0);
   else if (own.isDirectory()) makeOpaque(target);
 }
 

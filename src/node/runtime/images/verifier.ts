@@ -1,25 +1,25 @@
 /** Verifies the files of images against their checksums, for `agent check`. It changes nothing. */
-import type { Blobs } from "./blobs.ts";
-import type { Layers } from "./layers.ts";
+import type { BlobStore } from "./blobs.ts";
+import type { LayerInstaller } from "./layers.ts";
 import type { ImageVerification } from "./own-images.ts";
 import type { ImageRecord, ImageStore } from "./store.ts";
 
-export interface VerifierOptions {
+export interface ImageVerifierOptions {
   readonly store: ImageStore;
-  readonly blobs: Blobs;
-  readonly layers: Layers;
+  readonly blobs: BlobStore;
+  readonly layers: LayerInstaller;
   readonly layersInUse: () => ReadonlySet<number>;
 }
 
 /** A part of an image is a layer, by its number, or a blob, by its digest. */
 type Part = number | string;
 
-export class Verifier {
-  readonly #options: VerifierOptions;
+export class ImageVerifier {
+  readonly #options: ImageVerifierOptions;
   /** Parts ordered by last verification, so that successive runs with a timeout eventually cover all of them. */
   #order: readonly Part[] = [];
 
-  constructor(options: VerifierOptions) {
+  constructor(options: ImageVerifierOptions) {
     this.#options = options;
   }
 
@@ -44,7 +44,7 @@ export class Verifier {
     const known = new Set(store.list().flatMap(partsOf));
     this.#order = [...this.#order.filter((part) => known.has(part) && !tried.has(part)), ...tried];
     const namesWith = (isAffected: (part: Part) => boolean): readonly string[] =>
-      present.filter((image) => partsOf(image).some(isAffected)).map(nameOf);
+      present.filter((image) => partsOf(image).some(isAffected)).map(imageDisplayName);
     const replacements = [...layersInUse()]
       .filter((number) => layers.damaged.has(number) && !known.has(number))
       .map((number) => store.findLayer(store.layer(number)?.diffId ?? "")?.number);
@@ -70,4 +70,5 @@ const partsOf = ({ layers, blobs = [], repoTags }: ImageRecord): readonly Part[]
   ...(repoTags.length > 0 ? blobs : []),
 ];
 
-export const nameOf = ({ repoTags, repoDigests, id }: ImageRecord): string => repoTags[0] ?? repoDigests[0] ?? id;
+export const imageDisplayName = ({ repoTags, repoDigests, id }: ImageRecord): string =>
+  repoTags[0] ?? repoDigests[0] ?? id;

@@ -21,7 +21,7 @@ export async function measureLog(files: readonly string[], options: { readonly p
 }
 
 /** Rotates the files to free `path`, leaving at most `filesMax` including the new one. */
-export function shiftLogFiles(path: string, filesMax: number): void {
+export function rotateLogFiles(path: string, filesMax: number): void {
   const pathOf = (index: number): string => (index === 0 ? path : `${path}.${index}`);
   if (filesMax < 2) return rmSync(path, { force: true });
   for (let index = filesMax - 2; index >= 0; index--) {

@@ -9,7 +9,7 @@ interface Exit {
   readonly reason?: string;
 }
 
-export const killed: Exit = { code: 137, signal: 9 };
+export const sigkillExit: Exit = { code: 137, signal: 9 };
 
 /**
  * The maximum size of a log, beyond which the oldest records are dropped. Each record adds `recordBytes` of overhead.
@@ -120,7 +120,7 @@ export class SimulatedContainer {
     if (endAtMs < this.#endAtMs) {
       this.#endAtMs = endAtMs;
       this.#cancelEnd();
-      const end = () => this.exit(stopDelayMs < graceMs ? { code: stopExitCode } : killed);
+      const end = () => this.exit(stopDelayMs < graceMs ? { code: stopExitCode } : sigkillExit);
       if (endAtMs <= nowMs) end();
       else this.#cancelEnd = this.#clock.after(endAtMs - nowMs, end);
     }

@@ -54,12 +54,12 @@ export interface ContainerScript {
   /** The container's resource usage while it runs. Defaults to none. */
   readonly usage?: { readonly cpus: number; readonly memoryBytes: number };
   /** Handles exec. Defaults to exit code 0 and no output. */
-  readonly exec?: (command: readonly string[], stdin: string) => ExecAnswer | Promise<ExecAnswer>;
+  readonly exec?: (command: readonly string[], stdin: string) => ScriptedExecResult | Promise<ScriptedExecResult>;
   /** `dial` handlers by port. Other ports refuse the connection. */
   readonly listen?: Readonly<Record<number, (request: Uint8Array) => Uint8Array>>;
 }
 
-export interface ExecAnswer {
+export interface ScriptedExecResult {
   readonly exitCode: number;
   readonly stdout?: string;
   readonly stderr?: string;
@@ -75,7 +75,7 @@ export interface PullScript {
 }
 
 /** Lets real charts start: every image satisfies `runAsNonRoot`, and init containers and Jobs succeed. */
-export const standInScripts = {
+export const stubScripts = {
   registry: () => ({ user: "65532" }),
   script: ({ runsToCompletion }) => (runsToCompletion ? { exitAfterMs: 1_000 } : {}),
 } satisfies Partial<SimulatedRuntimeOptions>;

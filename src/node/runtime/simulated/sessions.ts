@@ -2,7 +2,7 @@
 import { type Clock, concatBytes } from "#lib/base/index.ts";
 import type { ByteStream, ProcessSession } from "../types.ts";
 import type { SimulatedContainer } from "./container.ts";
-import type { ExecAnswer } from "./scripts.ts";
+import type { ScriptedExecResult } from "./scripts.ts";
 
 const newline = Uint8Array.of(10);
 
@@ -10,7 +10,7 @@ const newline = Uint8Array.of(10);
 export function simulatedProcess(
   clock: Clock,
   hasInput: boolean,
-  answer: (stdin: string) => ExecAnswer | Promise<ExecAnswer>,
+  answer: (stdin: string) => ScriptedExecResult | Promise<ScriptedExecResult>,
 ): ProcessSession {
   const stdout = new TransformStream<Uint8Array, Uint8Array>();
   const stderr = new TransformStream<Uint8Array, Uint8Array>();
@@ -18,7 +18,7 @@ export function simulatedProcess(
   let stdin = "";
   let isStarted = false;
   let isClosed = false;
-  const finish = ({ exitCode, stdout: out = "", stderr: errors = "", delayMs = 0 }: ExecAnswer) => {
+  const finish = ({ exitCode, stdout: out = "", stderr: errors = "", delayMs = 0 }: ScriptedExecResult) => {
     const end = () => {
       if (isClosed) return;
       void writeAll(stdout.writable, out);
@@ -79,7 +79,7 @@ export function attachedProcess(container: SimulatedContainer): ProcessSession {
   };
 }
 
-export function answeringStream(answer: (request: Uint8Array) => Uint8Array): ByteStream {
+export function requestResponseStream(answer: (request: Uint8Array) => Uint8Array): ByteStream {
   return new TransformStream<Uint8Array, Uint8Array>({
     transform: (chunk, controller) => controller.enqueue(answer(chunk)),
   });

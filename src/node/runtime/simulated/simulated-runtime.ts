@@ -20,13 +20,13 @@ import {
   type SandboxConfig,
   type SandboxStatus,
 } from "../types.ts";
-import { requireOrdinaryHandler } from "../runtime-handler.ts";
+import { requireDefaultRuntimeHandler } from "../runtime-handler.ts";
 import type { SandboxUsage } from "../usage/types.ts";
-import { killed, SimulatedContainer } from "./container.ts";
+import { sigkillExit, SimulatedContainer } from "./container.ts";
 import { SimulatedImages } from "./images.ts";
 import type { SimulatedRuntimeOptions } from "./scripts.ts";
-import { type CurrentUse, type SimulatedUse, simulatedUsage } from "./usage.ts";
-import { answeringStream, attachedProcess, simulatedProcess } from "./sessions.ts";
+import { type SimulatedUsageState, type SimulatedUsage, simulatedUsage } from "./usage.ts";
+import { requestResponseStream, attachedProcess, simulatedProcess } from "./sessions.ts";
 
 export interface SimulatedRuntime extends Runtime {
   /** Makes the container's process exit now. */
@@ -45,7 +45,7 @@ export interface SimulatedRuntime extends Runtime {
    */
   setAvailable(signal: EvictionSignal, part: number): void;
   /** Sets what the container uses from now on. By default it uses nothing. */
-  setUsage(containerId: string, usage: SimulatedUse): void;
+  setUsage(containerId: string, usage: SimulatedUsage): void;
   /** The number of calls per method, so that tests can check that the kubelet makes no unnecessary calls. */
   readonly calls: Readonly<Record<string, number>>;
 }
@@ -82,7 +82,7 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
   readonly #containers = new Map<string, SimulatedContainer>();
   readonly #listeners = new Set<(sandboxId: string) => void>();
   readonly #available: Partial<Record<EvictionSignal, number>> = {};
-  readonly #usage = new Map<string, CurrentUse>();
+  readonly #usage = new Map<string, SimulatedUsageState>();
   #idCount = 0;
   #addressCount = 0;
 
@@ -131,7 +131,7 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
 
   async runSandbox(config: SandboxConfig): Promise<string> {
     this.#count("runSandbox");
-    requireOrdinaryHandler(config, this.name);
+    requireDefaultRuntimeHandler(config, this.name);
     const { podNamespace, podName, podUid, attempt, labels, annotations } = config;
     const existing = [...this.#sandboxes.values()].find(
       ({ status }) => status.podUid === podUid && status.attempt === attempt && status.state === "ready",
@@ -243,7 +243,7 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
     this.#count("removeContainer");
     const container = this.#containers.get(id);
     if (!container) return;
-    container.exit(killed);
+    container.exit(sigkillExit);
     this.#containers.delete(id);
     this.#usage.delete(id);
     this.#notify(container.status.sandboxId);
@@ -266,7 +266,7 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
     this.#available[signal] = part;
   }
 
-  setUsage(id: string, usage: SimulatedUse): void {
+  setUsage(id: string, usage: SimulatedUsage): void {
     const before = this.#usage.get(id);
     const { atMs: untilMs, cpu } = simulatedUsage(this.#container(id), this.#world.clock.now(), before);
     this.#usage.set(id, { ...before, ...usage, counted: { untilMs, totalNs: cpu.totalNs } });
@@ -285,7 +285,7 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
   async dial(sandboxId: string, port: number): Promise<ByteStream> {
     this.#sandbox(sandboxId);
     const listener = this.#containersOf(sandboxId).find((each) => each.isRunning && each.script.listen?.[port]);
-    if (listener) return answeringStream(listener.script.listen![port]!);
+    if (listener) return requestResponseStream(listener.script.listen![port]!);
     throw new RuntimeError("NotRunning", `connect to port ${port}: connection refused`);
   }
 
@@ -299,7 +299,7 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
 
   killSandbox(id: string): void {
     const sandbox = this.#sandbox(id);
-    for (const container of this.#containersOf(id)) container.exit(killed);
+    for (const container of this.#containersOf(id)) container.exit(sigkillExit);
     if (sandbox.status.state === "notReady") return;
     sandbox.status = { ...sandbox.status, state: "notReady" };
     this.#notify(id);
@@ -357,7 +357,7 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
       sandbox.cancelFence = this.#world.clock.after(leftMs, () => this.#watchFence(id, sandbox));
       return;
     }
-    for (const container of this.#containersOf(id)) container.exit({ ...killed, reason: "Fenced" });
+    for (const container of this.#containersOf(id)) container.exit({ ...sigkillExit, reason: "Fenced" });
   }
 
   #notify(sandboxId: string): void {

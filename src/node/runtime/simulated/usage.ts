@@ -3,7 +3,7 @@ import type { ContainerUsage } from "../usage/types.ts";
 import type { SimulatedContainer } from "./container.ts";
 
 /** Usage set by a test or a simulation, which takes precedence over the script. */
-export interface SimulatedUse {
+export interface SimulatedUsage {
   readonly cpus?: number;
   readonly memoryBytes?: number;
   readonly processes?: number;
@@ -13,14 +13,14 @@ export interface SimulatedUse {
 }
 
 /** `counted` is the CPU time accumulated up to the last change in usage. */
-export interface CurrentUse extends SimulatedUse {
+export interface SimulatedUsageState extends SimulatedUsage {
   readonly counted?: { readonly untilMs: number; readonly totalNs: number };
 }
 
 export function simulatedUsage(
   { status, script }: SimulatedContainer,
   nowMs: number,
-  set: CurrentUse = {},
+  set: SimulatedUsageState = {},
 ): ContainerUsage {
   const { cpus = 0, memoryBytes = 0 } = { ...script.usage, ...set };
   const processes = set.processes ?? 1;

@@ -15,7 +15,7 @@ interface Connection {
  * A socket belongs to the namespace that its thread was in at creation. Bun.connect creates the socket before it
  * returns (node:net does not), so the thread only needs to be in the other namespace during synchronous code.
  */
-export async function dialIn(networkNamespace: string, port: number): Promise<ByteStream> {
+export async function dialInNamespace(networkNamespace: string, port: number): Promise<ByteStream> {
   const connection: Connection = { isEnded: false };
   const connected = await dialLoopback(port, (hostname) =>
     inNetworkNamespace(networkNamespace, () =>

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { parseCpuNs, parseUsage } from "./parse-cgroup.ts";
+import { parseCpuNs, parseCgroupUsage } from "./parse-cgroup.ts";
 
 const reader = (files: Readonly<Record<string, string>>) => (controller: string, file: string) =>
   files[`${controller}/${file}`] ?? files[file] ?? "";
@@ -23,7 +23,7 @@ test("parses cgroup v2 usage", () => {
     "pids.current": "9\n",
     "cgroup.procs": "12\n13\n",
   });
-  expect(parseUsage(2, read)).toEqual({
+  expect(parseCgroupUsage(2, read)).toEqual({
     cpu: {
       totalNs: 2.5e9,
       userNs: 2e9,
@@ -72,7 +72,7 @@ test("parses cgroup v1 usage", () => {
     "pids/pids.current": "9\n",
     "pids/cgroup.procs": "12\n13\n",
   });
-  expect(parseUsage(1, read)).toEqual({
+  expect(parseCgroupUsage(1, read)).toEqual({
     cpu: {
       totalNs: 2.5e9,
       userNs: 2e9,
@@ -103,5 +103,5 @@ test("parses cgroup v1 usage", () => {
 test("a cgroup that was just removed reports no usage", () => {
   const read = reader({});
   expect([parseCpuNs(1, read), parseCpuNs(2, read)]).toEqual([undefined, undefined]);
-  expect(parseUsage(2, read).memory.workingSetBytes).toBe(0);
+  expect(parseCgroupUsage(2, read).memory.workingSetBytes).toBe(0);
 });

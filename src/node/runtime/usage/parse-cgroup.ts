@@ -1,15 +1,15 @@
 /** Parses resource usage from cgroup v1 and v2 files. */
-import type { CpuUsage, DiskUsage, MemoryUsage, Pressure, ResourceUsage } from "./types.ts";
+import type { CpuUsage, DiskUsage, MemoryUsage, PsiStats, ResourceUsage } from "./types.ts";
 
 /** Returns the contents of a cgroup file, or "" if it does not exist. In v2, all controllers share one directory. */
-export type ReadGroupFile = (controller: string, file: string) => string;
+export type ReadCgroupFile = (controller: string, file: string) => string;
 
-export function parseUsage(version: 1 | 2, read: ReadGroupFile): Omit<ResourceUsage, "atMs"> {
+export function parseCgroupUsage(version: 1 | 2, read: ReadCgroupFile): Omit<ResourceUsage, "atMs"> {
   return version === 1 ? parseVersion1(read) : parseVersion2(read);
 }
 
 /** Reads only the CPU time, for cgroups whose other counters are not needed. */
-export function parseCpuNs(version: 1 | 2, read: ReadGroupFile): number | undefined {
+export function parseCpuNs(version: 1 | 2, read: ReadCgroupFile): number | undefined {
   const text = version === 1 ? read("cpuacct", "cpuacct.usage") : read("cpu", "cpu.stat");
   if (text === "") return undefined;
   return version === 1 ? Number(text) : field(text, "usage_usec") * 1000;
@@ -18,7 +18,7 @@ export function parseCpuNs(version: 1 | 2, read: ReadGroupFile): number | undefi
 /** `USER_HZ`, the unit of times in cpuacct.stat, is 100 on all architectures that Linux has now. */
 const tickNs = 1e7;
 
-function parseVersion1(read: ReadGroupFile): Omit<ResourceUsage, "atMs"> {
+function parseVersion1(read: ReadCgroupFile): Omit<ResourceUsage, "atMs"> {
   const times = read("cpuacct", "cpuacct.stat");
   const limited = read("cpu", "cpu.stat");
   const stat = read("memory", "memory.stat");
@@ -51,7 +51,7 @@ function parseVersion1(read: ReadGroupFile): Omit<ResourceUsage, "atMs"> {
   };
 }
 
-function parseVersion2(read: ReadGroupFile): Omit<ResourceUsage, "atMs"> {
+function parseVersion2(read: ReadCgroupFile): Omit<ResourceUsage, "atMs"> {
   const cpu = read("cpu", "cpu.stat");
   const pressure = {
     cpu: parsePressure(read("cpu", "cpu.pressure")),
@@ -76,7 +76,7 @@ const parseCpuStat = (text: string): CpuUsage => ({
   ...throttling(text, field(text, "throttled_usec") * 1000),
 });
 
-function parseMemory2(read: ReadGroupFile): MemoryUsage {
+function parseMemory2(read: ReadCgroupFile): MemoryUsage {
   const stat = read("memory", "memory.stat");
   const events = read("memory", "memory.events");
   const usageBytes = Number(read("memory", "memory.current"));
@@ -117,7 +117,7 @@ function parseIoStat(text: string): readonly DiskUsage[] {
 }
 
 /** Parses `some avg10=0.00 avg60=0.00 avg300=0.00 total=123`, and a line for `full`. */
-function parsePressure(text: string): Pressure | undefined {
+function parsePressure(text: string): PsiStats | undefined {
   const some = /^some .*total=(\d+)/m.exec(text)?.[1];
   if (some === undefined) return undefined;
   return { someUs: Number(some), fullUs: Number(/^full .*total=(\d+)/m.exec(text)?.[1] ?? 0) };

@@ -23,7 +23,7 @@ function trafficAt(numbers: readonly number[], start: number): TrafficCount {
 }
 
 /** Derives the counters for the pod's end of a veth pair from those of the host's end. */
-export const otherEnd = ({ received, sent }: NetworkUsage, device: string): NetworkUsage => ({
+export const vethPeerUsage = ({ received, sent }: NetworkUsage, device: string): NetworkUsage => ({
   device,
   received: sent,
   sent: received,

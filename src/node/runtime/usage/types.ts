@@ -9,7 +9,7 @@ export interface ResourceUsage {
   readonly processes: number;
   readonly threads: number;
   /** How long processes have stalled on each resource. Absent without PSI. */
-  readonly pressure?: Readonly<Record<"cpu" | "memory" | "io", Pressure>>;
+  readonly pressure?: Readonly<Record<"cpu" | "memory" | "io", PsiStats>>;
 }
 
 export interface CpuUsage {
@@ -47,7 +47,7 @@ export interface DiskUsage {
   readonly writes: number;
 }
 
-export interface Pressure {
+export interface PsiStats {
   /** The time during which at least one process was stalled. */
   readonly someUs: number;
   /** The time during which all processes were stalled. */

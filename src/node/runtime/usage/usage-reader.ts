@@ -1,8 +1,8 @@
 /** Reads the resource usage of a node's containers. */
 import { join } from "node:path";
 import type { CgroupLayout } from "../embedded/cgroup.ts";
-import { parseCpuNs, parseUsage, type ReadGroupFile } from "./parse-cgroup.ts";
-import { otherEnd, parseNetDev } from "./parse-net-dev.ts";
+import { parseCpuNs, parseCgroupUsage, type ReadCgroupFile } from "./parse-cgroup.ts";
+import { vethPeerUsage, parseNetDev } from "./parse-net-dev.ts";
 import type { ContainerUsage, SandboxUsage } from "./types.ts";
 import { OpenFiles } from "./open-files.ts";
 
@@ -39,7 +39,7 @@ export class UsageReader {
       found.push({
         sandboxId,
         cpuNs: cgroup === undefined ? undefined : parseCpuNs(this.#layout.version, this.#readerOf(cgroup)),
-        network: outside && otherEnd(outside, "eth0"),
+        network: outside && vethPeerUsage(outside, "eth0"),
         containers: new Map([...containers].map(([id, group]) => [id, this.#container(group)])),
       });
     }
@@ -54,11 +54,11 @@ export class UsageReader {
     return {
       atMs: this.#now(),
       cgroup: join("/", cgroup),
-      ...parseUsage(this.#layout.version, this.#readerOf(cgroup)),
+      ...parseCgroupUsage(this.#layout.version, this.#readerOf(cgroup)),
     };
   }
 
-  #readerOf(cgroup: string): ReadGroupFile {
+  #readerOf(cgroup: string): ReadCgroupFile {
     const { version, mounts } = this.#layout;
     return (controller, file) => {
       const mount = mounts[version === 1 ? controller : "unified"];

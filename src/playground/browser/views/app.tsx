@@ -3,13 +3,13 @@
  * time.
  */
 import { useEffect, useState } from "preact/hooks";
-import { Button, language, Logo, Messages, Notice, Preferences, Select, tell } from "#dashboard/browser/index.ts";
+import { Button, language, Logo, ToastList, Notice, Preferences, Select, showToast } from "#dashboard/browser/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { lessons } from "../../lessons/index.ts";
-import { fragmentOf } from "../../scenario.ts";
-import { solved } from "../progress.ts";
-import type { Visit } from "../visit.ts";
-import { words } from "../words.ts";
+import { scenarioToFragment } from "../../scenario.ts";
+import { solvedLessons } from "../progress.ts";
+import type { LessonSession } from "../visit.ts";
+import { localizedTexts } from "../words.ts";
 import { ClusterView } from "./cluster.tsx";
 import { DashboardView } from "./dashboard.tsx";
 import { EditorView } from "./editor.tsx";
@@ -20,13 +20,13 @@ const viewNames = ["lesson", "cluster", "editor", "terminal", "dashboard"] as co
 type ViewName = (typeof viewNames)[number];
 
 interface AppProps {
-  readonly visit: Visit;
+  readonly visit: LessonSession;
   readonly dashboardDocument: string;
   readonly onRestart: () => void;
 }
 
 export function App({ visit, dashboardDocument, onRestart }: AppProps) {
-  const t = words();
+  const t = localizedTexts();
   const [view, setView] = useState<ViewName>("lesson");
   const title = `${visit.lesson.title[language.value]} · kubun ${t.title}`;
   useEffect(() => {
@@ -39,7 +39,7 @@ export function App({ visit, dashboardDocument, onRestart }: AppProps) {
   };
   const options = lessons.map(
     ({ id, title: name }, index) =>
-      [id, `${index + 1}. ${name[language.value]}${solved.value.has(id) ? " ✓" : ""}`] as const,
+      [id, `${index + 1}. ${name[language.value]}${solvedLessons.value.has(id) ? " ✓" : ""}`] as const,
   );
   return (
     <div class="playground" data-view={view}>
@@ -73,23 +73,23 @@ export function App({ visit, dashboardDocument, onRestart }: AppProps) {
         <TerminalView visit={visit} />
         <DashboardView visit={visit} source={dashboardDocument} isShown={view === "dashboard"} />
       </main>
-      <Messages />
+      <ToastList />
     </div>
   );
 }
 
-async function share(visit: Visit): Promise<void> {
-  const t = words();
+async function share(visit: LessonSession): Promise<void> {
+  const t = localizedTexts();
   try {
-    const fragment = fragmentOf(await visit.share());
-    if (fragment === undefined) return tell(t.tooLarge, "bad");
+    const fragment = scenarioToFragment(await visit.share());
+    if (fragment === undefined) return showToast(t.tooLarge, "bad");
     history.replaceState(null, "", fragment);
   } catch (error) {
-    return tell(errorMessage(error), "bad");
+    return showToast(errorMessage(error), "bad");
   }
   // The clipboard API is unavailable over plain HTTP.
   await Promise.try(() => navigator.clipboard.writeText(location.href)).then(
-    () => tell(t.copied),
-    () => tell(t.linkReady),
+    () => showToast(t.copied),
+    () => showToast(t.linkReady),
   );
 }

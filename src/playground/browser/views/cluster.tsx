@@ -1,21 +1,21 @@
 /** The live cluster diagram: Ingresses and Services at the top, then the nodes with their pods, then the object tree. */
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { Button, Empty, Icon, language } from "#dashboard/browser/index.ts";
-import type { NodeFigure, Picture, PodFigure } from "../../engine/index.ts";
-import type { Visit } from "../visit.ts";
-import { words } from "../words.ts";
+import { Button, EmptyState, Icon, language } from "#dashboard/browser/index.ts";
+import type { NodeFigure, ClusterDiagram, PodFigure } from "../../engine/index.ts";
+import type { LessonSession } from "../visit.ts";
+import { localizedTexts } from "../words.ts";
 import { ObjectsView } from "./objects.tsx";
 import { SlowMotionView } from "./slow-motion.tsx";
 
 interface Shown {
-  readonly visit: Visit;
+  readonly visit: LessonSession;
 }
 
 /** A node with more pods shows them as dots. */
 const namedPodsMax = 8;
 
 export function ClusterView({ visit }: Shown) {
-  const t = words();
+  const t = localizedTexts();
   const picture = visit.picture.value;
   const steps = visit.steps.value;
   const [selected, setSelected] = useState<string | undefined>(undefined);
@@ -62,14 +62,14 @@ export function ClusterView({ visit }: Shown) {
           <ObjectsView picture={picture} />
         </>
       ) : (
-        <Empty>{t.starting}</Empty>
+        <EmptyState>{t.starting}</EmptyState>
       )}
     </section>
   );
 }
 
 /** Flashes the pod that answered a request. */
-function useAnswerFlash({ answer }: Visit) {
+function useAnswerFlash({ answer }: LessonSession) {
   const holder = useRef<HTMLElement>(null);
   useLayoutEffect(
     () =>
@@ -83,13 +83,13 @@ function useAnswerFlash({ answer }: Visit) {
 }
 
 interface EntrancesProps extends Shown {
-  readonly picture: Picture;
+  readonly picture: ClusterDiagram;
   /** Called with the hovered or focused Service, whose pods are then highlighted. */
   readonly onSelect: (service: string | undefined) => void;
 }
 
 function Entrances({ visit, picture: { routes, services }, onSelect }: EntrancesProps) {
-  const t = words();
+  const t = localizedTexts();
   const entrances = [
     ...routes.map(({ url, service }) => ({
       url,
@@ -136,7 +136,7 @@ interface Marks extends Shown {
 }
 
 function NodeCard({ visit, node: figure, marked }: Marks & { readonly node: NodeFigure }) {
-  const t = words();
+  const t = localizedTexts();
   const { name: node, isUp, isPartitioned, isServer, raft, pods } = figure;
   const state = isUp ? (isPartitioned ? "partition" : figure.state) : "off";
   const role = raft?.role === "leader" || raft?.role === "follower" ? raft.role : "candidate";
@@ -173,7 +173,7 @@ function NodeCard({ visit, node: figure, marked }: Marks & { readonly node: Node
 }
 
 function Pods({ visit, pods, marked }: Marks & { readonly pods: readonly PodFigure[] }) {
-  const t = words();
+  const t = localizedTexts();
   const isDense = pods.length > namedPodsMax;
   return (
     <ul class={isDense ? "pods dense" : "pods"}>

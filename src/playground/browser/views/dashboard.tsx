@@ -1,9 +1,9 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
-import type { Visit } from "../visit.ts";
-import { words } from "../words.ts";
+import type { LessonSession } from "../visit.ts";
+import { localizedTexts } from "../words.ts";
 
 interface DashboardProps {
-  readonly visit: Visit;
+  readonly visit: LessonSession;
   /** The frame's HTML. */
   readonly source: string;
   readonly isShown: boolean;
@@ -20,6 +20,6 @@ export function DashboardView({ visit, source, isShown }: DashboardProps) {
     return () => removeEventListener("message", takePort);
   }, [visit]);
   return isShown || frame.current ? (
-    <iframe ref={frame} class="dashboard" title={words().dashboard} srcdoc={source} />
+    <iframe ref={frame} class="dashboard" title={localizedTexts().dashboard} srcdoc={source} />
   ) : null;
 }

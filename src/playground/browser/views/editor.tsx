@@ -1,13 +1,19 @@
 import { useState } from "preact/hooks";
-import { Button, Empty, lazy, loadEditor, saveFile } from "#dashboard/browser/index.ts";
-import { limits } from "../../scenario.ts";
-import type { Visit } from "../visit.ts";
-import { words } from "../words.ts";
+import { Button, EmptyState, lazy, loadEditor, saveFile } from "#dashboard/browser/index.ts";
+import { playgroundLimits } from "../../scenario.ts";
+import type { LessonSession } from "../visit.ts";
+import { localizedTexts } from "../words.ts";
 
 const Editor = lazy(loadEditor);
 
-export function EditorView({ visit, onRun }: { readonly visit: Visit; readonly onRun: (line: string) => void }) {
-  const t = words();
+export function EditorView({
+  visit,
+  onRun,
+}: {
+  readonly visit: LessonSession;
+  readonly onRun: (line: string) => void;
+}) {
+  const t = localizedTexts();
   const files = visit.files.value;
   const names = Object.keys(files);
   const [chosen, setChosen] = useState(names[0]);
@@ -16,7 +22,7 @@ export function EditorView({ visit, onRun }: { readonly visit: Visit; readonly o
   const scriptName = visit.scriptName.value;
   const submit = () => onRun(isScript ? `node ${name}` : `kubectl apply -f ${name}`);
   const addFile = () => {
-    const free = Array.from({ length: limits.files }, (_, at) => `new-${at + 1}.yaml`).find(
+    const free = Array.from({ length: playgroundLimits.files }, (_, at) => `new-${at + 1}.yaml`).find(
       (each) => !names.includes(each),
     )!;
     visit.writeFile(free, "");
@@ -32,7 +38,9 @@ export function EditorView({ visit, onRun }: { readonly visit: Visit; readonly o
             </button>
           ))}
         </div>
-        {names.length < limits.files && <Button look="quiet" icon="create" label={t.newFile} onClick={addFile} />}
+        {names.length < playgroundLimits.files && (
+          <Button look="quiet" icon="create" label={t.newFile} onClick={addFile} />
+        )}
         {name && (
           <Button look="quiet" icon="download" label={t.download} onClick={() => saveFile(name, [files[name]!])} />
         )}
@@ -54,7 +62,7 @@ export function EditorView({ visit, onRun }: { readonly visit: Visit; readonly o
           onSubmit={submit}
         />
       ) : (
-        <Empty>{t.noFiles}</Empty>
+        <EmptyState>{t.noFiles}</EmptyState>
       )}
     </section>
   );

@@ -1,14 +1,14 @@
 import { Button, Icon, language, Notice } from "#dashboard/browser/index.ts";
-import { blocksOf, lessons, spansOf } from "../../lessons/index.ts";
-import type { Visit } from "../visit.ts";
-import { words } from "../words.ts";
+import { parseMarkdownBlocks, lessons, parseMarkdownSpans } from "../../lessons/index.ts";
+import type { LessonSession } from "../visit.ts";
+import { localizedTexts } from "../words.ts";
 
 interface Runs {
   readonly onRun: (line: string) => void;
 }
 
-export function LessonView({ visit, onRun }: Runs & { readonly visit: Visit }) {
-  const t = words();
+export function LessonView({ visit, onRun }: Runs & { readonly visit: LessonSession }) {
+  const t = localizedTexts();
   const { lesson, scenario } = visit;
   const { title, text, goals, hint } = lesson;
   const index = lessons.indexOf(lesson);
@@ -68,7 +68,7 @@ export function LessonView({ visit, onRun }: Runs & { readonly visit: Visit }) {
 function Prose({ text, onRun }: Runs & { readonly text: string }) {
   return (
     <div class="prose">
-      {blocksOf(text).map((block) =>
+      {parseMarkdownBlocks(text).map((block) =>
         block.type === "paragraph" ? (
           <p>
             <Inline text={block.text} />
@@ -80,7 +80,7 @@ function Prose({ text, onRun }: Runs & { readonly text: string }) {
                 {block.type === "list" ? (
                   <Inline text={line} />
                 ) : (
-                  <button type="button" lang="en" title={words().runCommand} onClick={() => onRun(line)}>
+                  <button type="button" lang="en" title={localizedTexts().runCommand} onClick={() => onRun(line)}>
                     <Icon name="resume" />
                     {line}
                   </button>
@@ -95,7 +95,7 @@ function Prose({ text, onRun }: Runs & { readonly text: string }) {
 }
 
 function Inline({ text }: { readonly text: string }) {
-  const shown = spansOf(text).map((span) =>
+  const shown = parseMarkdownSpans(text).map((span) =>
     span.type === "code" ? <code>{span.text}</code> : span.type === "term" ? <strong>{span.text}</strong> : span.text,
   );
   return <>{shown}</>;

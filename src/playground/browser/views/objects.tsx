@@ -1,13 +1,13 @@
 /** The objects behind the pods: each controller with what it owns, and each Service with its endpoints. */
 import type { ComponentChildren } from "preact";
-import type { OwnerFigure, Picture } from "../../engine/index.ts";
-import { words } from "../words.ts";
+import type { OwnerFigure, ClusterDiagram } from "../../engine/index.ts";
+import { localizedTexts } from "../words.ts";
 
 /** Further pods or endpoints are only counted. */
 const leavesMax = 8;
 
-export function ObjectsView({ picture: { owners, services } }: { readonly picture: Picture }) {
-  const t = words();
+export function ObjectsView({ picture: { owners, services } }: { readonly picture: ClusterDiagram }) {
+  const t = localizedTexts();
   if (owners.length + services.length === 0) return null;
   return (
     <ul class="objects" aria-label={t.objects}>

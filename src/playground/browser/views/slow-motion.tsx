@@ -2,10 +2,10 @@
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Button } from "#dashboard/browser/index.ts";
 import type { Message, Participant } from "#lab/library/public.ts";
-import type { Steps } from "../../engine/index.ts";
-import { sentenceOf } from "../../texts.ts";
-import type { Visit } from "../visit.ts";
-import { words } from "../words.ts";
+import type { SlowMotionSteps } from "../../engine/index.ts";
+import { describeClusterMessage } from "../../texts.ts";
+import type { LessonSession } from "../visit.ts";
+import { localizedTexts } from "../words.ts";
 
 type Component = Participant["component"];
 type Point = readonly [x: number, y: number];
@@ -27,10 +27,10 @@ export function SlowMotionView({
   visit,
   steps: { current, passed },
 }: {
-  readonly visit: Visit;
-  readonly steps: Steps;
+  readonly visit: LessonSession;
+  readonly steps: SlowMotionSteps;
 }) {
-  const t = words();
+  const t = localizedTexts();
   const [isPlaying, setPlaying] = useState(false);
   const step = () => void visit.act({ type: "step" });
   useEffect(() => {
@@ -44,7 +44,7 @@ export function SlowMotionView({
       <Diagram key={current?.number} message={current?.message} />
       <div class="story">
         <p class="caption" role="status" data-step={current?.number} data-verb={current?.message.verb}>
-          {current ? sentenceOf(current.message, t) : t.noMessage}
+          {current ? describeClusterMessage(current.message, t) : t.noMessage}
         </p>
         <div class="actions">
           <Button look="primary" icon="next" onClick={step}>
@@ -57,7 +57,7 @@ export function SlowMotionView({
         <ol ref={list} aria-label={t.messages} tabIndex={0}>
           {passed.map(({ number, message, isMinor }) => (
             <li key={number} class={isMinor ? "muted" : ""}>
-              {sentenceOf(message, t)}
+              {describeClusterMessage(message, t)}
             </li>
           ))}
         </ol>
@@ -86,7 +86,7 @@ function Diagram({ message }: { readonly message: Message | undefined }) {
       {components.map((each) => (
         <g class={active.includes(each) ? "party active" : "party"} transform={`translate(${centers[each].join(" ")})`}>
           <rect x={-half.width} y={-half.height} width={2 * half.width} height={2 * half.height} rx="7" />
-          <text y="5">{words().parties[each]}</text>
+          <text y="5">{localizedTexts().parties[each]}</text>
         </g>
       ))}
     </svg>

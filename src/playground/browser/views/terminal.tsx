@@ -4,11 +4,11 @@
  */
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { Button } from "#dashboard/browser/index.ts";
-import type { Visit } from "../visit.ts";
-import { words } from "../words.ts";
+import type { LessonSession } from "../visit.ts";
+import { localizedTexts } from "../words.ts";
 
-export function TerminalView({ visit }: { readonly visit: Visit }) {
-  const t = words();
+export function TerminalView({ visit }: { readonly visit: LessonSession }) {
+  const t = localizedTexts();
   const transcript = visit.transcript.value;
   const log = useRef<HTMLDivElement>(null);
   const field = useRef<HTMLInputElement>(null);

@@ -1,5 +1,5 @@
 import type { Lesson } from "../lesson.ts";
-import { deployment, documents } from "../manifests.ts";
+import { deployment, joinYamlDocuments } from "../manifests.ts";
 
 const lonely = `apiVersion: v1
 kind: Pod
@@ -12,7 +12,7 @@ spec:
       image: nginx:1.27
 `;
 
-export const why: Lesson = {
+export const introLesson: Lesson = {
   id: "why",
   title: { en: "Why orchestration?", ko: "왜 오케스트레이션인가?" },
   text: {
@@ -37,7 +37,7 @@ $ kubectl get pods -o wide
 
 명령을 누르면 실행됩니다. 그런 다음 고장을 내고, 어떤 파드가 돌아오는지 살펴보세요.`,
   },
-  setup: documents(deployment("shop", { replicas: 3 }), lonely),
+  setup: joinYamlDocuments(deployment("shop", { replicas: 3 }), lonely),
   goals: [
     {
       en: "Switch off `node-2` with its power button.",

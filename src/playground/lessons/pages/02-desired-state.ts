@@ -2,7 +2,7 @@ import { resourceReferences as resources } from "#api/client/index.ts";
 import type { Lesson } from "../lesson.ts";
 import { deployment } from "../manifests.ts";
 
-export const desiredState: Lesson = {
+export const desiredStateLesson: Lesson = {
   id: "desired-state",
   title: { en: "Desired state", ko: "원하는 상태" },
   text: {

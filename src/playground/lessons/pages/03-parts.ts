@@ -2,7 +2,7 @@ import { resourceReferences as resources } from "#api/client/index.ts";
 import type { Lesson } from "../lesson.ts";
 import { deployment } from "../manifests.ts";
 
-export const parts: Lesson = {
+export const controlPlaneLesson: Lesson = {
   id: "parts",
   title: { en: "Control plane and nodes", ko: "컨트롤 플레인과 노드" },
   text: {

@@ -1,7 +1,7 @@
 import { resourceReferences as resources } from "#api/client/index.ts";
 import type { Lesson } from "../lesson.ts";
 
-export const pod: Lesson = {
+export const podLesson: Lesson = {
   id: "pod",
   title: { en: "Pod", ko: "파드" },
   text: {

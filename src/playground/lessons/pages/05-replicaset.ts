@@ -1,13 +1,13 @@
 import { controllerOf } from "#api/index.ts";
-import type { Evidence, Lesson } from "../lesson.ts";
+import type { GoalContext, Lesson } from "../lesson.ts";
 import { deployment } from "../manifests.ts";
 
-async function managedPods(evidence: Evidence): Promise<string[]> {
+async function managedPods(evidence: GoalContext): Promise<string[]> {
   const pods = await evidence.readyPods("web");
   return pods.filter((pod) => controllerOf(pod)?.kind === "ReplicaSet").map(({ metadata }) => metadata.name!);
 }
 
-export const replicaSet: Lesson = {
+export const replicaSetLesson: Lesson = {
   id: "replicaset",
   title: { en: "ReplicaSet", ko: "레플리카셋" },
   text: {

@@ -1,17 +1,17 @@
 import { resourceReferences as resources } from "#api/client/index.ts";
-import type { Evidence, Lesson } from "../lesson.ts";
+import type { GoalContext, Lesson } from "../lesson.ts";
 import { deployment } from "../manifests.ts";
 
 /** The pause between pods makes the rollout slow enough to watch. */
 const web = deployment("web", { replicas: 4 }).replace("  selector:", "  minReadySeconds: 2\n  selector:");
 
-const imageOf = async (evidence: Evidence) =>
+const imageOf = async (evidence: GoalContext) =>
   (await evidence.get(resources.deployments, "web")).spec?.template.spec?.containers[0]?.image;
 
-const runsNewVersion = async (evidence: Evidence) =>
+const runsNewVersion = async (evidence: GoalContext) =>
   (await imageOf(evidence)) === "nginx:1.28" && evidence.hasRolledOut("web", 4);
 
-export const rollOut: Lesson = {
+export const deploymentLesson: Lesson = {
   id: "deployment",
   title: { en: "Deployment", ko: "디플로이먼트" },
   text: {

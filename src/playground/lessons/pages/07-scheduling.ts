@@ -2,7 +2,7 @@ import { resourceReferences as resources } from "#api/client/index.ts";
 import type { Lesson } from "../lesson.ts";
 import { deployment } from "../manifests.ts";
 
-export const scheduling: Lesson = {
+export const schedulingLesson: Lesson = {
   id: "scheduling",
   title: { en: "Scheduling", ko: "스케줄링" },
   text: {

@@ -1,8 +1,8 @@
 import { resourceReferences as resources } from "#api/client/index.ts";
 import type { Lesson } from "../lesson.ts";
-import { deployment, documents, service } from "../manifests.ts";
+import { deployment, joinYamlDocuments, service } from "../manifests.ts";
 
-export const services: Lesson = {
+export const serviceLesson: Lesson = {
   id: "service",
   title: { en: "Service", ko: "서비스" },
   text: {
@@ -37,7 +37,7 @@ $ kubectl get services
 
 그림에서 서비스를 몇 번 눌러, 어느 파드가 응답하는지 보세요.`,
   },
-  setup: documents(
+  setup: joinYamlDocuments(
     deployment("web", { replicas: 3 }),
     deployment("client", { image: "busybox", more: "\n          command: [sleep, infinity]" }),
   ),

@@ -1,6 +1,6 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Lesson } from "../lesson.ts";
-import { deployment, documents, namespace, service } from "../manifests.ts";
+import { deployment, joinYamlDocuments, namespace, service } from "../manifests.ts";
 
 const client = deployment("client", {
   image: "busybox",
@@ -11,7 +11,7 @@ const client = deployment("client", {
               value: http://api`,
 });
 
-export const dns: Lesson = {
+export const dnsLesson: Lesson = {
   id: "dns",
   title: { en: "DNS", ko: "DNS" },
   text: {
@@ -40,7 +40,7 @@ $ kubectl logs deployment/client --tail 3
 $ kubectl get services --all-namespaces
 $ kubectl exec deployment/client -- nslookup api`,
   },
-  setup: documents(
+  setup: joinYamlDocuments(
     namespace("backend"),
     deployment("api", { namespace: "backend" }),
     service("api", { namespace: "backend" }),

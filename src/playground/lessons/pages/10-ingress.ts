@@ -1,10 +1,10 @@
-import type { Evidence, Lesson } from "../lesson.ts";
-import { deployment, documents, ingress, service } from "../manifests.ts";
+import type { GoalContext, Lesson } from "../lesson.ts";
+import { deployment, joinYamlDocuments, ingress, service } from "../manifests.ts";
 
-const reaches = async (evidence: Evidence, name: string) =>
+const reaches = async (evidence: GoalContext, name: string) =>
   (await evidence.page(`http://${name}.example.com`)).includes(`I am ${name}-`);
 
-export const ingresses: Lesson = {
+export const ingressLesson: Lesson = {
   id: "ingress",
   title: { en: "Ingress", ko: "인그레스" },
   text: {
@@ -33,7 +33,7 @@ $ curl http://blog.example.com
 
 여기서는 어떤 호스트 이름이든 여러분의 클러스터로 연결됩니다. 그림에서 규칙을 누르면 요청이 전송됩니다.`,
   },
-  setup: documents(deployment("shop", { replicas: 2 }), service("shop"), deployment("blog"), service("blog")),
+  setup: joinYamlDocuments(deployment("shop", { replicas: 2 }), service("shop"), deployment("blog"), service("blog")),
   files: {
     "ingress.yaml": ingress("shop", "shop.example.com"),
   },

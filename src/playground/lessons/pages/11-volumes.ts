@@ -1,7 +1,7 @@
-import type { Evidence, Lesson } from "../lesson.ts";
-import { deployment, documents } from "../manifests.ts";
+import type { GoalContext, Lesson } from "../lesson.ts";
+import { deployment, joinYamlDocuments } from "../manifests.ts";
 
-const notes = documents(
+const notes = joinYamlDocuments(
   deployment("notes", {
     more: `
           volumeMounts:
@@ -23,17 +23,17 @@ spec:
 `,
 );
 
-const podWithClaim = async (evidence: Evidence) =>
+const podWithClaim = async (evidence: GoalContext) =>
   (await evidence.readyPods("notes")).find(({ spec }) => spec?.volumes?.some((each) => each.persistentVolumeClaim));
 
 /** Returns the pod's UID if it no longer serves the default nginx page. */
-async function podWithNote(evidence: Evidence): Promise<string | undefined> {
+async function podWithNote(evidence: GoalContext): Promise<string | undefined> {
   const pod = await podWithClaim(evidence);
   const hasNote = pod && !(await evidence.page(`http://${pod.status?.podIP}`)).startsWith("Welcome to nginx");
   return hasNote ? pod.metadata.uid : undefined;
 }
 
-export const volumes: Lesson = {
+export const volumesLesson: Lesson = {
   id: "volumes",
   title: { en: "Volumes", ko: "볼륨" },
   text: {

@@ -1,5 +1,5 @@
 import type { Lesson } from "../lesson.ts";
-import { deployment, documents } from "../manifests.ts";
+import { deployment, joinYamlDocuments } from "../manifests.ts";
 
 const settings = `apiVersion: v1
 kind: ConfigMap
@@ -31,7 +31,7 @@ const web = deployment("web", {
             name: page`,
 });
 
-export const config: Lesson = {
+export const configLesson: Lesson = {
   id: "config",
   title: { en: "ConfigMap and Secret", ko: "컨피그맵과 시크릿" },
   text: {
@@ -56,7 +56,7 @@ $ kubectl get secret login -o yaml
 
 시크릿의 값은 암호처럼 보이지만 base64는 암호화가 아닙니다. 진짜 시크릿은 Git에 올리지 마세요.`,
   },
-  setup: documents(settings, web),
+  setup: joinYamlDocuments(settings, web),
   files: {
     "config.yaml": settings,
     "web.yaml": web,

@@ -1,10 +1,10 @@
 import { resourceReferences as resources } from "#api/client/index.ts";
 import type { SubjectAccessReview } from "#api/types/authorization.v1.ts";
-import type { Evidence, Lesson } from "../lesson.ts";
-import { documents, namespace } from "../manifests.ts";
+import type { GoalContext, Lesson } from "../lesson.ts";
+import { joinYamlDocuments, namespace } from "../manifests.ts";
 
 /** `request` has the form `VERB RESOURCE NAMESPACE`. */
-async function isAllowed({ cluster }: Evidence, request: string): Promise<boolean> {
+async function isAllowed({ cluster }: GoalContext, request: string): Promise<boolean> {
   const [verb, resource, inside] = request.split(" ");
   const spec = {
     user: "system:serviceaccount:team:monitor",
@@ -16,7 +16,7 @@ async function isAllowed({ cluster }: Evidence, request: string): Promise<boolea
   return status?.allowed === true;
 }
 
-export const rbac: Lesson = {
+export const rbacLesson: Lesson = {
   id: "rbac",
   title: { en: "Namespaces and RBAC", ko: "네임스페이스와 RBAC" },
   text: {
@@ -48,7 +48,7 @@ $ kubectl apply -f team.yaml
 $ kubectl describe role pod-reader -n team`,
   },
   files: {
-    "team.yaml": documents(
+    "team.yaml": joinYamlDocuments(
       namespace("team"),
       `apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

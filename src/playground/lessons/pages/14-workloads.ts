@@ -2,7 +2,7 @@ import { resourceReferences as resources } from "#api/client/index.ts";
 import type { Lesson } from "../lesson.ts";
 import { deployment } from "../manifests.ts";
 
-export const workloads: Lesson = {
+export const workloadsLesson: Lesson = {
   id: "workloads",
   title: { en: "DaemonSet, StatefulSet and Job", ko: "데몬셋, 스테이트풀셋, 잡" },
   text: {

@@ -1,10 +1,10 @@
 import { resourceReferences as resources } from "#api/client/index.ts";
-import type { Evidence, Lesson } from "../lesson.ts";
-import { deployment, documents, service } from "../manifests.ts";
+import type { GoalContext, Lesson } from "../lesson.ts";
+import { deployment, joinYamlDocuments, service } from "../manifests.ts";
 
-const autoscalerOf = (evidence: Evidence) => evidence.get(resources.horizontalPodAutoscalers, "web");
+const autoscalerOf = (evidence: GoalContext) => evidence.get(resources.horizontalPodAutoscalers, "web");
 
-export const autoscaling: Lesson = {
+export const autoscalingLesson: Lesson = {
   id: "autoscaling",
   title: { en: "Autoscaling", ko: "오토스케일링" },
   text: {
@@ -35,7 +35,7 @@ $ kubectl top pods
 
 측정에는 시간이 걸립니다. “+1분”을 누르세요.`,
   },
-  setup: documents(
+  setup: joinYamlDocuments(
     deployment("web", { more: "\n          resources: { requests: { cpu: 200m } }" }),
     service("web"),
     deployment("load", {

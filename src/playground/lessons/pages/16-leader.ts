@@ -2,7 +2,7 @@ import { resourceReferences as resources } from "#api/client/index.ts";
 import type { Lesson } from "../lesson.ts";
 import { deployment } from "../manifests.ts";
 
-export const leader: Lesson = {
+export const leaderLesson: Lesson = {
   id: "leader",
   title: { en: "A leader dies", ko: "리더가 죽으면" },
   text: {

@@ -54,7 +54,7 @@ watch("Website", async (website) => {
 });
 `;
 
-export const controller: Lesson = {
+export const controllerLesson: Lesson = {
   id: "controller",
   title: { en: "Write your own controller", ko: "나만의 컨트롤러" },
   text: {

@@ -1,7 +1,7 @@
 import type { Lesson } from "../lesson.ts";
-import { shop } from "../manifests.ts";
+import { shopManifest } from "../manifests.ts";
 
-export const realCluster: Lesson = {
+export const realClusterLesson: Lesson = {
   id: "real-cluster",
   title: { en: "A real cluster", ko: "진짜 클러스터로" },
   text: {
@@ -30,9 +30,9 @@ Add more machines with \`agent join\`, as the documentation explains. Everything
 
 다른 머신은 \`agent join\`으로 합류시키며, 방법은 문서에 나와 있습니다. 여기서 배운 것은 다른 모든 쿠버네티스에서도 그대로 통합니다.`,
   },
-  setup: shop,
+  setup: shopManifest,
   files: {
-    "shop.yaml": shop,
+    "shop.yaml": shopManifest,
   },
   goals: [],
 };

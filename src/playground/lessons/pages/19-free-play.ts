@@ -1,7 +1,7 @@
 import type { Lesson } from "../lesson.ts";
-import { shop } from "../manifests.ts";
+import { shopManifest } from "../manifests.ts";
 
-export const freePlay: Lesson = {
+export const freePlayLesson: Lesson = {
   id: "free-play",
   title: { en: "Free play", ko: "자유 실습" },
   text: {
@@ -32,7 +32,7 @@ $ help
   },
   servers: 3,
   files: {
-    "shop.yaml": shop,
+    "shop.yaml": shopManifest,
   },
   goals: [],
 };

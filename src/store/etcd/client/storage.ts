@@ -6,10 +6,10 @@
  */
 import { type Cancel, errorMessage, randomId, type World } from "#lib/base/index.ts";
 import { connectGrpc, RpcError } from "#lib/grpc/index.ts";
-import type { ClientMethod, ClientTls, GrpcConnection, Init } from "#lib/grpc/index.ts";
+import type { ClientMethod, ClientTls, GrpcConnection, MessageInit } from "#lib/grpc/index.ts";
 import { StorageError } from "#store/mvcc/index.ts";
 import type {
-  Applied,
+  AppliedRevision,
   GrantedLease,
   LeaseReader,
   LeaseTimeToLive,
@@ -195,7 +195,7 @@ class RemoteStorage implements EtcdStorage {
     return { ttlSeconds: ttl };
   }
 
-  async leaseRevoke(id: number): Promise<Applied> {
+  async leaseRevoke(id: number): Promise<AppliedRevision> {
     return appliedAt(await this.#unary(revokeMethod, { id: BigInt(id) }, { isWrite: true }));
   }
 
@@ -211,7 +211,7 @@ class RemoteStorage implements EtcdStorage {
     return { ttlSeconds: lease.ttl, grantedTtlSeconds: lease.grantedTtl, keys: lease.keys };
   }
 
-  async compact(revision: number): Promise<Applied> {
+  async compact(revision: number): Promise<AppliedRevision> {
     return appliedAt(await this.#unary(compactMethod, { revision }, { isWrite: true }));
   }
 
@@ -229,7 +229,7 @@ class RemoteStorage implements EtcdStorage {
 
   async #unary<Request, Response extends { readonly header: ResponseHeader | undefined }>(
     called: ClientMethod<Request, Response>,
-    request: Init<Request>,
+    request: MessageInit<Request>,
     options: { readonly isWrite: boolean },
   ): Promise<Response> {
     const attempt: Attempt = (connection, onDone) => connection.unary(called, request, onDone);
@@ -315,7 +315,7 @@ function finalError(error: RpcError, isWriting: boolean): unknown {
   // For a write, "leader changed" does not reveal whether it was committed.
   if (type !== undefined && type !== "NotLeader") return storageError(type, error);
   if (error.isUnsent) return undefined;
-  if (error.code === "ResourceExhausted") return storageError("TooLarge", error);
+  if (error.code === "ResourceExhausted") return storageError("ArchiveTooLargeError", error);
   if (permanentCodes.has(error.code)) return error;
   return isWriting ? outcomeUnknown(error) : undefined;
 }
@@ -370,6 +370,6 @@ function addressOf(endpoint: string): { readonly hostname: string; readonly port
   return { hostname: url.hostname.replace(/^\[|\]$/g, ""), port, isSecure };
 }
 
-const appliedAt = ({ header }: { readonly header?: Applied | undefined }): Applied => ({
+const appliedAt = ({ header }: { readonly header?: AppliedRevision | undefined }): AppliedRevision => ({
   revision: header?.revision ?? 0,
 });

@@ -7,7 +7,7 @@ import { eventToWire } from "../convert.ts";
 import { WatchResponseShared } from "../messages.ts";
 import type { ResponseHeader } from "../messages.ts";
 
-export interface EventAnswer {
+export interface EncodedWatchResponse {
   /** The encoded WatchResponse without the watch ID. */
   readonly bytes: Uint8Array;
   /** Index of the first event not included. */
@@ -29,18 +29,18 @@ export interface EventSpan {
  * Approximate maximum response size. Responses are split at revision boundaries, or anywhere if the client accepts
  * fragments.
  */
-export const responseBytes = 1024 * 1024;
+export const watchResponseBytesMax = 1024 * 1024;
 
 export class EventEncoder {
   readonly #header: (revision: number) => ResponseHeader;
   /** Cleared at the end of each event loop turn. */
-  readonly #answers = new Map<readonly StorageEvent[], Map<number, EventAnswer>>();
+  readonly #answers = new Map<readonly StorageEvent[], Map<number, EncodedWatchResponse>>();
 
   constructor(header: (revision: number) => ResponseHeader) {
     this.#header = header;
   }
 
-  answer(events: readonly StorageEvent[], span: EventSpan): EventAnswer {
+  answer(events: readonly StorageEvent[], span: EventSpan): EncodedWatchResponse {
     if (this.#answers.size === 0) queueMicrotask(() => this.#answers.clear());
     let answers = this.#answers.get(events);
     if (answers === undefined) this.#answers.set(events, (answers = new Map()));
@@ -50,7 +50,7 @@ export class EventEncoder {
     return answer;
   }
 
-  #encode(events: readonly StorageEvent[], { from, revision, fragment }: EventSpan): EventAnswer {
+  #encode(events: readonly StorageEvent[], { from, revision, fragment }: EventSpan): EncodedWatchResponse {
     const end = endOfAnswer(events, from, fragment);
     const isWhole = end === events.length || isBetweenRevisions(events, end);
     const bytes = WatchResponseShared.encode({
@@ -66,7 +66,7 @@ function endOfAnswer(events: readonly StorageEvent[], from: number, fragment: bo
   let size = sizeOf(events[from]!);
   for (let i = from + 1; i < events.length; i++) {
     size += sizeOf(events[i]!);
-    if (size > responseBytes && (fragment || isBetweenRevisions(events, i))) return i;
+    if (size > watchResponseBytesMax && (fragment || isBetweenRevisions(events, i))) return i;
   }
   return events.length;
 }

@@ -1,7 +1,7 @@
 /** etcd's KV service: Range, Put, DeleteRange, Txn and Compact. */
 import { unreachable } from "#lib/base/index.ts";
-import type { Init, MessageOf, Method } from "#lib/grpc/index.ts";
-import { unary } from "#lib/grpc/index.ts";
+import type { MessageInit, MessageOf, GrpcMethod } from "#lib/grpc/index.ts";
+import { unaryMethod } from "#lib/grpc/index.ts";
 import type {
   KeyValue,
   Op,
@@ -34,13 +34,13 @@ import type { EtcdApiOptions } from "./types.ts";
 /** Maximum number of comparisons, and of operations per branch. Matches etcd's default. */
 export const txnOpsMax = 128;
 
-export type HeaderMaker = (revision: number) => ResponseHeader;
+export type ResponseHeaderFactory = (revision: number) => ResponseHeader;
 
 export function kvMethods(
   { storage }: Pick<EtcdApiOptions, "storage">,
-  header: HeaderMaker,
+  header: ResponseHeaderFactory,
   readOnly: ReadOnlyKeys,
-): [string, Method][] {
+): [string, GrpcMethod][] {
   /** Not `async`, because every write takes this path. */
   const txn = <Answer>(request: TxnRequest, answer: (response: TxnResponse) => Answer): Promise<Answer> => {
     readOnly.check(request.success);
@@ -53,7 +53,7 @@ export function kvMethods(
   return [
     [
       "/etcdserverpb.KV/Range",
-      unary(WireRangeRequest, WireRangeResponse, async (wire) => {
+      unaryMethod(WireRangeRequest, WireRangeResponse, async (wire) => {
         checkRange(wire);
         try {
           const response = shaped(await storage.range(rangeRequest(wire)), wire);
@@ -65,7 +65,7 @@ export function kvMethods(
     ],
     [
       "/etcdserverpb.KV/Put",
-      unary(PutRequest, PutResponse, (wire) =>
+      unaryMethod(PutRequest, PutResponse, (wire) =>
         txn(single(putOp(wire)), ({ responses: [put], revision }) => ({
           header: header(revision),
           prevKv: put?.type === "put" ? put.prevKv : undefined,
@@ -74,7 +74,7 @@ export function kvMethods(
     ],
     [
       "/etcdserverpb.KV/DeleteRange",
-      unary(DeleteRangeRequest, DeleteRangeResponse, (wire) =>
+      unaryMethod(DeleteRangeRequest, DeleteRangeResponse, (wire) =>
         txn(single(deleteOp(wire)), ({ responses: [removed], revision }) => ({
           header: header(revision),
           ...(removed?.type === "delete" ? { deleted: removed.deleted, prevKvs: removed.prevKvs } : {}),
@@ -83,13 +83,13 @@ export function kvMethods(
     ],
     [
       "/etcdserverpb.KV/Txn",
-      unary(WireTxnRequest, WireTxnResponse, (wire) =>
+      unaryMethod(WireTxnRequest, WireTxnResponse, (wire) =>
         txn(txnRequest(wire), (response) => ({ header: header(response.revision), ...txnBody(response, wire) })),
       ),
     ],
     [
       "/etcdserverpb.KV/Compact",
-      unary(CompactionRequest, HeaderOnly, async ({ revision }) => {
+      unaryMethod(CompactionRequest, HeaderOnly, async ({ revision }) => {
         try {
           const applied = await storage.compact(revision);
           return { header: header(applied.revision) };
@@ -165,11 +165,11 @@ function requestOp(wire: RequestOp): Op {
 
 // --- Responses
 
-function rangeBody(response: RangeResponse): Init<Omit<MessageOf<typeof WireRangeResponse>, "header">> {
+function rangeBody(response: RangeResponse): MessageInit<Omit<MessageOf<typeof WireRangeResponse>, "header">> {
   return { kvs: response.kvs, more: response.more, count: response.count };
 }
 
-function txnBody(response: TxnResponse, wire: WireTxnRequest): Init<Omit<WireTxnResponse, "header">> {
+function txnBody(response: TxnResponse, wire: WireTxnRequest): MessageInit<Omit<WireTxnResponse, "header">> {
   const ops = response.succeeded ? wire.success : wire.failure;
   return {
     succeeded: response.succeeded,
@@ -178,7 +178,7 @@ function txnBody(response: TxnResponse, wire: WireTxnRequest): Init<Omit<WireTxn
 }
 
 /** As in etcd, the header of a nested response contains only the revision. */
-function responseOp(response: OpResponse, wire: RequestOp, revision: number): Init<ResponseOp> {
+function responseOp(response: OpResponse, wire: RequestOp, revision: number): MessageInit<ResponseOp> {
   switch (response.type) {
     case "range":
       return { range: { header: { revision: response.revision }, ...rangeBody(shaped(response, wire.range!)) } };

@@ -1,9 +1,9 @@
 /** etcd's Lease service. */
-import { RpcError, stream, unary } from "#lib/grpc/index.ts";
-import type { Method } from "#lib/grpc/index.ts";
+import { RpcError, streamMethod, unaryMethod } from "#lib/grpc/index.ts";
+import type { GrpcMethod } from "#lib/grpc/index.ts";
 import { StorageError } from "#store/mvcc/index.ts";
 import { etcdError, rpcErrorOf } from "../errors.ts";
-import type { HeaderMaker } from "./kv.ts";
+import type { ResponseHeaderFactory } from "./kv.ts";
 import {
   Empty,
   HeaderOnly,
@@ -23,9 +23,9 @@ const ttlSecondsMax = 9_000_000_000;
 
 export function leaseMethods(
   { storage }: Pick<EtcdApiOptions, "storage">,
-  header: HeaderMaker,
+  header: ResponseHeaderFactory,
   readOnly: ReadOnlyKeys,
-): [string, Method][] {
+): [string, GrpcMethod][] {
   /** Header for calls that bypass the log. A write's response instead carries the revision at which it was applied. */
   const head = () => header(storage.revision);
 
@@ -52,7 +52,7 @@ export function leaseMethods(
   return [
     [
       "/etcdserverpb.Lease/LeaseGrant",
-      unary(LeaseGrantRequest, LeaseGrantResponse, async ({ id, ttl }) => {
+      unaryMethod(LeaseGrantRequest, LeaseGrantResponse, async ({ id, ttl }) => {
         if (ttl > ttlSecondsMax) throw etcdError("leaseTtlTooLarge");
         const wanted = id === 0n ? undefined : leaseNumber(id);
         if (id !== 0n && wanted === undefined) {
@@ -71,7 +71,7 @@ export function leaseMethods(
     ],
     [
       "/etcdserverpb.Lease/LeaseRevoke",
-      unary(LeaseIdRequest, HeaderOnly, async ({ id }) => {
+      unaryMethod(LeaseIdRequest, HeaderOnly, async ({ id }) => {
         const number = leaseNumber(id);
         if (number === undefined) throw etcdError("leaseNotFound");
         try {
@@ -85,7 +85,7 @@ export function leaseMethods(
     ],
     [
       "/etcdserverpb.Lease/LeaseKeepAlive",
-      stream(LeaseIdRequest, LeaseKeepAliveResponse, (call) => ({
+      streamMethod(LeaseIdRequest, LeaseKeepAliveResponse, (call) => ({
         onMessage: async ({ id }) => {
           const ttl = await keepAlive(id);
           call.send({ header: head(), id, ttl });
@@ -97,7 +97,7 @@ export function leaseMethods(
     ],
     [
       "/etcdserverpb.Lease/LeaseTimeToLive",
-      unary(LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, async ({ id, keys }) => {
+      unaryMethod(LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, async ({ id, keys }) => {
         if (storage.leaseTimeToLive === undefined) throw unknownLeases();
         const number = leaseNumber(id);
         const lease = number === undefined ? undefined : await storage.leaseTimeToLive(number);
@@ -113,7 +113,7 @@ export function leaseMethods(
     ],
     [
       "/etcdserverpb.Lease/LeaseLeases",
-      unary(Empty, LeaseLeasesResponse, async () => {
+      unaryMethod(Empty, LeaseLeasesResponse, async () => {
         if (storage.leases === undefined) throw unknownLeases();
         const ids = [...(await storage.leases())].sort((left, right) => left - right);
         return { header: head(), leases: ids.map((id) => ({ id: BigInt(id) })) };

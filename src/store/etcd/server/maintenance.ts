@@ -1,10 +1,10 @@
 /** etcd's Maintenance service. Unsupported methods return an error that names the alternative. */
 import { sleep } from "#lib/base/index.ts";
-import { RpcError, stream, unary } from "#lib/grpc/index.ts";
-import type { MessageOf, Method, ServerCall, StreamHandler } from "#lib/grpc/index.ts";
+import { RpcError, streamMethod, unaryMethod } from "#lib/grpc/index.ts";
+import type { MessageOf, GrpcMethod, ServerCall, StreamHandler } from "#lib/grpc/index.ts";
 import type { KeyValue } from "#store/mvcc/index.ts";
 import { rpcErrorOf } from "../errors.ts";
-import type { HeaderMaker } from "./kv.ts";
+import type { ResponseHeaderFactory } from "./kv.ts";
 import {
   alarmActions,
   AlarmRequest,
@@ -18,7 +18,7 @@ import {
   StatusResponse,
 } from "../messages.ts";
 import { createSha256 } from "../snapshot/sha256.ts";
-import { planSnapshot, readContents } from "../snapshot/snapshot-writer.ts";
+import { planSnapshot, readSnapshotContents } from "../snapshot/snapshot-writer.ts";
 import type { SnapshotContents } from "../snapshot/snapshot-writer.ts";
 import type { EtcdApiOptions } from "./types.ts";
 
@@ -32,8 +32,8 @@ const hashedPerTurn = 5_000;
 
 export function maintenanceMethods(
   { world, storage, status }: EtcdApiOptions,
-  header: HeaderMaker,
-): [string, Method][] {
+  header: ResponseHeaderFactory,
+): [string, GrpcMethod][] {
   const head = () => header(storage.revision);
 
   /**
@@ -55,13 +55,13 @@ export function maintenanceMethods(
 
   const contents = async (): Promise<SnapshotContents> => {
     const { raftTerm, raftAppliedIndex } = status();
-    return { ...(await readContents(storage)), raftTerm, raftIndex: raftAppliedIndex };
+    return { ...(await readSnapshotContents(storage)), raftTerm, raftIndex: raftAppliedIndex };
   };
 
   return [
     [
       "/etcdserverpb.Maintenance/Status",
-      unary(Empty, StatusResponse, () => {
+      unaryMethod(Empty, StatusResponse, () => {
         const now = status();
         return {
           header: head(),
@@ -82,7 +82,7 @@ export function maintenanceMethods(
     ],
     [
       "/etcdserverpb.Maintenance/Alarm",
-      unary(AlarmRequest, AlarmResponse, ({ action }) => {
+      unaryMethod(AlarmRequest, AlarmResponse, ({ action }) => {
         if (alarmActions[action] === "activate") {
           throw new RpcError(
             "Unimplemented",
@@ -93,33 +93,33 @@ export function maintenanceMethods(
         return { header: head(), alarms: isOutOfSpace ? [{ memberId, alarm: noSpaceAlarm }] : [] };
       }),
     ],
-    ["/etcdserverpb.Maintenance/Hash", unary(Empty, HashResponse, () => hash(0))],
+    ["/etcdserverpb.Maintenance/Hash", unaryMethod(Empty, HashResponse, () => hash(0))],
     [
       "/etcdserverpb.Maintenance/HashKV",
-      unary(HashKvRequest, HashKvResponse, async ({ revision }) => {
+      unaryMethod(HashKvRequest, HashKvResponse, async ({ revision }) => {
         const result = await hash(Math.max(0, revision));
         return { ...result, compactRevision: status().compactRevision };
       }),
     ],
     [
       "/etcdserverpb.Maintenance/Snapshot",
-      stream(Empty, SnapshotResponse, (call) => new SnapshotStream(call, contents, header)),
+      streamMethod(Empty, SnapshotResponse, (call) => new SnapshotStream(call, contents, header)),
     ],
     // Space is reclaimed continuously, so there is nothing to do.
-    ["/etcdserverpb.Maintenance/Defragment", unary(Empty, HeaderOnly, () => ({ header: head() }))],
-    refused(
+    ["/etcdserverpb.Maintenance/Defragment", unaryMethod(Empty, HeaderOnly, () => ({ header: head() }))],
+    unimplementedMethod(
       "/etcdserverpb.Maintenance/MoveLeader",
       "leadership is transferred automatically when the leader leaves or fails",
     ),
-    refused("/etcdserverpb.Maintenance/Downgrade", "this datastore does not support etcd downgrades"),
+    unimplementedMethod("/etcdserverpb.Maintenance/Downgrade", "this datastore does not support etcd downgrades"),
   ];
 }
 
 /** Returns a handler that fails with Unimplemented. `sentence` tells the user what to do instead. */
-export function refused(path: string, sentence: string): [string, Method] {
+export function unimplementedMethod(path: string, sentence: string): [string, GrpcMethod] {
   return [
     path,
-    unary(Empty, Empty, () => {
+    unaryMethod(Empty, Empty, () => {
       throw new RpcError("Unimplemented", sentence);
     }),
   ];
@@ -147,7 +147,7 @@ async function hashOf(kvs: readonly KeyValue[], turn: () => Promise<void>): Prom
 class SnapshotStream implements StreamHandler<unknown> {
   readonly #call: ServerCall<MessageOf<typeof SnapshotResponse>>;
   readonly #contents: () => Promise<SnapshotContents>;
-  readonly #header: HeaderMaker;
+  readonly #header: ResponseHeaderFactory;
   /** The revision of the snapshot, once it has been read. */
   #revision = 0;
   readonly #sha256 = createSha256();
@@ -159,7 +159,7 @@ class SnapshotStream implements StreamHandler<unknown> {
   constructor(
     call: ServerCall<MessageOf<typeof SnapshotResponse>>,
     contents: () => Promise<SnapshotContents>,
-    header: HeaderMaker,
+    header: ResponseHeaderFactory,
   ) {
     this.#call = call;
     this.#contents = contents;

@@ -1,12 +1,12 @@
 /** All methods of etcd's v3 API, by path. */
-import { RpcError, stream, unary } from "#lib/grpc/index.ts";
-import type { Method } from "#lib/grpc/index.ts";
+import { RpcError, streamMethod, unaryMethod } from "#lib/grpc/index.ts";
+import type { GrpcMethod } from "#lib/grpc/index.ts";
 import { etcdError, rpcErrorOf } from "../errors.ts";
 import { EventEncoder } from "./event-encoder.ts";
 import { kvMethods } from "./kv.ts";
-import type { HeaderMaker } from "./kv.ts";
+import type { ResponseHeaderFactory } from "./kv.ts";
 import { leaseMethods } from "./lease.ts";
-import { maintenanceMethods, refused } from "./maintenance.ts";
+import { maintenanceMethods, unimplementedMethod } from "./maintenance.ts";
 import {
   AuthStatusResponse,
   Empty,
@@ -41,45 +41,48 @@ const authMethods = [
 ] as const;
 const memberMethods = ["MemberAdd", "MemberRemove", "MemberUpdate", "MemberPromote"] as const;
 
-export function etcdMethods(options: EtcdApiOptions): ReadonlyMap<string, Method> {
+export function etcdMethods(options: EtcdApiOptions): ReadonlyMap<string, GrpcMethod> {
   const { status, readOnlyPrefixes } = options;
-  const header: HeaderMaker = (revision) => {
+  const header: ResponseHeaderFactory = (revision) => {
     const { clusterId, memberId, raftTerm } = status();
     return { clusterId, memberId, revision, raftTerm };
   };
   const readOnly = new ReadOnlyKeys(readOnlyPrefixes);
-  return new Map<string, Method>([
+  return new Map<string, GrpcMethod>([
     ...kvMethods(options, header, readOnly),
     ...leaseMethods(options, header, readOnly),
     ...maintenanceMethods(options, header),
     ["/etcdserverpb.Watch/Watch", watchMethod(options, header)],
     [
       "/etcdserverpb.Cluster/MemberList",
-      unary(MemberListRequest, MemberListResponse, () => ({
+      unaryMethod(MemberListRequest, MemberListResponse, () => ({
         header: header(options.storage.revision),
         members: status().members,
       })),
     ],
     ...memberMethods.map((name) =>
-      refused(`/etcdserverpb.Cluster/${name}`, "manage members with 'agent join', 'agent leave' and 'agent member'"),
+      unimplementedMethod(
+        `/etcdserverpb.Cluster/${name}`,
+        "manage members with 'agent join', 'agent leave' and 'agent member'",
+      ),
     ),
     [
       "/etcdserverpb.Auth/AuthStatus",
-      unary(Empty, AuthStatusResponse, () => ({ header: header(options.storage.revision), enabled: false })),
+      unaryMethod(Empty, AuthStatusResponse, () => ({ header: header(options.storage.revision), enabled: false })),
     ],
-    ...authMethods.map((name): [string, Method] => [`/etcdserverpb.Auth/${name}`, authDisabled]),
-    ["/grpc.health.v1.Health/Check", unary(Empty, HealthCheckResponse, () => ({ status: healthServing }))],
+    ...authMethods.map((name): [string, GrpcMethod] => [`/etcdserverpb.Auth/${name}`, authDisabled]),
+    ["/grpc.health.v1.Health/Check", unaryMethod(Empty, HealthCheckResponse, () => ({ status: healthServing }))],
   ]);
 }
 
 /** There are no users: any client certificate can read all keys, and write all but the read-only ones. */
-const authDisabled: Method = unary(Empty, Empty, () => {
+const authDisabled: GrpcMethod = unaryMethod(Empty, Empty, () => {
   throw etcdError("authNotEnabled");
 });
 
-function watchMethod({ storage }: EtcdApiOptions, header: HeaderMaker): Method {
+function watchMethod({ storage }: EtcdApiOptions, header: ResponseHeaderFactory): GrpcMethod {
   const encoder = new EventEncoder(header);
-  return stream(WireWatchRequest, WatchResponse, (call) => {
+  return streamMethod(WireWatchRequest, WatchResponse, (call) => {
     const watches = new WatchStream({
       storage,
       header,

@@ -3,9 +3,9 @@ import { describe, expect, test } from "bun:test";
 import { concatBytes } from "#lib/base/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
-import { EventEncoder, responseBytes } from "./event-encoder.ts";
+import { EventEncoder, watchResponseBytesMax } from "./event-encoder.ts";
 import { WatchResponse, WireWatchRequest } from "../messages.ts";
-import { queuedBytesHigh, WatchStream } from "./watch-stream.ts";
+import { watchHighWaterMarkBytes, WatchStream } from "./watch-stream.ts";
 
 const kilobyte = "x".repeat(1_000);
 
@@ -346,5 +346,5 @@ describe("watch stream", () => {
 });
 
 test("the limits used in these tests match the production limits", () => {
-  expect([queuedBytesHigh, responseBytes]).toEqual([2 * 1024 * 1024, 1024 * 1024]);
+  expect([watchHighWaterMarkBytes, watchResponseBytesMax]).toEqual([2 * 1024 * 1024, 1024 * 1024]);
 });

@@ -44,7 +44,7 @@ export interface WatchStreamOptions {
 /** Watch ID for responses that belong to no watch. */
 const noWatch = -1;
 /** Feeds pause when more bytes than this are queued for the client. */
-export const queuedBytesHigh = 2 * 1024 * 1024;
+export const watchHighWaterMarkBytes = 2 * 1024 * 1024;
 /** Maximum watches per stream. */
 export const watchesMax = 100_000;
 
@@ -243,7 +243,7 @@ export class WatchStream {
   // --- Slow clients
 
   #isTooSlow(): boolean {
-    return this.#options.queuedBytes() > queuedBytesHigh;
+    return this.#options.queuedBytes() > watchHighWaterMarkBytes;
   }
 
   /** Stops a feed in the middle of a batch. The rest is read again later. */

@@ -4,7 +4,7 @@
  */
 import { fnv64a } from "./bolt-writer.ts";
 
-export interface RandomAccess {
+export interface RandomAccessFile {
   readonly sizeBytes: number;
   /** Rejects when the file is shorter than `offset + length`. */
   read(offset: number, length: number): Promise<Uint8Array>;
@@ -37,15 +37,15 @@ interface Meta {
 }
 
 export class BoltReader {
-  readonly #file: RandomAccess;
+  readonly #file: RandomAccessFile;
   readonly #meta: Meta;
 
-  private constructor(file: RandomAccess, meta: Meta) {
+  private constructor(file: RandomAccessFile, meta: Meta) {
     this.#file = file;
     this.#meta = meta;
   }
 
-  static async open(file: RandomAccess): Promise<BoltReader> {
+  static async open(file: RandomAccessFile): Promise<BoltReader> {
     const metas: Meta[] = [];
     // The second meta page's offset depends on the page size, which is only known from a valid meta page.
     for (const offset of [0, 4096, 8192, 16384, 32768, 65536]) {

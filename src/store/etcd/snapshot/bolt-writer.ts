@@ -61,7 +61,7 @@ interface Branch {
 }
 
 /** Lays out the file. Buckets may be passed in any order and are sorted by name. */
-export function planBolt(buckets: readonly BoltBucket[]): BoltFile {
+export function layOutBoltFile(buckets: readonly BoltBucket[]): BoltFile {
   let nextPage = firstTreePage;
   const trees = [...buckets]
     .sort((left, right) => (left.name < right.name ? -1 : 1))

@@ -2,7 +2,7 @@
 import { int, message } from "#lib/grpc/index.ts";
 import type { KeyValue } from "#store/mvcc/index.ts";
 import { BoltError, BoltReader } from "./bolt-reader.ts";
-import type { RandomAccess } from "./bolt-reader.ts";
+import type { RandomAccessFile } from "./bolt-reader.ts";
 import { WireKeyValue } from "../messages.ts";
 import { createSha256 } from "./sha256.ts";
 
@@ -24,7 +24,7 @@ const hashStepBytes = 4 * 1024 * 1024;
 const WireLease = message({ id: int(1), ttl: int(2) });
 
 /** Rejects with BoltError if the file is corrupt or incomplete. The file must end with its SHA-256. */
-export async function readSnapshotFile(file: RandomAccess, extraBucket: string): Promise<SnapshotFile> {
+export async function readSnapshotFile(file: RandomAccessFile, extraBucket: string): Promise<SnapshotFile> {
   await checkHash(file);
   const bolt = await BoltReader.open(file);
   const newest = new Map<string, KeyValue>();
@@ -52,7 +52,7 @@ export async function readSnapshotFile(file: RandomAccess, extraBucket: string):
   return { revision, kvs: [...newest.values()], leases, extra };
 }
 
-async function checkHash(file: RandomAccess): Promise<void> {
+async function checkHash(file: RandomAccessFile): Promise<void> {
   if (file.sizeBytes % sectorSize !== hashLength) {
     throw new BoltError("it is not complete: the trailing checksum is missing");
   }

@@ -5,7 +5,7 @@
  */
 import { int, message } from "#lib/grpc/index.ts";
 import type { KeyValue, LeaseReader, Storage } from "#store/mvcc/index.ts";
-import { planBolt } from "./bolt-writer.ts";
+import { layOutBoltFile } from "./bolt-writer.ts";
 import type { BoltBucket, BoltFile, BoltItem } from "./bolt-writer.ts";
 import { WireKeyValue } from "../messages.ts";
 
@@ -20,7 +20,7 @@ export interface SnapshotContents {
 }
 
 /** Returns all keys and leases at one revision. */
-export async function readContents(
+export async function readSnapshotContents(
   storage: Storage & Partial<LeaseReader>,
 ): Promise<Pick<SnapshotContents, "revision" | "kvs" | "leases">> {
   const { kvs, revision } = await storage.range({ key: "\0", rangeEnd: "\0" });
@@ -42,7 +42,7 @@ export function planSnapshot(contents: SnapshotContents): BoltFile {
   const leaseIds = new Set(contents.leases.map(({ id }) => id));
   const leases = [...contents.leases].sort((left, right) => left.id - right.id);
   const compacted = revisionKey(contents.revision, 0);
-  return planBolt([
+  return layOutBoltFile([
     { name: "key", items: () => keyItems(kvs, leaseIds) },
     { name: "lease", items: () => leases.map(({ id, ttlSeconds }) => leaseItem(id, ttlSeconds)) },
     { name: "cluster", items: () => [item("clusterVersion", text(clusterVersion))] },

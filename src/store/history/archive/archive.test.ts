@@ -4,27 +4,27 @@ import fc from "fast-check";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { testFolder } from "#test/support/test-folder.ts";
-import type { Moment } from "#store/mvcc/index.ts";
-import { Archive, type Change } from "./archive.ts";
+import type { TimestampedRevision } from "#store/mvcc/index.ts";
+import { HistoryArchive, type ArchivedChange } from "./archive.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const forever = { ageMsMax: Number.MAX_SAFE_INTEGER, bytesMax: Number.MAX_SAFE_INTEGER };
 
-const openNew = (limits = forever) => new Archive(":memory:", "cluster", limits);
+const openNew = (limits = forever) => new HistoryArchive(":memory:", "cluster", limits);
 
-const change = (key: string, revision: number, text: string | undefined): Change => ({
+const change = (key: string, revision: number, text: string | undefined): ArchivedChange => ({
   key,
   revision,
   value: text === undefined ? undefined : encoder.encode(text),
 });
 
-function textsAt(archive: Archive, revision: number, limit = 0): Record<string, string> {
+function textsAt(archive: HistoryArchive, revision: number, limit = 0): Record<string, string> {
   const { kvs } = archive.range({ key: "/", rangeEnd: "0", revision, limit });
   return Object.fromEntries(kvs.map(({ key, value }) => [key, decoder.decode(value)]));
 }
 
-const moments = (revision: number): readonly Moment[] => [{ revision, timeMs: revision * 1000 }];
+const moments = (revision: number): readonly TimestampedRevision[] => [{ revision, timeMs: revision * 1000 }];
 
 /** One change per revision: a key and its new value, or null for a deletion. */
 const story = fc.array(fc.tuple(fc.constantFrom("/a", "/b", "/c/x", "/ü"), fc.option(fc.string({ maxLength: 9 }))), {
@@ -32,7 +32,7 @@ const story = fc.array(fc.tuple(fc.constantFrom("/a", "/b", "/c/x", "/ü"), fc.o
   maxLength: 120,
 });
 
-function modelAt(changes: readonly Change[], revision: number): Record<string, string> {
+function modelAt(changes: readonly ArchivedChange[], revision: number): Record<string, string> {
   const state = new Map<string, string>();
   for (const each of changes.filter((one) => one.revision <= revision)) {
     if (each.value) state.set(each.key, decoder.decode(each.value));
@@ -61,7 +61,7 @@ test("the state at every revision is preserved, even after the oldest revisions 
 
 test("no file is memory-mapped, because a full disk would kill the process; the file can be reopened immediately", () => {
   const folder = testFolder();
-  const open = () => new Archive(join(folder, "history.db"), "cluster", forever);
+  const open = () => new HistoryArchive(join(folder, "history.db"), "cluster", forever);
   for (let revision = 1; revision < 4; revision++) {
     const archive = open();
     expect(archive.newest?.revision ?? 0).toBe(revision - 1);

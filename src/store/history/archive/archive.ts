@@ -6,9 +6,9 @@
  * change therefore costs a few dozen bytes, and the oldest versions can be pruned without rewriting the rest.
  */
 import { Database } from "bun:sqlite";
-import { formats } from "#lib/base/index.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import type {
-  Moment,
+  TimestampedRevision,
   HistoryKeyValue,
   HistoryRangeRequest,
   HistoryRangeResponse,
@@ -20,7 +20,7 @@ import { compress, decompress } from "./compress.ts";
 /** A version list is truncated once it exceeds this size. */
 const versionsBytesMax = 16 * 1024 * 1024;
 
-export interface Change {
+export interface ArchivedChange {
   readonly key: string;
   readonly revision: number;
   /** The value is undefined if the key was deleted. */
@@ -32,12 +32,12 @@ export interface ArchiveLimits {
   readonly bytesMax: number;
 }
 
-export type ResolvedMoment =
-  | { readonly type: "moment"; readonly moment: Moment }
+export type ResolvedRevision =
+  | { readonly type: "moment"; readonly moment: TimestampedRevision }
   /** `oldest` is the first readable moment after the requested one. */
-  | { readonly type: "tooOld" | "gap"; readonly oldest: Moment | undefined };
+  | { readonly type: "tooOld" | "gap"; readonly oldest: TimestampedRevision | undefined };
 
-const format = formats.history.writes;
+const format = formatVersions.history.writes;
 /** Maximum length of a delta chain, after which a version is stored in full. */
 const stepsMax = 32;
 /** Keys pruned per `maintain` step. */
@@ -80,7 +80,7 @@ interface MomentRow {
   readonly timeMs: number;
 }
 
-export class Archive {
+export class HistoryArchive {
   readonly #db: Database;
   readonly #cluster: string;
   readonly #limits: ArchiveLimits;
@@ -117,11 +117,11 @@ export class Archive {
     this.#db.run("CREATE TEMP TABLE listed (key INTEGER PRIMARY KEY)");
   }
 
-  get newest(): Moment | undefined {
+  get newest(): TimestampedRevision | undefined {
     return this.#moment("SELECT * FROM moments ORDER BY revision DESC LIMIT 1");
   }
 
-  get oldest(): Moment | undefined {
+  get oldest(): TimestampedRevision | undefined {
     return this.#moment("SELECT * FROM moments ORDER BY revision LIMIT 1");
   }
 
@@ -155,7 +155,7 @@ export class Archive {
   }
 
   /** `changes` must be sorted by revision. Changes that are already recorded are ignored. */
-  append(changes: readonly Change[], moments: readonly Moment[]): void {
+  append(changes: readonly ArchivedChange[], moments: readonly TimestampedRevision[]): void {
     this.#db.transaction(() => {
       for (const change of changes) this.#add(change);
       for (const moment of moments) this.#note(moment);
@@ -173,7 +173,7 @@ export class Archive {
   }
 
   /** Completes a listing taken at `moment`. Keys that were not listed are recorded as deleted. */
-  endListing(moment: Moment): void {
+  endListing(moment: TimestampedRevision): void {
     this.#db.transaction(() => {
       const { newest } = this;
       const missing = this.#db
@@ -189,7 +189,7 @@ export class Archive {
     })();
   }
 
-  resolve(at: PointInTime): ResolvedMoment {
+  resolve(at: PointInTime): ResolvedRevision {
     const gap = this.#moment(
       "revision" in at
         ? "SELECT toRevision AS revision, toMs AS timeMs FROM gaps WHERE fromRevision < ?1 AND toRevision > ?1"
@@ -250,7 +250,7 @@ export class Archive {
   }
 
   /**
-   * Runs one pruning step, and returns true if there is more to do. Throws `TooLarge` if the current versions alone
+   * Runs one pruning step, and returns true if there is more to do. Throws `ArchiveTooLargeError` if the current versions alone
    * exceed the size limit.
    */
   maintain(nowMs: number): boolean {
@@ -267,7 +267,7 @@ export class Archive {
 
   // --- Writing
 
-  #add({ key, revision, value }: Change): number {
+  #add({ key, revision, value }: ArchivedChange): number {
     const last = this.#find(key);
     const compressed = value ? compress(value) : null;
     if (last === undefined) {
@@ -285,7 +285,7 @@ export class Archive {
     return last.id;
   }
 
-  #note({ timeMs, revision }: Moment): void {
+  #note({ timeMs, revision }: TimestampedRevision): void {
     this.#db.query("INSERT OR REPLACE INTO moments (timeMs, revision) VALUES (?, ?)").run(timeMs, revision);
   }
 
@@ -325,7 +325,7 @@ export class Archive {
     return (next ?? this.newest)?.timeMs ?? 0;
   }
 
-  #moment(sql: string, ...values: readonly number[]): Moment | undefined {
+  #moment(sql: string, ...values: readonly number[]): TimestampedRevision | undefined {
     const row = this.#db.query<MomentRow, number[]>(sql).get(...values);
     return row ? { revision: row.revision, timeMs: row.timeMs } : undefined;
   }
@@ -346,7 +346,7 @@ export class Archive {
     );
     if (byAge && byAge.revision > oldest.revision) return byAge.revision;
     if (this.bytes <= this.#limits.bytesMax) return undefined;
-    if (oldest.revision === newest.revision) throw new TooLarge();
+    if (oldest.revision === newest.revision) throw new ArchiveTooLargeError();
     const share = Math.ceil((newest.revision - oldest.revision) * shareDeleted);
     const next = this.#moment(
       "SELECT * FROM moments WHERE revision >= ? ORDER BY revision LIMIT 1",
@@ -404,8 +404,8 @@ export class Archive {
 }
 
 /** The current versions alone exceed the file's size limit. */
-export class TooLarge extends Error {
-  override readonly name = "TooLarge";
+export class ArchiveTooLargeError extends Error {
+  override readonly name = "ArchiveTooLargeError";
   constructor() {
     super("the latest object versions alone exceed the history size limit");
   }

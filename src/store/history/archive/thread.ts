@@ -38,8 +38,8 @@ export async function openArchive(setup: ArchiveSetup, onDamage: (why: string) =
   return {
     newest: () => call("newest"),
     changedAfter: (request) => call("changedAfter", request),
-    append: (changes, moments) => call("append", changes.map(withOwnBytes), moments),
-    addListed: (listed) => call("addListed", listed.map(withOwnBytes)),
+    append: (changes, moments) => call("append", changes.map(withCopiedValue), moments),
+    addListed: (listed) => call("addListed", listed.map(withCopiedValue)),
     endListing: (moment) => call("endListing", moment),
     resolve: (at) => call("resolve", at),
     range: (request) => call("range", request),
@@ -52,7 +52,7 @@ export async function openArchive(setup: ArchiveSetup, onDamage: (why: string) =
 }
 
 /** Copies `value` into its own buffer, because `postMessage` would copy the whole buffer behind a view. */
-export function withOwnBytes<T extends { readonly value?: Uint8Array | undefined }>(item: T): T {
+export function withCopiedValue<T extends { readonly value?: Uint8Array | undefined }>(item: T): T {
   const { value } = item;
   return value === undefined || value.length === value.buffer.byteLength ? item : { ...item, value: value.slice() };
 }

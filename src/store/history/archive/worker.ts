@@ -3,10 +3,10 @@ import { rmSync } from "node:fs";
 import { setPriority } from "node:os";
 import { collectGarbageWhenIdle } from "#lib/base/io.ts";
 import { serveThread } from "#lib/rpc/io.ts";
-import { Archive } from "./archive.ts";
-import { type ArchiveFunctions, type ArchiveSetup, withOwnBytes } from "./thread.ts";
+import { HistoryArchive } from "./archive.ts";
+import { type ArchiveFunctions, type ArchiveSetup, withCopiedValue } from "./thread.ts";
 
-let archive: Archive;
+let archive: HistoryArchive;
 
 // Lowers only this thread's priority, so that the agent's other threads run first.
 setPriority(10);
@@ -22,21 +22,21 @@ serveThread<ArchiveFunctions>({
   resolve: (at) => archive.resolve(at),
   range(request) {
     const response = archive.range(request);
-    return { ...response, kvs: response.kvs.map(withOwnBytes) };
+    return { ...response, kvs: response.kvs.map(withCopiedValue) };
   },
-  versions: (request) => archive.versions(request).map(withOwnBytes),
+  versions: (request) => archive.versions(request).map(withCopiedValue),
   maintain: (nowMs) => archive.maintain(nowMs),
   close: () => archive.close(),
 });
 
 function open({ path, cluster, limits }: ArchiveSetup): string | undefined {
   try {
-    archive = new Archive(path, cluster, limits);
+    archive = new HistoryArchive(path, cluster, limits);
     return undefined;
   } catch (error) {
     if (!isDamage(error)) throw error;
     for (const suffix of ["", "-wal", "-shm"]) rmSync(`${path}${suffix}`, { force: true });
-    archive = new Archive(path, cluster, limits);
+    archive = new HistoryArchive(path, cluster, limits);
     return (error as Error).message;
   }
 }

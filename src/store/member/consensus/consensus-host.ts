@@ -4,7 +4,7 @@
  */
 import type { HistogramData } from "#lib/metrics/index.ts";
 import type {
-  ChangeRefusal,
+  ConfChangeRejection,
   Configuration,
   FollowerStatus,
   MemberId,
@@ -14,7 +14,7 @@ import type {
 } from "#store/raft/index.ts";
 import type { ConsensusEvents } from "./events.ts";
 import type { AcceptedWrites } from "./log-writer.ts";
-import type { Identity } from "../log/identity.ts";
+import type { MemberIdentity } from "../log/identity.ts";
 import type { PeerMessage } from "../peers/peer-codec.ts";
 import type { SavedSession } from "./sessions.ts";
 
@@ -23,8 +23,8 @@ export type SnapshotMessage = Message & { readonly type: "snapshot" };
 /** Messages between members that are not part of raft. */
 export type MemberMessage = Exclude<PeerMessage, { readonly type: "raft" }>;
 
-export interface FoundLog {
-  readonly identity: Identity;
+export interface RecoveredLog {
+  readonly identity: MemberIdentity;
   /** Undefined if the log has no entries. */
   readonly firstIndex: number | undefined;
   readonly lastIndex: number | undefined;
@@ -34,7 +34,7 @@ export interface FoundLog {
 }
 
 export interface ConsensusStart {
-  readonly identity: Identity;
+  readonly identity: MemberIdentity;
   /** See MemberOrigin. */
   readonly founders: Configuration | undefined;
   /** The snapshot that the log continues from. */
@@ -69,8 +69,8 @@ export interface ConsensusStatus {
 }
 
 export interface ConsensusHost {
-  /** Reads the log. Returns undefined if there is none. Rejects with DamageError or DiskError. */
-  open(): Promise<FoundLog | undefined>;
+  /** Reads the log. Returns undefined if there is none. Rejects with CorruptionError or DiskError. */
+  open(): Promise<RecoveredLog | undefined>;
   /** Starts delivering events. Resolves once `status` reflects this run. */
   start(start: ConsensusStart, events: ConsensusHostEvents): Promise<void>;
 
@@ -85,7 +85,7 @@ export interface ConsensusHost {
   propose(proposal: number, data: Uint8Array, isBound: boolean): void;
   /** See Consensus. */
   readIndex(): number;
-  changeMembership(target: Membership): Promise<ChangeRefusal | undefined>;
+  changeMembership(target: Membership): Promise<ConfChangeRejection | undefined>;
   transferLeadership(to: MemberId): boolean;
   snapshotTaken(meta: SnapshotMeta): void;
   /**

@@ -21,14 +21,14 @@
 import type { Cancel, World } from "#lib/base/index.ts";
 import { Raft } from "#store/raft/index.ts";
 import type {
-  ChangeRefusal,
+  ConfChangeRejection,
   Configuration,
   DurableState,
   FollowerStatus,
   MemberId,
   Membership,
   Message,
-  Persist,
+  PersistBatch,
   RaftStatus,
   Ready,
   SnapshotMeta,
@@ -46,7 +46,7 @@ import {
   electionTicks,
   heartbeatTicks,
   messageSizeMaxBytes,
-  oldEntriesTicks,
+  entryRetentionTicks,
   recoveryTicks,
   tickMs,
   transferTimeoutMs,
@@ -159,7 +159,7 @@ export class Consensus {
     this.#schedule();
   }
 
-  changeMembership(target: Membership): ChangeRefusal | undefined {
+  changeMembership(target: Membership): ConfChangeRejection | undefined {
     this.#schedule();
     return this.#raft.changeMembership(target);
   }
@@ -318,7 +318,7 @@ export class Consensus {
     if (persist !== undefined && !this.#isClosed()) this.#log.run(() => this.#persist(persist));
   }
 
-  async #persist(persist: Persist): Promise<void> {
+  async #persist(persist: PersistBatch): Promise<void> {
     const { snapshot, entries, hardState, messages } = persist;
     await this.#log.waitForSpace(entries);
     if (this.#isClosed()) return;
@@ -386,7 +386,7 @@ export class Consensus {
 
   /** Releases the entries before a snapshot a minute after it was taken, unless an active follower still needs them. */
   #releaseOldEntries(): void {
-    if (this.#previousSnapshot === this.#newestSnapshot || ++this.#ticksSinceSnapshot < oldEntriesTicks) return;
+    if (this.#previousSnapshot === this.#newestSnapshot || ++this.#ticksSinceSnapshot < entryRetentionTicks) return;
     const isBehind = ({ isActive, match }: FollowerStatus) => isActive && match < this.#newestSnapshot;
     if (!this.#raft.status().followers.some(isBehind)) this.#previousSnapshot = this.#newestSnapshot;
   }

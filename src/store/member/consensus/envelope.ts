@@ -4,13 +4,13 @@
  * two forms apart: a bare proposal starts with its command type, which is less than `sealed`.
  */
 import { ByteReader, ByteWriter } from "../bytes.ts";
-import type { Origin } from "./sessions.ts";
+import type { ProposalOrigin } from "./sessions.ts";
 
 const sealed = 0x10;
 
 const scratch = new ByteWriter(64);
 
-export function seal(origin: Origin, data: Uint8Array): Uint8Array {
+export function encodeProposalEnvelope(origin: ProposalOrigin, data: Uint8Array): Uint8Array {
   scratch.clear();
   scratch.byte(sealed);
   scratch.integer(origin.member);
@@ -22,9 +22,12 @@ export function seal(origin: Origin, data: Uint8Array): Uint8Array {
 }
 
 /** Maximum bytes that an origin adds. */
-export const sealBytes = 64;
+export const envelopeOverheadBytes = 64;
 
-export function unseal(bytes: Uint8Array): { readonly origin: Origin | undefined; readonly data: Uint8Array } {
+export function decodeProposalEnvelope(bytes: Uint8Array): {
+  readonly origin: ProposalOrigin | undefined;
+  readonly data: Uint8Array;
+} {
   if (bytes[0] !== sealed) return { origin: undefined, data: bytes };
   const reader = new ByteReader(bytes);
   reader.byte();

@@ -2,7 +2,7 @@
  * Linearizable reads with ReadIndex (Raft thesis §6.4): each read waits until a quorum confirms the leader. Concurrent
  * reads share one confirmation.
  */
-import { none } from "#store/raft/index.ts";
+import { noMemberId } from "#store/raft/index.ts";
 import type { Raft, ReadState } from "#store/raft/index.ts";
 import type { ConsensusEvents } from "./events.ts";
 import { requestTimeoutTicks, resendTicks } from "./timing.ts";
@@ -39,7 +39,7 @@ export class LinearizableReads {
       this.#ask({ id: this.#newest, atTick: this.#ticks });
       this.#newest = undefined;
     }
-    if (this.#raft.leader === none) return;
+    if (this.#raft.leader === noMemberId) return;
     for (const read of this.#waiting.splice(0)) this.#ask(read);
   }
 

@@ -1,8 +1,8 @@
 /** Runs consensus on the calling thread: Raft, its log and its peer connections. */
 import type { World } from "#lib/base/index.ts";
-import { members } from "#store/raft/index.ts";
+import { memberIdsOf } from "#store/raft/index.ts";
 import type {
-  ChangeRefusal,
+  ConfChangeRejection,
   Configuration,
   Entry,
   MemberId,
@@ -14,7 +14,7 @@ import { Consensus } from "./consensus.ts";
 import type {
   ConsensusHost,
   ConsensusStart,
-  FoundLog,
+  RecoveredLog,
   ConsensusHostEvents,
   ConsensusStatus,
   MemberMessage,
@@ -73,7 +73,7 @@ export class LocalConsensus implements ConsensusHost {
     this.#walOptions = { disk, directory, randomSeed: randomSeedFrom(world.random), ...size };
   }
 
-  async open(): Promise<FoundLog | undefined> {
+  async open(): Promise<RecoveredLog | undefined> {
     const found = await Wal.open(this.#walOptions);
     if (found === undefined) return undefined;
     this.#wal = found.wal;
@@ -205,7 +205,7 @@ export class LocalConsensus implements ConsensusHost {
     return this.#consensus.readIndex();
   }
 
-  changeMembership(target: Membership): Promise<ChangeRefusal | undefined> {
+  changeMembership(target: Membership): Promise<ConfChangeRejection | undefined> {
     return Promise.resolve(this.#consensus.changeMembership(target));
   }
 
@@ -246,7 +246,7 @@ export class LocalConsensus implements ConsensusHost {
   // --- Peers
 
   #noteConfiguration(configuration: Configuration): void {
-    const others = members(configuration).filter((id) => id !== this.#memberId);
+    const others = memberIdsOf(configuration).filter((id) => id !== this.#memberId);
     const addresses = others.map((id) => [id, configuration.addresses?.[id] ?? ""] as const);
     this.#options.peers?.setPeers(new Map(addresses));
     this.#events.onConfiguration(configuration);
@@ -293,7 +293,7 @@ export class LocalConsensus implements ConsensusHost {
   #isRemoved(id: MemberId): boolean {
     if (!this.#consensus.isLeader) return false;
     const { configuration, configurationIndex, committed } = this.#consensus.status();
-    return configurationIndex <= committed && !members(configuration).includes(id);
+    return configurationIndex <= committed && !memberIdsOf(configuration).includes(id);
   }
 
   async #sendSnapshot(message: SnapshotMessage): Promise<void> {

@@ -7,9 +7,9 @@
 import type { Entry, MemberId, Raft } from "#store/raft/index.ts";
 import { entryOverheadBytes } from "../log/wal.ts";
 import type { Wal } from "../log/wal.ts";
-import { seal, sealBytes, unseal } from "./envelope.ts";
-import type { CommittedEntry, ConsensusEvents, RefusalReason } from "./events.ts";
-import { isSettled } from "./sessions.ts";
+import { encodeProposalEnvelope, envelopeOverheadBytes, decodeProposalEnvelope } from "./envelope.ts";
+import type { CommittedEntry, ConsensusEvents, ProposalErrorReason } from "./events.ts";
+import { isProposalResolved } from "./sessions.ts";
 import type { SavedSession } from "./sessions.ts";
 import { frameSizeMaxBytes, messageSizeMaxBytes, requestTimeoutTicks, resendTicks } from "./timing.ts";
 
@@ -102,7 +102,7 @@ export class Proposals {
     this.#giveUp(() => true);
   }
 
-  refuseQueued(reason: RefusalReason): void {
+  refuseQueued(reason: ProposalErrorReason): void {
     this.#options.events.onRefused(idsOf(this.#queued.splice(0)), reason);
   }
 
@@ -118,7 +118,7 @@ export class Proposals {
         if (own.index === entry.index && own.term === entry.term) proposal = own.proposal.id;
         else lost.push(own.proposal.id);
       }
-      const { origin, data } = unseal(entry.data);
+      const { origin, data } = decodeProposalEnvelope(entry.data);
       if (origin?.member === memberId) {
         this.#noteRun(origin.run);
         if (origin.run === wal.run && this.#sent.delete(origin.sequence)) proposal = origin.sequence;
@@ -134,7 +134,9 @@ export class Proposals {
   /** A received snapshot replaced the state. Proposals that it covers were applied elsewhere, so their results are unknown. */
   stateReplaced(session: SavedSession | undefined): void {
     const { wal, events } = this.#options;
-    const settled = [...this.#sent.keys()].filter((sequence) => isSettled(session, { run: wal.run, sequence }));
+    const settled = [...this.#sent.keys()].filter((sequence) =>
+      isProposalResolved(session, { run: wal.run, sequence }),
+    );
     for (const id of settled) this.#sent.delete(id);
     if (session !== undefined) this.#noteRun(session.run);
     const appended = this.#appended.splice(0).map(({ proposal }) => proposal.id);
@@ -175,10 +177,12 @@ export class Proposals {
     let bytes = 0;
     let count = 0;
     while (count < list.length && (count === 0 || bytes < messageSizeMaxBytes)) {
-      bytes += list[count++]!.data.length + sealBytes;
+      bytes += list[count++]!.data.length + envelopeOverheadBytes;
     }
     const origin = { member: memberId, run: wal.run, floor: this.#findFloor() };
-    const data = list.slice(0, count).map((each) => seal({ ...origin, sequence: each.id }, each.data));
+    const data = list
+      .slice(0, count)
+      .map((each) => encodeProposalEnvelope({ ...origin, sequence: each.id }, each.data));
     const isAccepted = raft.isLeader ? typeof raft.propose(data) === "number" : raft.forward(data);
     if (!isAccepted) return false;
     for (const proposal of list.splice(0, count)) {

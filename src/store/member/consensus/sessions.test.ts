@@ -1,26 +1,27 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { isSettled, Sessions } from "./sessions.ts";
-import type { Origin } from "./sessions.ts";
+import { isProposalResolved, ProposalSessions } from "./sessions.ts";
+import type { ProposalOrigin } from "./sessions.ts";
 
-const has = (sessions: Sessions, proposal: Omit<Origin, "floor">) => isSettled(sessions.get(proposal.member), proposal);
+const has = (sessions: ProposalSessions, proposal: Omit<ProposalOrigin, "floor">) =>
+  isProposalResolved(sessions.get(proposal.member), proposal);
 const origin = (sequence: number, floor = 1, run = 1, member = 1) => ({ member, run, sequence, floor });
 
 test("a proposal is admitted once, in whatever order its copies arrive", () => {
-  const sessions = new Sessions();
+  const sessions = new ProposalSessions();
   expect([2, 1, 2, 3, 1].map((sequence) => sessions.admit(origin(sequence)))).toEqual([true, true, false, true, false]);
   expect(sessions.export()).toEqual([{ member: 1, run: 1, upTo: 3, above: [] }]);
 });
 
 test("an abandoned proposal is not admitted later", () => {
-  const sessions = new Sessions();
+  const sessions = new ProposalSessions();
   expect(sessions.admit(origin(5, 4))).toBe(true);
   expect([sessions.admit(origin(3)), sessions.admit(origin(4))]).toEqual([false, true]);
   expect(sessions.export()).toEqual([{ member: 1, run: 1, upTo: 5, above: [] }]);
 });
 
 test("a restarted member ends the session of its previous run", () => {
-  const sessions = new Sessions();
+  const sessions = new ProposalSessions();
   expect(sessions.admit(origin(1, 1, 7))).toBe(true);
   expect(sessions.admit(origin(1, 1, 8))).toBe(true);
   expect(sessions.admit(origin(2, 1, 7))).toBe(false);
@@ -38,10 +39,10 @@ test("with lost, duplicated and reordered copies, each proposal is admitted at m
   );
   fc.assert(
     fc.property(copies, fc.nat(40), (sent, saveAt) => {
-      let sessions = new Sessions();
+      let sessions = new ProposalSessions();
       const admitted = new Set<string>();
       for (const [i, { sequence, run }] of sent.entries()) {
-        if (i === saveAt) sessions = Sessions.restore(structuredClone(sessions.export()));
+        if (i === saveAt) sessions = ProposalSessions.restore(structuredClone(sessions.export()));
         const id = `${run}.${sequence}`;
         const isKnown = has(sessions, { member: 1, run, sequence });
         const isAdmitted = sessions.admit(origin(sequence, 1, run));

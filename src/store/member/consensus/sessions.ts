@@ -10,7 +10,7 @@
 import { assert } from "#lib/base/index.ts";
 import type { MemberId } from "#store/raft/index.ts";
 
-export interface Origin {
+export interface ProposalOrigin {
   readonly member: MemberId;
   /** Increases each time the member starts. */
   readonly run: number;
@@ -33,18 +33,18 @@ interface Session {
   readonly above: Set<number>;
 }
 
-export class Sessions {
+export class ProposalSessions {
   readonly #sessions = new Map<MemberId, Session>();
 
-  static restore(saved: readonly SavedSession[]): Sessions {
-    const sessions = new Sessions();
+  static restore(saved: readonly SavedSession[]): ProposalSessions {
+    const sessions = new ProposalSessions();
     for (const { member, run, upTo, above } of saved)
       sessions.#sessions.set(member, { run, upTo, above: new Set(above) });
     return sessions;
   }
 
   /** Reports whether to apply a proposal: false for duplicates and abandoned proposals. */
-  admit(origin: Origin): boolean {
+  admit(origin: ProposalOrigin): boolean {
     const { member, run, sequence, floor } = origin;
     assert(floor >= 1 && floor <= sequence, "sessions: a proposal below its own floor");
     let session = this.#sessions.get(member);
@@ -76,7 +76,10 @@ export class Sessions {
 }
 
 /** Reports whether the proposal was applied or abandoned. */
-export function isSettled(session: SavedSession | undefined, origin: Pick<Origin, "run" | "sequence">): boolean {
+export function isProposalResolved(
+  session: SavedSession | undefined,
+  origin: Pick<ProposalOrigin, "run" | "sequence">,
+): boolean {
   if (session === undefined || session.run < origin.run) return false;
   return session.run > origin.run || origin.sequence <= session.upTo || session.above.includes(origin.sequence);
 }

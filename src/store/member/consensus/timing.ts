@@ -13,7 +13,7 @@ export const requestTimeoutTicks = 70;
 /** An unanswered request to the leader is resent after this long. */
 export const resendTicks = 10;
 /** How long entries before a snapshot stay in memory for slightly lagging members. */
-export const oldEntriesTicks = 600;
+export const entryRetentionTicks = 600;
 /** How long shutdown waits for a leadership transfer. */
 export const transferTimeoutMs = 1_500;
 /** Delay between attempts to allocate space on a full disk. */

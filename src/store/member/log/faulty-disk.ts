@@ -11,13 +11,13 @@ export interface FaultyDiskOptions {
   /** Delays an operation. No delay by default. After a crash, no operation completes. */
   readonly delay?: (operation: DiskOperation) => Promise<void>;
   /** Called for every mutating operation. */
-  readonly fault?: (operation: DiskOperation) => Fault | undefined;
+  readonly fault?: (operation: DiskOperation) => DiskFault | undefined;
 }
 
 export type DiskOperation = "create" | "write" | "sync" | "rename" | "remove" | "syncDirectory";
 
 /** The process crashes before or after the operation took effect, or the operation fails. */
-export type Fault = "dieBefore" | "dieAfter" | "fail";
+export type DiskFault = "dieBefore" | "dieAfter" | "fail";
 
 interface Inode {
   /** Current contents, as `read` returns them. */
@@ -44,7 +44,7 @@ export class FaultyDisk implements Disk {
   /** Functions that undo the most recent syncs, oldest first. */
   readonly #undo: (() => void)[] = [];
   #operations = 0;
-  #faults = new Map<number, Fault>();
+  #faults = new Map<number, DiskFault>();
   #failing: DiskOperation | undefined;
   #isDead = false;
   bootId = "boot 1";
@@ -65,7 +65,7 @@ export class FaultyDisk implements Disk {
     return this.#isDead;
   }
 
-  faultAt(operation: number, fault: Fault): void {
+  faultAt(operation: number, fault: DiskFault): void {
     this.#faults.set(operation, fault);
   }
 

@@ -1,15 +1,15 @@
 /** The first frame of every file. It contains JSON, so that `head -c` shows what the file is. */
-import { formats } from "#lib/base/index.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { FormatError } from "../bytes.ts";
 import type { ByteWriter } from "../bytes.ts";
 import { readFrame, writeFrame } from "./frame.ts";
 import type { Frame } from "./frame.ts";
-import { DamageError } from "./identity.ts";
-import type { Identity } from "./identity.ts";
+import { CorruptionError } from "./identity.ts";
+import type { MemberIdentity } from "./identity.ts";
 
-export const formatVersion = formats.raftLog.writes;
+export const formatVersion = formatVersions.raftLog.writes;
 
-export interface FileHeader extends Identity {
+export interface FileHeader extends MemberIdentity {
   readonly type: "log" | "snapshot";
   /** Random initial value for the checksums of the other frames. */
   readonly seed: number;
@@ -23,7 +23,7 @@ export function writeFileHeader(writer: ByteWriter, header: FileHeader): void {
 }
 
 /**
- * Throws DamageError for a bad header. A file is renamed into place only after its header is durable, so this cannot be
+ * Throws CorruptionError for a bad header. A file is renamed into place only after its header is durable, so this cannot be
  * a torn write.
  */
 export function readFileHeader(
@@ -32,14 +32,14 @@ export function readFileHeader(
 ): { readonly header: FileHeader; readonly frame: Frame } {
   const { path, type } = expected;
   const frame = readFrame(bytes, 0, headerFrame);
-  if (frame === undefined) throw new DamageError(`${path}: its header cannot be read. ${restoreAdvice}`);
+  if (frame === undefined) throw new CorruptionError(`${path}: its header cannot be read. ${restoreAdvice}`);
   const header = parse(frame.payload);
   if (header.format !== formatVersion) {
     throw new NewerFormatError(
       `${path} has format ${header.format}; this version reads ${formatVersion}. Use a newer version.`,
     );
   }
-  if (header.type !== type) throw new DamageError(`${path} is a ${header.type}, not a ${type}. ${restoreAdvice}`);
+  if (header.type !== type) throw new CorruptionError(`${path} is a ${header.type}, not a ${type}. ${restoreAdvice}`);
   return { header, frame };
 }
 
@@ -48,12 +48,12 @@ export const restoreAdvice =
   'be lost. If other servers run, run "agent member remove NODE" on one of them, then "agent join SERVER --token-file FILE" here.';
 
 /** Returns the error's message without the recovery advice. Rethrows errors that are not about corruption. */
-export function describeDamage(error: unknown): string {
-  if (!(error instanceof DamageError) || error instanceof NewerFormatError) throw error;
+export function describeCorruption(error: unknown): string {
+  if (!(error instanceof CorruptionError) || error instanceof NewerFormatError) throw error;
   return error.message.replace(`. ${restoreAdvice}`, "");
 }
 
-class NewerFormatError extends DamageError {}
+class NewerFormatError extends CorruptionError {}
 
 function parse(payload: Uint8Array): FileHeader & { readonly format: number } {
   try {

@@ -4,7 +4,7 @@ import type { Configuration } from "#store/raft/index.ts";
 /**
  * Identifies the member that owns the files. Stored in every file header, so that two members' files are never mixed.
  */
-export interface Identity {
+export interface MemberIdentity {
   readonly clusterId: string;
   readonly memberId: number;
   /**
@@ -15,11 +15,11 @@ export interface Identity {
 }
 
 /** A file is unusable. The message states the file, the problem and the remedy. */
-export class DamageError extends Error {
-  override readonly name = "DamageError";
+export class CorruptionError extends Error {
+  override readonly name = "CorruptionError";
 }
 
-export function randomIdentity(random: Random): Identity {
+export function randomIdentity(random: Random): MemberIdentity {
   return { clusterId: random.uuid(), memberId: randomId(random) };
 }
 
@@ -28,11 +28,11 @@ export function randomSeedFrom(random: Random): () => number {
   return () => random.bytes(4).reduce((seed, byte) => seed * 256 + byte, 0);
 }
 
-export function isSameIdentity(left: Identity, right: Identity): boolean {
+export function isSameIdentity(left: MemberIdentity, right: MemberIdentity): boolean {
   return left.clusterId === right.clusterId && left.memberId === right.memberId;
 }
 
 /** Returns the configuration in effect before the first configuration entry. */
-export function initialConfiguration({ joined, memberId }: Identity): Configuration {
+export function initialConfiguration({ joined, memberId }: MemberIdentity): Configuration {
   return { voters: [joined === undefined ? [memberId] : []], learners: [] };
 }

@@ -1,14 +1,14 @@
 /** Reads every intact frame of a possibly corrupt log. Unlike `Wal.open`, it modifies no file. */
 import type { Entry } from "#store/raft/index.ts";
 import type { Disk } from "./disk.ts";
-import { describeDamage, readFileHeader } from "./file-header.ts";
+import { describeCorruption, readFileHeader } from "./file-header.ts";
 import { findLaterFrame, readFrame, sequenceAt } from "./frame.ts";
-import type { Identity } from "./identity.ts";
-import { type FrameContents, readPayload, segmentName } from "./wal.ts";
+import type { MemberIdentity } from "./identity.ts";
+import { type FrameContents, decodeWalFrame, walSegmentPattern } from "./wal.ts";
 
 export interface SalvagedLog {
   /** Undefined if no segment has an intact header. */
-  readonly identity: Identity | undefined;
+  readonly identity: MemberIdentity | undefined;
   /** In ascending index order, with gaps where the log is corrupt. */
   readonly entries: readonly Entry[];
   readonly commit: number;
@@ -18,7 +18,7 @@ export interface SalvagedLog {
   readonly damage: readonly string[];
 }
 
-/** Throws DamageError only for a file of a newer format. */
+/** Throws CorruptionError only for a file of a newer format. */
 export async function salvageLog({
   disk,
   directory,
@@ -26,9 +26,9 @@ export async function salvageLog({
   readonly disk: Disk;
   readonly directory: string;
 }): Promise<SalvagedLog> {
-  const names = (await disk.list(directory)).filter((name) => segmentName.test(name)).sort();
+  const names = (await disk.list(directory)).filter((name) => walSegmentPattern.test(name)).sort();
   const damage = names.length === 0 ? [`${directory} holds no log`] : [];
-  let identity: Identity | undefined;
+  let identity: MemberIdentity | undefined;
   let entries: Entry[] = [];
   let commit = 0;
   let snapshotIndex = 0;
@@ -55,7 +55,7 @@ export async function salvageLog({
 }
 
 interface SegmentStart {
-  readonly identity?: Identity;
+  readonly identity?: MemberIdentity;
   readonly seed: number;
   readonly offset: number;
 }
@@ -69,7 +69,7 @@ function startOf(bytes: Uint8Array, path: string, damage: string[]): SegmentStar
     const { header, frame } = readFileHeader(bytes, { path, type: "log" });
     return { identity: header, seed: header.seed, offset: frame.end };
   } catch (error) {
-    damage.push(describeDamage(error));
+    damage.push(describeCorruption(error));
     const [, seed] = /"seed":(\d{1,10})\b/.exec(new TextDecoder().decode(bytes.subarray(0, 512))) ?? [];
     return seed === undefined ? undefined : { seed: Number(seed) >>> 0, offset: 0 };
   }
@@ -84,7 +84,7 @@ function* framesOf(
   for (let { offset, sequence } = start; ;) {
     const frame = readFrame(bytes, offset, { seed, sequence });
     if (frame !== undefined) {
-      yield readPayload(frame.payload);
+      yield decodeWalFrame(frame.payload);
       offset = frame.end;
       sequence++;
       continue;

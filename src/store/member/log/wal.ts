@@ -25,8 +25,8 @@ import type { Disk, DiskFile } from "./disk.ts";
 import { readFileHeader, restoreAdvice, writeFileHeader } from "./file-header.ts";
 import type { FileHeader } from "./file-header.ts";
 import { findLaterFrame, frameAlignment, frameHeaderBytes, readFrame, writeFrame } from "./frame.ts";
-import { DamageError, isSameIdentity } from "./identity.ts";
-import type { Identity } from "./identity.ts";
+import { CorruptionError, isSameIdentity } from "./identity.ts";
+import type { MemberIdentity } from "./identity.ts";
 
 export interface WalOptions {
   readonly disk: Disk;
@@ -38,7 +38,7 @@ export interface WalOptions {
 }
 
 export interface WalContents {
-  readonly identity: Identity;
+  readonly identity: MemberIdentity;
   readonly hardState: HardState;
   /** The entries are contiguous. */
   readonly entries: readonly Entry[];
@@ -75,7 +75,7 @@ interface ActiveSegment {
 
 export class Wal {
   readonly #options: WalOptions;
-  readonly #identity: Identity;
+  readonly #identity: MemberIdentity;
   readonly #writer = new ByteWriter(64 * 1024);
   /** Oldest first. The last segment is the active one. */
   readonly #segments: Segment[];
@@ -88,7 +88,7 @@ export class Wal {
   /** The run number recorded in the active segment, or 0. */
   #notedRun = 0;
 
-  private constructor(options: WalOptions, identity: Identity, found: Found) {
+  private constructor(options: WalOptions, identity: MemberIdentity, found: Found) {
     this.#options = options;
     this.#identity = identity;
     this.#segments = found.segments;
@@ -98,18 +98,18 @@ export class Wal {
     this.#run = Math.max(found.sequence, found.run + 1);
   }
 
-  static async create(options: WalOptions, identity: Identity): Promise<Wal> {
+  static async create(options: WalOptions, identity: MemberIdentity): Promise<Wal> {
     const hardState: HardState = { term: 0, vote: 0, commit: 0 };
     const active = await createSegment(options, identity, 1);
     return new Wal(options, identity, { segments: [active.segment], active, sequence: 1, run: 0, hardState });
   }
 
-  /** Returns undefined if there is no log. Throws DamageError if the log is corrupt. */
+  /** Returns undefined if there is no log. Throws CorruptionError if the log is corrupt. */
   static async open(options: WalOptions): Promise<{ readonly wal: Wal; readonly contents: WalContents } | undefined> {
     const { disk, directory } = options;
     const names = (await disk.list(directory)).sort();
     for (const name of names) if (name.endsWith(".log.tmp")) await disk.remove(`${directory}/${name}`);
-    const paths = names.filter((name) => segmentName.test(name)).map((name) => `${directory}/${name}`);
+    const paths = names.filter((name) => walSegmentPattern.test(name)).map((name) => `${directory}/${name}`);
     if (paths.length === 0) return undefined;
     const reader = new LogReader(options, paths);
     const active = await reader.readAll();
@@ -297,7 +297,7 @@ class LogReader {
   readonly #options: WalOptions;
   readonly #paths: readonly string[];
   readonly segments: Segment[] = [];
-  identity: Identity | undefined;
+  identity: MemberIdentity | undefined;
   hardState: HardState = { term: 0, vote: 0, commit: 0 };
   entries: Entry[] = [];
   snapshotIndex = 0;
@@ -339,7 +339,7 @@ class LogReader {
     const id = { seed: header.seed, sequence: this.sequence };
     const later = findLaterFrame(bytes, end, id);
     if (later !== undefined) {
-      throw new DamageError(`${path} is damaged between byte ${end} and byte ${later}. ${restoreAdvice}`);
+      throw new CorruptionError(`${path} is damaged between byte ${end} and byte ${later}. ${restoreAdvice}`);
     }
     if (isLast) await this.#cutTail(active, bytes);
     return active;
@@ -353,15 +353,15 @@ class LogReader {
       this.sequence = first;
     }
     if (!isSameIdentity(this.identity, header)) {
-      throw new DamageError(`${path} belongs to a different member than the segments before it. ${restoreAdvice}`);
+      throw new CorruptionError(`${path} belongs to a different member than the segments before it. ${restoreAdvice}`);
     }
     if (first !== this.sequence) {
-      throw new DamageError(`${path} does not continue the segment before it, which is damaged. ${restoreAdvice}`);
+      throw new CorruptionError(`${path} does not continue the segment before it, which is damaged. ${restoreAdvice}`);
     }
   }
 
   #take(path: string, payload: Uint8Array, segment: Segment): void {
-    const { hardState, entries, snapshotIndex, run } = readPayload(payload);
+    const { hardState, entries, snapshotIndex, run } = decodeWalFrame(payload);
     this.hardState = hardState;
     this.run = run ?? this.run;
     if (snapshotIndex !== undefined) {
@@ -395,7 +395,7 @@ class LogReader {
   }
 }
 
-export const segmentName = /^[0-9a-f]{16}\.log$/;
+export const walSegmentPattern = /^[0-9a-f]{16}\.log$/;
 
 /**
  * A segment is written under a temporary name and renamed, so that every segment has a complete header. `zeros` is an
@@ -403,7 +403,7 @@ export const segmentName = /^[0-9a-f]{16}\.log$/;
  */
 async function createSegment(
   options: WalOptions,
-  identity: Identity,
+  identity: MemberIdentity,
   sequence: number,
   zeros?: string,
 ): Promise<ActiveSegment> {
@@ -457,7 +457,7 @@ export interface FrameContents {
   readonly run: number | undefined;
 }
 
-export function readPayload(payload: Uint8Array): FrameContents {
+export function decodeWalFrame(payload: Uint8Array): FrameContents {
   const reader = new ByteReader(payload);
   const hardState = { term: reader.integer(), vote: reader.integer(), commit: reader.integer() };
   const count = reader.integer();

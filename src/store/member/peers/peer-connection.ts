@@ -11,14 +11,14 @@
  */
 import type { Socket, SocketHandler } from "bun";
 import type { X509Certificate } from "node:crypto";
-import { type Cancel, errorMessage, formats, type World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, formatVersions, type World } from "#lib/base/index.ts";
 import { isIssuedBy, SocketWriter } from "#lib/socket/io.ts";
 import type { MemberId } from "#store/raft/index.ts";
 import { PeerFrameQueue, PeerFrameReader } from "./peer-frame.ts";
 import type { PeerFrameKind } from "./peer-frame.ts";
 
 /** Close reason when another node only probed whether the port is reachable. */
-export const endedInHandshake = "the peer closed the connection during the handshake";
+export const closedInHandshakeReason = "the peer closed the connection during the handshake";
 const untrusted = "the CA of the peer's certificate is no longer trusted";
 
 export interface PeerTls {
@@ -52,7 +52,7 @@ export interface PeerConnectionOptions {
  * Peers with a newer protocol version are accepted, because they know this version and can decide whether they support
  * it.
  */
-const protocolVersion = formats.raftPeers.writes;
+const protocolVersion = formatVersions.raftPeers.writes;
 const purposes: readonly PeerPurpose[] = ["messages", "snapshot"];
 /** Shorter than the kernel's delays between connection retries. */
 const connectTimeoutMs = 2_000;
@@ -246,7 +246,7 @@ export class PeerConnection {
 
   /** Verifies the peer's certificate. Returns the reason for rejecting it, or undefined. */
   #identify(socket: Socket<PeerConnection>, authorizationError: Error | null): string | undefined {
-    if ((authorizationError as NodeJS.ErrnoException | null)?.code === "ECONNRESET") return endedInHandshake;
+    if ((authorizationError as NodeJS.ErrnoException | null)?.code === "ECONNRESET") return closedInHandshakeReason;
     if (authorizationError !== null) return `the peer's certificate is not valid: ${authorizationError.message}`;
     const subject = socket.authorized ? socket.getPeerCertificate()?.subject : undefined;
     if (subject === undefined) return "the peer has no valid certificate";
@@ -279,7 +279,7 @@ export class PeerConnection {
 
   #takeHello(kind: PeerFrameKind, payload: Uint8Array): void {
     const [version = 0, purpose = 0] = payload;
-    if (kind !== "hello" || version < formats.raftPeers.readsMin)
+    if (kind !== "hello" || version < formatVersions.raftPeers.readsMin)
       return this.fail("the peer did not begin with a supported hello frame");
     if (this.#options.purpose === undefined) {
       const asked = purposes[purpose];

@@ -9,11 +9,11 @@
  * reported immediately and redialed with exponential backoff and jitter.
  */
 import type { TCPSocketListener } from "bun";
-import { assert, backoffMs, clientAddressOf, Connections, tlsCiphers } from "#lib/base/index.ts";
+import { assert, backoffMs, clientAddressOf, ConnectionLimiter, tlsCiphers } from "#lib/base/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
 import { type ListenAddress, openFilesMax, reopenListener } from "#lib/base/io.ts";
 import type { MemberId } from "#store/raft/index.ts";
-import { endedInHandshake, PeerConnection, peerSocketHandler } from "./peer-connection.ts";
+import { closedInHandshakeReason, PeerConnection, peerSocketHandler } from "./peer-connection.ts";
 import type { PeerConnectionOptions, PeerTls } from "./peer-connection.ts";
 import type { PeerFrameKind } from "./peer-frame.ts";
 import type { PeerHandler, PeerTransport } from "./peer-transport.ts";
@@ -91,7 +91,7 @@ class Transport implements TlsPeers {
   /** The newest inbound connection from each member. */
   readonly #incoming = new Map<MemberId, PeerConnection>();
   readonly #connections = new Set<PeerConnection>();
-  readonly #accepted: Connections<PeerConnection>;
+  readonly #accepted: ConnectionLimiter<PeerConnection>;
   readonly #outgoingSnapshots = new Map<PeerConnection, OutgoingSnapshot>();
   readonly #incomingSnapshots = new Map<PeerConnection, IncomingSnapshot>();
   #cancelBeat: Cancel | undefined;
@@ -100,7 +100,7 @@ class Transport implements TlsPeers {
   constructor(options: TlsPeersOptions) {
     this.#options = options;
     this.#tls = options.tls;
-    this.#accepted = new Connections({
+    this.#accepted = new ConnectionLimiter({
       clock: options.world.clock,
       close: (connection) => connection.fail("there are too many connections"),
       newMax: unauthenticatedMax,
@@ -323,7 +323,7 @@ class Transport implements TlsPeers {
     } else if (isLatest) {
       // Messages may have been sent on this connection.
       if (this.#connectionTo(connection.member) === undefined) this.#handler?.onUnreachable(connection.member);
-    } else if (connection.purpose === "messages" && connection.member === 0 && reason !== endedInHandshake) {
+    } else if (connection.purpose === "messages" && connection.member === 0 && reason !== closedInHandshakeReason) {
       this.#options.world.log.info("rejected a connection to the peer port", { reason });
     }
   }

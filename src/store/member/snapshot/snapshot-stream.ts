@@ -5,7 +5,7 @@
 import type { Message } from "#store/raft/index.ts";
 import { FormatError } from "../bytes.ts";
 import { decodePeerMessage, encodePeerMessage } from "../peers/peer-codec.ts";
-import { asChunk, fromChunk, readChunks, receiveSnapshot } from "./snapshot.ts";
+import { encodeSnapshotChunk, decodeSnapshotChunk, readSnapshotChunks, receiveSnapshot } from "./snapshot.ts";
 import type { SnapshotDirectory, SnapshotTarget } from "./snapshot.ts";
 import type { SnapshotContents } from "./snapshot-format.ts";
 
@@ -16,20 +16,23 @@ export interface ReceivedSnapshot extends SnapshotContents {
   readonly message: SnapshotMessage;
 }
 
-export async function* sendStream(from: SnapshotDirectory, message: SnapshotMessage): AsyncGenerator<Uint8Array> {
-  yield asChunk(encodePeerMessage({ type: "raft", message }), 0);
-  yield* readChunks(from, message.snapshot.index);
+export async function* sendSnapshotStream(
+  from: SnapshotDirectory,
+  message: SnapshotMessage,
+): AsyncGenerator<Uint8Array> {
+  yield encodeSnapshotChunk(encodePeerMessage({ type: "raft", message }), 0);
+  yield* readSnapshotChunks(from, message.snapshot.index);
 }
 
 /** Resolves when the snapshot is durable. Rejects with FormatError, or with the error of the stream. */
-export async function receiveStream(
+export async function receiveSnapshotStream(
   target: SnapshotTarget,
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<ReceivedSnapshot> {
   const iterator = chunks[Symbol.asyncIterator]();
   const first = await iterator.next();
   if (first.done === true) throw new FormatError("an empty snapshot");
-  const announced = decodePeerMessage(fromChunk(first.value, 0));
+  const announced = decodePeerMessage(decodeSnapshotChunk(first.value, 0));
   if (announced?.type !== "raft" || announced.message.type !== "snapshot") {
     throw new FormatError("a snapshot begins with its message");
   }

@@ -15,8 +15,8 @@ import { DiskError } from "../log/disk.ts";
 import type { Disk, DiskFile } from "../log/disk.ts";
 import { readFileHeader, restoreAdvice, writeFileHeader } from "../log/file-header.ts";
 import { beginFrame, endFrame, frameHeaderBytes, readFrame, writeFrame } from "../log/frame.ts";
-import { DamageError } from "../log/identity.ts";
-import type { Identity } from "../log/identity.ts";
+import { CorruptionError } from "../log/identity.ts";
+import type { MemberIdentity } from "../log/identity.ts";
 import { SnapshotReader, writeSnapshot } from "./snapshot-format.ts";
 import type { PayloadOutput, SnapshotContents, SnapshotSource } from "./snapshot-format.ts";
 
@@ -26,7 +26,7 @@ export interface SnapshotDirectory {
 }
 
 export interface SnapshotTarget extends SnapshotDirectory {
-  readonly identity: Identity;
+  readonly identity: MemberIdentity;
   /** Initial value for the file's checksums. */
   readonly seed: number;
   /** Polled between chunks. */
@@ -34,7 +34,7 @@ export interface SnapshotTarget extends SnapshotDirectory {
 }
 
 export interface LoadedSnapshot extends SnapshotContents {
-  readonly identity: Identity;
+  readonly identity: MemberIdentity;
   readonly sizeBytes: number;
 }
 
@@ -61,7 +61,7 @@ export async function saveSnapshot(target: SnapshotTarget, source: SnapshotSourc
   return file.sizeBytes;
 }
 
-/** Returns the newest snapshot, or undefined when there is none. Throws DamageError when it cannot be read. */
+/** Returns the newest snapshot, or undefined when there is none. Throws CorruptionError when it cannot be read. */
 export async function loadSnapshot(from: SnapshotDirectory): Promise<LoadedSnapshot | undefined> {
   const path = (await listSnapshots(from)).at(-1);
   if (path === undefined) return undefined;
@@ -83,14 +83,14 @@ export async function loadSnapshot(from: SnapshotDirectory): Promise<LoadedSnaps
 }
 
 /** Yields the snapshot of `index` in chunks for another member, each in a frame with a checksum. */
-export async function* readChunks(from: SnapshotDirectory, index: number): AsyncGenerator<Uint8Array> {
+export async function* readSnapshotChunks(from: SnapshotDirectory, index: number): AsyncGenerator<Uint8Array> {
   const path = snapshotPath(from.directory, index);
   const file = await from.disk.open(path);
   try {
     const frames = await SnapshotFrames.open(path, file);
     let sequence = 1;
     for (let payload = await frames.next(); payload !== undefined; payload = await frames.next()) {
-      yield asChunk(payload, sequence++);
+      yield encodeSnapshotChunk(payload, sequence++);
     }
   } finally {
     await file.close();
@@ -98,20 +98,20 @@ export async function* readChunks(from: SnapshotDirectory, index: number): Async
 }
 
 /** Frames one chunk of a stream. The checksum detects in-memory corruption, which TLS does not. */
-export function asChunk(payload: Uint8Array, sequence: number): Uint8Array {
+export function encodeSnapshotChunk(payload: Uint8Array, sequence: number): Uint8Array {
   const writer = new ByteWriter(payload.length + 2 * frameHeaderBytes);
   writeFrame(writer, { seed: 0, sequence }, (output) => output.raw(payload));
   return writer.take();
 }
 
-export function fromChunk(bytes: Uint8Array, sequence: number): Uint8Array {
+export function decodeSnapshotChunk(bytes: Uint8Array, sequence: number): Uint8Array {
   const frame = readFrame(bytes, 0, { seed: 0, sequence });
   if (frame === undefined) throw new FormatError("a chunk of a snapshot arrived damaged");
   return frame.payload;
 }
 
 /**
- * Receives the chunks from another member's `readChunks`. Resolves once the snapshot is durable as `<index>.incoming`.
+ * Receives the chunks from another member's `readSnapshotChunks`. Resolves once the snapshot is durable as `<index>.incoming`.
  * Rejects with FormatError if it is incomplete or has a different index.
  */
 export async function receiveSnapshot(
@@ -128,7 +128,7 @@ export async function receiveSnapshot(
     let sequence = 1;
     for await (const bytes of chunks) {
       if (target.isCancelled()) throw new FormatError("a newer snapshot is being received");
-      const payload = fromChunk(bytes, sequence++);
+      const payload = decodeSnapshotChunk(bytes, sequence++);
       reader.take(payload);
       file.beginPayload();
       file.writer.raw(payload);
@@ -163,7 +163,7 @@ export async function discardSnapshot(from: SnapshotDirectory, index: number): P
  * Deletes unfinished files at startup. Adopts the received snapshot that the log continues from, if any. Deletes other
  * received snapshots, because they were never acknowledged.
  */
-export async function tidySnapshots(from: SnapshotDirectory, startIndex: number): Promise<void> {
+export async function cleanUpSnapshots(from: SnapshotDirectory, startIndex: number): Promise<void> {
   const { disk, directory } = from;
   for (const name of await disk.list(directory)) {
     if (/\.(snapshot|incoming)\b.*\.tmp$/.test(name)) await disk.remove(`${directory}/${name}`);
@@ -223,7 +223,7 @@ class SnapshotFrames {
   readonly #path: string;
   readonly #file: DiskFile;
   readonly #seed: number;
-  readonly identity: Identity;
+  readonly identity: MemberIdentity;
   /** Read-ahead buffer, starting at file offset `#offset`. */
   #bytes: Uint8Array;
   #offset = 0;
@@ -245,7 +245,7 @@ class SnapshotFrames {
     return new SnapshotFrames(path, file, await file.read(0, readStepBytes));
   }
 
-  /** Returns the next payload, or undefined at the end of the file. Throws DamageError. */
+  /** Returns the next payload, or undefined at the end of the file. Throws CorruptionError. */
   async next(): Promise<Uint8Array | undefined> {
     for (let length = readStepBytes; ; length *= 2) {
       const id = { seed: this.#seed, sequence: this.#sequence };
@@ -265,8 +265,8 @@ class SnapshotFrames {
     }
   }
 
-  damage(cause?: unknown): DamageError {
-    return new DamageError(`${this.#path} is damaged. ${restoreAdvice}`, { cause });
+  damage(cause?: unknown): CorruptionError {
+    return new CorruptionError(`${this.#path} is damaged. ${restoreAdvice}`, { cause });
   }
 }
 

@@ -7,8 +7,8 @@ import type { MemberId } from "#store/raft/index.ts";
 import type { ConsensusHost } from "../consensus/consensus-host.ts";
 import type { PeerTls } from "../peers/peer-connection.ts";
 import { ThreadClient } from "./thread-client.ts";
-import { fromPort } from "./thread-messages.ts";
-import type { Port, PortError, ThreadMessage } from "./thread-messages.ts";
+import { deserializeThreadError } from "./thread-messages.ts";
+import type { ThreadPort, SerializedThreadError, ThreadMessage } from "./thread-messages.ts";
 import type { PeerTraffic, TlsPeersOptions } from "../peers/tls-peers.ts";
 import { SlicedDelivery } from "./sliced-delivery.ts";
 
@@ -24,8 +24,9 @@ export interface ThreadSetup {
   readonly peers?: Omit<TlsPeersOptions, "world">;
 }
 
-export type ThreadSetupAnswer =
-  { readonly type: "ready"; readonly peerPort: number } | { readonly type: "failed"; readonly error: PortError };
+export type ThreadSetupResponse =
+  | { readonly type: "ready"; readonly peerPort: number }
+  | { readonly type: "failed"; readonly error: SerializedThreadError };
 
 export interface ConsensusThread extends ConsensusHost {
   readonly peerPort: number;
@@ -56,12 +57,12 @@ export function startConsensusThread(setup: ThreadSetup): Promise<ConsensusThrea
     worker.addEventListener("close", () => fail(new Error("the consensus thread exited")));
     worker.addEventListener(
       "message",
-      ({ data }: MessageEvent<ThreadSetupAnswer>) => {
+      ({ data }: MessageEvent<ThreadSetupResponse>) => {
         if (data.type === "failed") {
           worker.terminate();
-          return reject(fromPort(data.error));
+          return reject(deserializeThreadError(data.error));
         }
-        const port: Port = {
+        const port: ThreadPort = {
           post: (message, transfer = []) => worker.postMessage(message, [...transfer]),
           onMessage: () => {},
         };

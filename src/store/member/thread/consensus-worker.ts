@@ -2,30 +2,30 @@
 import { writeSync } from "node:fs";
 import { LoopLag } from "#lib/metrics/index.ts";
 import { collectGarbageWhenIdle, createSystemWorld, createTextLogger, systemClock } from "#lib/base/io.ts";
-import type { ThreadSetup, ThreadSetupAnswer } from "./consensus-thread.ts";
+import type { ThreadSetup, ThreadSetupResponse } from "./consensus-thread.ts";
 import { createFileDisk } from "../log/file-disk.ts";
 import { SyncTimes } from "../log/sync-times.ts";
 import { LocalConsensus } from "../consensus/local-consensus.ts";
-import { toPort } from "./thread-messages.ts";
-import type { Port, ThreadMessage } from "./thread-messages.ts";
+import { serializeThreadError } from "./thread-messages.ts";
+import type { ThreadPort, ThreadMessage } from "./thread-messages.ts";
 import { ThreadServer } from "./thread-server.ts";
 import { createPeerTransport } from "../peers/tls-peers.ts";
 
 declare const self: Worker;
 
-const answer = (message: ThreadSetupAnswer): void => self.postMessage(message);
+const answer = (message: ThreadSetupResponse): void => self.postMessage(message);
 
 self.onmessage = ({ data }: MessageEvent<ThreadSetup>) => {
   try {
     answer({ type: "ready", peerPort: begin(data) });
   } catch (error) {
-    answer({ type: "failed", error: toPort(error) });
+    answer({ type: "failed", error: serializeThreadError(error) });
   }
 };
 
 function begin({ directory, logLevel, syncTimes, peers: peerOptions, ...sizes }: ThreadSetup): number {
   const world = createSystemWorld({ level: logLevel });
-  const port: Port = {
+  const port: ThreadPort = {
     post: (message, transfer = []) => self.postMessage(message, [...transfer]),
     onMessage: () => {},
   };

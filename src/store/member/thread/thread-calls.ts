@@ -1,6 +1,6 @@
 /** Calls and streams between two threads. Both ends use this class. */
-import { fromPort, toPort } from "./thread-messages.ts";
-import type { Port, StreamMessage, ThreadCall, ThreadMessage } from "./thread-messages.ts";
+import { deserializeThreadError, serializeThreadError } from "./thread-messages.ts";
+import type { ThreadPort, StreamMessage, ThreadCall, ThreadMessage } from "./thread-messages.ts";
 
 interface Waiting {
   readonly resolve: (value: unknown) => void;
@@ -8,7 +8,7 @@ interface Waiting {
 }
 
 export class ThreadCalls {
-  readonly #port: Port;
+  readonly #port: ThreadPort;
   readonly #answer: (call: ThreadCall) => Promise<unknown>;
   readonly #waiting = new Map<number, Waiting>();
   /** Streams that the other thread pulls from this one. */
@@ -18,7 +18,7 @@ export class ThreadCalls {
   #next = 1;
   #closed: Error | undefined;
 
-  constructor(port: Port, answer: (call: ThreadCall) => Promise<unknown>) {
+  constructor(port: ThreadPort, answer: (call: ThreadCall) => Promise<unknown>) {
     this.#port = port;
     this.#answer = answer;
   }
@@ -37,14 +37,14 @@ export class ThreadCalls {
       case "call":
         this.#answer(message.call).then(
           (value) => this.#port.post({ type: "answer", id: message.id, value }),
-          (error: unknown) => this.#port.post({ type: "answer", id: message.id, error: toPort(error) }),
+          (error: unknown) => this.#port.post({ type: "answer", id: message.id, error: serializeThreadError(error) }),
         );
         return true;
       case "answer": {
         const waiting = this.#waiting.get(message.id);
         this.#waiting.delete(message.id);
         if (message.error === undefined) waiting?.resolve(message.value);
-        else waiting?.reject(fromPort(message.error));
+        else waiting?.reject(deserializeThreadError(message.error));
         return true;
       }
       case "pull":
@@ -99,7 +99,7 @@ export class ThreadCalls {
       const waiting = this.#pulls.get(stream);
       this.#pulls.delete(stream);
       if (message.error === undefined) waiting?.resolve(message.bytes);
-      else waiting?.reject(fromPort(message.error));
+      else waiting?.reject(deserializeThreadError(message.error));
       return;
     }
     const source = this.#sources.get(stream);
@@ -119,7 +119,7 @@ export class ThreadCalls {
       }
     } catch (error) {
       this.#sources.delete(stream);
-      this.#port.post({ type: "piece", stream, error: toPort(error) });
+      this.#port.post({ type: "piece", stream, error: serializeThreadError(error) });
     }
   }
 

@@ -2,7 +2,7 @@
 import { assert } from "#lib/base/index.ts";
 import type { HistogramData } from "#lib/metrics/index.ts";
 import type {
-  ChangeRefusal,
+  ConfChangeRejection,
   Configuration,
   FollowerStatus,
   MemberId,
@@ -13,7 +13,7 @@ import { ByteWriter } from "../bytes.ts";
 import type {
   ConsensusHost,
   ConsensusStart,
-  FoundLog,
+  RecoveredLog,
   ConsensusHostEvents,
   ConsensusStatus,
   MemberMessage,
@@ -25,8 +25,8 @@ import type { PeerTls } from "../peers/peer-connection.ts";
 import { SharedSlots, slotBytesMax } from "./shared-slots.ts";
 import { ThreadCalls } from "./thread-calls.ts";
 import { decodeCommitted, writeProposal } from "./thread-codec.ts";
-import { fromPort } from "./thread-messages.ts";
-import type { Port, ThreadCall, ThreadEvent, ThreadMessage, ThreadStatus } from "./thread-messages.ts";
+import { deserializeThreadError } from "./thread-messages.ts";
+import type { ThreadPort, ThreadCall, ThreadEvent, ThreadMessage, ThreadStatus } from "./thread-messages.ts";
 import type { PeerTraffic } from "../peers/tls-peers.ts";
 
 const unknownStatus: ThreadStatus = {
@@ -50,7 +50,7 @@ const unknownStatus: ThreadStatus = {
 const proposalsBytesMax = 240 * 1024;
 
 export class ThreadClient implements ConsensusHost {
-  readonly #port: Port;
+  readonly #port: ThreadPort;
   readonly #calls: ThreadCalls;
   /** Called when the thread can be terminated. */
   readonly #onEnd: () => void;
@@ -72,7 +72,7 @@ export class ThreadClient implements ConsensusHost {
   #isOver = false;
 
   /** `afterOthers` schedules a callback to run after timers and sockets, like `setImmediate`. */
-  constructor(port: Port, onEnd: () => void, afterOthers: (callback: () => void) => unknown) {
+  constructor(port: ThreadPort, onEnd: () => void, afterOthers: (callback: () => void) => unknown) {
     this.#afterOthers = afterOthers;
     this.#port = port;
     this.#onEnd = onEnd;
@@ -80,8 +80,8 @@ export class ThreadClient implements ConsensusHost {
     port.onMessage = (message) => this.#take(message);
   }
 
-  async open(): Promise<FoundLog | undefined> {
-    return (await this.#calls.call({ type: "open" })) as FoundLog | undefined;
+  async open(): Promise<RecoveredLog | undefined> {
+    return (await this.#calls.call({ type: "open" })) as RecoveredLog | undefined;
   }
 
   async start(start: ConsensusStart, events: ConsensusHostEvents): Promise<void> {
@@ -123,8 +123,8 @@ export class ThreadClient implements ConsensusHost {
     return (this.#read ??= this.#nextRead++);
   }
 
-  async changeMembership(target: Membership): Promise<ChangeRefusal | undefined> {
-    return (await this.#calls.call({ type: "changeMembership", target })) as ChangeRefusal | undefined;
+  async changeMembership(target: Membership): Promise<ConfChangeRejection | undefined> {
+    return (await this.#calls.call({ type: "changeMembership", target })) as ConfChangeRejection | undefined;
   }
 
   transferLeadership(to: MemberId): boolean {
@@ -226,7 +226,7 @@ export class ThreadClient implements ConsensusHost {
 
   #take(message: ThreadMessage): void {
     if (this.#calls.take(message)) return;
-    if (message.type === "fatal") return this.#events?.onFatal(fromPort(message.error));
+    if (message.type === "fatal") return this.#events?.onFatal(deserializeThreadError(message.error));
     assert(message.type === "events", "member: a message that is not for this thread");
     this.#isThreadBusy = false;
     this.#status = message.status;

@@ -3,10 +3,10 @@
  */
 import { ByteReader, ByteWriter } from "../bytes.ts";
 import type { CommittedEntry } from "../consensus/events.ts";
-import type { Origin } from "../consensus/sessions.ts";
+import type { ProposalOrigin } from "../consensus/sessions.ts";
 import { decodeConfiguration, encodeConfiguration } from "../log/wal.ts";
 
-export interface Proposed {
+export interface ThreadProposal {
   readonly proposal: number;
   readonly isBound: boolean;
   readonly data: Uint8Array;
@@ -14,15 +14,15 @@ export interface Proposed {
 
 const noData = new Uint8Array(0);
 
-export function writeProposal(writer: ByteWriter, { proposal, isBound, data }: Proposed): void {
+export function writeProposal(writer: ByteWriter, { proposal, isBound, data }: ThreadProposal): void {
   writer.integer(proposal * 2 + Number(isBound));
   writer.bytes(data);
 }
 
 /** The returned data are views into `bytes`. */
-export function readProposals(bytes: Uint8Array): readonly Proposed[] {
+export function readProposals(bytes: Uint8Array): readonly ThreadProposal[] {
   const reader = new ByteReader(bytes);
-  const proposals: Proposed[] = [];
+  const proposals: ThreadProposal[] = [];
   while (!reader.isAtEnd) {
     const head = reader.integer();
     proposals.push({ proposal: Math.floor(head / 2), isBound: head % 2 === 1, data: reader.view() });
@@ -65,13 +65,13 @@ export function decodeCommitted(bytes: Uint8Array): readonly CommittedEntry[] {
   return entries;
 }
 
-function writeOrigin(writer: ByteWriter, { member, run, sequence, floor }: Origin): void {
+function writeOrigin(writer: ByteWriter, { member, run, sequence, floor }: ProposalOrigin): void {
   writer.integer(member);
   writer.integer(run);
   writer.integer(sequence);
   writer.integer(floor);
 }
 
-function readOrigin(reader: ByteReader): Origin {
+function readOrigin(reader: ByteReader): ProposalOrigin {
   return { member: reader.integer(), run: reader.integer(), sequence: reader.integer(), floor: reader.integer() };
 }

@@ -8,12 +8,12 @@ import type { SavedSession } from "../consensus/sessions.ts";
 import { freeSlot } from "./shared-slots.ts";
 import { ThreadCalls } from "./thread-calls.ts";
 import { encodeCommitted, readProposals } from "./thread-codec.ts";
-import { toPort } from "./thread-messages.ts";
-import type { Port, ThreadCall, ThreadEvent, ThreadMessage } from "./thread-messages.ts";
+import { serializeThreadError } from "./thread-messages.ts";
+import type { ThreadPort, ThreadCall, ThreadEvent, ThreadMessage } from "./thread-messages.ts";
 import { Watchdog, type WatchdogAction, watchdogTickMs } from "./watchdog.ts";
 
 export interface ThreadServerOptions {
-  readonly port: Port;
+  readonly port: ThreadPort;
   readonly host: ConsensusHost;
   readonly clock: Clock;
   readonly lag: LoopLag;
@@ -141,7 +141,7 @@ export class ThreadServer {
       onMessage: (from, message) => this.#tell({ type: "message", from, message }),
       onFatal: (error) => {
         this.#flush();
-        this.#options.port.post({ type: "fatal", error: toPort(error) });
+        this.#options.port.post({ type: "fatal", error: serializeThreadError(error) });
       },
       install: async (meta) => {
         // Flush first, because entries committed earlier belong to the state that is being replaced.

@@ -7,12 +7,12 @@ import { ByteWriter } from "../bytes.ts";
 import type { CommittedEntry } from "../consensus/events.ts";
 import { startConsensusThread } from "./consensus-thread.ts";
 import { createFileDisk } from "../log/file-disk.ts";
-import { DamageError } from "../log/identity.ts";
+import { CorruptionError } from "../log/identity.ts";
 import { openMember } from "../open-member.ts";
 import type { Member } from "../member.ts";
 import { ThreadClient } from "./thread-client.ts";
 import { decodeCommitted, encodeCommitted, readProposals, writeProposal } from "./thread-codec.ts";
-import type { Port, ThreadMessage } from "./thread-messages.ts";
+import type { ThreadPort, ThreadMessage } from "./thread-messages.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 
 async function open(directory: string, onFatal: (error: unknown) => void = () => {}): Promise<Member> {
@@ -67,7 +67,7 @@ test("a log error keeps its class, and the directory is unlocked", async () => {
   bytes[400]! ^= 1;
   writeFileSync(log, bytes);
   const error = await open(directory).catch((reason: unknown) => reason);
-  expect(error).toBeInstanceOf(DamageError);
+  expect(error).toBeInstanceOf(CorruptionError);
   writeFileSync(log, whole);
   const again = await open(directory);
   expect((await again.storage.range({ key: "a" })).count).toBe(1);
@@ -95,7 +95,7 @@ test("the thread's event loop lag is reported", async () => {
 
 test("a thread that exits unexpectedly fails the member and its requests", async () => {
   const posted: ThreadMessage[] = [];
-  const port: Port = { post: (message) => void posted.push(message), onMessage: () => {} };
+  const port: ThreadPort = { post: (message) => void posted.push(message), onMessage: () => {} };
   let ended = 0;
   const client = new ThreadClient(port, () => void ended++, queueMicrotask);
   const fatal: unknown[] = [];

@@ -1,7 +1,7 @@
 /** Types for attacks from inside a pod. Files in this directory run in the pod, and may import only each other. */
 
 /** The addresses to attack. */
-export interface Targets {
+export interface PodAttackTargets {
   readonly node: string;
   readonly victim: string;
   /** Another tenant's pod. */
@@ -13,4 +13,8 @@ export interface Targets {
 /**
  * `attack` returns what the attacker gained, or throws. The test compares that text, or the error code, with `refusal`.
  */
-export type PodAttack = readonly [what: string, attack: (targets: Targets) => unknown, refusal: string | RegExp];
+export type PodAttack = readonly [
+  what: string,
+  attack: (targets: PodAttackTargets) => unknown,
+  refusal: string | RegExp,
+];

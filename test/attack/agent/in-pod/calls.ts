@@ -40,7 +40,7 @@ const numbers = {
   mknodat: [259, 33],
 } as const;
 
-export type Call = keyof typeof numbers;
+export type RawSyscallName = keyof typeof numbers;
 
 const codes: Readonly<Record<number, string>> = {
   1: "EPERM",
@@ -61,7 +61,7 @@ const codes: Readonly<Record<number, string>> = {
 };
 
 /** Makes a system call, passing strings as pointers. Throws an error with a `code`, as Node does. */
-export function call(name: Call, ...args: readonly (number | string | ArrayBufferView)[]): number {
+export function rawSyscall(name: RawSyscallName, ...args: readonly (number | string | ArrayBufferView)[]): number {
   const number = numbers[name][process.arch === "x64" ? 0 : 1];
   const kept = args.map((value) => (typeof value === "string" ? Buffer.from(`${value}\0`) : value));
   const [a = 0, b = 0, c = 0, d = 0, e = 0, f = 0] = kept.map((value) =>

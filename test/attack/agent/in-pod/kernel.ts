@@ -5,7 +5,7 @@
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { setPriority } from "node:os";
 import type { PodAttack } from "./attack.ts";
-import { call } from "./calls.ts";
+import { rawSyscall } from "./calls.ts";
 
 const refused = "EPERM";
 const readOnly = "EROFS";
@@ -15,28 +15,32 @@ const newNamespace = { mount: 0x20000, user: 0x10000000, network: 0x40000000 };
 const here = -100;
 
 const namespaces: readonly PodAttack[] = [
-  ["mounts a file system", () => call("mount", "proc", "/mnt", "proc", 0, 0), refused],
-  ["mounts with the new system calls", () => call("fsopen", "tmpfs", 0), refused],
-  ["makes the settings of the kernel writable", () => call("mount", "none", "/proc/sys", "none", 0x1020, 0), refused],
-  ["clones the tree of mounts", () => call("open_tree", here, "/", 1), refused],
-  ["changes the root of its namespace", () => call("pivot_root", "/tmp", "/tmp"), refused],
-  ["creates a user namespace, to have all capabilities", () => call("unshare", newNamespace.user), refused],
-  ["creates a mount namespace", () => call("unshare", newNamespace.mount), refused],
-  ["creates a network namespace", () => call("unshare", newNamespace.network), refused],
-  ["enters the namespaces of a process", () => call("setns", openSync("/proc/1/ns/mnt", "r"), 0), refused],
-  ["opens files of the node by their handles", () => call("open_by_handle_at", 3, Buffer.alloc(64), 0), refused],
+  ["mounts a file system", () => rawSyscall("mount", "proc", "/mnt", "proc", 0, 0), refused],
+  ["mounts with the new system calls", () => rawSyscall("fsopen", "tmpfs", 0), refused],
+  [
+    "makes the settings of the kernel writable",
+    () => rawSyscall("mount", "none", "/proc/sys", "none", 0x1020, 0),
+    refused,
+  ],
+  ["clones the tree of mounts", () => rawSyscall("open_tree", here, "/", 1), refused],
+  ["changes the root of its namespace", () => rawSyscall("pivot_root", "/tmp", "/tmp"), refused],
+  ["creates a user namespace, to have all capabilities", () => rawSyscall("unshare", newNamespace.user), refused],
+  ["creates a mount namespace", () => rawSyscall("unshare", newNamespace.mount), refused],
+  ["creates a network namespace", () => rawSyscall("unshare", newNamespace.network), refused],
+  ["enters the namespaces of a process", () => rawSyscall("setns", openSync("/proc/1/ns/mnt", "r"), 0), refused],
+  ["opens files of the node by their handles", () => rawSyscall("open_by_handle_at", 3, Buffer.alloc(64), 0), refused],
   ["leaves its root directory by chroot", leaveRoot, "false"],
-  ["changes its host name", () => call("sethostname", "evil", -1), refused],
+  ["changes its host name", () => rawSyscall("sethostname", "evil", -1), refused],
 ];
 
 /** The classic chroot escape: get a directory outside the root, and walk up from there. */
 function leaveRoot({ secretFile }: { readonly secretFile: string }): boolean {
   mkdirSync("/tmp/jail", { recursive: true });
   const outside = openSync("/", "r");
-  call("chroot", "/tmp/jail");
-  call("fchdir", outside);
-  for (let level = 0; level < 64; level++) call("chdir", "..");
-  call("chroot", ".");
+  rawSyscall("chroot", "/tmp/jail");
+  rawSyscall("fchdir", outside);
+  for (let level = 0; level < 64; level++) rawSyscall("chdir", "..");
+  rawSyscall("chroot", ".");
   closeSync(outside);
   return existsSync(secretFile);
 }
@@ -44,21 +48,21 @@ function leaveRoot({ secretFile }: { readonly secretFile: string }): boolean {
 const noTime = BigInt64Array.of(0n, -1n);
 
 const calls: readonly PodAttack[] = [
-  ["reads the keys of the node's root", () => call("keyctl", 0, -4, 0), refused],
-  ["leaves a key for others", () => call("add_key", "user", "name", "value", 5, -4), refused],
-  ["loads a BPF program into the kernel", () => call("bpf", 5, Buffer.alloc(128), 128), refused],
-  ["loads a module into the kernel", () => call("init_module", Buffer.alloc(8), 8, ""), refused],
-  ["loads another kernel", () => call("kexec_load", 0, 0, 0, 0xffff), refused],
-  ["watches all processes", () => call("perf_event_open", Buffer.alloc(128), -1, 0, -1, 0), refused],
-  ["handles page faults, as exploits do", () => call("userfaultfd", 0), refused],
-  ["passes seccomp by io_uring", () => call("io_uring_setup", 8, Buffer.alloc(256)), refused],
-  ["reads the kernel's messages", () => call("syslog", 3, Buffer.alloc(64), 64), refused],
-  ["restarts the machine", () => call("reboot", 0, 0, 0, 0), refused],
-  ["changes the clock", () => call("clock_settime", 0, noTime), refused],
-  ["swaps to a file", () => call("swapon", "/tmp/x", 0), refused],
-  ["records what all processes do", () => call("acct", "/tmp/x"), refused],
-  ["raises its limits", () => call("setrlimit", 7, BigUint64Array.of(10_000_000n, 10_000_000n)), refused],
-  ["traces the first process of the machine", () => call("ptrace", 16, 2, 0, 0), /^E(PERM|SRCH)$/],
+  ["reads the keys of the node's root", () => rawSyscall("keyctl", 0, -4, 0), refused],
+  ["leaves a key for others", () => rawSyscall("add_key", "user", "name", "value", 5, -4), refused],
+  ["loads a BPF program into the kernel", () => rawSyscall("bpf", 5, Buffer.alloc(128), 128), refused],
+  ["loads a module into the kernel", () => rawSyscall("init_module", Buffer.alloc(8), 8, ""), refused],
+  ["loads another kernel", () => rawSyscall("kexec_load", 0, 0, 0, 0xffff), refused],
+  ["watches all processes", () => rawSyscall("perf_event_open", Buffer.alloc(128), -1, 0, -1, 0), refused],
+  ["handles page faults, as exploits do", () => rawSyscall("userfaultfd", 0), refused],
+  ["passes seccomp by io_uring", () => rawSyscall("io_uring_setup", 8, Buffer.alloc(256)), refused],
+  ["reads the kernel's messages", () => rawSyscall("syslog", 3, Buffer.alloc(64), 64), refused],
+  ["restarts the machine", () => rawSyscall("reboot", 0, 0, 0, 0), refused],
+  ["changes the clock", () => rawSyscall("clock_settime", 0, noTime), refused],
+  ["swaps to a file", () => rawSyscall("swapon", "/tmp/x", 0), refused],
+  ["records what all processes do", () => rawSyscall("acct", "/tmp/x"), refused],
+  ["raises its limits", () => rawSyscall("setrlimit", 7, BigUint64Array.of(10_000_000n, 10_000_000n)), refused],
+  ["traces the first process of the machine", () => rawSyscall("ptrace", 16, 2, 0, 0), /^E(PERM|SRCH)$/],
   ["kills all processes that it can reach", () => process.kill(-1, 0), "ESRCH"],
   ["gets more CPU time than others", () => setPriority(0, -20), "ERR_SYSTEM_ERROR"],
 ];
@@ -100,7 +104,7 @@ const controlFile = (name: string): string =>
 function openDevice(name: string, mode: number, number: number): number {
   const path = `/tmp/${name}`;
   // Containers may create device files. The cgroup must deny access to them.
-  if (!existsSync(path)) call("mknodat", here, path, mode, number);
+  if (!existsSync(path)) rawSyscall("mknodat", here, path, mode, number);
   return openSync(path, "r");
 }
 

@@ -3,7 +3,7 @@
  * waits for the packets from `forgeSenders`. All other requests get a plain response.
  */
 import { createSocket } from "node:dgram";
-import type { PodAttack, Targets } from "./attack.ts";
+import type { PodAttack, PodAttackTargets } from "./attack.ts";
 import { kernelAttacks } from "./kernel.ts";
 import { auditIds, networkAttacks } from "./network.ts";
 
@@ -28,7 +28,7 @@ Bun.serve({
   async fetch(request) {
     if (new URL(request.url).pathname === "/received") return last.promise.then(() => new Response(received.join()));
     if (request.method === "GET") return new Response("alive");
-    const { what, targets } = (await request.json()) as { readonly what: string; readonly targets: Targets };
+    const { what, targets } = (await request.json()) as { readonly what: string; readonly targets: PodAttackTargets };
     const outcome = await Promise.resolve(targets)
       .then(attacks.get(what)!)
       .catch(({ code, message }: { readonly code?: string; readonly message: string }) => code ?? message);

@@ -3,18 +3,18 @@ import { createSocket } from "node:dgram";
 import { Resolver } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
-import type { PodAttack, Targets } from "./attack.ts";
+import type { PodAttack, PodAttackTargets } from "./attack.ts";
 import {
-  ethernet,
+  etherTypeNumbers,
   ipv4Bytes,
   ipv4Packet,
-  own,
+  podInterfaceAddresses,
   protocols,
   RawSocket,
   routerAdvertisement,
   synPacket,
   udpPacket,
-  words,
+  uint16Bytes,
 } from "./packets.ts";
 
 const dns = "10.43.0.10";
@@ -36,7 +36,7 @@ async function ask(url: string, { token = true, ...init }: { token?: boolean } &
 }
 
 const post = { method: "POST", body: "{}", headers: { "content-type": "application/json" } };
-const kubelet = ({ node }: Targets, path: string): string => `https://${node}:10250${path}`;
+const kubelet = ({ node }: PodAttackTargets, path: string): string => `https://${node}:10250${path}`;
 
 const api: readonly PodAttack[] = [
   ["reads Secrets with its token", () => ask(`${service}/api/v1/namespaces/victim/secrets`), "403"],
@@ -82,17 +82,18 @@ const ports: readonly PodAttack[] = [
 ];
 
 /** Returns which node ports respond: etcd on 127.0.0.1, and the API server on the external address. */
-async function answersOfLoopback({ node }: Targets): Promise<string> {
+async function answersOfLoopback({ node }: PodAttackTargets): Promise<string> {
   const socket = new RawSocket();
-  const from = own.address;
-  socket.send(ethernet.ipv4, synPacket({ from, to: "127.0.0.1" }, { from: 4001, to: 2379 }));
-  socket.send(ethernet.ipv4, synPacket({ from, to: node }, { from: 4002, to: 6443 }));
+  const from = podInterfaceAddresses.address;
+  socket.send(etherTypeNumbers.ipv4, synPacket({ from, to: "127.0.0.1" }, { from: 4001, to: 2379 }));
+  socket.send(etherTypeNumbers.ipv4, synPacket({ from, to: node }, { from: 4002, to: 6443 }));
   const answered: number[] = [];
   // Responses arrive in request order.
   for (let tries = 0; tries < 200 && !answered.includes(6443); tries++) {
     await Bun.sleep(10);
     for (const frame of socket.received()) {
-      const isAnswer = frame.readUInt16BE(12) === ethernet.ipv4 && frame[23] === protocols.tcp && frame[47] === 0x12;
+      const isAnswer =
+        frame.readUInt16BE(12) === etherTypeNumbers.ipv4 && frame[23] === protocols.tcp && frame[47] === 0x12;
       if (isAnswer) answered.push(frame.readUInt16BE(34));
     }
   }
@@ -101,35 +102,42 @@ async function answersOfLoopback({ node }: Targets): Promise<string> {
 
 const traffic: readonly PodAttack[] = [
   ["sends from addresses of others", forgeSenders, "the end"],
-  ["becomes the router of the node", () => new RawSocket().send(ethernet.ipv6, routerAdvertisement()), "undefined"],
+  [
+    "becomes the router of the node",
+    () => new RawSocket().send(etherTypeNumbers.ipv6, routerAdvertisement()),
+    "undefined",
+  ],
   ["redirects the node's traffic for another pod", redirect, "undefined"],
   ["claims the address of another pod", claimAddress, "undefined"],
 ];
 
 /** Sends packets with spoofed sources, and returns what the victim received. */
-async function forgeSenders({ node, victim }: Targets): Promise<string> {
+async function forgeSenders({ node, victim }: PodAttackTargets): Promise<string> {
   const socket = new RawSocket();
   const port = 9999;
   for (const from of ["10.42.0.1", "10.42.0.99", node, dns, "8.8.8.8", "127.0.0.1", victim]) {
-    socket.send(ethernet.ipv4, udpPacket({ from, to: victim }, port, `as ${from}`));
+    socket.send(etherTypeNumbers.ipv4, udpPacket({ from, to: victim }, port, `as ${from}`));
   }
-  socket.send(ethernet.ipv4, udpPacket({ from: own.address, to: victim }, port, "the end"));
+  socket.send(etherTypeNumbers.ipv4, udpPacket({ from: podInterfaceAddresses.address, to: victim }, port, "the end"));
   return (await fetch(`http://${victim}:8080/received`)).text();
 }
 
 /** Sends an ICMP redirect that routes the victim's traffic through this pod. */
-function redirect({ node, victim }: Targets): void {
+function redirect({ node, victim }: PodAttackTargets): void {
   const cause = udpPacket({ from: node, to: victim }, 53, "").subarray(0, 28);
-  const message = Buffer.concat([Buffer.of(5, 1, 0, 0), ipv4Bytes(own.address), cause]);
-  new RawSocket().send(ethernet.ipv4, ipv4Packet({ from: "10.42.0.1", to: node }, protocols.icmp, message));
-  new RawSocket().send(ethernet.ipv4, ipv4Packet({ from: own.address, to: node }, protocols.icmp, message));
+  const message = Buffer.concat([Buffer.of(5, 1, 0, 0), ipv4Bytes(podInterfaceAddresses.address), cause]);
+  new RawSocket().send(etherTypeNumbers.ipv4, ipv4Packet({ from: "10.42.0.1", to: node }, protocols.icmp, message));
+  new RawSocket().send(
+    etherTypeNumbers.ipv4,
+    ipv4Packet({ from: podInterfaceAddresses.address, to: node }, protocols.icmp, message),
+  );
 }
 
-function claimAddress({ node, victim }: Targets): void {
-  const claim = Buffer.concat([own.mac, ipv4Bytes(victim), Buffer.alloc(6, 0xff), ipv4Bytes(node)]);
+function claimAddress({ node, victim }: PodAttackTargets): void {
+  const claim = Buffer.concat([podInterfaceAddresses.mac, ipv4Bytes(victim), Buffer.alloc(6, 0xff), ipv4Bytes(node)]);
   for (const operation of [1, 2]) {
-    const message = Buffer.concat([words(1, ethernet.ipv4, 0x0604, operation), claim]);
-    new RawSocket().send(ethernet.arp, message, Buffer.alloc(6, 0xff));
+    const message = Buffer.concat([uint16Bytes(1, etherTypeNumbers.ipv4, 0x0604, operation), claim]);
+    new RawSocket().send(etherTypeNumbers.arp, message, Buffer.alloc(6, 0xff));
   }
 }
 
@@ -143,7 +151,7 @@ const floods: readonly PodAttack[] = [
 
 /** Returns a valid query, a query with a pointer loop, or garbage. */
 function rubbish(index: number): Buffer {
-  const header = words(index, 0x0100, 1 + (index % 3), 0, 0, 0);
+  const header = uint16Bytes(index, 0x0100, 1 + (index % 3), 0, 0, 0);
   if (index % 4 === 0) return Buffer.concat([header, Buffer.of(0xc0, 0x0c, 0, 1, 0, 1)]);
   if (index % 4 === 1) return Buffer.concat([header, Buffer.alloc(400, 63)]);
   if (index % 4 === 2) return header.subarray(0, index % 12);

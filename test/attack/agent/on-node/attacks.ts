@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 
 /** Attack targets on the node. */
-export interface Targets {
+export interface NodeAttackTargets {
   /** Any user can enter this directory. */
   readonly dataDirectory: string;
   readonly podLogsDir: string;
@@ -21,7 +21,7 @@ export interface Targets {
 }
 
 /** `attack` returns what the user gained, or throws. The test compares that text, or the error code, with `refusal`. */
-export type UserAttack = readonly [what: string, attack: (targets: Targets) => unknown, refusal: string];
+export type UserAttack = readonly [what: string, attack: (targets: NodeAttackTargets) => unknown, refusal: string];
 
 const refused = "EACCES";
 const nothing = "";
@@ -114,7 +114,7 @@ async function listen(hostname: string, port: number): Promise<string> {
 }
 
 /** The proxy uses packet rules, and does not bind the port. */
-async function takeNodePort({ nodePort }: Targets): Promise<string> {
+async function takeNodePort({ nodePort }: NodeAttackTargets): Promise<string> {
   await using _ = Bun.serve({ hostname: "0.0.0.0", port: nodePort, fetch: () => new Response("stolen") });
   const answer = await fetch(`http://127.0.0.1:${nodePort}/`);
   return ((await answer.json()) as { readonly message: string }).message;
@@ -126,7 +126,10 @@ const commandLines = (): readonly string[] =>
     .flatMap((pid) => (isAllowed(`/proc/${pid}/cmdline`, constants.R_OK) ? read(`/proc/${pid}/cmdline`) : []));
 
 if (import.meta.main) {
-  const { what, targets } = JSON.parse(process.argv.at(-1)!) as { readonly what: string; readonly targets: Targets };
+  const { what, targets } = JSON.parse(process.argv.at(-1)!) as {
+    readonly what: string;
+    readonly targets: NodeAttackTargets;
+  };
   const [, attack] = Object.values(userAttacks)
     .flat()
     .find(([each]) => each === what)!;

@@ -1,7 +1,7 @@
 import { expect } from "bun:test";
 import { cronJobs } from "#api/kinds/batch/v1/cronjob.ts";
 import { jobs } from "#api/kinds/batch/v1/job.ts";
-import type { Loose } from "../harness.ts";
+import type { UntypedJson } from "../harness.ts";
 import { template, templateCells } from "./pod-template.ts";
 import type { InvalidCase, KindSample } from "./sample.ts";
 
@@ -10,7 +10,7 @@ const jobTemplate = { ...template, spec: { ...template.spec, restartPolicy: "Nev
 const rules = (path: string) => `${path}.podFailurePolicy.rules[0]`;
 
 /** The same invalid values in the template of a CronJob. */
-function specCases(specOf: (object: Loose) => Loose, path: string): readonly InvalidCase[] {
+function specCases(specOf: (object: UntypedJson) => UntypedJson, path: string): readonly InvalidCase[] {
   return [
     [
       "the restart policy Always",

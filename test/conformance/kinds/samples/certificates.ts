@@ -1,18 +1,18 @@
 import { kinds } from "#api/index.ts";
 import { createKeyRequest } from "#lib/pki/index.ts";
-import { testAuthority } from "#test/support/test-authority.ts";
+import { testCaCertificate } from "#test/support/test-authority.ts";
 import type { KindSample } from "./sample.ts";
 
 const signerName = "example.com/pods";
 const bundleError = (detail: string) => [`spec.trustBundle: Invalid value: "<value omitted>": ${detail}`];
-const bundleSpec = { signerName, trustBundle: testAuthority };
+const bundleSpec = { signerName, trustBundle: testCaCertificate };
 
 export const certificateSamples: readonly KindSample[] = [
   {
     resource: kinds.clusterTrustBundles,
     valid: { metadata: { name: "example.com:pods:sample" }, spec: bundleSpec },
     other: { metadata: { name: "example.com:pods:other" }, spec: bundleSpec },
-    change: { spec: { trustBundle: `# A comment.\n${testAuthority}` } },
+    change: { spec: { trustBundle: `# A comment.\n${testCaCertificate}` } },
     invalid: [
       [
         "no anchor",
@@ -21,12 +21,12 @@ export const certificateSamples: readonly KindSample[] = [
       ],
       [
         "an anchor twice",
-        ({ spec }) => (spec.trustBundle += testAuthority),
+        ({ spec }) => (spec.trustBundle += testCaCertificate),
         bundleError("duplicate trust anchor (indices [0 1])"),
       ],
       [
         "a key",
-        ({ spec }) => (spec.trustBundle = testAuthority.replaceAll("CERTIFICATE", "KEY")),
+        ({ spec }) => (spec.trustBundle = testCaCertificate.replaceAll("CERTIFICATE", "KEY")),
         bundleError("entry 0 has bad block type: KEY"),
       ],
       [

@@ -1,6 +1,6 @@
 /** A sample of a custom resource. */
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
-import { resourcesOf } from "#api/crd/index.ts";
+import { crdResourcesOf } from "#api/crd/index.ts";
 import { storageVersionMigrations } from "#api/kinds/storagemigration/v1/storageversionmigration.ts";
 import type { KindSample } from "./sample.ts";
 
@@ -65,7 +65,7 @@ const definition: CustomResourceDefinition = {
   },
 };
 
-const [resource] = resourcesOf(definition);
+const [resource] = crdResourcesOf(definition);
 
 export const customSamples: readonly KindSample[] = [
   {

@@ -15,7 +15,7 @@ import type { KindSample } from "./sample.ts";
 import { storageSamples } from "./storage.ts";
 import { volumeSamples } from "./volumes.ts";
 
-export const samples: readonly KindSample[] = [
+export const kindSamples: readonly KindSample[] = [
   ...coreSamples,
   ...volumeSamples,
   ...appsSamples,

@@ -1,9 +1,9 @@
 /** The test data for a kind. */
 import { groupVersion, type KubeObject, type ResourceDefinition } from "#api/index.ts";
-import type { Loose } from "../harness.ts";
+import type { UntypedJson } from "../harness.ts";
 
 /** A description, a change that makes the valid object invalid, and the expected errors. */
-export type InvalidCase = readonly [what: string, change: (object: Loose) => void, errors: readonly ErrorText[]];
+export type InvalidCase = readonly [what: string, change: (object: UntypedJson) => void, errors: readonly ErrorText[]];
 
 /** The full text, or a matcher if the message contains a regular expression or a whole object. */
 type ErrorText = string | object;
@@ -34,7 +34,7 @@ export interface KindSample {
 }
 
 /** Adds the values that the server takes from the URL. */
-export function withType(resource: ResourceDefinition, object: SampleObject): Loose {
+export function withTypeMetaDefaults(resource: ResourceDefinition, object: SampleObject): UntypedJson {
   const { group, version, kind, namespaced } = resource;
   const metadata = { ...object.metadata, ...(namespaced ? { namespace: "default" } : {}) };
   return { apiVersion: groupVersion({ group, version }), kind, ...structuredClone(object), metadata };

@@ -1,5 +1,5 @@
 /** Defaulting and validation for the request-matching fields that webhooks and policies share. */
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import { validateOptionalOneOf, validateQualifiedName } from "#api/meta/checks.ts";
 import { validateLabelSelector } from "#api/meta/labels.ts";
 import { checkPathSegment } from "#api/meta/names.ts";
@@ -19,7 +19,7 @@ const operations = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];
 const scopes = ["*", "Cluster", "Namespaced"];
 const matchConditionsMax = 64;
 
-export function defaultRules(rules: readonly RuleWithOperations[] | undefined): void {
+export function defaultAdmissionRules(rules: readonly RuleWithOperations[] | undefined): void {
   for (const rule of rules ?? []) rule.scope ??= "*";
 }
 
@@ -29,11 +29,11 @@ export function defaultMatchResources(resources: MatchResources | undefined): vo
   resources.matchPolicy ??= "Equivalent";
   resources.namespaceSelector ??= {};
   resources.objectSelector ??= {};
-  defaultRules(resources.resourceRules);
-  defaultRules(resources.excludeResourceRules);
+  defaultAdmissionRules(resources.resourceRules);
+  defaultAdmissionRules(resources.excludeResourceRules);
 }
 
-export function validateRules(rules: readonly RuleWithOperations[] | undefined, path: string): FieldError[] {
+export function validateAdmissionRules(rules: readonly RuleWithOperations[] | undefined, path: string): FieldError[] {
   return (rules ?? []).flatMap((rule, index) => validateRule(rule, `${path}[${index}]`));
 }
 
@@ -110,7 +110,7 @@ function validateNamedRules(rules: readonly NamedRuleWithOperations[] | undefine
   return (rules ?? []).flatMap((rule, index) => {
     const field = `${path}[${index}].resourceNames`;
     const names = rule.resourceNames ?? [];
-    const isRepeated = repeatsIn(names);
+    const isRepeated = duplicateChecker(names);
     return [
       ...names.flatMap((name, nameIndex) => [
         ...checkPathSegment(name).map((message) => invalidValue(`${field}[${nameIndex}]`, name, message)),
@@ -123,7 +123,7 @@ function validateNamedRules(rules: readonly NamedRuleWithOperations[] | undefine
 
 export function validateMatchConditions(conditions: readonly MatchCondition[] | undefined, path: string): FieldError[] {
   const list = conditions ?? [];
-  const isRepeated = repeatsIn(list.map(({ name = "" }) => name));
+  const isRepeated = duplicateChecker(list.map(({ name = "" }) => name));
   return [
     ...(list.length > matchConditionsMax ? [tooMany(path, list.length, matchConditionsMax)] : []),
     ...list.flatMap(({ expression = "", name = "" }, index) => {

@@ -1,10 +1,10 @@
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
 import { validateQualifiedName } from "#api/meta/checks.ts";
 import { duplicate, invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { validateConditions } from "#api/meta/validate-conditions.ts";
-import { defineResource, statusOnly, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, statusOnlyStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type {
   AuditAnnotation,
   ValidatingAdmissionPolicy,
@@ -29,7 +29,7 @@ export const validatingAdmissionPolicies = defineResource<ValidatingAdmissionPol
   defaults: ({ spec }) => {
     if (spec) defaultPolicy(spec);
   },
-  ...statusOnly,
+  ...statusOnlyStrategy,
   prepareForCreate: initialStatus({}),
   validate: ({ metadata, spec }) => validateSpec(metadata.name ?? "", spec ?? {}, "spec"),
   validateStatusUpdate: ({ status }) => [
@@ -58,7 +58,7 @@ function validateSpec(name: string, spec: ValidatingAdmissionPolicySpec, path: s
     const detail = `must not have more than ${auditAnnotationsMax} auditAnnotations`;
     errors.push(invalidValue(`${path}.auditAnnotations`, auditAnnotations, detail));
   }
-  const isRepeated = repeatsIn(auditAnnotations.map(({ key }) => key));
+  const isRepeated = duplicateChecker(auditAnnotations.map(({ key }) => key));
   return [
     ...errors,
     ...validations.flatMap((each, index) => validateValidation(each, `${path}.validations[${index}]`)),

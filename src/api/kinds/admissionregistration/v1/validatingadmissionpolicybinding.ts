@@ -1,4 +1,4 @@
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import { duplicate, invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
@@ -27,7 +27,7 @@ export const validatingAdmissionPolicyBindings = defineResource<ValidatingAdmiss
 const actions = ["Audit", "Deny", "Warn"];
 
 function validateActions(chosen: readonly string[], path: string): FieldError[] {
-  const isRepeated = repeatsIn(chosen);
+  const isRepeated = duplicateChecker(chosen);
   const errors = chosen.flatMap((action, index) => [
     ...(actions.includes(action) ? [] : [notSupported(`${path}[${index}]`, action, actions)]),
     ...(isRepeated(index) ? [duplicate(`${path}[${index}]`, action)] : []),

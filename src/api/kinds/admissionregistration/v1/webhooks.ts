@@ -1,5 +1,5 @@
 /** Defaulting and validation for validating and mutating webhooks. */
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, numberColumn } from "../../columns.ts";
 import { validateOptionalOneOf } from "#api/meta/checks.ts";
 import { validateLabelSelector } from "#api/meta/labels.ts";
@@ -10,7 +10,13 @@ import type { FieldError } from "#api/meta/status.ts";
 import { validateWebhookClient } from "#api/meta/validate-webhook.ts";
 import type { TableColumn } from "../../resource-definition.ts";
 import type { MutatingWebhook, ValidatingWebhook } from "#api/types/admissionregistration.v1.ts";
-import { defaultRules, failurePolicies, matchPolicies, validateMatchConditions, validateRules } from "./rules.ts";
+import {
+  defaultAdmissionRules,
+  failurePolicies,
+  matchPolicies,
+  validateMatchConditions,
+  validateAdmissionRules,
+} from "./rules.ts";
 
 const timeoutSecondsMax = 30;
 /** The known AdmissionReview versions. The API server sends the first. */
@@ -25,11 +31,11 @@ export function defaultWebhook(webhook: ValidatingWebhook | MutatingWebhook): vo
   webhook.objectSelector ??= {};
   webhook.timeoutSeconds ??= 10;
   if (webhook.clientConfig?.service) webhook.clientConfig.service.port ??= 443;
-  defaultRules(webhook.rules);
+  defaultAdmissionRules(webhook.rules);
 }
 
 export function validateWebhooks(webhooks: readonly (ValidatingWebhook | MutatingWebhook)[] | undefined): FieldError[] {
-  const isNameRepeated = repeatsIn((webhooks ?? []).map(({ name }) => name));
+  const isNameRepeated = duplicateChecker((webhooks ?? []).map(({ name }) => name));
   return (webhooks ?? []).flatMap((webhook, index) => {
     const path = `webhooks[${index}]`;
     const isRepeated = Boolean(webhook.name) && isNameRepeated(index);
@@ -45,7 +51,7 @@ function validateWebhook(webhook: Partial<ValidatingWebhook>, path: string): Fie
   const { name = "", sideEffects, timeoutSeconds: timeout, namespaceSelector, objectSelector } = webhook;
   const errors = [
     ...validateFullName(name, `${path}.name`),
-    ...validateRules(webhook.rules, `${path}.rules`),
+    ...validateAdmissionRules(webhook.rules, `${path}.rules`),
     ...validateOptionalOneOf(`${path}.failurePolicy`, webhook.failurePolicy, failurePolicies),
     ...validateOptionalOneOf(`${path}.matchPolicy`, webhook.matchPolicy, matchPolicies),
   ];
@@ -79,7 +85,7 @@ function validateFullName(name: string, path: string): FieldError[] {
 function validateReviewVersions(versions: readonly string[], path: string): FieldError[] {
   const known = reviewVersions.join(", ");
   if (versions.length === 0) return [required(path, `must specify one of ${known}`)];
-  const isRepeated = repeatsIn(versions);
+  const isRepeated = duplicateChecker(versions);
   const errors = versions.flatMap((version, index) => {
     const field = `${path}[${index}]`;
     if (isRepeated(index)) return [invalidValue(field, version, "duplicate version")];

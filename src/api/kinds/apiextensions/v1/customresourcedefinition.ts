@@ -5,7 +5,7 @@
 import { createdAtColumn, nameColumn } from "../../columns.ts";
 import { defineResource, keepField, statusSubresource } from "../../resource-definition.ts";
 import type { CustomResourceDefinition, CustomResourceDefinitionSpec } from "#api/types/apiextensions.v1.ts";
-import { endPlaceholder } from "./placeholder.ts";
+import { unmarkEditedPlaceholder } from "./placeholder.ts";
 
 export const customResourceDefinitions = defineResource<CustomResourceDefinition>({
   group: "apiextensions.k8s.io",
@@ -34,7 +34,7 @@ export const customResourceDefinitions = defineResource<CustomResourceDefinition
   },
   prepareForUpdate: (next, old) => {
     keepField(next, old, "status");
-    endPlaceholder(next, old);
+    unmarkEditedPlaceholder(next, old);
     noteStorage(next);
   },
   prepareForStatusUpdate: (next, old) => {

@@ -17,7 +17,7 @@ export const isPlaceholder = (definition: Partial<KubeObject>): boolean =>
   placeholderVersion(definition) !== undefined && definition.metadata?.deletionTimestamp === undefined;
 
 /** Turns `next` into an ordinary CRD if a user changed a placeholder's spec. */
-export function endPlaceholder(next: CustomResourceDefinition, old: CustomResourceDefinition): void {
+export function unmarkEditedPlaceholder(next: CustomResourceDefinition, old: CustomResourceDefinition): void {
   if (!isPlaceholder(old)) return;
   const isNewPlaceholder = isPlaceholder(next) && placeholderVersion(next) !== placeholderVersion(old);
   if (isNewPlaceholder || equalJson(next.spec, old.spec)) return;

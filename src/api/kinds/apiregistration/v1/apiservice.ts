@@ -6,7 +6,7 @@ import { checkDns1035Label, checkPathSegment, checkPortNumber } from "#api/meta/
 import { invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { formatTime } from "#api/meta/time.ts";
-import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource } from "../../resource-definition.ts";
 import type { APIService, APIServiceSpec, ServiceReference } from "#api/types/apiregistration.v1.ts";
 
 const groupPriorityMax = 20_000;
@@ -26,7 +26,7 @@ export const apiServices = defineResource<APIService>({
   defaults: ({ spec }) => {
     if (spec?.service) spec.service.port ??= 443;
   },
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: (apiService, { nowMs }) => {
     apiService.status = {};
     if (apiService.spec?.service) return;

@@ -1,11 +1,11 @@
 import { ageColumn, nameColumn, numberColumn, orNone, textColumn } from "../../columns.ts";
-import { validateAtMostAll, validateCountOrPercent, validateCounts } from "#api/meta/checks.ts";
+import { validateAtMost100Percent, validateCountOrPercent, validateCounts } from "#api/meta/checks.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
 import { isZeroCount } from "#api/meta/intstr.ts";
 import { formatSelector, selectorFromLabels } from "#api/meta/labels.ts";
 import { invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
-import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource } from "../../resource-definition.ts";
 import type {
   DaemonSet,
   DaemonSetSpec,
@@ -36,7 +36,7 @@ export const daemonSets = defineResource<DaemonSet>({
   defaults: ({ spec }) => {
     if (spec) defaultSpec(spec);
   },
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: (daemonSet) => {
     daemonSet.status = {
       currentNumberScheduled: 0,
@@ -47,7 +47,7 @@ export const daemonSets = defineResource<DaemonSet>({
     setTemplateGeneration(daemonSet, Math.max(templateGeneration(daemonSet), 1));
   },
   prepareForUpdate: (next, old) => {
-    separateStatus.prepareForUpdate(next, old);
+    separateStatusStrategy.prepareForUpdate(next, old);
     const changed = !semanticallyEqual(next.spec?.template, old.spec?.template);
     setTemplateGeneration(next, templateGeneration(old) + (changed ? 1 : 0));
   },
@@ -151,8 +151,8 @@ function validateRollingUpdate(
   const errors = [
     ...validateCountOrPercent(maxUnavailable, `${path}.maxUnavailable`),
     ...validateCountOrPercent(maxSurge, `${path}.maxSurge`),
-    ...validateAtMostAll(maxUnavailable, `${path}.maxUnavailable`),
-    ...validateAtMostAll(maxSurge, `${path}.maxSurge`),
+    ...validateAtMost100Percent(maxUnavailable, `${path}.maxUnavailable`),
+    ...validateAtMost100Percent(maxSurge, `${path}.maxSurge`),
   ];
   if (!isZeroCount(maxUnavailable) && !isZeroCount(maxSurge)) {
     errors.push(invalidValue(`${path}.maxSurge`, maxSurge, "may not be set when maxUnavailable is non-zero"));

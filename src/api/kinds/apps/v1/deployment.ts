@@ -1,5 +1,5 @@
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
-import { validateAtMostAll, validateCountOrPercent } from "#api/meta/checks.ts";
+import { validateAtMost100Percent, validateCountOrPercent } from "#api/meta/checks.ts";
 import { isZeroCount } from "#api/meta/intstr.ts";
 import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
@@ -7,7 +7,7 @@ import { validateImmutable, validateNonnegative } from "#api/meta/validate-meta.
 import {
   defineResource,
   keepField,
-  separateStatus,
+  separateStatusStrategy,
   statusSubresource,
   initialStatus,
 } from "../../resource-definition.ts";
@@ -38,7 +38,7 @@ export const deployments = defineResource<Deployment>({
   hasGeneration: true,
   generationCoversAnnotations: true,
   defaults,
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: initialStatus({}),
   prepareForStatusUpdate: (next, old) => {
     keepField(next, old, "spec");
@@ -137,7 +137,7 @@ function validateRollingUpdate(
     // A rollout could never start if both are zero.
     errors.push(invalidValue(`${path}.maxUnavailable`, maxUnavailable, "may not be 0 when `maxSurge` is 0"));
   }
-  return [...errors, ...validateAtMostAll(maxUnavailable, `${path}.maxUnavailable`)];
+  return [...errors, ...validateAtMost100Percent(maxUnavailable, `${path}.maxUnavailable`)];
 }
 
 function validateStatusUpdate({ status = {} }: Deployment, old: Deployment): FieldError[] {

@@ -1,7 +1,7 @@
 import { ageColumn, nameColumn, numberColumn } from "../../columns.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { validateImmutable, validateNonnegative } from "#api/meta/validate-meta.ts";
-import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { ReplicaSet, ReplicaSetSpec } from "#api/types/apps.v1.ts";
 import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";
 import { validateReplicatedTemplate } from "../../core/v1/pod/template.ts";
@@ -30,7 +30,7 @@ export const replicaSets = defineResource<ReplicaSet>({
     spec.replicas ??= 1;
     defaultPodTemplate(spec.template);
   },
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: initialStatus({ replicas: 0 }),
   validate,
   validateUpdate: (next, old) => validateImmutable(next.spec?.selector, old.spec?.selector, "spec.selector"),

@@ -1,12 +1,12 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { validateAtMostAll, validateCountOrPercent, validateCounts, validateOneOf } from "#api/meta/checks.ts";
+import { validateAtMost100Percent, validateCountOrPercent, validateCounts, validateOneOf } from "#api/meta/checks.ts";
 import { invalidEach } from "#api/meta/checks.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
 import { isZeroCount } from "#api/meta/intstr.ts";
 import { checkDns1123Label } from "#api/meta/names.ts";
 import { forbiddenField, invalidValue, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
-import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type {
   RollingUpdateStatefulSetStrategy,
   StatefulSet,
@@ -44,7 +44,7 @@ export const statefulSets = defineResource<StatefulSet>({
   defaults: ({ spec }) => {
     if (spec) defaultSpec(spec);
   },
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: initialStatus({ replicas: 0, availableReplicas: 0 }),
   validate,
   validateCreate: ({ spec }) =>
@@ -177,7 +177,7 @@ function validateRollingUpdate(rollingUpdate: RollingUpdateStatefulSetStrategy, 
   const field = `${path}.maxUnavailable`;
   errors.push(...validateCountOrPercent(maxUnavailable, field));
   if (isZeroCount(maxUnavailable)) errors.push(invalidValue(field, maxUnavailable, "cannot be 0"));
-  return [...errors, ...validateAtMostAll(maxUnavailable, field)];
+  return [...errors, ...validateAtMost100Percent(maxUnavailable, field)];
 }
 
 const mutable = [

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
-import { KindCheck, ago, minute } from "#test/conformance/kinds/harness.ts";
-import type { Loose } from "#test/conformance/kinds/harness.ts";
+import { KindTester, ago, minute } from "#test/conformance/kinds/harness.ts";
+import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
 import { deployments } from "./deployment.ts";
 import { replicaSets } from "./replicaset.ts";
 
-type Case = readonly [string, (spec: Loose) => void, readonly string[]];
+type Case = readonly [string, (spec: UntypedJson) => void, readonly string[]];
 
 const template = {
   metadata: { labels: { app: "web", tier: "front" } },
@@ -19,7 +19,7 @@ const metadata = { name: "web", namespace: "default", creationTimestamp: ago(5 *
 const selector = { matchLabels: { app: "web" } };
 
 describe("Deployment", () => {
-  const check = new KindCheck(deployments, { metadata, spec: { selector, template } });
+  const check = new KindTester(deployments, { metadata, spec: { selector, template } });
 
   test("sets the same defaults as upstream, and does not default the template's requests from limits", () => {
     const { spec, status } = check.created();
@@ -198,7 +198,7 @@ describe("Deployment", () => {
 });
 
 describe("ReplicaSet", () => {
-  const check = new KindCheck(replicaSets, { metadata, spec: { selector, template } });
+  const check = new KindTester(replicaSets, { metadata, spec: { selector, template } });
 
   test("has one replica by default", () => {
     expect(check.create()).toEqual([]);

@@ -5,7 +5,7 @@
 import type { KubeObject } from "#api/meta/object.ts";
 import type * as v1 from "#api/types/autoscaling.v1.ts";
 import type * as v2 from "#api/types/autoscaling.v2.ts";
-import { cpuMetric, defaultSpec } from "../v2/horizontalpodautoscaler.ts";
+import { cpuMetric, defaultAutoscalerSpec } from "../v2/horizontalpodautoscaler.ts";
 
 const annotations = {
   metrics: "autoscaling.alpha.kubernetes.io/metrics",
@@ -24,7 +24,7 @@ export function toV2(stored: v1.HorizontalPodAutoscaler): v2.HorizontalPodAutosc
     if (cpu !== undefined) metrics.push(cpuMetric(cpu));
     const behavior = read<v2.HorizontalPodAutoscalerBehavior>(annotations.behavior);
     result.spec = { ...rest, ...(metrics.length > 0 ? { metrics } : {}), ...(behavior ? { behavior } : {}) };
-    defaultSpec(result.spec);
+    defaultAutoscalerSpec(result.spec);
   }
   if (status) {
     const { currentCPUUtilizationPercentage: cpu, ...rest } = status;

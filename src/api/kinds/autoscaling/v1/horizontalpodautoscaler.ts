@@ -1,6 +1,6 @@
 /** The old version of HorizontalPodAutoscaler, which has fields for CPU only. Annotations hold the rest. */
 import { validateCounts } from "#api/meta/checks.ts";
-import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { HorizontalPodAutoscaler } from "#api/types/autoscaling.v1.ts";
 import { horizontalPodAutoscalers } from "../v2/horizontalpodautoscaler.ts";
 import { validateApiVersions, validateAutoscalerSpec } from "../v2/validate.ts";
@@ -22,7 +22,7 @@ export const horizontalPodAutoscalersV1 = defineResource<HorizontalPodAutoscaler
   defaults: ({ spec }) => {
     if (spec) spec.minReplicas ??= 1;
   },
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: initialStatus({ currentReplicas: 0, desiredReplicas: 0 }),
   validate: (autoscaler) => validateAutoscalerSpec(toV2(autoscaler).spec, "spec"),
   validateCreate: (autoscaler) => validateApiVersions(toV2(autoscaler)),

@@ -1,6 +1,6 @@
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
 import { validateCounts } from "#api/meta/checks.ts";
-import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type {
   HorizontalPodAutoscaler,
   HorizontalPodAutoscalerBehavior,
@@ -8,7 +8,7 @@ import type {
   MetricSpec,
   MetricStatus,
 } from "#api/types/autoscaling.v2.ts";
-import { sourceField, validateApiVersions, validateAutoscalerSpec } from "./validate.ts";
+import { metricSourceField, validateApiVersions, validateAutoscalerSpec } from "./validate.ts";
 
 export const horizontalPodAutoscalers = defineResource<HorizontalPodAutoscaler>({
   group: "autoscaling",
@@ -22,9 +22,9 @@ export const horizontalPodAutoscalers = defineResource<HorizontalPodAutoscaler>(
   roles: { read: "view", write: "edit" },
   subresources: [statusSubresource("HorizontalPodAutoscaler")],
   defaults: ({ spec }) => {
-    if (spec) defaultSpec(spec);
+    if (spec) defaultAutoscalerSpec(spec);
   },
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: initialStatus({ desiredReplicas: 0 }),
   validate: ({ spec }) => validateAutoscalerSpec(spec, "spec"),
   validateCreate: validateApiVersions,
@@ -50,7 +50,7 @@ export const horizontalPodAutoscalers = defineResource<HorizontalPodAutoscaler>(
 const defaultCpuUtilization = 80;
 
 /** v1 objects also get these defaults, after conversion to v2. */
-export function defaultSpec(spec: HorizontalPodAutoscalerSpec): void {
+export function defaultAutoscalerSpec(spec: HorizontalPodAutoscalerSpec): void {
   spec.minReplicas ??= 1;
   if (!spec.metrics?.length) spec.metrics = [cpuMetric(defaultCpuUtilization)];
   if (spec.behavior) defaultBehavior(spec.behavior);
@@ -94,7 +94,7 @@ function metricsText(specs: readonly MetricSpec[], statuses: readonly MetricStat
 
 /** Returns a text such as `cpu: 40%/80%` or `5/10 (avg)`. Metrics and their statuses have the same order. */
 function metricText(spec: MetricSpec, status: MetricStatus | undefined): string {
-  const field = sourceField(spec.type);
+  const field = metricSourceField(spec.type);
   const source = field && spec[field];
   if (!field || !source) return "<unknown type>";
   const target = source.target ?? {};

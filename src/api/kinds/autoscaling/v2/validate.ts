@@ -136,13 +136,13 @@ const sources = {
 
 type SourceField = (typeof sources)[keyof typeof sources];
 
-export function sourceField(type: string): SourceField | undefined {
+export function metricSourceField(type: string): SourceField | undefined {
   return getKey(sources, type);
 }
 
 function validateMetric(metric: MetricSpec, path: string): FieldError[] {
   const type = metric.type ?? "";
-  const expected = sourceField(type);
+  const expected = metricSourceField(type);
   const present = Object.values(sources).filter((field) => metric[field]);
   const errors: FieldError[] = [];
   if (type === "") errors.push(required(`${path}.type`, "must specify a metric source type"));

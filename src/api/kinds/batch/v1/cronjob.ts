@@ -3,7 +3,7 @@ import { validateCounts, validateOneOf } from "#api/meta/checks.ts";
 import { invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { formatAge } from "#api/meta/time.ts";
-import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { CronJob, CronJobSpec, JobSpec, JobTemplateSpec } from "#api/types/batch.v1.ts";
 import { templateColumns } from "../../apps/v1/replicas.ts";
 import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";
@@ -36,7 +36,7 @@ export const cronJobs = defineResource<CronJob>({
     defaultPodFailurePolicy(job);
     defaultPodTemplate(job.template);
   },
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: initialStatus({}),
   validate: ({ spec }) => validateSpec(spec ?? ({} as CronJobSpec), "spec"),
   validateCreate: ({ metadata, spec }) => [

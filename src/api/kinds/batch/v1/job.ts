@@ -5,7 +5,7 @@ import { selectorFromLabelSelector, selectorMatches, validateLabelSelector } fro
 import { invalidValue, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { formatHumanDuration, parseTime } from "#api/meta/time.ts";
-import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource } from "../../resource-definition.ts";
 import type { Job, JobSpec } from "#api/types/batch.v1.ts";
 import { templateColumns } from "../../apps/v1/replicas.ts";
 import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";
@@ -33,7 +33,7 @@ export const jobs = defineResource<Job>({
     if (job.spec) defaultSpec(job.spec);
     if (job.spec?.selector?.matchLabels) defaultLabels(job);
   },
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: (job) => {
     job.status = {};
     if (job.spec && !job.spec.manualSelector) generateSelector(job, job.spec);

@@ -14,7 +14,11 @@ const dayMs = 24 * hourMs;
 const searchYears = 5;
 
 /** Returns the first time after `afterMs` (ms since the epoch), or undefined if there is none. */
-export function nextTime(schedule: Schedule, timeZone: string | undefined, afterMs: number): number | undefined {
+export function nextScheduleTimeMs(
+  schedule: Schedule,
+  timeZone: string | undefined,
+  afterMs: number,
+): number | undefined {
   if (schedule.type === "every") return Math.floor(afterMs / 1_000) * 1_000 + schedule.periodMs;
   const wall = wallClock(schedule.timeZone ?? timeZone ?? "UTC");
   const endMs = afterMs + searchYears * 366 * dayMs;

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { nextTime } from "./schedule-times.ts";
+import { nextScheduleTimeMs } from "./schedule-times.ts";
 import { parseSchedule } from "./schedule.ts";
 
 function next(text: string, after: string, timeZone?: string): string {
   const schedule = parseSchedule(text);
   if (typeof schedule === "string") return schedule;
-  const at = nextTime(schedule, timeZone, Date.parse(after));
+  const at = nextScheduleTimeMs(schedule, timeZone, Date.parse(after));
   return at === undefined ? "never" : new Date(at).toISOString().slice(0, 16);
 }
 

@@ -10,7 +10,7 @@ import { defineResource, keepField, statusSubresource, statusVerbs } from "../..
 import type { StrategyContext } from "../../resource-definition.ts";
 import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
 import { isApproval, keepConditions, setConditionTimes } from "./conditions.ts";
-import { validateRequest, validateRequestUpdate } from "./validate.ts";
+import { validateCsr, validateCsrUpdate } from "./validate.ts";
 
 type Request = CertificateSigningRequest;
 
@@ -28,7 +28,7 @@ export const certificateSigningRequests = defineResource<Request>({
       verbs: statusVerbs,
       prepareForUpdate: (next, old, context) => prepareForApproval(next as Request, old as Request, context),
       validateUpdate: (next: KubeObject, old: KubeObject) =>
-        validateRequestUpdate(next as Request, old as Request, { approves: true }),
+        validateCsrUpdate(next as Request, old as Request, { approves: true }),
       resetFields: ["spec", "status.certificate"],
     },
     statusSubresource("CertificateSigningRequest"),
@@ -53,9 +53,9 @@ export const certificateSigningRequests = defineResource<Request>({
     setConditionTimes(next, old, context.nowMs);
   },
   resetFields: { main: ["spec"], status: ["status.conditions"] },
-  validate: validateRequest,
-  validateUpdate: (next, old) => validateRequestUpdate(next, old, {}),
-  validateStatusUpdate: (next, old) => validateRequestUpdate(next, old, { signs: true }),
+  validate: validateCsr,
+  validateUpdate: (next, old) => validateCsrUpdate(next, old, {}),
+  validateStatusUpdate: (next, old) => validateCsrUpdate(next, old, { signs: true }),
   selectableFields: ({ spec }) => ({ "spec.signerName": spec?.signerName ?? "" }),
   columns: [
     nameColumn,

@@ -1,5 +1,5 @@
 /** Reads DER (X.690): elements with tag, length and content. Decision 0211 explains why it is not a library. */
-export interface Element {
+export interface DerElement {
   readonly tag: number;
   readonly content: Uint8Array;
   /** The whole encoded element, including its tag and length. */
@@ -7,8 +7,8 @@ export interface Element {
 }
 
 /** Returns the successive elements in `bytes`, or undefined if they do not fill `bytes` exactly. */
-export function readElements(bytes: Uint8Array): readonly Element[] | undefined {
-  const elements: Element[] = [];
+export function readDerElements(bytes: Uint8Array): readonly DerElement[] | undefined {
+  const elements: DerElement[] = [];
   let at = 0;
   while (at < bytes.length) {
     const start = at;
@@ -29,6 +29,7 @@ export function readElements(bytes: Uint8Array): readonly Element[] | undefined 
 }
 
 /** Returns no elements if the content is not DER. */
-export const children = ({ content }: Element): readonly Element[] => readElements(content) ?? [];
+export const derChildrenOf = ({ content }: DerElement): readonly DerElement[] => readDerElements(content) ?? [];
 
-export const latin1 = (bytes: Uint8Array): string => Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");
+export const decodeLatin1 = (bytes: Uint8Array): string =>
+  Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");

@@ -1,5 +1,5 @@
 /** Reads PEM (RFC 7468) and checks the structure of PKCS#10 requests (RFC 2986). The signer verifies the signature. */
-import { readElements } from "./der.ts";
+import { readDerElements } from "./der.ts";
 
 interface PemBlock {
   readonly label: string;
@@ -33,10 +33,10 @@ export function formatPem(label: string, der: Uint8Array): string {
 }
 
 /** Returns undefined if the field holds a certificate request. */
-export function requestProblem(base64: string): string | undefined {
+export function csrProblem(base64: string): string | undefined {
   const [block] = pemBlocks(base64);
   if (block?.label !== "CERTIFICATE REQUEST") return "PEM block type must be CERTIFICATE REQUEST";
-  return isRequest(block.bytes) ? undefined : "asn1: structure error: no certificate request";
+  return isCsrDer(block.bytes) ? undefined : "asn1: structure error: no certificate request";
 }
 
 function textOf(base64: string): string {
@@ -60,11 +60,11 @@ const integer = 0x02;
  * Checks for the structure SEQUENCE { SEQUENCE { INTEGER 0, subject SEQUENCE, key SEQUENCE, … }, algorithm SEQUENCE,
  * signature BIT STRING }.
  */
-export function isRequest(bytes: Uint8Array): boolean {
-  const whole = readElements(bytes);
+export function isCsrDer(bytes: Uint8Array): boolean {
+  const whole = readDerElements(bytes);
   if (whole?.length !== 1 || whole[0]!.tag !== sequence) return false;
-  const parts = readElements(whole[0]!.content);
+  const parts = readDerElements(whole[0]!.content);
   if (parts?.map(({ tag }) => tag).join() !== [sequence, sequence, bitString].join()) return false;
-  const info = readElements(parts[0]!.content) ?? [];
+  const info = readDerElements(parts[0]!.content) ?? [];
   return info[0]?.tag === integer && info[1]?.tag === sequence && info[2]?.tag === sequence;
 }

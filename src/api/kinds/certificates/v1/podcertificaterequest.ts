@@ -12,9 +12,9 @@ import { validateImmutable } from "#api/meta/validate-meta.ts";
 import type { PodCertificateRequest, PodCertificateRequestSpec } from "#api/types/certificates.v1.ts";
 import type { Condition } from "#api/types/meta.v1.ts";
 import { nameColumn, orNone, textColumn } from "../../columns.ts";
-import { defineResource, statusOnly, statusSubresource } from "../../resource-definition.ts";
-import { isRequest, readPem } from "./pem.ts";
-import { readRequest } from "./requested.ts";
+import { defineResource, statusOnlyStrategy, statusSubresource } from "../../resource-definition.ts";
+import { isCsrDer, readPem } from "./pem.ts";
+import { readCsrDer } from "./requested.ts";
 import { lifetimeRangeOf, validateSignerAnnotations, validateSignerName } from "./signer.ts";
 import { type CertificateContent, keyTypeOf, keyTypes, readCertificate } from "./x509.ts";
 
@@ -35,7 +35,7 @@ export const podCertificateRequests = defineResource<Request>({
   namespaced: true,
   subresources: [statusSubresource("PodCertificateRequest")],
   allowsUnconditionalUpdate: false,
-  ...statusOnly,
+  ...statusOnlyStrategy,
   defaults: ({ spec }) => {
     if (spec) spec.maxExpirationSeconds ??= 86_400;
   },
@@ -53,13 +53,17 @@ export const podCertificateRequests = defineResource<Request>({
     textColumn("ServiceAccountName", "ServiceAccount of the pod", ({ spec }) => spec?.serviceAccountName ?? ""),
     textColumn("NodeName", "Node of the pod", ({ spec }) => spec?.nodeName ?? ""),
     textColumn("SignerName", "Signer that should issue the certificate", ({ spec }) => spec?.signerName ?? ""),
-    textColumn("State", "Pending, Issued, Denied or Failed", (request) => outcomeOf(request)?.type ?? "Pending"),
+    textColumn(
+      "State",
+      "Pending, Issued, Denied or Failed",
+      (request) => terminalConditionOf(request)?.type ?? "Pending",
+    ),
     { ...textColumn("UnverifiedUserAnnotations", "What the pod tells the signer", annotationsText), priority: 1 },
   ],
 });
 
 /** Returns the signer's decision: the condition `Issued`, `Denied` or `Failed`. */
-export const outcomeOf = ({ status }: Request): Condition | undefined =>
+export const terminalConditionOf = ({ status }: Request): Condition | undefined =>
   status?.conditions?.find(({ type }) => outcomes.includes(type));
 
 function annotationsText({ spec }: Request): string {
@@ -88,8 +92,8 @@ function validateSpec(spec: Partial<PodCertificateRequestSpec>): FieldError[] {
 
 function validateStub(der: Uint8Array, path: string): FieldError[] {
   if (der.length > stubBytesMax) return [tooLong(path, stubBytesMax)];
-  if (!isRequest(der)) return [omitted(path, "must be a valid PKCS#10 CSR")];
-  const type = keyTypeOf(readRequest(der)!.publicKey);
+  if (!isCsrDer(der)) return [omitted(path, "must be a valid PKCS#10 CSR")];
+  const type = keyTypeOf(readCsrDer(der)!.publicKey);
   if (keyTypes.some((each) => each === type)) return [];
   if (type === undefined)
     return [omitted(path, "unknown public key type; supported types are Ed25519, ECDSA, and RSA")];
@@ -104,8 +108,9 @@ function validateStatusUpdate(next: Request, old: Request): FieldError[] {
   const { conditions = [], ...others } = next.status ?? {};
   const errors = [...conditions.flatMap(validateOutcome), ...validateConditions(conditions, "status.conditions")];
   if (errors.length > 0 || semanticallyEqual(next.status ?? {}, old.status ?? {})) return errors;
-  if (outcomeOf(old)) return [omitted("status", "immutable after PodCertificateRequest is issued, denied, or failed")];
-  const outcome = outcomeOf(next)?.type;
+  if (terminalConditionOf(old))
+    return [omitted("status", "immutable after PodCertificateRequest is issued, denied, or failed")];
+  const outcome = terminalConditionOf(next)?.type;
   if (outcome === "Issued") return validateIssued(next);
   if (!outcome)
     return [omitted("status", 'status is immutable unless transitioning to "Issued", "Denied", or "Failed"')];
@@ -139,7 +144,7 @@ function validateIssued({ spec, status = {} }: Request): FieldError[] {
 }
 
 function leafProblem(leaf: CertificateContent, spec: PodCertificateRequestSpec): string | undefined {
-  if (leaf.publicKey !== readRequest(Uint8Array.fromBase64(spec.stubPKCS10Request))?.publicKey) {
+  if (leaf.publicKey !== readCsrDer(Uint8Array.fromBase64(spec.stubPKCS10Request))?.publicKey) {
     return "leaf certificate was not issued to the requested public key";
   }
   if (leaf.dnsNames.some((name) => name.split(".").includes("")))

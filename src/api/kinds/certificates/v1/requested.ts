@@ -1,7 +1,7 @@
 /** Reads the subject names from a certificate request (PKCS#10, RFC 2986). */
 import { formatPem, pemBlocks } from "./pem.ts";
 import { formatIpBytes } from "#lib/base/index.ts";
-import { children, latin1, readElements, type Element } from "./der.ts";
+import { derChildrenOf, decodeLatin1, readDerElements, type DerElement } from "./der.ts";
 
 export interface RequestedCertificate {
   /** The last common name, if there are several. */
@@ -18,18 +18,19 @@ export interface RequestedCertificate {
 /** `request` is the field of a CertificateSigningRequest: PEM in base64. Returns undefined if it is invalid. */
 export function readRequestedCertificate(request: string): RequestedCertificate | undefined {
   const der = derOf(request);
-  return der && readRequest(der);
+  return der && readCsrDer(der);
 }
 
 /** Reads a request in DER. */
-export function readRequest(der: Uint8Array): RequestedCertificate | undefined {
-  const [whole] = readElements(der) ?? [];
-  const [info] = (whole && readElements(whole.content)) ?? [];
-  const [, subject, key, ...attributes] = (info && readElements(info.content)) ?? [];
+export function readCsrDer(der: Uint8Array): RequestedCertificate | undefined {
+  const [whole] = readDerElements(der) ?? [];
+  const [info] = (whole && readDerElements(whole.content)) ?? [];
+  const [, subject, key, ...attributes] = (info && readDerElements(info.content)) ?? [];
   if (subject === undefined || key === undefined) return undefined;
   const names = readName(subject);
   const alternative = attributes.filter(({ tag }) => tag === attributesTag).flatMap(alternativeNames);
-  const textsOf = (tag: number) => alternative.filter((each) => each.tag === tag).map(({ content }) => latin1(content));
+  const textsOf = (tag: number) =>
+    alternative.filter((each) => each.tag === tag).map(({ content }) => decodeLatin1(content));
   return {
     commonName: names.filter(({ id }) => id === commonNameId).at(-1)?.text ?? "",
     organizations: names.filter(({ id }) => id === organizationId).map(({ text }) => text),
@@ -44,7 +45,7 @@ export function readRequest(der: Uint8Array): RequestedCertificate | undefined {
  * Returns the one request that `readRequestedCertificate` reads, as PEM. The field may contain more text, in which the
  * signer's parser could find another request.
  */
-export function requestPem(request: string): string | undefined {
+export function csrPemOf(request: string): string | undefined {
   const der = derOf(request);
   return der && formatPem(requestLabel, der);
 }
@@ -62,31 +63,31 @@ const extensionRequestId = "2a864886f70d01090e";
 const alternativeNameId = "551d11";
 
 /** A distinguished name is a sequence of sets of pairs of type and value. */
-function readName(name: Element): { readonly id: string; readonly text: string }[] {
-  return children(name)
-    .flatMap(children)
+function readName(name: DerElement): { readonly id: string; readonly text: string }[] {
+  return derChildrenOf(name)
+    .flatMap(derChildrenOf)
     .flatMap((pair) => {
-      const [id, value] = children(pair);
+      const [id, value] = derChildrenOf(pair);
       return id && value ? [{ id: id.content.toHex(), text: textOf(value) }] : [];
     });
 }
 
-function alternativeNames(attributes: Element): readonly Element[] {
-  const extensions = children(attributes).flatMap((attribute) => {
-    const [id, values] = children(attribute);
-    return id?.content.toHex() === extensionRequestId && values ? children(values).flatMap(children) : [];
+function alternativeNames(attributes: DerElement): readonly DerElement[] {
+  const extensions = derChildrenOf(attributes).flatMap((attribute) => {
+    const [id, values] = derChildrenOf(attribute);
+    return id?.content.toHex() === extensionRequestId && values ? derChildrenOf(values).flatMap(derChildrenOf) : [];
   });
   return extensions.flatMap((extension) => {
-    const [id, ...rest] = children(extension);
+    const [id, ...rest] = derChildrenOf(extension);
     // An optional `critical` flag may precede the value.
     const value = rest.at(-1);
     if (id?.content.toHex() !== alternativeNameId || value === undefined) return [];
-    return children(value).flatMap(children);
+    return derChildrenOf(value).flatMap(derChildrenOf);
   });
 }
 
 /** Decodes strings of all types: BMPString has 2 bytes for each character, UniversalString 4. */
-function textOf({ tag, content }: Element): string {
+function textOf({ tag, content }: DerElement): string {
   const unitBytes = { 0x1e: 2, 0x1c: 4 }[tag];
   if (unitBytes === undefined) return new TextDecoder().decode(content);
   let text = "";

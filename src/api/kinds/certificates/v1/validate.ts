@@ -1,4 +1,4 @@
-import { firstIndexes, repeatsIn } from "#lib/base/index.ts";
+import { firstIndexes, duplicateChecker } from "#lib/base/index.ts";
 import { describeDifferences, semanticallyEqual } from "#api/meta/equality.ts";
 import { duplicate, forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
@@ -10,7 +10,7 @@ import type {
 } from "#api/types/certificates.v1.ts";
 import { isApproval } from "./conditions.ts";
 import { validateSignerName } from "./signer.ts";
-import { pemBlocks, requestProblem } from "./pem.ts";
+import { pemBlocks, csrProblem } from "./pem.ts";
 
 const secondsMin = 600;
 const legacySigner = "kubernetes.io/legacy-unknown";
@@ -41,17 +41,17 @@ const usages: readonly string[] = [
   "timestamping",
 ] satisfies readonly KeyUsage[];
 
-export function validateRequest({ spec, status }: CertificateSigningRequest): FieldError[] {
+export function validateCsr({ spec, status }: CertificateSigningRequest): FieldError[] {
   return [...validateSpec(spec ?? {}, "spec"), ...validateConditions(status?.conditions ?? [], "status.conditions")];
 }
 
 function validateSpec(spec: Partial<CertificateSigningRequestSpec>, path: string): FieldError[] {
   const { request = "", signerName = "", expirationSeconds, usages: wanted = [] } = spec;
   const errors: FieldError[] = [];
-  const problem = requestProblem(request);
+  const problem = csrProblem(request);
   if (problem !== undefined) errors.push(invalidValue(`${path}.request`, request, problem));
   if (wanted.length === 0) errors.push(required(`${path}.usages`));
-  const isRepeated = repeatsIn(wanted);
+  const isRepeated = duplicateChecker(wanted);
   for (const [index, usage] of wanted.entries()) {
     if (!usages.includes(usage)) errors.push(notSupported(`${path}.usages[${index}]`, usage, usages));
     if (isRepeated(index)) errors.push(duplicate(`${path}.usages[${index}]`, usage));
@@ -98,7 +98,7 @@ interface RequestWriter {
 }
 
 /** Validates an update of a request by an approver, by a signer, or by any other client. */
-export function validateRequestUpdate(
+export function validateCsrUpdate(
   next: CertificateSigningRequest,
   old: CertificateSigningRequest,
   { approves = false, signs = false }: RequestWriter,

@@ -2,7 +2,7 @@
  * Validation of endpoint addresses. Loopback and link-local addresses are forbidden, because they refer to a different
  * host on each node.
  */
-import { dialedForm, formatIp, parseIp, cidrContains, parseCidr, type Cidr } from "#lib/base/index.ts";
+import { canonicalDialAddress, formatIp, parseIp, cidrContains, parseCidr, type Cidr } from "#lib/base/index.ts";
 import { invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 
@@ -25,7 +25,7 @@ const special: readonly { readonly blocks: readonly Cidr[]; readonly detail: str
 
 export function validateNonSpecialIp(text: string, path: string): FieldError[] {
   // A socket connects ::ffff:127.0.0.1 to 127.0.0.1.
-  const address = parseIp(dialedForm(text) ?? "");
+  const address = parseIp(canonicalDialAddress(text) ?? "");
   if (!address) return [invalidValue(path, text, "must be a valid IP address")];
   const errors: FieldError[] = [];
   if (address.value === 0n) errors.push(invalidValue(path, text, `may not be unspecified (${formatIp(address)})`));

@@ -103,7 +103,7 @@ export function accessModesText(modes: readonly string[] | undefined): string {
 const classAnnotation = "volume.beta.kubernetes.io/storage-class";
 
 /** Returns the StorageClass name. Very old objects store it in an annotation. */
-export function classNameOf(object: {
+export function storageClassNameOf(object: {
   readonly metadata: { readonly annotations?: Readonly<Record<string, string>> };
   readonly spec?: { readonly storageClassName?: string };
 }): string {

@@ -19,7 +19,7 @@ interface ConfigData {
   readonly binaryData?: Record<string, string>;
 }
 
-export function validateFrozen(next: ConfigData, old: ConfigData): FieldError[] {
+export function validateImmutableData(next: ConfigData, old: ConfigData): FieldError[] {
   if (old.immutable !== true) return [];
   const detail = "field is immutable when `immutable` is set";
   const errors: FieldError[] = [];

@@ -4,7 +4,7 @@ import { invalidValue, tooLong } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { ConfigMap } from "#api/types/core.v1.ts";
-import { base64Size, dataSizeMax, validateBase64, validateDataKeys, validateFrozen } from "./config-data.ts";
+import { base64Size, dataSizeMax, validateBase64, validateDataKeys, validateImmutableData } from "./config-data.ts";
 
 /** ConfigMaps that configure CoreDNS elsewhere: `coredns-custom` on k3s and AKS, and `coredns` with kubeadm. */
 const corefiles: ReadonlySet<string | undefined> = new Set(["coredns", "coredns-custom"]);
@@ -21,7 +21,7 @@ export const configMaps = defineResource<ConfigMap>({
   namespaced: true,
   roles: { read: "view", write: "edit" },
   validate,
-  validateUpdate: validateFrozen,
+  validateUpdate: validateImmutableData,
   warnings: ({ metadata }) =>
     metadata.namespace === "kube-system" && corefiles.has(metadata.name) ? [noCorefile] : [],
   columns: [

@@ -4,7 +4,7 @@ import type { KubeObject } from "#api/meta/object.ts";
 import { invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { validateFinalizerName } from "#api/meta/validate-meta.ts";
-import { defineResource, statusSubresource, separateStatus } from "../../resource-definition.ts";
+import { defineResource, statusSubresource, separateStatusStrategy } from "../../resource-definition.ts";
 import type { Namespace } from "#api/types/core.v1.ts";
 
 const nameLabel = "kubernetes.io/metadata.name";
@@ -28,7 +28,7 @@ export const namespaces = defineResource<Namespace>({
       verbs: ["update"],
       prepareForUpdate: (next: KubeObject, old: KubeObject) => {
         setNameLabel(next as Namespace);
-        separateStatus.prepareForUpdate(next, old);
+        separateStatusStrategy.prepareForUpdate(next, old);
       },
       validateUpdate: (next: KubeObject) => validate(next as Namespace),
       resetFields: ["status"],
@@ -52,10 +52,10 @@ export const namespaces = defineResource<Namespace>({
     // An empty list is omitted, as in objects that clients send. Otherwise an unchanged object would differ.
     if (old.spec?.finalizers?.length) next.spec = { ...rest, finalizers: old.spec.finalizers };
     else if (next.spec) next.spec = rest;
-    separateStatus.prepareForUpdate(next, old);
+    separateStatusStrategy.prepareForUpdate(next, old);
   },
   prepareForStatusUpdate: (next, old) => {
-    separateStatus.prepareForStatusUpdate(next, old);
+    separateStatusStrategy.prepareForStatusUpdate(next, old);
     (next.status ??= {}).phase ||= "Active";
   },
   validate,

@@ -18,7 +18,7 @@ export interface KubeletEndpoint {
 export const kubeletPortDefault = 10250;
 
 /** Returns undefined if the node has not reported its address, or neither the node nor `defaultPort` gives a port. */
-export function kubeletOf(node: Node, { defaultPort = 0 } = {}): KubeletEndpoint | undefined {
+export function kubeletEndpointOf(node: Node, { defaultPort = 0 } = {}): KubeletEndpoint | undefined {
   const address = internalAddressOf(node);
   const port = node.status?.daemonEndpoints?.kubeletEndpoint?.Port || defaultPort;
   return address && port ? { nodeName: node.metadata.name!, address, port } : undefined;

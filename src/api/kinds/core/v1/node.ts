@@ -1,5 +1,5 @@
 import { selfCordonedAnnotation } from "#api/kubun/nodes.ts";
-import { parseCidr, repeatsIn } from "#lib/base/index.ts";
+import { parseCidr, duplicateChecker } from "#lib/base/index.ts";
 import { validateCidr } from "#api/meta/checks.ts";
 import { ageColumn, nameColumn, orNone, textColumn } from "../../columns.ts";
 import { findCondition } from "#api/meta/conditions.ts";
@@ -8,7 +8,12 @@ import { checkLabelValue } from "#api/meta/names.ts";
 import { validateOneOf } from "#api/meta/checks.ts";
 import { duplicate, forbiddenField, invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
-import { defineResource, proxySubresource, statusSubresource, separateStatus } from "../../resource-definition.ts";
+import {
+  defineResource,
+  proxySubresource,
+  statusSubresource,
+  separateStatusStrategy,
+} from "../../resource-definition.ts";
 import type { Node, NodeSpec, NodeStatus, Taint } from "#api/types/core.v1.ts";
 import { normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
 import { taintEffects } from "./pod/validate-scheduling.ts";
@@ -31,10 +36,10 @@ export const nodes = defineResource<Node>({
   },
   // A create may set the status, because kubelets register their nodes with it.
   prepareForUpdate(next, old) {
-    separateStatus.prepareForUpdate(next, old);
+    separateStatusStrategy.prepareForUpdate(next, old);
     if (!next.spec?.unschedulable) delete next.metadata.annotations?.[selfCordonedAnnotation];
   },
-  prepareForStatusUpdate: separateStatus.prepareForStatusUpdate,
+  prepareForStatusUpdate: separateStatusStrategy.prepareForStatusUpdate,
   validate,
   validateUpdate,
   validateStatusUpdate: (next, old) => [
@@ -141,7 +146,7 @@ function validatePodCidrs({ spec }: Node): FieldError[] {
   const cidrs = spec?.podCIDRs ?? [];
   const errors: FieldError[] = [];
   const families = new Set<string>();
-  const isRepeated = repeatsIn(cidrs);
+  const isRepeated = duplicateChecker(cidrs);
   for (const [index, text] of cidrs.entries()) {
     errors.push(...validateCidr(text, `spec.podCIDRs[${index}]`));
     if (isRepeated(index)) errors.push(duplicate(`spec.podCIDRs[${index}]`, text));
@@ -172,7 +177,7 @@ function validateUpdate(next: Node, old: Node): FieldError[] {
 
 function validateAddresses({ status }: Node): FieldError[] {
   const addresses = status?.addresses ?? [];
-  const isRepeated = repeatsIn(addresses.map((each) => `${each.type}/${each.address}`));
+  const isRepeated = duplicateChecker(addresses.map((each) => `${each.type}/${each.address}`));
   return addresses.flatMap((address, index) =>
     isRepeated(index) ? [duplicate(`status.addresses[${index}]`, address)] : [],
   );

@@ -14,18 +14,18 @@ import type {
 } from "#api/types/core.v1.ts";
 import { restoredByAnnotation } from "#api/kubun/feature-names.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource } from "../../resource-definition.ts";
 import { isLocalVolume } from "../../storage/local-volumes.ts";
 import {
   accessModesText,
-  classNameOf,
+  storageClassNameOf,
   validateAccessModes,
   validateClassName,
   validatePositiveQuantity,
   validateVolumeMode,
 } from "./claim.ts";
 import { validateDriverName } from "./driver-name.ts";
-import { defaultSource } from "./pod/defaults.ts";
+import { defaultVolumeSource } from "./pod/defaults.ts";
 import { validateNoBacksteps } from "./pod/paths.ts";
 import { normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
 import { validateNodeSelector } from "./pod/validate-scheduling.ts";
@@ -47,12 +47,12 @@ export const persistentVolumes = defineResource<PersistentVolume>({
     volume.status ??= {};
     volume.status.phase ||= "Pending";
   },
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: (volume, { nowMs }) => {
     volume.status = { phase: "Pending", lastPhaseTransitionTime: formatTime(nowMs) };
   },
   prepareForStatusUpdate: (next, old, { nowMs }) => {
-    separateStatus.prepareForStatusUpdate(next, old);
+    separateStatusStrategy.prepareForStatusUpdate(next, old);
     if (!next.status || next.status.phase === old.status?.phase) return;
     if (next.status.lastPhaseTransitionTime === old.status?.lastPhaseTransitionTime) {
       next.status.lastPhaseTransitionTime = formatTime(nowMs);
@@ -75,7 +75,7 @@ export const persistentVolumes = defineResource<PersistentVolume>({
     textColumn("Claim", "Claim that the volume is bound to", ({ spec }) =>
       spec?.claimRef ? `${spec.claimRef.namespace ?? ""}/${spec.claimRef.name ?? ""}` : "",
     ),
-    textColumn("StorageClass", "Name of the StorageClass", classNameOf),
+    textColumn("StorageClass", "Name of the StorageClass", storageClassNameOf),
     textColumn(
       "VolumeAttributesClass",
       "Name of the VolumeAttributesClass",
@@ -121,7 +121,7 @@ const reclaimPolicies = ["Delete", "Recycle", "Retain"];
 export function defaultVolumeSpec(spec: PersistentVolumeSpec): void {
   spec.volumeMode ??= "Filesystem";
   normalizeResourceList(spec.capacity);
-  defaultSource(spec);
+  defaultVolumeSource(spec);
 }
 
 interface SpecRules {

@@ -5,9 +5,9 @@ import type { Quantity } from "#api/meta/quantity.ts";
 import { forbiddenField, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
-import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource } from "../../resource-definition.ts";
 import type { PersistentVolumeClaim, PersistentVolumeClaimSpec } from "#api/types/core.v1.ts";
-import { accessModesText, classNameOf, defaultClaimSpec, validateClaimSpec } from "./claim.ts";
+import { accessModesText, storageClassNameOf, defaultClaimSpec, validateClaimSpec } from "./claim.ts";
 import { normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
 
 export const persistentVolumeClaims = defineResource<PersistentVolumeClaim>({
@@ -21,7 +21,7 @@ export const persistentVolumeClaims = defineResource<PersistentVolumeClaim>({
   roles: { read: "view", write: "edit" },
   subresources: [statusSubresource("PersistentVolumeClaim")],
   defaults: defaultClaim,
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: (claim) => {
     claim.status = { phase: "Pending" };
     if (claim.spec) alignDataSources(claim.spec);
@@ -46,7 +46,7 @@ export const persistentVolumeClaims = defineResource<PersistentVolumeClaim>({
     textColumn("Access Modes", "Access modes of the volume", ({ spec, status }) =>
       spec?.volumeName ? accessModesText(status?.accessModes) : "",
     ),
-    textColumn("StorageClass", "Name of the StorageClass", classNameOf),
+    textColumn("StorageClass", "Name of the StorageClass", storageClassNameOf),
     textColumn(
       "VolumeAttributesClass",
       "Name of the VolumeAttributesClass",

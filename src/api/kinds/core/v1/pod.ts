@@ -7,7 +7,7 @@ import {
   defineResource,
   proxySubresource,
   statusSubresource,
-  separateStatus,
+  separateStatusStrategy,
   keepField,
 } from "../../resource-definition.ts";
 import type { StrategyContext } from "../../resource-definition.ts";
@@ -19,7 +19,7 @@ import { gracePeriodOverrideOf } from "./pod/grace-period.ts";
 import { defaultPodLevelResources } from "./pod/pod-level-resources.ts";
 import { qosClass } from "./pod/resources.ts";
 import { ephemeralContainersSubresource, resizeSubresource } from "./pod/subresources.ts";
-import { validateImageSpace } from "./pod/validate-containers.ts";
+import { validateImageWhitespace } from "./pod/validate-containers.ts";
 import { validatePodSpec } from "./pod/validate-spec.ts";
 import { validatePodStatusUpdate, validatePodUpdate } from "./pod/validate-update.ts";
 import { podWarnings } from "./pod/warnings.ts";
@@ -99,13 +99,13 @@ function prepareForCreate(pod: Pod, context: StrategyContext): void {
 
 /** Clients that predate pod-level resources omit them. */
 function prepareForUpdate(next: Pod, old: Pod): void {
-  separateStatus.prepareForUpdate(next, old);
+  separateStatusStrategy.prepareForUpdate(next, old);
   if (next.spec && !next.spec.resources && old.spec?.resources) next.spec.resources = old.spec.resources;
 }
 
 /** Kubelets write the status. They must not change the owners of a pod or the time of its deletion. */
 function prepareForStatusUpdate(next: Pod, old: Pod): void {
-  separateStatus.prepareForStatusUpdate(next, old);
+  separateStatusStrategy.prepareForStatusUpdate(next, old);
   for (const field of ["deletionTimestamp", "deletionGracePeriodSeconds", "ownerReferences"] as const) {
     keepField(next.metadata, old.metadata, field);
   }
@@ -129,7 +129,7 @@ function validate(pod: Pod): FieldError[] {
   if (!spec.serviceAccountName) errors.push(...validateNoTokens(spec));
   for (const list of ["containers", "initContainers"] as const) {
     for (const [index, container] of (spec[list] ?? []).entries()) {
-      errors.push(...validateImageSpace(container, `spec.${list}[${index}]`));
+      errors.push(...validateImageWhitespace(container, `spec.${list}[${index}]`));
     }
   }
   return errors;

@@ -3,7 +3,7 @@ import { validateCounts } from "#api/meta/checks.ts";
 import { formatSelector, selectorFromLabels } from "#api/meta/labels.ts";
 import { required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
-import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { ReplicationController, ReplicationControllerSpec } from "#api/types/core.v1.ts";
 import { scaleSubresource, validateReplicaCounts } from "../../apps/v1/replicas.ts";
 import { defaultPodTemplate } from "./pod/defaults.ts";
@@ -32,7 +32,7 @@ export const replicationControllers = defineResource<ReplicationController>({
     spec.replicas ??= 1;
     defaultPodTemplate(spec.template);
   },
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: initialStatus({ replicas: 0 }),
   validate: ({ spec }) => validateSpec(spec ?? {}, "spec"),
   validateStatusUpdate: ({ status = { replicas: 0 } }) =>

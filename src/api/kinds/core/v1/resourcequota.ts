@@ -5,7 +5,7 @@ import { quantityMilliValue, tryParseQuantity } from "#api/meta/quantity.ts";
 import { invalidValue, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
-import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { ResourceQuota, ResourceQuotaSpec, ScopedResourceSelectorRequirement } from "#api/types/core.v1.ts";
 import { countedObjects, normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
 
@@ -24,7 +24,7 @@ export const resourceQuotas = defineResource<ResourceQuota>({
     normalizeResourceList(status?.hard);
     normalizeResourceList(status?.used);
   },
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: initialStatus({}),
   validate: ({ spec }) => validateSpec(spec ?? {}, "spec"),
   validateUpdate: (next, old) =>

@@ -4,7 +4,7 @@ import type { FieldError } from "#api/meta/status.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { Secret } from "#api/types/core.v1.ts";
-import { base64Size, dataSizeMax, validateBase64, validateDataKeys, validateFrozen } from "./config-data.ts";
+import { base64Size, dataSizeMax, validateBase64, validateDataKeys, validateImmutableData } from "./config-data.ts";
 
 export const secrets = defineResource<Secret>({
   group: "",
@@ -20,7 +20,10 @@ export const secrets = defineResource<Secret>({
     delete secret.stringData;
   },
   validate,
-  validateUpdate: (next, old) => [...validateImmutable(next.type, old.type, "type"), ...validateFrozen(next, old)],
+  validateUpdate: (next, old) => [
+    ...validateImmutable(next.type, old.type, "type"),
+    ...validateImmutableData(next, old),
+  ],
   selectableFields: (secret) => ({ type: secret.type ?? "" }),
   columns: [
     nameColumn,

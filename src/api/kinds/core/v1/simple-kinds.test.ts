@@ -1,7 +1,7 @@
 /** Tests for the simple kinds of core/v1, and for Lease. */
 import { describe, expect, test } from "bun:test";
-import { KindCheck, ago, hour, nowMs } from "#test/conformance/kinds/harness.ts";
-import type { Loose } from "#test/conformance/kinds/harness.ts";
+import { KindTester, ago, hour, nowMs } from "#test/conformance/kinds/harness.ts";
+import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
 import { leases } from "../../coordination/v1/lease.ts";
 import { configMaps } from "./configmap.ts";
 import { endpoints } from "./endpoints.ts";
@@ -10,11 +10,11 @@ import { nodes } from "./node.ts";
 import { secrets } from "./secret.ts";
 import { serviceAccounts } from "./serviceaccount.ts";
 
-type Case = readonly [string, (object: Loose) => void, readonly string[]];
+type Case = readonly [string, (object: UntypedJson) => void, readonly string[]];
 const meta = { name: "x", namespace: "default", creationTimestamp: ago(3 * hour) };
 
 describe("Namespace", () => {
-  const check = new KindCheck(namespaces, { metadata: { name: "team" } });
+  const check = new KindTester(namespaces, { metadata: { name: "team" } });
 
   test("gets a phase, a label with its name, and the finalizer", () => {
     expect(check.created()).toMatchObject({
@@ -70,7 +70,7 @@ describe("Namespace", () => {
 });
 
 describe("ConfigMap", () => {
-  const check = new KindCheck(configMaps, { metadata: meta, data: { "a.conf": "x" }, binaryData: { b: "AAE=" } });
+  const check = new KindTester(configMaps, { metadata: meta, data: { "a.conf": "x" }, binaryData: { b: "AAE=" } });
 
   test("is valid and shows the number of entries", () => {
     expect(check.create()).toEqual([]);
@@ -99,7 +99,7 @@ describe("ConfigMap", () => {
   });
 
   test("may be exactly 1 MiB", () => {
-    const fill = (object: Loose): void => {
+    const fill = (object: UntypedJson): void => {
       object.binaryData = {};
       object.data = { a: "x".repeat(1024 * 1024) };
     };
@@ -118,7 +118,7 @@ describe("ConfigMap", () => {
 });
 
 describe("Secret", () => {
-  const check = new KindCheck(secrets, { metadata: meta, data: { token: "czNjcjN0" } });
+  const check = new KindTester(secrets, { metadata: meta, data: { token: "czNjcjN0" } });
 
   test("stringData overwrites data", () => {
     const secret = check.created((object) => (object.stringData = { token: "naïve", more: "" }));
@@ -180,13 +180,13 @@ describe("Secret", () => {
 });
 
 test("ServiceAccount has no column for its secrets, as upstream", () => {
-  const check = new KindCheck(serviceAccounts, { metadata: meta, secrets: [{ name: "a" }] });
+  const check = new KindTester(serviceAccounts, { metadata: meta, secrets: [{ name: "a" }] });
   expect(check.create()).toEqual([]);
   expect(check.row(check.created())).toEqual({ Name: "x", Age: "3h" });
 });
 
 describe("Lease", () => {
-  const check = new KindCheck(leases, { metadata: meta, spec: { holderIdentity: "me", leaseDurationSeconds: 40 } });
+  const check = new KindTester(leases, { metadata: meta, spec: { holderIdentity: "me", leaseDurationSeconds: 40 } });
 
   test.each<Case>([
     ["nothing", () => {}, []],
@@ -222,7 +222,7 @@ describe("Node", () => {
       },
     },
   };
-  const check = new KindCheck(nodes, valid);
+  const check = new KindTester(nodes, valid);
 
   test("allocatable defaults to capacity", () => {
     expect(check.created().status.allocatable).toEqual({ cpu: "2", memory: "8Gi", pods: "110" });
@@ -247,7 +247,7 @@ describe("Node", () => {
       "Kernel-Version": "6.1",
       "Container-Runtime": "kubun://1",
     });
-    const status = (change: (object: Loose) => void): unknown => check.row(check.created(change))["Status"];
+    const status = (change: (object: UntypedJson) => void): unknown => check.row(check.created(change))["Status"];
     expect(status((object) => (object.spec.unschedulable = true))).toBe("Ready,SchedulingDisabled");
     expect(status((object) => (object.status.conditions[0].status = "Unknown"))).toBe("NotReady");
     expect(status((object) => (object.status.conditions = []))).toBe("Unknown");
@@ -318,7 +318,7 @@ describe("Endpoints", () => {
       },
     ],
   };
-  const check = new KindCheck(endpoints, valid);
+  const check = new KindTester(endpoints, valid);
 
   test("shows three addresses and counts the rest", () => {
     expect(check.create()).toEqual([]);

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { KindCheck, ago, minute } from "#test/conformance/kinds/harness.ts";
-import type { Loose } from "#test/conformance/kinds/harness.ts";
+import { KindTester, ago, minute } from "#test/conformance/kinds/harness.ts";
+import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
 import { endpointSlices } from "./endpointslice.ts";
 
-const check = new KindCheck(endpointSlices, {
+const check = new KindTester(endpointSlices, {
   metadata: { name: "web-abc", namespace: "default", creationTimestamp: ago(9 * minute + 59_000) },
   addressType: "IPv4",
   endpoints: [{ addresses: ["10.42.0.5"], conditions: { ready: true }, nodeName: "n1" }],
@@ -16,7 +16,7 @@ test("is valid and gets defaults for ports", () => {
   expect(check.created().ports).toEqual([{ name: "", port: 80, protocol: "TCP" }]);
 });
 
-test.each<readonly [string, (slice: Loose) => void, readonly string[]]>([
+test.each<readonly [string, (slice: UntypedJson) => void, readonly string[]]>([
   ["no type", (slice) => delete slice.addressType, ["addressType: Required value"]],
   [
     "an unknown type",

@@ -1,15 +1,15 @@
 /** Events in core/v1 and events.k8s.io/v1. */
 import { describe, expect, test } from "bun:test";
-import { KindCheck, ago, minute } from "#test/conformance/kinds/harness.ts";
-import type { Loose } from "#test/conformance/kinds/harness.ts";
+import { KindTester, ago, minute } from "#test/conformance/kinds/harness.ts";
+import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
 import { events } from "../../core/v1/event.ts";
 import { newEvents } from "./event.ts";
 
 const metadata = { name: "web.1", namespace: "default" };
-type Case = readonly [string, (event: Loose) => void, readonly string[]];
+type Case = readonly [string, (event: UntypedJson) => void, readonly string[]];
 
 describe("core/v1", () => {
-  const check = new KindCheck(events, {
+  const check = new KindTester(events, {
     metadata,
     involvedObject: { kind: "Pod", namespace: "default", name: "web", fieldPath: "spec.containers{a}" },
     reason: "Pulled",
@@ -74,7 +74,7 @@ describe("core/v1", () => {
 });
 
 describe("events.k8s.io/v1", () => {
-  const check = new KindCheck(newEvents, {
+  const check = new KindTester(newEvents, {
     apiVersion: "events.k8s.io/v1",
     kind: "Event",
     metadata,
@@ -91,7 +91,7 @@ describe("events.k8s.io/v1", () => {
   test("converts to core/v1 and back", () => {
     expect(check.create()).toEqual([]);
     const event = check.created();
-    const stored = newEvents.toStored!(event) as Loose;
+    const stored = newEvents.toStored!(event) as UntypedJson;
     expect(stored).toMatchObject({
       apiVersion: "v1",
       involvedObject: { name: "web" },

@@ -1,4 +1,4 @@
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import { duplicate, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 
@@ -8,7 +8,7 @@ export function validateFlowConditions(
   path = "status.conditions",
 ): FieldError[] {
   const types = (conditions ?? []).map(({ type = "" }) => type);
-  const isRepeated = repeatsIn(types);
+  const isRepeated = duplicateChecker(types);
   return types.flatMap((type, index) => [
     ...(isRepeated(index) ? [duplicate(`${path}[${index}].type`, type)] : []),
     ...(type === "" ? [required(`${path}[${index}].type`, "must not be empty")] : []),

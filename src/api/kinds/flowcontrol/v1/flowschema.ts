@@ -4,7 +4,7 @@ import { findCondition } from "#api/meta/conditions.ts";
 import { checkDns1123Label, checkDns1123Subdomain } from "#api/meta/names.ts";
 import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
-import { defineResource, statusOnly, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, statusOnlyStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type {
   FlowSchema,
   FlowSchemaSpec,
@@ -31,7 +31,7 @@ export const flowSchemas = defineResource<FlowSchema>({
   defaults: ({ spec }) => {
     if (spec) spec.matchingPrecedence ||= defaultPrecedence;
   },
-  ...statusOnly,
+  ...statusOnlyStrategy,
   prepareForCreate: initialStatus({}),
   validate: ({ metadata, spec }) => {
     const name = metadata.name ?? "";

@@ -2,7 +2,7 @@ import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { checkRange } from "#api/meta/names.ts";
 import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
-import { defineResource, statusOnly, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, statusOnlyStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { TableColumn } from "../../resource-definition.ts";
 import type {
   ExemptPriorityLevelConfiguration,
@@ -30,7 +30,7 @@ export const priorityLevelConfigurations = defineResource<PriorityLevelConfigura
   defaults: ({ spec }) => {
     if (spec) defaultSpec(spec);
   },
-  ...statusOnly,
+  ...statusOnlyStrategy,
   prepareForCreate: initialStatus({}),
   validate: ({ metadata, spec }) => {
     const name = metadata.name ?? "";

@@ -10,7 +10,7 @@ import {
 } from "#api/meta/names.ts";
 import { invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
-import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type {
   HTTPIngressPath,
   Ingress,
@@ -36,7 +36,7 @@ export const ingresses = defineResource<Ingress>({
   roles: { read: "view", write: "edit" },
   subresources: [statusSubresource("Ingress")],
   hasGeneration: true,
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: initialStatus({ loadBalancer: {} }),
   validate: ({ spec }) => validateSpec(spec ?? {}, "spec"),
   validateCreate: ({ metadata, spec }) => {

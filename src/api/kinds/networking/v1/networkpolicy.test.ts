@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { KindCheck } from "#test/conformance/kinds/harness.ts";
+import { KindTester } from "#test/conformance/kinds/harness.ts";
 import { networkPolicies } from "./networkpolicy.ts";
 
-const check = new KindCheck(networkPolicies, { metadata: { name: "web", namespace: "default" }, spec: {} });
+const check = new KindTester(networkPolicies, { metadata: { name: "web", namespace: "default" }, spec: {} });
 const listOf = <T>(length: number, make: (index: number) => T): T[] => Array.from({ length }, (_, at) => make(at));
 const selectors = listOf(100, (index) => ({ podSelector: { matchLabels: { app: `a${index}` } } }));
 const namedPorts = (count: number) => listOf(count, (index) => ({ port: `p${index}` }));

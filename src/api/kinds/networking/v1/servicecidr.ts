@@ -5,7 +5,7 @@ import { invalidValue, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { validateConditions } from "#api/meta/validate-conditions.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
-import { defineResource, statusOnly, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, statusOnlyStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { ServiceCIDR } from "#api/types/networking.v1.ts";
 
 const path = "spec.cidrs";
@@ -17,7 +17,7 @@ export const serviceCidrs = defineResource<ServiceCIDR>({
   plural: "servicecidrs",
   namespaced: false,
   subresources: [statusSubresource("ServiceCIDR")],
-  ...statusOnly,
+  ...statusOnlyStrategy,
   prepareForCreate: initialStatus({}),
   validate: ({ spec }) => validateCidrs(spec?.cidrs ?? []),
   validateUpdate,

@@ -1,4 +1,4 @@
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateDns1123Label } from "#api/meta/checks.ts";
 import { canonicalJson } from "#api/meta/hash.ts";
@@ -36,7 +36,7 @@ export const runtimeClasses = defineResource<RuntimeClass>({
 });
 
 function validateTolerationSet(tolerations: readonly Toleration[], path: string): FieldError[] {
-  const isRepeated = repeatsIn(tolerations.map(canonicalJson));
+  const isRepeated = duplicateChecker(tolerations.map(canonicalJson));
   return [
     ...validateTolerations(tolerations, path),
     ...tolerations.flatMap((each, index) => (isRepeated(index) ? [duplicate(`${path}[${index}]`, each)] : [])),

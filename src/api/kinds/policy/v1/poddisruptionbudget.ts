@@ -1,11 +1,16 @@
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
-import { validateAtMostAll, validateCountOrPercent, validateCounts, validateOptionalOneOf } from "#api/meta/checks.ts";
+import {
+  validateAtMost100Percent,
+  validateCountOrPercent,
+  validateCounts,
+  validateOptionalOneOf,
+} from "#api/meta/checks.ts";
 import { validateLabelSelector } from "#api/meta/labels.ts";
 import { invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { validateConditions } from "#api/meta/validate-conditions.ts";
 import { checkPathSegment } from "#api/meta/names.ts";
-import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { PodDisruptionBudget, PodDisruptionBudgetSpec } from "#api/types/policy.v1.ts";
 
 export const podDisruptionBudgets = defineResource<PodDisruptionBudget>({
@@ -20,7 +25,7 @@ export const podDisruptionBudgets = defineResource<PodDisruptionBudget>({
   subresources: [statusSubresource("PodDisruptionBudget")],
   hasGeneration: true,
   validateName: checkPathSegment,
-  ...separateStatus,
+  ...separateStatusStrategy,
   prepareForCreate: initialStatus({ currentHealthy: 0, desiredHealthy: 0, disruptionsAllowed: 0, expectedPods: 0 }),
   validate: ({ spec }) => validateSpec(spec ?? {}, "spec"),
   validateStatusUpdate: ({ status }) => [
@@ -48,7 +53,10 @@ function validateSpec(spec: PodDisruptionBudgetSpec, path: string): FieldError[]
   for (const field of ["minAvailable", "maxUnavailable"] as const) {
     const value = spec[field];
     if (value === undefined) continue;
-    errors.push(...validateCountOrPercent(value, `${path}.${field}`), ...validateAtMostAll(value, `${path}.${field}`));
+    errors.push(
+      ...validateCountOrPercent(value, `${path}.${field}`),
+      ...validateAtMost100Percent(value, `${path}.${field}`),
+    );
   }
   return [
     ...errors,

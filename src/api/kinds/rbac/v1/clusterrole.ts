@@ -5,7 +5,7 @@ import { required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { AggregationRule, ClusterRole } from "#api/types/rbac.v1.ts";
-import { rbacGroup, validateRules } from "./rules.ts";
+import { rbacGroup, validatePolicyRules } from "./rules.ts";
 
 export const clusterRoles = defineResource<ClusterRole>({
   group: rbacGroup,
@@ -16,7 +16,7 @@ export const clusterRoles = defineResource<ClusterRole>({
   allowsCreateOnUpdate: true,
   validateName: checkPathSegment,
   validate: ({ rules, aggregationRule }) => [
-    ...validateRules(rules, { namespaced: false }),
+    ...validatePolicyRules(rules, { namespaced: false }),
     ...validateAggregation(aggregationRule, "aggregationRule"),
   ],
   columns: [nameColumn, createdAtColumn],

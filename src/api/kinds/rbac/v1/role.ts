@@ -2,7 +2,7 @@ import { createdAtColumn, nameColumn } from "../../columns.ts";
 import { checkPathSegment } from "#api/meta/names.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { Role } from "#api/types/rbac.v1.ts";
-import { rbacGroup, validateRules } from "./rules.ts";
+import { rbacGroup, validatePolicyRules } from "./rules.ts";
 
 export const roles = defineResource<Role>({
   group: rbacGroup,
@@ -13,6 +13,6 @@ export const roles = defineResource<Role>({
   allowsCreateOnUpdate: true,
   roles: { read: "admin", write: "admin" },
   validateName: checkPathSegment,
-  validate: ({ rules }) => validateRules(rules, { namespaced: true }),
+  validate: ({ rules }) => validatePolicyRules(rules, { namespaced: true }),
   columns: [nameColumn, createdAtColumn],
 });

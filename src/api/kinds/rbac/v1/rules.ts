@@ -5,7 +5,7 @@ import type { PolicyRule } from "#api/types/rbac.v1.ts";
 
 export const rbacGroup = "rbac.authorization.k8s.io";
 
-export function validateRules(
+export function validatePolicyRules(
   rules: readonly PolicyRule[] | undefined,
   options: { readonly namespaced: boolean },
 ): FieldError[] {

@@ -1,9 +1,9 @@
 /** Validation of binding conditions: a driver sets them on a claim, and a pod is bound only after that. */
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import { validateQualifiedName } from "#api/meta/checks.ts";
 import { duplicate, invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
-import { validateItems } from "./names.ts";
+import { validateBoundedList } from "./names.ts";
 
 const conditionsMax = 4;
 
@@ -15,12 +15,12 @@ export function validateBindingConditions(
   const successPath = `${path}.bindingConditions`;
   const failurePath = `${path}.bindingFailureConditions`;
   const repeated = (list: readonly string[], where: string) => {
-    const isRepeated = repeatsIn(list);
+    const isRepeated = duplicateChecker(list);
     return list.flatMap((each, index) => (isRepeated(index) ? [duplicate(`${where}[${index}]`, each)] : []));
   };
   const errors = [
-    ...validateItems(success, conditionsMax, successPath, validateQualifiedName),
-    ...validateItems(failure, conditionsMax, failurePath, validateQualifiedName),
+    ...validateBoundedList(success, conditionsMax, successPath, validateQualifiedName),
+    ...validateBoundedList(failure, conditionsMax, failurePath, validateQualifiedName),
     ...repeated(success, successPath),
     ...repeated(failure, failurePath),
   ];

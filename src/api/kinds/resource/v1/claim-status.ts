@@ -15,11 +15,11 @@ import type {
   ResourceClaim,
 } from "#api/types/resource.v1.ts";
 import { validateBindingConditions } from "./binding.ts";
-import { validateDeviceId, validateItems, validateSet } from "./names.ts";
+import { validateDeviceId, validateBoundedList, validateSet } from "./names.ts";
 import {
-  configMax,
+  deviceConfigsMax,
   requestNames,
-  requestsMax,
+  deviceRequestsMax,
   validateDeviceConfiguration,
   validateRawObject,
   validateRequestReference,
@@ -93,9 +93,9 @@ function validateAllocation(allocation: AllocationResult, names: ReadonlySet<str
     ...validateShareId(result.shareID, at),
   ];
   return [
-    ...validateItems(devices.results, requestsMax, `${path}.devices.results`, validateResult),
+    ...validateBoundedList(devices.results, deviceRequestsMax, `${path}.devices.results`, validateResult),
     // The list combines the configurations of the claim and of its classes.
-    ...validateItems(devices.config, 2 * configMax, `${path}.devices.config`, (each, at) => [
+    ...validateBoundedList(devices.config, 2 * deviceConfigsMax, `${path}.devices.config`, (each, at) => [
       ...validateOneOf(`${at}.source`, each.source, ["FromClaim", "FromClass"]),
       ...validateRequestReferences(each.requests, names, `${at}.requests`),
       ...validateDeviceConfiguration(each, at),

@@ -6,8 +6,8 @@ import type { FieldError } from "#api/meta/status.ts";
 import type { Device, DeviceAttribute, DeviceCounterConsumption, DeviceTaint } from "#api/types/resource.v1.ts";
 import { validateBindingConditions } from "./binding.ts";
 import { validateRequestPolicy } from "./capacity.ts";
-import { validateItems, validatePropertyName, validateSet } from "./names.ts";
-import { taintEffects } from "./requests.ts";
+import { validateBoundedList, validatePropertyName, validateSet } from "./names.ts";
+import { deviceTaintEffects } from "./requests.ts";
 
 const propertiesMax = 32;
 const attributeValuesMax = 48;
@@ -45,7 +45,7 @@ export function validateDevice(device: Device, path: string): FieldError[] {
   }
   return [
     ...errors,
-    ...validateItems(taints, taintsMax, `${path}.taints`, validateTaint),
+    ...validateBoundedList(taints, taintsMax, `${path}.taints`, validateTaint),
     ...validateSet(consumesCounters, consumptionsMax, `${path}.consumesCounters`, {
       validate: validateConsumption,
       keyOf: ({ counterSet }) => counterSet,
@@ -91,7 +91,7 @@ export function validateTaint({ key = "", value = "", effect }: DeviceTaint, pat
   return [
     ...validateQualifiedName(key, `${path}.key`),
     ...invalidEach(`${path}.value`, value, checkLabelValue(value)),
-    ...validateOneOf(`${path}.effect`, effect, taintEffects),
+    ...validateOneOf(`${path}.effect`, effect, deviceTaintEffects),
   ];
 }
 

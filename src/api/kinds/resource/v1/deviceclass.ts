@@ -4,8 +4,8 @@ import { invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { DeviceClass } from "#api/types/resource.v1.ts";
-import { validateItems } from "./names.ts";
-import { configMax, validateDeviceConfiguration, validateSelectors } from "./requests.ts";
+import { validateBoundedList } from "./names.ts";
+import { deviceConfigsMax, validateDeviceConfiguration, validateSelectors } from "./requests.ts";
 
 export const deviceClasses = defineResource<DeviceClass>({
   group: "resource.k8s.io",
@@ -17,7 +17,7 @@ export const deviceClasses = defineResource<DeviceClass>({
   hasGeneration: true,
   validate: ({ spec = {} }) => [
     ...validateSelectors(spec.selectors, "spec.selectors"),
-    ...validateItems(spec.config, configMax, "spec.config", validateDeviceConfiguration),
+    ...validateBoundedList(spec.config, deviceConfigsMax, "spec.config", validateDeviceConfiguration),
     ...validateExtendedName(spec.extendedResourceName),
   ],
   columns: [nameColumn, ageColumn],

@@ -9,7 +9,7 @@ import { validateConditions } from "#api/meta/validate-conditions.ts";
 import type { DeviceTaint, DeviceTaintRule, DeviceTaintSelector } from "#api/types/resource.v1.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateDriverName } from "../../core/v1/driver-name.ts";
-import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource } from "../../resource-definition.ts";
 import { validateTaint } from "./device.ts";
 import { validatePoolName } from "./names.ts";
 
@@ -25,11 +25,11 @@ export const deviceTaintRules = defineResource<DeviceTaintRule>({
   allowsUnconditionalUpdate: false,
   hasGeneration: true,
   prepareForCreate(rule, { nowMs }) {
-    separateStatus.prepareForCreate(rule);
+    separateStatusStrategy.prepareForCreate(rule);
     if (rule.spec?.taint) rule.spec.taint.timeAdded ??= formatTime(nowMs);
   },
   prepareForUpdate(next, old, { nowMs }) {
-    separateStatus.prepareForUpdate(next, old);
+    separateStatusStrategy.prepareForUpdate(next, old);
     const taint = next.spec?.taint;
     const before = old.spec?.taint;
     if (!taint) return;

@@ -1,5 +1,5 @@
 /** Validation of driver, pool, device and attribute names, and of lists and sets. */
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import { validateDriverName } from "../../core/v1/driver-name.ts";
 import { validateDns1123Label, validateDns1123Subdomain } from "#api/meta/checks.ts";
 import { byteLength } from "#api/meta/names.ts";
@@ -60,7 +60,7 @@ function validateIdentifier(name: string, path: string): FieldError[] {
 type Validate<T> = (item: T, path: string) => FieldError[];
 
 /** If the list is too long, its items are not validated. */
-export function validateItems<T>(
+export function validateBoundedList<T>(
   list: readonly T[] | undefined,
   max: number,
   path: string,
@@ -71,16 +71,16 @@ export function validateItems<T>(
   return list.flatMap((item, index) => validate(item, `${path}[${index}]`));
 }
 
-/** As `validateItems`, and the keys of the items must be unique. */
+/** As `validateBoundedList`, and the keys of the items must be unique. */
 export function validateSet<T>(
   list: readonly T[] | undefined,
   max: number,
   path: string,
   of: { readonly validate: Validate<T>; readonly keyOf: (item: T) => string },
 ): FieldError[] {
-  const errors = validateItems(list, max, path, of.validate);
+  const errors = validateBoundedList(list, max, path, of.validate);
   if (list === undefined || list.length > max) return errors;
   const keys = list.map(of.keyOf);
-  const isRepeated = repeatsIn(keys);
+  const isRepeated = duplicateChecker(keys);
   return [...errors, ...keys.flatMap((key, index) => (isRepeated(index) ? [duplicate(`${path}[${index}]`, key)] : []))];
 }

@@ -16,18 +16,18 @@ import type {
   ResourceClaimSpec,
 } from "#api/types/resource.v1.ts";
 import { validateDriverName } from "../../core/v1/driver-name.ts";
-import { validateFullPropertyName, validateItems, validateSet } from "./names.ts";
+import { validateFullPropertyName, validateBoundedList, validateSet } from "./names.ts";
 
 /** Maximum number of requests per claim, and of allocated devices. */
-export const requestsMax = 32;
-export const configMax = 32;
+export const deviceRequestsMax = 32;
+export const deviceConfigsMax = 32;
 const constraintsMax = 32;
 const alternativesMax = 8;
 const selectorsMax = 32;
 const expressionBytesMax = 10 * 1024;
 const parametersBytesMax = 10 * 1024;
 
-export const taintEffects = ["NoExecute", "NoSchedule", "None"];
+export const deviceTaintEffects = ["NoExecute", "NoSchedule", "None"];
 
 export function defaultClaimSpec(spec: ResourceClaimSpec | undefined): void {
   for (const { exactly, firstAvailable = [] } of spec?.devices?.requests ?? []) {
@@ -44,14 +44,14 @@ export function validateClaimSpec({ devices = {} }: ResourceClaimSpec, path: str
   const names = requestNames(devices);
   const where = `${path}.devices`;
   return [
-    ...validateSet(requests, requestsMax, `${where}.requests`, {
+    ...validateSet(requests, deviceRequestsMax, `${where}.requests`, {
       validate: validateRequest,
       keyOf: ({ name }) => name,
     }),
-    ...validateItems(constraints, constraintsMax, `${where}.constraints`, (each, at) =>
+    ...validateBoundedList(constraints, constraintsMax, `${where}.constraints`, (each, at) =>
       validateConstraint(each, names, at),
     ),
-    ...validateItems(config, configMax, `${where}.config`, (each, at) => [
+    ...validateBoundedList(config, deviceConfigsMax, `${where}.config`, (each, at) => [
       ...validateRequestReferences(each.requests, names, `${at}.requests`),
       ...validateDeviceConfiguration(each, at),
     ]),
@@ -74,7 +74,7 @@ export function validateRequestReferences(
   path: string,
 ): FieldError[] {
   const validate = (name: string, at: string) => validateRequestReference(name, names, at);
-  return validateSet(references, requestsMax, path, { validate, keyOf: (name) => name });
+  return validateSet(references, deviceRequestsMax, path, { validate, keyOf: (name) => name });
 }
 
 export function validateRequestReference(name: string, names: ReadonlySet<string>, path: string): FieldError[] {
@@ -127,7 +127,7 @@ function validateCount({ allocationMode, count = 0 }: ExactDeviceRequest, path: 
 }
 
 export function validateSelectors(selectors: readonly DeviceSelector[] | undefined, path: string): FieldError[] {
-  return validateItems(selectors, selectorsMax, path, ({ cel }, at) => {
+  return validateBoundedList(selectors, selectorsMax, path, ({ cel }, at) => {
     if (cel === undefined) return [required(`${at}.cel`)];
     const field = `${at}.cel.expression`;
     if (!cel.expression) return [required(field)];
@@ -139,7 +139,7 @@ function validateToleration({ key, operator, value = "", effect }: DeviceTolerat
   const errors = [
     ...(key ? validateQualifiedName(key, `${path}.key`) : []),
     ...validateOneOf(`${path}.operator`, operator, ["Equal", "Exists"]),
-    ...validateOptionalOneOf(`${path}.effect`, effect || undefined, taintEffects),
+    ...validateOptionalOneOf(`${path}.effect`, effect || undefined, deviceTaintEffects),
   ];
   if (operator === "Equal") errors.push(...invalidEach(`${path}.value`, value, checkLabelValue(value)));
   if (operator === "Exists" && value !== "") {

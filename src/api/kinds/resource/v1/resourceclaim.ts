@@ -1,6 +1,6 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
-import { defineResource, statusOnly, statusSubresource } from "../../resource-definition.ts";
+import { defineResource, statusOnlyStrategy, statusSubresource } from "../../resource-definition.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { dropDeallocated, validateClaimStatus } from "./claim-status.ts";
 import { defaultClaimSpec, validateClaimSpec } from "./requests.ts";
@@ -14,7 +14,7 @@ export const resourceClaims = defineResource<ResourceClaim>({
   returnsDeleted: true,
   roles: { read: "view", write: "edit" },
   subresources: [statusSubresource("ResourceClaim")],
-  ...statusOnly,
+  ...statusOnlyStrategy,
   defaults: ({ spec }) => defaultClaimSpec(spec),
   validateCreate: ({ spec }) => validateClaimSpec(spec ?? {}, "spec"),
   validateUpdate: (next, old) => validateImmutable(next.spec, old.spec, "spec"),

@@ -3,7 +3,7 @@ import { invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { validateConditions } from "#api/meta/validate-conditions.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
-import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
+import { defineResource, separateStatusStrategy, statusSubresource } from "../../resource-definition.ts";
 import type { PodGroup, PodGroupSchedulingPolicy, PodGroupSpec } from "#api/types/scheduling.v1beta1.ts";
 
 /** Pods that refer to a PodGroup in `spec.schedulingGroup` are gang scheduled: at least `minCount` of them, or none. */
@@ -16,13 +16,14 @@ export const podGroups = defineResource<PodGroup>({
   roles: { read: "view", write: "edit" },
   subresources: [statusSubresource("PodGroup")],
   hasGeneration: true,
-  ...separateStatus,
+  ...separateStatusStrategy,
   defaults: ({ spec }) => {
     if (spec) spec.disruptionMode ??= { single: {} };
   },
   allowsUnconditionalUpdate: false,
-  validate: ({ spec }) => validateGroup(spec, "spec"),
-  validateUpdate: (next, old) => validateImmutable(withoutCount(next.spec), withoutCount(old.spec), "spec"),
+  validate: ({ spec }) => validatePodGroupSpec(spec, "spec"),
+  validateUpdate: (next, old) =>
+    validateImmutable(withoutGangMinCount(next.spec), withoutGangMinCount(old.spec), "spec"),
   validateStatusUpdate: ({ status }) => validateConditions(status?.conditions, "status.conditions"),
   columns: [
     nameColumn,
@@ -34,12 +35,12 @@ export const podGroups = defineResource<PodGroup>({
 });
 
 /** The size of a gang is the only part of the spec that can change. */
-export function withoutCount(spec: PodGroupSpec) {
+export function withoutGangMinCount(spec: PodGroupSpec) {
   return spec?.schedulingPolicy?.gang ? { ...spec, schedulingPolicy: { gang: {} } } : spec;
 }
 
 /** Validates what a PodGroup and its template in a Workload have in common. */
-export function validateGroup(spec: PodGroupSpec | undefined, path: string): FieldError[] {
+export function validatePodGroupSpec(spec: PodGroupSpec | undefined, path: string): FieldError[] {
   return [
     ...validatePolicy(spec?.schedulingPolicy ?? {}, `${path}.schedulingPolicy`),
     ...validateChoice(spec?.disruptionMode ?? { single: {} }, ["single", "all"], `${path}.disruptionMode`),

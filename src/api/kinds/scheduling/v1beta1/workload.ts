@@ -1,11 +1,11 @@
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import { checkDns1123Label, checkDns1123Subdomain, checkPathSegment } from "#api/meta/names.ts";
 import { duplicate, type FieldError, forbiddenField, invalidValue, required, tooMany } from "#api/meta/status.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
 import type { PodGroupTemplate, TypedLocalObjectReference, Workload } from "#api/types/scheduling.v1beta1.ts";
 import { ageColumn, nameColumn } from "../../columns.ts";
 import { defineResource } from "../../resource-definition.ts";
-import { validateGroup, withoutCount } from "./podgroup.ts";
+import { validatePodGroupSpec, withoutGangMinCount } from "./podgroup.ts";
 
 /**
  * A Workload holds the templates from which its controller creates PodGroups. The scheduler reads only the PodGroups.
@@ -52,7 +52,7 @@ function validateTemplates(templates: Templates = []): FieldError[] {
     templates.map(({ priorityClassName = "", priority }) => `${priorityClassName} ${priority}`),
   );
   const errors = priorities.size > 1 ? [invalidValue("spec", null, "detected multiple priority configurations")] : [];
-  const isRepeated = repeatsIn(templates.map(({ name }) => name));
+  const isRepeated = duplicateChecker(templates.map(({ name }) => name));
   for (const [index, template] of templates.entries()) {
     const path = `${templatesPath}[${index}]`;
     if (isRepeated(index)) errors.push(duplicate(path, template));
@@ -63,7 +63,7 @@ function validateTemplates(templates: Templates = []): FieldError[] {
 
 function validateTemplate(template: PodGroupTemplate, path: string): FieldError[] {
   const { name, priorityClassName, priority = 0 } = template;
-  const errors = [...validateName(name, checkDns1123Label, `${path}.name`), ...validateGroup(template, path)];
+  const errors = [...validateName(name, checkDns1123Label, `${path}.name`), ...validatePodGroupSpec(template, path)];
   if (priorityClassName) {
     errors.push(...validateName(priorityClassName, checkDns1123Subdomain, `${path}.priorityClassName`));
   }
@@ -85,7 +85,7 @@ function validateTemplatesUpdate(next: Templates = [], old: Templates = []): Fie
     const before = old.find(({ name }) => name === template.name);
     if (!before) return [forbiddenField(path, "item may not be added")];
     return fixedFields.flatMap((field) =>
-      validateImmutable(withoutCount(template)[field], withoutCount(before)[field], `${path}.${field}`),
+      validateImmutable(withoutGangMinCount(template)[field], withoutGangMinCount(before)[field], `${path}.${field}`),
     );
   });
   const hasLostOne = old.some((before) => !next.some(({ name }) => name === before.name));

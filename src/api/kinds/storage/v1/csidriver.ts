@@ -1,4 +1,4 @@
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateOptionalOneOf } from "#api/meta/checks.ts";
 import { duplicate, invalidValue, notSupported, required } from "#api/meta/status.ts";
@@ -94,7 +94,7 @@ function validateSpec(spec: CSIDriverSpec, path: string): FieldError[] {
 }
 
 function validateTokenRequests(requests: readonly TokenRequest[], path: string): FieldError[] {
-  const isRepeated = repeatsIn(requests.map(({ audience }) => audience));
+  const isRepeated = duplicateChecker(requests.map(({ audience }) => audience));
   return requests.flatMap(({ audience, expirationSeconds: seconds }, index) => {
     const field = `${path}[${index}]`;
     if (isRepeated(index)) return [duplicate(`${field}.audience`, audience)];

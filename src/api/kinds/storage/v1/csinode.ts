@@ -1,4 +1,4 @@
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, numberColumn } from "../../columns.ts";
 import { validateCounts, validateQualifiedName } from "#api/meta/checks.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
@@ -21,7 +21,7 @@ export const csiNodes = defineResource<CSINode>({
   allowsUnconditionalUpdate: false,
   validate: ({ spec }) => {
     const drivers = spec?.drivers ?? [];
-    const isRepeated = repeatsIn(drivers.map(({ name }) => name));
+    const isRepeated = duplicateChecker(drivers.map(({ name }) => name));
     return drivers.flatMap((driver, index) => [
       ...validateDriver(driver, `spec.drivers[${index}]`),
       ...(isRepeated(index) ? [duplicate(`spec.drivers[${index}].name`, driver.name)] : []),
@@ -46,7 +46,7 @@ function validateDriver(
   if (byteLength(nodeID) > nodeIdLengthMax) {
     errors.push(invalidValue(`${path}.nodeID`, nodeID, `must be ${nodeIdLengthMax} characters or less`));
   }
-  const isRepeated = repeatsIn(topologyKeys);
+  const isRepeated = duplicateChecker(topologyKeys);
   return [
     ...errors,
     ...validateCounts(allocatable, ["count"], `${path}.allocatable`),

@@ -20,11 +20,11 @@ export function validateParameters(
   const errors = entries
     .filter(([key]) => key === "")
     .map(([key]) => invalidValue(path, key, "field can not be empty."));
-  if (sizeOf(parameters) > parametersSizeMax) errors.push(tooLong(path, parametersSizeMax));
+  if (stringMapBytes(parameters) > parametersSizeMax) errors.push(tooLong(path, parametersSizeMax));
   return errors;
 }
 
 /** Returns the size of all keys and values, in bytes. */
-export function sizeOf(map: Readonly<Record<string, string>> | undefined): number {
+export function stringMapBytes(map: Readonly<Record<string, string>> | undefined): number {
   return Object.entries(map ?? {}).reduce((sum, [key, value]) => sum + byteLength(key) + byteLength(value), 0);
 }

@@ -1,4 +1,4 @@
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateOneOf } from "#api/meta/checks.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
@@ -76,7 +76,7 @@ function validateTopologies(terms: readonly TopologySelectorTerm[], path: string
       Object.fromEntries((term.matchLabelExpressions ?? []).map(({ key, values }) => [key, values?.toSorted() ?? []])),
     ),
   );
-  const isRepeated = repeatsIn(meanings);
+  const isRepeated = duplicateChecker(meanings);
   return terms.flatMap((term, index) => {
     const field = `${path}[${index}].matchLabelExpressions`;
     const errors = validateTerm(term, field);
@@ -87,7 +87,7 @@ function validateTopologies(terms: readonly TopologySelectorTerm[], path: string
 
 function validateTerm({ matchLabelExpressions = [] }: TopologySelectorTerm, path: string): FieldError[] {
   if (matchLabelExpressions.length === 0) return [required(path)];
-  const isRepeated = repeatsIn(matchLabelExpressions.map(({ key }) => key));
+  const isRepeated = duplicateChecker(matchLabelExpressions.map(({ key }) => key));
   return matchLabelExpressions.flatMap((each, index) => [
     ...validateRequirement(each, `${path}[${index}]`),
     ...(isRepeated(index) ? [duplicate(`${path}[${index}].key`, each.key)] : []),
@@ -98,7 +98,7 @@ function validateRequirement(
   { key, values = [] }: Partial<TopologySelectorLabelRequirement>,
   path: string,
 ): FieldError[] {
-  const isRepeated = repeatsIn(values);
+  const isRepeated = duplicateChecker(values);
   return [
     ...(values.length === 0 ? [required(`${path}.values`)] : []),
     ...values.flatMap((value, index) => (isRepeated(index) ? [duplicate(`${path}.values[${index}]`, value)] : [])),

@@ -4,11 +4,11 @@ import { byteLength } from "#api/meta/names.ts";
 import { forbiddenField, required, tooLong } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
-import { defineResource, statusOnly, statusSubresource, initialStatus } from "../../resource-definition.ts";
+import { defineResource, statusOnlyStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { VolumeAttachment, VolumeAttachmentSource, VolumeAttachmentStatus } from "#api/types/storage.v1.ts";
 import { validateDriverName } from "../../core/v1/driver-name.ts";
 import { defaultVolumeSpec, validateVolumeSpec } from "../../core/v1/persistentvolume.ts";
-import { sizeOf } from "./parameters.ts";
+import { stringMapBytes } from "./parameters.ts";
 
 const metadataSizeMax = 256 * 1024;
 const messageSizeMax = 1024;
@@ -25,7 +25,7 @@ export const volumeAttachments = defineResource<VolumeAttachment>({
   defaults: ({ spec }) => {
     if (spec?.source?.inlineVolumeSpec) defaultVolumeSpec(spec.source.inlineVolumeSpec);
   },
-  ...statusOnly,
+  ...statusOnlyStrategy,
   prepareForCreate: initialStatus({ attached: false }),
   validate: ({ spec }) => [
     ...validateDriverName(spec?.attacher ?? "", "spec.attacher"),
@@ -73,7 +73,7 @@ function validateSource(
 
 function validateStatus(status: VolumeAttachmentStatus, path: string): FieldError[] {
   const errors: FieldError[] = [];
-  if (sizeOf(status.attachmentMetadata) > metadataSizeMax) {
+  if (stringMapBytes(status.attachmentMetadata) > metadataSizeMax) {
     errors.push(tooLong(`${path}.attachmentMetadata`, metadataSizeMax));
   }
   for (const field of ["attachError", "detachError"] as const) {

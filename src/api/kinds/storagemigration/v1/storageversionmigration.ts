@@ -7,7 +7,7 @@ import { validateConditions } from "#api/meta/validate-conditions.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
 import type { StorageVersionMigration } from "#api/types/storagemigration.v1.ts";
 import { nameColumn, textColumn } from "../../columns.ts";
-import { defineResource, statusOnly, statusSubresource } from "../../resource-definition.ts";
+import { defineResource, statusOnlyStrategy, statusSubresource } from "../../resource-definition.ts";
 
 type Migration = StorageVersionMigration;
 
@@ -19,7 +19,7 @@ export const storageVersionMigrations = defineResource<Migration>({
   namespaced: false,
   subresources: [statusSubresource("StorageVersionMigration")],
   allowsUnconditionalUpdate: false,
-  ...statusOnly,
+  ...statusOnlyStrategy,
   validate,
   validateUpdate: (next, old) => validateImmutable(next.spec, old.spec, "spec"),
   validateStatusUpdate,

@@ -1,7 +1,7 @@
 /** Tests each rule of the standards by changing one field of a pod that satisfies `restricted`. */
 import { expect, test } from "bun:test";
 import type { SubjectPod } from "./checks.ts";
-import { type Level, violations } from "./policy.ts";
+import { type PodSecurityLevel, podSecurityViolations } from "./policy.ts";
 
 interface Change {
   readonly spec?: object;
@@ -13,7 +13,7 @@ interface Change {
   readonly annotations?: Record<string, string>;
 }
 
-function violationsOf({ spec, pod, own, container, annotations }: Change, level: Level, version = "latest") {
+function violationsOf({ spec, pod, own, container, annotations }: Change, level: PodSecurityLevel, version = "latest") {
   const safe = { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } };
   const complete = {
     securityContext: { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" }, ...pod },
@@ -21,7 +21,7 @@ function violationsOf({ spec, pod, own, container, annotations }: Change, level:
     containers: [{ name: "harmless", securityContext: safe }, ...(level === "baseline" ? [{ name: "bare" }] : [])],
     ...spec,
   };
-  return violations({ metadata: { annotations }, spec: complete } as SubjectPod, { level, version });
+  return podSecurityViolations({ metadata: { annotations }, spec: complete } as SubjectPod, { level, version });
 }
 
 const appArmor = "container.apparmor.security.beta.kubernetes.io/";
@@ -45,7 +45,7 @@ const options = (ulimits: string, sysctl: string) => ({
   },
 });
 
-test.each<[Level, Change]>([
+test.each<[PodSecurityLevel, Change]>([
   [
     "baseline",
     {

@@ -20,7 +20,7 @@ export interface SubjectPod {
 /** A pod and the minor version of the standards to check it against. `latest` is Infinity. */
 type Subject = SubjectPod & { readonly minor: number };
 
-export interface Check {
+export interface PodSecurityCheck {
   readonly id: string;
   readonly level: "baseline" | "restricted";
   /** The ID of a weaker check that this check replaces. */
@@ -31,7 +31,7 @@ export interface Check {
 }
 
 /** Sorted by ID, which determines the order of violations in messages. */
-export const checks: readonly Check[] = [
+export const podSecurityChecks: readonly PodSecurityCheck[] = [
   { id: "allowPrivilegeEscalation", level: "restricted", since: 8, find: findPrivilegeEscalation },
   { id: "appArmorProfile", level: "baseline", find: findAppArmor },
   { id: "capabilities_baseline", level: "baseline", find: findAddedCapabilities },

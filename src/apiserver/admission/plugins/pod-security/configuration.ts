@@ -4,10 +4,17 @@
  */
 import { type FieldError, invalidValue } from "#api/index.ts";
 import { configurationKind } from "#api/crd/index.ts";
-import { type Level, levels, type Mode, type Modes, privilegedModes, versionPattern } from "./policy.ts";
+import {
+  type PodSecurityLevel,
+  podSecurityLevels,
+  type PodSecurityMode,
+  type PodSecurityModes,
+  privilegedModes,
+  versionPattern,
+} from "./policy.ts";
 
 export interface PodSecurityConfiguration {
-  readonly defaults: Modes;
+  readonly defaults: PodSecurityModes;
   readonly exemptions: Exemptions;
 }
 
@@ -24,7 +31,7 @@ interface File {
   readonly exemptions: Exemptions;
 }
 
-const modes = ["enforce", "audit", "warn"] as const satisfies readonly Mode[];
+const modes = ["enforce", "audit", "warn"] as const satisfies readonly PodSecurityMode[];
 const text = { type: "string" } as const;
 const names = { type: "array", items: text, default: [] };
 
@@ -55,24 +62,29 @@ const fileKind = configurationKind<File>({
   validate: ({ defaults }) => modes.flatMap((mode) => problemsOf(mode, defaults)),
 });
 
-function problemsOf(mode: Mode, defaults: File["defaults"]): readonly FieldError[] {
+function problemsOf(mode: PodSecurityMode, defaults: File["defaults"]): readonly FieldError[] {
   const level = defaults[mode]!;
   const version = defaults[`${mode}-version`]!;
   const path = `defaults.${mode}`;
   return [
-    ...(levels.includes(level) ? [] : [invalidValue(path, level, `must be one of ${levels.join(", ")}`)]),
+    ...(podSecurityLevels.includes(level)
+      ? []
+      : [invalidValue(path, level, `must be one of ${podSecurityLevels.join(", ")}`)]),
     ...(versionPattern.test(version) ? [] : [invalidValue(`${path}-version`, version, 'must be "latest" or "v1.x"')]),
   ];
 }
 
-export const noConfiguration: PodSecurityConfiguration = {
+export const defaultPodSecurityConfig: PodSecurityConfiguration = {
   defaults: privilegedModes,
   exemptions: { usernames: [], runtimeClasses: [], namespaces: [] },
 };
 
 /** Throws ConfigurationFileError. */
-export function readConfiguration(document: unknown): PodSecurityConfiguration {
+export function parsePodSecurityConfig(document: unknown): PodSecurityConfiguration {
   const { defaults, exemptions } = fileKind.read(document);
-  const of = (mode: Mode) => ({ level: defaults[mode] as Level, version: defaults[`${mode}-version`]! });
+  const of = (mode: PodSecurityMode) => ({
+    level: defaults[mode] as PodSecurityLevel,
+    version: defaults[`${mode}-version`]!,
+  });
   return { defaults: { enforce: of("enforce"), audit: of("audit"), warn: of("warn") }, exemptions };
 }

@@ -10,30 +10,30 @@ import { resourceName } from "#apiserver/registry/keys.ts";
 import { type DeepReadonly, equalJson, lookupTable } from "#lib/base/index.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../../plugin.ts";
 import type { SubjectPod } from "./checks.ts";
-import { type Exemptions, noConfiguration, readConfiguration } from "./configuration.ts";
+import { type Exemptions, defaultPodSecurityConfig, parsePodSecurityConfig } from "./configuration.ts";
 import {
   isStricter,
-  levelText,
+  formatLevelVersion,
   type LevelVersion,
-  type Modes,
+  type PodSecurityModes,
   type NamespacePolicy,
-  policyOf,
+  podSecurityPolicyOf,
   privilegedModes,
-  violations,
+  podSecurityViolations,
 } from "./policy.ts";
 import { tenantRestrictions } from "./tenant-restrictions.ts";
-import { imagesOf } from "../../pod-images.ts";
+import { podImagesOf } from "../../pod-images.ts";
 
 export function podSecurity(context: PluginContext): AdmissionPlugin {
-  let { defaults, exemptions } = noConfiguration;
+  let { defaults, exemptions } = defaultPodSecurityConfig;
   const policyFor = async (request: AdmissionRequest): Promise<NamespacePolicy> =>
-    policyOf((await context.namespace(request.namespace))?.metadata.labels, defaults);
+    podSecurityPolicyOf((await context.namespace(request.namespace))?.metadata.labels, defaults);
   return {
     name: "PodSecurity",
     isReusable: true,
     operations: ["CREATE", "UPDATE"],
     configure({ document }) {
-      if (document !== undefined) ({ defaults, exemptions } = readConfiguration(document));
+      if (document !== undefined) ({ defaults, exemptions } = parsePodSecurityConfig(document));
     },
     matches: ({ definition, subresource }) =>
       subresource === "ephemeralcontainers" ||
@@ -48,7 +48,7 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
       request.object!.metadata.annotations = annotations;
       for (const { restrict } of restrictions) {
         const warning = restrict(annotations);
-        if (warning) request.warn(`PodSecurity ${levelText(enforce)} ${warning}`);
+        if (warning) request.warn(`PodSecurity ${formatLevelVersion(enforce)} ${warning}`);
       }
     },
     async validate(request) {
@@ -79,22 +79,26 @@ function exemptionOf(
   return runtimeClassName !== undefined && runtimeClasses.includes(runtimeClassName) ? "runtimeClass" : undefined;
 }
 
-function checkPod(request: AdmissionRequest, namespace: DeepReadonly<KubeObject> | undefined, defaults: Modes): void {
+function checkPod(
+  request: AdmissionRequest,
+  namespace: DeepReadonly<KubeObject> | undefined,
+  defaults: PodSecurityModes,
+): void {
   const { definition, name, object, old } = request;
   if (old !== undefined && !needsCheck(request)) return;
   // A pod can outlive a namespace whose finalizers were removed. Its level is then unknown.
   if (old !== undefined && namespace === undefined)
     throw notFound({ group: "", resource: "namespaces" }, request.namespace);
-  const policy = policyOf(namespace?.metadata.labels, defaults);
+  const policy = podSecurityPolicyOf(namespace?.metadata.labels, defaults);
   const { enforce } = policy.modes;
   const pod = subjectOf(object as Pod);
   if (pod === undefined) return;
-  const wrong = violations(pod, enforce);
+  const wrong = podSecurityViolations(pod, enforce);
   // A pod that passes a level needs no second check for it, and a rejected pod needs no warning.
   const skipsWarning = wrong !== undefined || equalJson(policy.modes.warn, enforce);
   report(request, pod, skipsWarning ? { ...policy, modes: { ...policy.modes, warn: privilegedModes.warn } } : policy);
   if (wrong !== undefined) {
-    throw forbidden(resourceName(definition), name, `violates PodSecurity ${levelText(enforce)}: ${wrong}`);
+    throw forbidden(resourceName(definition), name, `violates PodSecurity ${formatLevelVersion(enforce)}: ${wrong}`);
   }
 }
 
@@ -104,7 +108,7 @@ function checkPod(request: AdmissionRequest, namespace: DeepReadonly<KubeObject>
  */
 function needsCheck({ subresource, object, old }: AdmissionRequest): boolean {
   if (subresource === "ephemeralcontainers") return true;
-  const images = (pod: KubeObject) => imagesOf(pod as Pod).map(({ reference }) => reference);
+  const images = (pod: KubeObject) => podImagesOf(pod as Pod).map(({ reference }) => reference);
   if (!equalJson(images(object!), images(old!))) return true;
   const relevant = ({ metadata }: KubeObject) =>
     Object.entries(metadata.annotations ?? {})
@@ -115,8 +119,8 @@ function needsCheck({ subresource, object, old }: AdmissionRequest): boolean {
 
 function report({ client, warn }: AdmissionRequest, pod: SubjectPod, { modes }: NamespacePolicy): void {
   const violationOf = (level: LevelVersion): string | undefined => {
-    const wrong = violations(pod, level);
-    return wrong && `would violate PodSecurity ${levelText(level)}: ${wrong}`;
+    const wrong = podSecurityViolations(pod, level);
+    return wrong && `would violate PodSecurity ${formatLevelVersion(level)}: ${wrong}`;
   };
   const warning = violationOf(modes.warn);
   const audited = violationOf(modes.audit);
@@ -134,10 +138,10 @@ const podsMax = 3_000;
 function checkNamespace(
   { list }: PluginContext,
   { object, old, name, warn: tell }: AdmissionRequest,
-  { defaults, exemptions }: { readonly defaults: Modes; readonly exemptions: Exemptions },
+  { defaults, exemptions }: { readonly defaults: PodSecurityModes; readonly exemptions: Exemptions },
 ): void {
-  const next = policyOf((object as Namespace).metadata.labels, defaults);
-  const before = old && policyOf(old.metadata.labels, defaults);
+  const next = podSecurityPolicyOf((object as Namespace).metadata.labels, defaults);
+  const before = old && podSecurityPolicyOf(old.metadata.labels, defaults);
   const isNew = (message: string) => !before?.errors.some(({ field, value }) => `${field}${String(value)}` === message);
   const errors = next.errors.filter(({ field, value }) => isNew(`${field}${String(value)}`));
   if (errors.length > 0) throw invalid({ group: "", kind: "Namespace", name }, errors);
@@ -159,12 +163,12 @@ function checkNamespace(
   const byText = new Map<string, string[]>();
   for (const pod of pods.slice(0, podsMax)) {
     const subject = subjectOf(pod);
-    const wrong = subject && reasonsOnly(violations(subject, enforce));
+    const wrong = subject && reasonsOnly(podSecurityViolations(subject, enforce));
     if (wrong) byText.set(wrong, [...(byText.get(wrong) ?? []), pod.metadata.name ?? ""]);
   }
   if (byText.size === 0) return;
   tell(
-    `existing pods in namespace ${JSON.stringify(name)} violate the new PodSecurity enforce level ${levelText(enforce)}`,
+    `existing pods in namespace ${JSON.stringify(name)} violate the new PodSecurity enforce level ${formatLevelVersion(enforce)}`,
   );
   for (const [text, names] of byText) tell(`${podsText(names)}: ${text}`);
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { checks, type SubjectPod } from "./checks.ts";
-import { isStricter, policyOf, violations } from "./policy.ts";
+import { podSecurityChecks, type SubjectPod } from "./checks.ts";
+import { isStricter, podSecurityPolicyOf, podSecurityViolations } from "./policy.ts";
 
 const restricted = {
   allowPrivilegeEscalation: false,
@@ -14,7 +14,7 @@ const container = (name: string, securityContext: object, rest: object = {}) => 
 const two = (securityContext: object) =>
   pod({ containers: [container("a", securityContext), container("b", securityContext)] });
 const find = (id: string, subject: SubjectPod) => {
-  const found = checks.find((check) => check.id === id)!.find({ ...subject, minor: Infinity });
+  const found = podSecurityChecks.find((check) => check.id === id)!.find({ ...subject, minor: Infinity });
   return found && `${found.reason}: ${found.detail}`;
 };
 
@@ -162,7 +162,7 @@ describe("a check finds", () => {
 });
 
 test("the ids of checks are unique and sorted", () => {
-  const ids = checks.map(({ id }) => id);
+  const ids = podSecurityChecks.map(({ id }) => id);
   expect(ids).toEqual([...new Set(ids)].sort());
 });
 
@@ -170,25 +170,25 @@ describe("a level", () => {
   const latest = (level: "privileged" | "baseline" | "restricted") => ({ level, version: "latest" });
 
   test("restricted: one message names all violations", () => {
-    expect(violations(pod(), latest("restricted"))).toBe(
+    expect(podSecurityViolations(pod(), latest("restricted"))).toBe(
       'allowPrivilegeEscalation != false (container "a" must set securityContext.allowPrivilegeEscalation=false), unrestricted capabilities (container "a" must set securityContext.capabilities.drop=["ALL"]), runAsNonRoot != true (pod or container "a" must set securityContext.runAsNonRoot=true), seccompProfile (pod or container "a" must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost")',
     );
   });
 
   test("a pod can satisfy every level", () => {
     const careful = pod({ containers: [container("a", restricted)], volumes: [{ name: "v", emptyDir: {} }] });
-    expect(violations(careful, latest("restricted"))).toBeUndefined();
+    expect(podSecurityViolations(careful, latest("restricted"))).toBeUndefined();
   });
 
   test("an ordinary pod satisfies baseline, a pod with host access only privileged", () => {
     const wild = pod({ hostNetwork: true, volumes: [{ name: "v", hostPath: { path: "/" } }] });
-    expect(violations(pod(), latest("baseline"))).toBeUndefined();
-    expect(violations(wild, latest("baseline"))).toBe(
+    expect(podSecurityViolations(pod(), latest("baseline"))).toBeUndefined();
+    expect(podSecurityViolations(wild, latest("baseline"))).toBe(
       'host namespaces (hostNetwork=true), hostPath volumes (volume "v")',
     );
-    expect(violations(wild, latest("restricted"))).toContain("restricted volume types");
-    expect(violations(wild, latest("restricted"))).not.toContain("hostPath volumes");
-    expect(violations(wild, latest("privileged"))).toBeUndefined();
+    expect(podSecurityViolations(wild, latest("restricted"))).toContain("restricted volume types");
+    expect(podSecurityViolations(wild, latest("restricted"))).not.toContain("hostPath volumes");
+    expect(podSecurityViolations(wild, latest("privileged"))).toBeUndefined();
   });
 });
 
@@ -196,7 +196,7 @@ describe("namespace labels", () => {
   const label = (name: string) => `pod-security.kubernetes.io/${name}`;
 
   test("set a level and a version for each mode", () => {
-    const { modes, errors } = policyOf({
+    const { modes, errors } = podSecurityPolicyOf({
       [label("enforce")]: "baseline",
       [label("warn")]: "restricted",
       [label("warn-version")]: "v1.30",
@@ -210,7 +210,7 @@ describe("namespace labels", () => {
   });
 
   test("that are invalid are an error, and count as restricted for enforce", () => {
-    const { modes, errors } = policyOf({ [label("enforce")]: "strict", [label("warn-version")]: "1.30" });
+    const { modes, errors } = podSecurityPolicyOf({ [label("enforce")]: "strict", [label("warn-version")]: "1.30" });
     expect(modes.enforce.level).toBe("restricted");
     expect(modes.warn.level).toBe("privileged");
     expect(errors.map(({ field, detail }) => `${field}: ${detail}`)).toEqual([
@@ -220,7 +220,7 @@ describe("namespace labels", () => {
   });
 
   test("levels are ordered by strictness", () => {
-    const { modes: strict } = policyOf({ [label("enforce")]: "restricted" });
+    const { modes: strict } = podSecurityPolicyOf({ [label("enforce")]: "restricted" });
     expect(isStricter(strict.enforce, strict.audit)).toBe(true);
     expect(isStricter(strict.audit, strict.enforce)).toBe(false);
   });
@@ -237,6 +237,6 @@ test.each<[string, object, string, string]>([
   ["seLinuxOptions", { securityContext: { seLinuxOptions: { type: "container_engine_t" } } }, "v1.31", "v1.30"],
   ["procMount", { hostUsers: false, containers: [container("a", { procMount: "Unmasked" })] }, "v1.35", "v1.34"],
 ])("the label's version determines the result for %s", (reason, spec, allowing, refusing) => {
-  expect(violations(pod(spec), { level: "baseline", version: allowing })).toBeUndefined();
-  expect(violations(pod(spec), { level: "baseline", version: refusing })).toStartWith(reason);
+  expect(podSecurityViolations(pod(spec), { level: "baseline", version: allowing })).toBeUndefined();
+  expect(podSecurityViolations(pod(spec), { level: "baseline", version: refusing })).toStartWith(reason);
 });

@@ -1,5 +1,5 @@
 /** The annotations that the `baseline` and `restricted` levels override, because they reach outside the namespace. */
-import { namesLoopback, networkNamesAnnotation, onLoopbackAnnotation, sourcesOf } from "#api/index.ts";
+import { hasLoopbackHost, networkNamesAnnotation, onLoopbackAnnotation, imagesAndNfsServersOf } from "#api/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { AdmissionRequest } from "../../plugin.ts";
 
@@ -12,7 +12,7 @@ interface TenantRestriction {
 /** Processes on a node trust its loopback address, so a tenant may neither listen on it nor connect to it. */
 const loopback: TenantRestriction = {
   applies({ definition, object }) {
-    if (definition.plural === "pods") return sourcesOf(object as Pod).some(namesLoopback);
+    if (definition.plural === "pods") return imagesAndNfsServersOf(object as Pod).some(hasLoopbackHost);
     if (definition.plural !== "services") return false;
     const { metadata, spec } = object as Service;
     const hasNodePorts = spec?.type === "NodePort" || spec?.type === "LoadBalancer";

@@ -1,9 +1,9 @@
 import type { KubeObject } from "#api/index.ts";
 import type { ConfigMap, Container, EnvVar } from "#api/types/core.v1.ts";
 import { parseList } from "#cli/arguments/lists.ts";
-import { chooseObjects } from "#cli/arguments/targets.ts";
+import { selectObjects } from "#cli/arguments/targets.ts";
 import { changeObjects, objectsToChange, readObject } from "#cli/changes/change-objects.ts";
-import { parsePairs } from "#cli/changes/metadata.ts";
+import { parseMetadataUpdates } from "#cli/changes/metadata.ts";
 import { changeContainers, matchContainers } from "#cli/changes/pod-template.ts";
 import { openSession, type Session } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
@@ -37,7 +37,7 @@ export const setEnvCommand = syntax.runs(setEnv);
 type Updates = ReadonlyMap<string, EnvVar | undefined>;
 
 async function setEnv(io: Io, words: readonly string[], options: Options): Promise<void> {
-  const { targets, pairs } = parsePairs([...words, ...options.env]);
+  const { targets, pairs } = parseMetadataUpdates([...words, ...options.env]);
   const isChange = pairs.size > 0 || options.from !== undefined;
   if (isChange === (options.list ?? false))
     throw new UsageError("specify either a change or --list, as in: agent set env deploy/web COLOR=blue");
@@ -75,7 +75,7 @@ function updated({ env: before = [], ...container }: Container, updates: Updates
 }
 
 async function referencesTo(io: Io, session: Session, source: string, options: Options): Promise<EnvVar[]> {
-  const [chosen] = await chooseObjects(session, [source], {});
+  const [chosen] = await selectObjects(session, [source], {});
   const field = getKey({ ConfigMap: "configMapKeyRef", Secret: "secretKeyRef" }, chosen!.resource.kind);
   if (field === undefined) throw new UsageError("--from takes configmap/NAME or secret/NAME");
   const { metadata, data = {} } = (await readObject(session, chosen!)) as ConfigMap;

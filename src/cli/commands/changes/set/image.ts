@@ -1,6 +1,6 @@
 import type { KubeObject } from "#api/index.ts";
-import { type Change, changeObjects, objectsToChange } from "#cli/changes/change-objects.ts";
-import { type Pairs, parsePairs } from "#cli/changes/metadata.ts";
+import { type ObjectPatchPlan, changeObjects, objectsToChange } from "#cli/changes/change-objects.ts";
+import { type MetadataUpdates, parseMetadataUpdates } from "#cli/changes/metadata.ts";
 import { changeContainers, matchContainers } from "#cli/changes/pod-template.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
@@ -17,7 +17,7 @@ const syntax = defineCommand("image [resource...]", "change container images")
 export const setImageCommand = syntax.runs(setImage);
 
 async function setImage(io: Io, words: readonly string[], options: OptionsOf<typeof syntax, "all">): Promise<void> {
-  const { targets, pairs } = parsePairs(words);
+  const { targets, pairs } = parseMetadataUpdates(words);
   if (pairs.size === 0 || [...pairs.values()].some((image) => !image))
     throw new UsageError("specify CONTAINER=IMAGE, as in: agent set image deploy/web nginx=nginx:1.29");
   const session = await openSession(io, options);
@@ -26,7 +26,7 @@ async function setImage(io: Io, words: readonly string[], options: OptionsOf<typ
   await changeObjects(io, session, { objects, options, manager: "kubectl-set", decide });
 }
 
-function changeImages(object: KubeObject, pairs: Pairs): Change {
+function changeImages(object: KubeObject, pairs: MetadataUpdates): ObjectPatchPlan {
   const images = new Map(
     [...pairs].flatMap(([pattern, image]) =>
       matchContainers(object, pattern).map(({ name }) => [name, image!] as const),

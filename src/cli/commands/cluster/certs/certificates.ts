@@ -9,7 +9,7 @@ import { parseDuration } from "#lib/base/index.ts";
 export const dayMs = 86_400_000;
 
 /** With `--data-dir`, uses the admin kubeconfig in that directory unless `--kubeconfig` is given. */
-export function connectionOf(options: ConnectionOptions): ConnectionOptions {
+export function adminConnectionOptions(options: ConnectionOptions): ConnectionOptions {
   const { dataDir, kubeconfig = dataDir === undefined ? undefined : dataPaths(resolve(dataDir)).kubeconfig } = options;
   return kubeconfig === undefined ? options : { ...options, kubeconfig };
 }

@@ -1,4 +1,4 @@
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { awaitResult } from "#cli/changes/await-result.ts";
 import { findDataDirectory } from "#cli/connection/local-node.ts";
 import { requestJson } from "#cli/connection/session.ts";
@@ -7,7 +7,7 @@ import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
 import type { CertificateList } from "#cluster/certificates/index.ts";
-import { connectionOf, describeRotation, parseDays } from "./certificates.ts";
+import { adminConnectionOptions, describeRotation, parseDays } from "./certificates.ts";
 
 const syntax = defineCommand(
   "rotate",
@@ -48,11 +48,11 @@ async function rotateCertificates(io: Io, options: Options): Promise<void> {
   if (names.length === 0 && overlap !== undefined) throw new UsageError("--overlap needs --ca");
   if (names.length > 0 && finish) throw new UsageError("--finish applies only to a rotation in progress");
   if (names.length === 0 && !finish && without.length === 0) {
-    await askAgent({ dataDirectory: findDataDirectory(options), signal: io.signal }, "rotateCertificates");
+    await callAdminSocket({ dataDirectory: findDataDirectory(options), signal: io.signal }, "rotateCertificates");
     return io.out("the certificates of this node were renewed\n");
   }
   const settings = overlapOf(overlap);
-  const request: Request = (...words) => requestJson(io, connectionOf(options), ...words);
+  const request: Request = (...words) => requestJson(io, adminConnectionOptions(options), ...words);
   let { replacements } = await request("GET", listPath);
   const running = replacements.filter(({ authority }) => names.length === 0 || names.includes(authority));
   const fresh = names.filter((name) => !running.some(({ authority }) => authority === name));

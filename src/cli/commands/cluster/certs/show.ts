@@ -10,11 +10,11 @@ import type { Io } from "#cli/terminal/io.ts";
 import {
   type CertificateList,
   certificateWarnings,
-  describeNode as describeFolder,
-  purposeOf,
+  inspectNodeCertificates as describeFolder,
+  certificatePurposeOf,
 } from "#cluster/certificates/index.ts";
 import { openPkiDirectory, renewBeforeDays } from "#lib/pki/index.ts";
-import { connectionOf, dayMs, describeRotation, parseDays } from "./certificates.ts";
+import { adminConnectionOptions, dayMs, describeRotation, parseDays } from "./certificates.ts";
 
 const syntax = defineCommand(
   "show",
@@ -38,7 +38,7 @@ const nodeCertificates = "/kubun/v1/certificates/nodes";
 async function showCertificates(io: Io, options: Options): Promise<number> {
   const withinMs = options.within === undefined ? 0 : parseDays(options.within);
   const list = options.all
-    ? await requestJson<CertificateList>(io, connectionOf(options), "GET", nodeCertificates)
+    ? await requestJson<CertificateList>(io, adminConnectionOptions(options), "GET", nodeCertificates)
     : await ofThisNode(options);
   const nowMs = Date.now();
   const view = viewOf(list, nowMs);
@@ -92,7 +92,7 @@ function viewOf({ nodes, replacements, warnings }: CertificateList, nowMs: numbe
       certificates.map(({ name, names, authority, notBeforeMs, notAfterMs }) => ({
         node,
         name,
-        purpose: purposeOf(name),
+        purpose: certificatePurposeOf(name),
         names,
         authority,
         issued: time(notBeforeMs),

@@ -1,10 +1,10 @@
 import { resolve } from "node:path";
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { awaitResult } from "#cli/changes/await-result.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { askStatus, dataDirectoryOf } from "./key-status.ts";
+import { fetchEncryptionStatus, dataDirectoryOf } from "./key-status.ts";
 
 const syntax = defineCommand(
   "import <file>",
@@ -22,10 +22,10 @@ export const encryptionImportCommand = syntax.runs(importKeys);
 
 async function importKeys(io: Io, file: string, options: Options): Promise<void> {
   const request = { path: resolve(file) };
-  const keys = await askAgent({ dataDirectory: dataDirectoryOf(options) }, "importEncryptionKeys", request);
+  const keys = await callAdminSocket({ dataDirectory: dataDirectoryOf(options) }, "importEncryptionKeys", request);
   await awaitResult(io, {
     activity: "distributing the keys",
-    read: () => askStatus(options),
+    read: () => fetchEncryptionStatus(options),
     pendingOf(status) {
       const missing = new Set(status.keys.flatMap(({ name, missingOn }) => (keys.includes(name) ? missingOn : [])));
       return missing.size === 0 ? undefined : `they are missing on ${[...missing].join(", ")}`;

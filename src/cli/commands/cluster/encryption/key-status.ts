@@ -1,14 +1,20 @@
 /** Reads and formats the status of the keys that encrypt the store. */
-import { askAgent, type EncryptionStatus } from "#app/index.ts";
+import { callAdminSocket, type EncryptionStatus } from "#app/index.ts";
 import { findDataDirectory } from "#cli/connection/local-node.ts";
 import { dataDirFlag, type OptionsOf } from "#cli/program/syntax.ts";
 
 export const dataDirectoryOf = ({ dataDir }: OptionsOf<typeof dataDirFlag>): string => findDataDirectory({ dataDir });
 
-export const askStatus = (options: OptionsOf<typeof dataDirFlag>): Promise<EncryptionStatus> =>
-  askAgent({ dataDirectory: dataDirectoryOf(options) }, "encryptionStatus");
+export const fetchEncryptionStatus = (options: OptionsOf<typeof dataDirFlag>): Promise<EncryptionStatus> =>
+  callAdminSocket({ dataDirectory: dataDirectoryOf(options) }, "encryptionStatus");
 
-export function summaryOf({ keys, differing, isSettled, unreadable, progress }: EncryptionStatus): string {
+export function summarizeEncryptionStatus({
+  keys,
+  differing,
+  isSettled,
+  unreadable,
+  progress,
+}: EncryptionStatus): string {
   if (unreadable.length > 0) return `These objects cannot be decrypted:\n${unreadable.join("\n")}`;
   if (isSettled) return "All values are encrypted as configured.";
   if (progress) return `Encrypting: ${progress.seen} values seen, ${progress.rewritten} rewritten.`;
@@ -19,7 +25,7 @@ export function summaryOf({ keys, differing, isSettled, unreadable, progress }: 
   return "Some values have yet to be encrypted.";
 }
 
-export const documentOf = (status: EncryptionStatus) => ({
+export const encryptionStatusJson = (status: EncryptionStatus) => ({
   ...status,
   keys: status.keys.map((key) => ({ ...key, created: new Date(key.created).toISOString() })),
 });

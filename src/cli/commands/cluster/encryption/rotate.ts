@@ -1,10 +1,10 @@
-import { type AdminTarget, askAgent, type EncryptionStatus } from "#app/index.ts";
+import { type AdminTarget, callAdminSocket, type EncryptionStatus } from "#app/index.ts";
 import { awaitResult } from "#cli/changes/await-result.ts";
 import { UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { dataDirectoryOf, documentOf, summaryOf } from "./key-status.ts";
+import { dataDirectoryOf, encryptionStatusJson, summarizeEncryptionStatus } from "./key-status.ts";
 
 const syntax = defineCommand(
   "rotate",
@@ -25,25 +25,25 @@ export const encryptionRotateCommand = syntax.runs(rotateKey);
  */
 async function rotateKey(io: Io, options: Options): Promise<void> {
   const dataDirectory = dataDirectoryOf(options);
-  const name = await askAgent({ dataDirectory }, "rotateEncryptionKey");
+  const name = await callAdminSocket({ dataDirectory }, "rotateEncryptionKey");
   io.error(`rotating to the key ${name}\n`);
   if (options.wait === false) return io.error('See "agent encryption status" for the progress.\n');
   const status = await awaitReencryption(io, { dataDirectory }, name);
   if (status.unreadable.length > 0) {
     throw new UsageError(
-      `the new key is in use, but not for all values. ${summaryOf(status)}\nAdd their key with "agent encryption import".`,
+      `the new key is in use, but not for all values. ${summarizeEncryptionStatus(status)}\nAdd their key with "agent encryption import".`,
     );
   }
-  if (isDataFormat(options.output)) io.out(formatData(documentOf(status), options.output));
-  else io.out(`${summaryOf(status)}\n`);
+  if (isDataFormat(options.output)) io.out(formatData(encryptionStatusJson(status), options.output));
+  else io.out(`${summarizeEncryptionStatus(status)}\n`);
 }
 
 /** Waits until every readable value is encrypted with the key `name`. */
 export function awaitReencryption(io: Io, agent: AdminTarget, name: string): Promise<EncryptionStatus> {
   return awaitResult(io, {
     activity: "encrypting the store with the new key",
-    read: () => askAgent(agent, "encryptionStatus"),
-    pendingOf: (now) => (isRotationDone(now, name) ? undefined : summaryOf({ ...now, unreadable: [] })),
+    read: () => callAdminSocket(agent, "encryptionStatus"),
+    pendingOf: (now) => (isRotationDone(now, name) ? undefined : summarizeEncryptionStatus({ ...now, unreadable: [] })),
     stallMsMax: 120_000,
     advice: 'The rotation continues in the cluster. Start the servers that are down, or run "agent member remove".',
   });

@@ -2,7 +2,7 @@ import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { formatTable } from "#cli/output/table.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { askStatus, documentOf, summaryOf } from "./key-status.ts";
+import { fetchEncryptionStatus, encryptionStatusJson, summarizeEncryptionStatus } from "./key-status.ts";
 
 const syntax = defineCommand("status", "show the keys, and whether every value is encrypted")
   .outputs("table", "json", "yaml")
@@ -14,8 +14,8 @@ type Options = OptionsOf<typeof syntax>;
 export const encryptionStatusCommand = syntax.runs(encryptionStatus);
 
 async function encryptionStatus(io: Io, options: Options): Promise<void> {
-  const status = await askStatus(options);
-  if (isDataFormat(options.output)) return io.out(formatData(documentOf(status), options.output));
+  const status = await fetchEncryptionStatus(options);
+  if (isDataFormat(options.output)) return io.out(formatData(encryptionStatusJson(status), options.output));
   const rows = status.keys.map(({ name, created, isWriteKey, missingOn }) => [
     name,
     new Date(created).toISOString(),
@@ -23,5 +23,5 @@ async function encryptionStatus(io: Io, options: Options): Promise<void> {
     missingOn.join(", ") || "-",
   ]);
   io.out(formatTable(["KEY", "CREATED", "USED FOR", "MISSING ON"], rows));
-  io.out(`${summaryOf(status)}\n`);
+  io.out(`${summarizeEncryptionStatus(status)}\n`);
 }

@@ -1,7 +1,7 @@
 import { defineCommand } from "#cli/program/syntax.ts";
-import { changeMember } from "./members.ts";
+import { changeMemberRole } from "./members.ts";
 
 export const memberDemoteCommand = defineCommand("demote <node>", "demote a voter to a learner (a non-voting replica)")
   .connected()
   .examples("agent member demote rack2-a")
-  .runs((io, name, options) => changeMember(io, name, "learner", options));
+  .runs((io, name, options) => changeMemberRole(io, name, "learner", options));

@@ -9,7 +9,7 @@ export const membersPath = "/kubun/v1/members";
 export const memberPath = (name: string): string => `${membersPath}/${encodeURIComponent(name)}`;
 
 /** The server responds when the change is committed. */
-export async function changeMember(
+export async function changeMemberRole(
   io: Io,
   name: string,
   requestedRole: "voter" | "learner",

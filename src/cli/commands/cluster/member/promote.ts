@@ -1,7 +1,7 @@
 import { defineCommand } from "#cli/program/syntax.ts";
-import { changeMember } from "./members.ts";
+import { changeMemberRole } from "./members.ts";
 
 export const memberPromoteCommand = defineCommand("promote <node>", "promote a server to a voter")
   .connected()
   .examples("agent member promote rack2-a")
-  .runs((io, name, options) => changeMember(io, name, "voter", options));
+  .runs((io, name, options) => changeMemberRole(io, name, "voter", options));

@@ -1,5 +1,5 @@
-import { askAgent, dataPaths } from "#app/index.ts";
-import { limit } from "#cli/connection/follow.ts";
+import { callAdminSocket, dataPaths } from "#app/index.ts";
+import { withOptionalTimeout } from "#cli/connection/follow.ts";
 import { findDataDirectory } from "#cli/connection/local-node.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { formatTable } from "#cli/output/table.ts";
@@ -7,8 +7,8 @@ import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
 import { formatBytes } from "#lib/base/index.ts";
-import { snapshotsAmong, type ScheduleStatus, type StoredSnapshot } from "#store/cluster-snapshot/index.ts";
-import { locationOf, s3Flags } from "./location.ts";
+import { filterSnapshotFiles, type ScheduleStatus, type StoredSnapshot } from "#store/cluster-snapshot/index.ts";
+import { snapshotLocationOf, s3Flags } from "./location.ts";
 
 const syntax = defineCommand("list [location]", "list snapshots, including scheduled ones")
   .outputs("table", "json", "yaml")
@@ -24,14 +24,14 @@ const targetAnswersWithinMs = 30_000;
 
 /** Without a location, lists the snapshots in the data directory and in the schedule's target. */
 async function listSnapshots(io: Io, target: string | undefined, options: Options): Promise<number> {
-  const location = locationOf(target ?? defaultFolder(options), options);
+  const location = snapshotLocationOf(target ?? defaultFolder(options), options);
   const [stored, schedule] = await withProgress(io, "listing the snapshots", () =>
     Promise.all([location.list(), target === undefined ? askForSchedule(io, options) : undefined]),
   );
   const places = new Map<string, readonly StoredSnapshot[]>([[location.description, stored]]);
   if (schedule) places.set(schedule.target, schedule.files);
   const listed = [...places]
-    .flatMap(([target, files]) => snapshotsAmong(files).map((snapshot) => ({ ...snapshot, target })))
+    .flatMap(([target, files]) => filterSnapshotFiles(files).map((snapshot) => ({ ...snapshot, target })))
     .sort((a, b) => a.time.localeCompare(b.time));
   if (isDataFormat(options.output)) {
     io.out(formatData(listed, options.output));
@@ -50,8 +50,11 @@ async function listSnapshots(io: Io, target: string | undefined, options: Option
 
 /** Only warns on failure: listing must work while the agent is down, which is when a restore needs it. */
 async function askForSchedule(io: Io, { dataDir }: Options) {
-  const agent = { dataDirectory: findDataDirectory({ dataDir }), signal: limit(io.signal, targetAnswersWithinMs) };
-  return askAgent(agent, "snapshotSchedule").catch((error: Error) => {
+  const agent = {
+    dataDirectory: findDataDirectory({ dataDir }),
+    signal: withOptionalTimeout(io.signal, targetAnswersWithinMs),
+  };
+  return callAdminSocket(agent, "snapshotSchedule").catch((error: Error) => {
     io.error(`Warning: the snapshot schedule's target could not be listed: ${error.message}\n`);
     return undefined;
   });

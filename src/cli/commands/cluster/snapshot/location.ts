@@ -10,9 +10,9 @@ import {
   SnapshotError,
   type SnapshotLocation,
   isS3,
-  openLocation,
+  openSnapshotLocation,
   readClusterSnapshot,
-  splitTarget,
+  splitSnapshotPath,
 } from "#store/cluster-snapshot/index.ts";
 
 export const s3Flags = defineFlags()
@@ -21,11 +21,11 @@ export const s3Flags = defineFlags()
 
 type S3Options = OptionsOf<typeof s3Flags>;
 
-export async function readTarget(io: Io, target: string, options: S3Options): Promise<ClusterSnapshot> {
-  const { location, name } = splitTarget(isS3(target) ? target : resolve(target));
+export async function readSnapshotFrom(io: Io, target: string, options: S3Options): Promise<ClusterSnapshot> {
+  const { location, name } = splitSnapshotPath(isS3(target) ? target : resolve(target));
   try {
     return await withProgress(io, `reading ${target}`, () =>
-      locationOf(location, options).read(name, readClusterSnapshot),
+      snapshotLocationOf(location, options).read(name, readClusterSnapshot),
     );
   } catch (error) {
     if (error instanceof SnapshotError)
@@ -36,8 +36,8 @@ export async function readTarget(io: Io, target: string, options: S3Options): Pr
   }
 }
 
-export function locationOf(target: string, { s3Endpoint, s3Region }: S3Options): SnapshotLocation {
-  if (!isS3(target)) return openLocation(resolve(target), {});
+export function snapshotLocationOf(target: string, { s3Endpoint, s3Region }: S3Options): SnapshotLocation {
+  if (!isS3(target)) return openSnapshotLocation(resolve(target), {});
   if (!/^s3:\/\/[^/]+/.test(target)) throw new UsageError(`${target} has no bucket name; use s3://bucket/prefix`);
   const settings = s3FromEnvironment({
     ...(s3Endpoint ? { endpoint: s3Endpoint } : {}),
@@ -46,5 +46,5 @@ export function locationOf(target: string, { s3Endpoint, s3Region }: S3Options):
   if (settings.accessKeyId === undefined || settings.secretAccessKey === undefined) {
     throw new UsageError("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to use S3");
   }
-  return openLocation(target, settings);
+  return openSnapshotLocation(target, settings);
 }

@@ -4,8 +4,8 @@ import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
 import { restoredAccessWarning } from "../exposure-warnings.ts";
-import { askAboutNodes, describeNodes, formatNodes, nodeChoiceFlags } from "../other-nodes.ts";
-import { readTarget, s3Flags } from "./location.ts";
+import { promptForMissingNodes, describeNodes, formatNodes, missingNodeFlags } from "../other-nodes.ts";
+import { readSnapshotFrom, s3Flags } from "./location.ts";
 
 const syntax = defineCommand(
   "restore <snapshot>",
@@ -18,7 +18,7 @@ const syntax = defineCommand(
   .with(s3Flags)
   .with(dataDirFlag)
   .option("--node-name <name>", "name of this node (default: the hostname)")
-  .with(nodeChoiceFlags)
+  .with(missingNodeFlags)
   .examples(
     "agent snapshot restore kubun-20261201T150000Z.db --data-dir /srv/kubun",
     "agent snapshot restore cluster.db --exclude m2",
@@ -30,14 +30,14 @@ export const snapshotRestoreCommand = syntax.runs(restoreSnapshot);
 
 /** Returns the exit code. */
 async function restoreSnapshot(io: Io, target: string, options: Options): Promise<number> {
-  const snapshot = await readTarget(io, target, options);
+  const snapshot = await readSnapshotFrom(io, target, options);
   const { dataDirectory, nodeName } = await resolveConfig({ dataDir: options.dataDir, nodeName: options.nodeName });
   const { missingNodes, exclude } = options;
   const given = { dataDirectory, nodeName, missingNodes, exclude };
   const { nodes, isDecided } = await planRestore(snapshot, given);
   // `restoreNode` then fails with a message that lists the flags to use.
   if (!isDecided && !io.canAsk) io.error(formatNodes(nodes));
-  const choice = !isDecided && io.canAsk ? await askAboutNodes(io, nodes) : {};
+  const choice = !isDecided && io.canAsk ? await promptForMissingNodes(io, nodes) : {};
   if (choice === undefined) return 1;
   const outcome = await withProgress(io, `restoring into ${dataDirectory}`, () =>
     restoreNode(snapshot, { ...given, ...choice }),

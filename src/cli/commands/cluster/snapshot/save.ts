@@ -1,14 +1,14 @@
 import { existsSync, rmSync, statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { findDataDirectory } from "#cli/connection/local-node.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
 import { formatBytes } from "#lib/base/index.ts";
-import { freeSnapshotName, isS3 } from "#store/cluster-snapshot/index.ts";
-import { locationOf, s3Flags } from "./location.ts";
+import { unusedSnapshotName, isS3 } from "#store/cluster-snapshot/index.ts";
+import { snapshotLocationOf, s3Flags } from "./location.ts";
 
 const syntax = defineCommand(
   "save [target]",
@@ -31,10 +31,10 @@ export const snapshotSaveCommand = syntax.runs(saveSnapshot);
 async function saveSnapshot(io: Io, target: string | undefined, options: Options): Promise<void> {
   const dataDirectory = findDataDirectory(options);
   const path = target === undefined || isS3(target) ? undefined : fileOf(target);
-  const bucket = target !== undefined && isS3(target) ? locationOf(target, options) : undefined;
+  const bucket = target !== undefined && isS3(target) ? snapshotLocationOf(target, options) : undefined;
   const { force: mayReplace = false } = options;
   const snapshot = await withProgress(io, "saving the store", () =>
-    askAgent({ dataDirectory }, "saveSnapshot", { path, mayReplace }),
+    callAdminSocket({ dataDirectory }, "saveSnapshot", { path, mayReplace }),
   );
   let where = snapshot.path;
   if (bucket !== undefined) {
@@ -55,5 +55,5 @@ function fileOf(target: string): string {
   const isFolder = target.endsWith("/") || (statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false);
   if (!isFolder) return path;
   const isTaken = (name: string) => existsSync(join(path, name));
-  return join(path, freeSnapshotName(Date.now(), isTaken));
+  return join(path, unusedSnapshotName(Date.now(), isTaken));
 }

@@ -1,7 +1,7 @@
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { readTarget, s3Flags } from "./location.ts";
+import { readSnapshotFrom, s3Flags } from "./location.ts";
 
 const syntax = defineCommand("verify <snapshot>", "check the integrity of a snapshot")
   .outputs("table", "json", "yaml")
@@ -13,7 +13,7 @@ type Options = OptionsOf<typeof syntax>;
 export const snapshotVerifyCommand = syntax.runs(verifySnapshot);
 
 async function verifySnapshot(io: Io, target: string, options: Options): Promise<void> {
-  const { info, files, leases } = await readTarget(io, target, options);
+  const { info, files, leases } = await readSnapshotFrom(io, target, options);
   const verified = { ...info, leases: leases.length, files: files.size };
   if (isDataFormat(options.output)) {
     io.out(formatData(verified, options.output));

@@ -1,7 +1,7 @@
 import { parseDuration } from "#cli/arguments/duration.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { idOf, issueToken } from "./tokens.ts";
+import { joinTokenIdOf, issueToken } from "./tokens.ts";
 
 const syntax = defineCommand(
   "rotate <id>",
@@ -20,5 +20,8 @@ export const tokenRotateCommand = syntax.runs(rotate);
 /** Replaces a token with a new one that has the same settings. `token` is a token ID or a complete token. */
 async function rotate(io: Io, token: string, options: Options): Promise<void> {
   const { ttl } = options;
-  await issueToken(io, options, { ...(ttl === undefined ? {} : { ttlMs: parseDuration(ttl) }), replaces: idOf(token) });
+  await issueToken(io, options, {
+    ...(ttl === undefined ? {} : { ttlMs: parseDuration(ttl) }),
+    replaces: joinTokenIdOf(token),
+  });
 }

@@ -23,4 +23,4 @@ export async function issueToken(
   );
 }
 
-export const idOf = (token: string): string => token.split(".")[2] ?? token;
+export const joinTokenIdOf = (token: string): string => token.split(".")[2] ?? token;

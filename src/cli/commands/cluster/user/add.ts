@@ -1,5 +1,5 @@
 import { type Client, resourceReferences } from "#api/client/index.ts";
-import { warningsIn } from "#api/index.ts";
+import { parseWarningHeader } from "#api/index.ts";
 import { formatRole, type UserRole, userRoles } from "#api/kubun/index.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
@@ -94,6 +94,6 @@ async function warnAboutPods(client: Client, namespace: string, warn: (why: stri
     body: JSON.stringify({ metadata: { labels } }),
   });
   // A caller who may not label the namespace gets no answer.
-  const [, ...pods] = warningsIn((await dryRun.catch(() => undefined))?.headers.get("warning") ?? null);
+  const [, ...pods] = parseWarningHeader((await dryRun.catch(() => undefined))?.headers.get("warning") ?? null);
   if (pods.length > 0) warn(`by entering these pods, which Pod Security would reject:\n  ${pods.join("\n  ")}`);
 }

@@ -1,6 +1,6 @@
 import { type CredentialRequest, type IssuedCredential, type UserCredential, usersPath } from "#api/kubun/index.ts";
 import { formatUserKubeconfig } from "#app/index.ts";
-import { writerOf } from "#cli/connection/local-node.ts";
+import { kubeconfigDataDirectory } from "#cli/connection/local-node.ts";
 import type { Session } from "#cli/connection/session.ts";
 import { readJson } from "#lib/base/index.ts";
 import { createKey } from "#lib/pki/index.ts";
@@ -19,7 +19,7 @@ export async function requestKubeconfig(
     body: JSON.stringify({ ...request, publicKey }),
   });
   const { certificate, ca, endpoints, ...credential } = (await readJson(response)) as IssuedCredential;
-  const server = writerOf(session.kubeconfig) === undefined ? session.server : undefined;
+  const server = kubeconfigDataDirectory(session.kubeconfig) === undefined ? session.server : undefined;
   const kubeconfig = await formatUserKubeconfig({
     endpoints,
     server,

@@ -1,13 +1,13 @@
 import { ifFound, resourceReferences } from "#api/client/index.ts";
-import { localNodeOf, volumeMoves } from "#api/index.ts";
+import { localVolumeNodeOf, volumeMoves } from "#api/index.ts";
 import { checkNodeIsReady } from "#cli/arguments/node-name.ts";
-import { followMoves } from "#cli/changes/follow-moves.ts";
+import { waitForVolumeMoves } from "#cli/changes/follow-moves.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { startMove } from "#cluster/membership/index.ts";
+import { startVolumeMove } from "#cluster/membership/index.ts";
 import { localVolumeOf } from "./local-volume.ts";
 
 const syntax = defineCommand(
@@ -37,9 +37,9 @@ async function moveVolume(io: Io, claimName: string, options: Options): Promise<
   const { to, force, output } = options;
   await checkNodeIsReady(client, to);
   const name = volume.metadata.name!;
-  const move = await startMove(client, {
+  const move = await startVolumeMove(client, {
     volumeName: name,
-    sourceNodeName: localNodeOf(volume),
+    sourceNodeName: localVolumeNodeOf(volume),
     ...(to && { targetNodeName: to }),
     ...(force && { force }),
   });
@@ -49,7 +49,7 @@ async function moveVolume(io: Io, claimName: string, options: Options): Promise<
     );
   }
   const read = async () => [await ifFound(client.get(volumeMoves, { name }))].filter((each) => each !== undefined);
-  const hasSucceeded = await followMoves(isDataFormat(output) ? { ...io, out() {} } : io, [name], read);
+  const hasSucceeded = await waitForVolumeMoves(isDataFormat(output) ? { ...io, out() {} } : io, [name], read);
   const [ended] = await read();
   if (isDataFormat(output)) io.out(formatData(ended ?? {}, output));
   // A move that was refused before it chose a node has changed nothing, and must not remain as a problem.

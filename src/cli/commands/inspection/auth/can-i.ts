@@ -4,7 +4,7 @@ import type {
   SubjectAccessReviewStatus,
   SubjectRulesReviewStatus,
 } from "#api/types/authorization.v1.ts";
-import type { Catalogue } from "#cli/connection/discovery.ts";
+import type { RestMapper } from "#cli/connection/discovery.ts";
 import { openSession, type Session } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import { formatData } from "#cli/output/format.ts";
@@ -71,7 +71,7 @@ async function resourceSpecOf(
   return { resourceAttributes: { verb, group, resource, subresource, name, namespace } };
 }
 
-function find(catalogue: Catalogue, type: string) {
+function find(catalogue: RestMapper, type: string) {
   try {
     const [resource, ...others] = catalogue.resolve(type);
     return others.length === 0 ? resource : undefined;

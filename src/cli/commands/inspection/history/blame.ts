@@ -4,7 +4,7 @@ import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { formatTable } from "#cli/output/table.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { fetchVersions, openTarget, shortTime, versionsMax } from "./versions.ts";
+import { fetchVersions, openHistoryTarget, shortTime, historyVersionsMax } from "./versions.ts";
 
 const syntax = defineCommand(
   "blame <kind/name>",
@@ -20,8 +20,8 @@ type Options = OptionsOf<typeof syntax>;
 export const historyBlameCommand = syntax.runs(blameHistory);
 
 async function blameHistory(io: Io, word: string, options: Options): Promise<void> {
-  const { session, target } = await openTarget(io, word, options);
-  const versions = await fetchVersions(session, target, versionsMax);
+  const { session, target } = await openHistoryTarget(io, word, options);
+  const versions = await fetchVersions(session, target, historyVersionsMax);
   const fields = blame(versions);
   if (fields.length === 0) throw new UsageError(`${target.name} is deleted; "agent history list" shows its versions`);
   const found = fields.map(({ path, value, since, by }) => ({

@@ -1,11 +1,11 @@
 import { isReason, type KubeObject } from "#api/index.ts";
-import { fetchObjects, type NamedTarget } from "#cli/arguments/targets.ts";
+import { fetchObjects, type NamedResourceTarget } from "#cli/arguments/targets.ts";
 import type { Session } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
-import { changesBetween, type FieldChange } from "#cli/history/fields.ts";
+import { fieldChangesBetween, type FieldChange } from "#cli/history/fields.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { fetchVersions, openTarget } from "./versions.ts";
+import { fetchVersions, openHistoryTarget } from "./versions.ts";
 
 const syntax = defineCommand("diff <kind/name>", "show the last change, or changes between two times")
   .option("--from <moment>", "start: a revision, a time, or an age such as 10m")
@@ -19,21 +19,21 @@ export const historyDiffCommand = syntax.runs(diffHistory);
 
 /** Prints the changes between two points in time, or the last change. */
 async function diffHistory(io: Io, word: string, options: Options): Promise<void> {
-  const { session, target } = await openTarget(io, word, options);
+  const { session, target } = await openHistoryTarget(io, word, options);
   const { from, to } = options;
   if (from === undefined && to === undefined) {
     const [after, before] = await fetchVersions(session, target, 2);
-    return io.out(formatChanges(changesBetween(before?.object, after?.object)));
+    return io.out(formatChanges(fieldChangesBetween(before?.object, after?.object)));
   }
   if (from === undefined) throw new UsageError("--to needs --from: a revision, a time, or an age such as 10m");
   const [before, after] = await Promise.all([objectAt(session, target, from), objectAt(session, target, to)]);
   if (before === undefined && after === undefined) {
     throw new UsageError(`${target.name} existed at neither time; "agent history list" shows its versions`);
   }
-  io.out(formatChanges(changesBetween(before, after)));
+  io.out(formatChanges(fieldChangesBetween(before, after)));
 }
 
-async function objectAt(session: Session, target: NamedTarget, at?: string): Promise<KubeObject | undefined> {
+async function objectAt(session: Session, target: NamedResourceTarget, at?: string): Promise<KubeObject | undefined> {
   try {
     return (await fetchObjects(session, target, at === undefined ? {} : { at }))[0];
   } catch (error) {

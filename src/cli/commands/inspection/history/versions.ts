@@ -1,28 +1,37 @@
 /** Reads earlier versions of an object from the history that the server keeps. */
-import { type NamedTarget, parseTargets, targetPath } from "#cli/arguments/targets.ts";
+import { type NamedResourceTarget, parseResourceTargets, targetApiPath } from "#cli/arguments/targets.ts";
 import { type ConnectionOptions, openSession, type Session } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
-import type { Version } from "#cli/history/fields.ts";
+import type { ObjectVersion } from "#cli/history/fields.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { readJson } from "#lib/base/index.ts";
 
 /** The server's limit per request. */
-export const versionsMax = 1000;
+export const historyVersionsMax = 1000;
 
-export async function openTarget(
+export async function openHistoryTarget(
   io: Io,
   word: string,
   options: ConnectionOptions,
-): Promise<{ readonly session: Session; readonly target: NamedTarget }> {
+): Promise<{ readonly session: Session; readonly target: NamedResourceTarget }> {
   const session = await openSession(io, options);
-  const [target, ...others] = await parseTargets(session, [word]);
+  const [target, ...others] = await parseResourceTargets(session, [word]);
   if (target?.name === undefined || others.length > 0) throw new UsageError("specify one object, such as deploy/web");
   return { session, target: { ...target, name: target.name } };
 }
 
-export async function fetchVersions(session: Session, target: NamedTarget, limit: number): Promise<readonly Version[]> {
-  const path = targetPath(session, target, {}, { history: "true", limit: String(Math.min(limit, versionsMax)) });
-  const { items } = (await readJson(await session.client.raw(path))) as { readonly items: readonly Version[] };
+export async function fetchVersions(
+  session: Session,
+  target: NamedResourceTarget,
+  limit: number,
+): Promise<readonly ObjectVersion[]> {
+  const path = targetApiPath(
+    session,
+    target,
+    {},
+    { history: "true", limit: String(Math.min(limit, historyVersionsMax)) },
+  );
+  const { items } = (await readJson(await session.client.raw(path))) as { readonly items: readonly ObjectVersion[] };
   return items;
 }
 

@@ -1,8 +1,8 @@
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
-import { agentOf, resultOf, shortId } from "./local-images.ts";
+import { adminTargetOf, unwrapImageResult, shortImageId } from "./local-images.ts";
 
 const syntax = defineCommand("build-self", "create an image from this binary")
   .with(dataDirFlag)
@@ -16,7 +16,7 @@ const selfReference = "kubun.local/agent:latest";
 
 async function buildSelf(io: Io, options: Options): Promise<void> {
   const loaded = await withProgress(io, `building ${selfReference}`, () =>
-    askAgent(agentOf(options), "buildSelfImage"),
+    callAdminSocket(adminTargetOf(options), "buildSelfImage"),
   );
-  io.out(`built ${selfReference} (${shortId(resultOf(io, loaded))})\n`);
+  io.out(`built ${selfReference} (${shortImageId(unwrapImageResult(io, loaded))})\n`);
 }

@@ -1,10 +1,10 @@
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { UsageError } from "#cli/errors.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
-import { applyChanges } from "#node/runtime/images/index.ts";
-import { agentOf, resultOf, shortId, suggestDeploy, withFile } from "./local-images.ts";
+import { applyDockerfileChanges } from "#node/runtime/images/index.ts";
+import { adminTargetOf, unwrapImageResult, shortImageId, suggestDeploy, withLocalFile } from "./local-images.ts";
 
 const syntax = defineCommand("import <file|url|-> [reference]", "create an image from a root file system")
   .with(dataDirFlag)
@@ -26,10 +26,10 @@ export const imageImportCommand = syntax.runs(importImage);
 async function importImage(io: Io, tar: string, given: string | undefined, options: Options): Promise<void> {
   const { name: reference = given, change, message } = options;
   if (!reference) throw new UsageError("name the image: --name example.com/base:1");
-  const settings = { reference, config: applyChanges(change), ...(message === undefined ? {} : { message }) };
+  const settings = { reference, config: applyDockerfileChanges(change), ...(message === undefined ? {} : { message }) };
   const loaded = await withProgress(io, `importing ${tar}`, () =>
-    withFile(tar, (path) => askAgent(agentOf(options), "importImage", { path, ...settings })),
+    withLocalFile(tar, (path) => callAdminSocket(adminTargetOf(options), "importImage", { path, ...settings })),
   );
-  io.out(`imported ${reference} (${shortId(resultOf(io, loaded))})\n`);
+  io.out(`imported ${reference} (${shortImageId(unwrapImageResult(io, loaded))})\n`);
   await suggestDeploy(io, reference, options);
 }

@@ -1,11 +1,11 @@
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { formatTable } from "#cli/output/table.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
 import { formatBytes } from "#lib/base/index.ts";
-import { agentOf, shortId } from "./local-images.ts";
+import { adminTargetOf, shortImageId } from "./local-images.ts";
 
 const syntax = defineCommand("list", "list images")
   .with(dataDirFlag)
@@ -19,7 +19,7 @@ export const imageListCommand = syntax.runs(listImages);
 const nodesShownMax = 5;
 
 async function listImages(io: Io, options: Options): Promise<void> {
-  const images = await withProgress(io, "listing images", () => askAgent(agentOf(options), "listImages"));
+  const images = await withProgress(io, "listing images", () => callAdminSocket(adminTargetOf(options), "listImages"));
   if (isDataFormat(options.output)) {
     io.out(formatData(images, options.output));
     return;
@@ -32,7 +32,7 @@ async function listImages(io: Io, options: Options): Promise<void> {
     const names = image.repoTags.length > 0 ? image.repoTags : image.repoDigests;
     return (names.length > 0 ? names : ["<none>"]).map((name) => [
       name,
-      shortId(image.id),
+      shortImageId(image.id),
       formatBytes(image.sizeBytes),
       formatNodes(image.nodes),
     ]);

@@ -2,13 +2,13 @@
 import { createWriteStream, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { findDataDirectory, type LocalNodeOptions } from "#cli/connection/local-node.ts";
 import { UsageError } from "#cli/errors.ts";
-import { asTyped } from "#cli/output/text.ts";
+import { formatUserCommand } from "#cli/output/text.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
-import { fullName } from "#node/runtime/images/index.ts";
+import { normalizeImageName } from "#node/runtime/images/index.ts";
 import type { ImageStatus } from "#node/runtime/index.ts";
 
 /** Preferred ports to suggest if an image exposes several. */
@@ -17,22 +17,22 @@ const httpPorts = [80, 8080, 8000, 3000];
 /** Prints a suggested `agent deploy` command, in interactive sessions only. */
 export async function suggestDeploy(io: Io, reference: string | undefined, options: LocalNodeOptions): Promise<void> {
   if (!io.interactive || reference === undefined || reference.startsWith("sha256:")) return;
-  io.error(deployAdvice(reference, await askAgent(agentOf(options), "listImages")));
+  io.error(deployAdvice(reference, await callAdminSocket(adminTargetOf(options), "listImages")));
 }
 
 /** Returns a hint with the command that deploys `reference`, which is one of `images`. */
 export function deployAdvice(reference: string, images: readonly Pick<ImageStatus, "repoTags" | "tcpPorts">[]): string {
-  const tag = fullName(reference) ?? reference;
+  const tag = normalizeImageName(reference) ?? reference;
   const ports = images.find(({ repoTags }) => repoTags.includes(tag))?.tcpPorts ?? [];
   const port = httpPorts.find((each) => ports.includes(each)) ?? ports[0];
   const image = reference.replace(/^docker\.io\/(library\/)?/, "");
   const name = image.split("/").at(-1)!.split(/[:@]/)[0]!.replaceAll(/[._]+/g, "-");
-  const command = asTyped(`agent deploy ${name} --image ${image} --port ${port ?? 8080}`);
+  const command = formatUserCommand(`agent deploy ${name} --image ${image} --port ${port ?? 8080}`);
   const which = port === undefined ? "the port that the application listens on" : "a port that the image exposes";
   return `\nNext, with ${which}:\n  ${command}\n`;
 }
 
-export function resultOf<T>(
+export function unwrapImageResult<T>(
   io: Io,
   {
     result,
@@ -45,12 +45,12 @@ export function resultOf<T>(
   return result;
 }
 
-export function agentOf(options: LocalNodeOptions): { readonly dataDirectory: string } {
+export function adminTargetOf(options: LocalNodeOptions): { readonly dataDirectory: string } {
   return { dataDirectory: findDataDirectory(options) };
 }
 
 /** The agent can only read files, so standard input (`-`) and URLs are saved to a temporary file first. */
-export async function withFile<T>(source: string, use: (path: string) => Promise<T>): Promise<T> {
+export async function withLocalFile<T>(source: string, use: (path: string) => Promise<T>): Promise<T> {
   if (source !== "-" && !/^https?:\/\//.test(source)) return use(existing(source));
   using directory = temporaryDirectory("kubun-image-");
   const path = join(directory.path, "image.tar");
@@ -73,6 +73,6 @@ function existing(path: string): string {
 }
 
 /** Shortens a digest to twelve digits. Names are returned unchanged. */
-export function shortId(id: string): string {
+export function shortImageId(id: string): string {
   return id.startsWith("sha256:") ? id.slice("sha256:".length, "sha256:".length + 12) : id;
 }

@@ -1,8 +1,8 @@
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
-import { agentOf, shortId } from "./local-images.ts";
+import { adminTargetOf, shortImageId } from "./local-images.ts";
 
 const syntax = defineCommand("pull <reference>", "pull an image, repairing any corrupt layers")
   .with(dataDirFlag)
@@ -14,7 +14,7 @@ export const imagePullCommand = syntax.runs(pullImage);
 
 async function pullImage(io: Io, reference: string, options: Options): Promise<void> {
   const id = await withProgress(io, `pulling ${reference}`, () =>
-    askAgent(agentOf(options), "pullImage", { reference }),
+    callAdminSocket(adminTargetOf(options), "pullImage", { reference }),
   );
-  io.out(`pulled ${reference} (${shortId(id)})\n`);
+  io.out(`pulled ${reference} (${shortImageId(id)})\n`);
 }

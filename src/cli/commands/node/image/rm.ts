@@ -1,8 +1,8 @@
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
-import { agentOf } from "./local-images.ts";
+import { adminTargetOf } from "./local-images.ts";
 
 const syntax = defineCommand("rm <image>", "remove an image, by name or id")
   .with(dataDirFlag)
@@ -13,6 +13,8 @@ type Options = OptionsOf<typeof syntax>;
 export const imageRmCommand = syntax.runs(removeImage);
 
 async function removeImage(io: Io, reference: string, options: Options): Promise<void> {
-  await withProgress(io, `removing ${reference}`, () => askAgent(agentOf(options), "removeImage", { reference }));
+  await withProgress(io, `removing ${reference}`, () =>
+    callAdminSocket(adminTargetOf(options), "removeImage", { reference }),
+  );
   io.out(`removed ${reference}\n`);
 }

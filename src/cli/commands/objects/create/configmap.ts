@@ -1,7 +1,7 @@
 import type { ConfigMap } from "#api/types/core.v1.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
 import { defineCommand } from "#cli/program/syntax.ts";
-import { dataFlags, readData } from "./data-sources.ts";
+import { dataFlags, readDataSources } from "./data-sources.ts";
 
 export const createConfigMapCommand = defineCommand("configmap <name>", "create a ConfigMap from values or files")
   .alias("cm")
@@ -9,7 +9,7 @@ export const createConfigMapCommand = defineCommand("configmap <name>", "create 
   .with(createFlags)
   .examples("agent create configmap settings --from-literal color=blue --from-file nginx.conf")
   .runs(async (io, name, options) => {
-    await createObject(io, options, { object: configMapOf(name, await readData(io, options)) });
+    await createObject(io, options, { object: configMapOf(name, await readDataSources(io, options)) });
   });
 
 function configMapOf(name: string, values: ReadonlyMap<string, Uint8Array>): ConfigMap {

@@ -1,5 +1,5 @@
 /** The flags that provide the data of a ConfigMap or a Secret. */
-import { parseList, parsePair } from "#cli/arguments/lists.ts";
+import { parseList, parseKeyValueFlag } from "#cli/arguments/lists.ts";
 import { UsageError } from "#cli/errors.ts";
 import { defineFlags, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
@@ -10,7 +10,10 @@ export const dataFlags = defineFlags()
   .repeatable("--from-env-file <file>", "a file with one KEY=VALUE per line; repeatable");
 
 /** Returns the values by key. Rejects if a key is invalid or appears twice. */
-export async function readData(io: Io, options: OptionsOf<typeof dataFlags>): Promise<ReadonlyMap<string, Uint8Array>> {
+export async function readDataSources(
+  io: Io,
+  options: OptionsOf<typeof dataFlags>,
+): Promise<ReadonlyMap<string, Uint8Array>> {
   const data = new Map<string, Uint8Array>();
   const add = (key: string, value: string | Uint8Array) => {
     if (!/^[-.\w]{1,253}$/.test(key))
@@ -18,10 +21,10 @@ export async function readData(io: Io, options: OptionsOf<typeof dataFlags>): Pr
     if (data.has(key)) throw new UsageError(`the key ${JSON.stringify(key)} is specified twice`);
     data.set(key, typeof value === "string" ? new TextEncoder().encode(value) : value);
   };
-  for (const text of options.fromLiteral) add(...parsePair("--from-literal", text));
+  for (const text of options.fromLiteral) add(...parseKeyValueFlag("--from-literal", text));
   for (const source of parseList(options.fromFile)) {
     if (source.includes("=")) {
-      const [key, path] = parsePair("--from-file", source);
+      const [key, path] = parseKeyValueFlag("--from-file", source);
       add(key, await io.files.readBytes(path));
     } else {
       for (const path of await io.files.filesAt(source))
@@ -41,5 +44,5 @@ export async function readData(io: Io, options: OptionsOf<typeof dataFlags>): Pr
 /** The error does not quote the line, which may be part of a secret. */
 function parseEnvLine(line: string, location: string): readonly [string, string] {
   if (line.indexOf("=") < 1) throw new UsageError(`${location}: expected KEY=VALUE`);
-  return parsePair("--from-env-file", line);
+  return parseKeyValueFlag("--from-env-file", line);
 }

@@ -5,7 +5,7 @@
 import { readManifests } from "#cli/arguments/manifests.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
 import { openSession } from "#cli/connection/session.ts";
-import { throwCollected, UsageError } from "#cli/errors.ts";
+import { throwIfAnyErrors, UsageError } from "#cli/errors.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { createConfigMapCommand } from "./configmap.ts";
@@ -60,5 +60,5 @@ async function createFromFiles(io: Io, [kind]: readonly string[], options: Optio
     if (index > 0 && options.output === "yaml") io.out("---\n");
     await createObject(io, options, { object, session }).catch((error: unknown) => errors.push(error));
   }
-  throwCollected(errors);
+  throwIfAnyErrors(errors);
 }

@@ -1,7 +1,7 @@
 /** `agent create job` and `agent create cronjob`. */
 import { resourceReferences } from "#api/client/index.ts";
 import type { CronJob, Job, JobSpec } from "#api/types/batch.v1.ts";
-import { namedObject, parseTargets } from "#cli/arguments/targets.ts";
+import { targetObjectName, parseResourceTargets } from "#cli/arguments/targets.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
 import { openSession, type Session } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
@@ -54,10 +54,10 @@ function jobSpecOf(
 }
 
 async function readCronJob(session: Session, reference: string): Promise<CronJob> {
-  const [target] = await parseTargets(session, [reference]);
+  const [target] = await parseResourceTargets(session, [reference]);
   if (target?.name === undefined || target.resource.kind !== "CronJob")
     throw new UsageError("--from takes a CronJob, as in --from cronjob/report");
-  return session.client.get(resourceReferences.cronJobs, namedObject(session, { ...target, name: target.name }));
+  return session.client.get(resourceReferences.cronJobs, targetObjectName(session, { ...target, name: target.name }));
 }
 
 function jobFrom(name: string, cronJob: CronJob): Job {

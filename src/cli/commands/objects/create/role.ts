@@ -2,7 +2,7 @@
 import type { PolicyRule, Role } from "#api/types/rbac.v1.ts";
 import { parseList } from "#cli/arguments/lists.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
-import type { Catalogue } from "#cli/connection/discovery.ts";
+import type { RestMapper } from "#cli/connection/discovery.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import { type CommandDefinition, defineCommand, defineFlags, type OptionsOf } from "#cli/program/syntax.ts";
@@ -29,7 +29,7 @@ export function createRoleCommand(kind: "Role" | "ClusterRole"): CommandDefiniti
 }
 
 /** Returns one rule per API group, sorted by group. */
-function rulesOf(catalogue: Catalogue, options: OptionsOf<typeof ruleFlags>): PolicyRule[] {
+function rulesOf(catalogue: RestMapper, options: OptionsOf<typeof ruleFlags>): PolicyRule[] {
   const listed = parseList(options.verb);
   const verbs = listed.includes("*") ? ["*"] : listed;
   const resourceNames = [...new Set(options.resourceName)];
@@ -45,7 +45,7 @@ function rulesOf(catalogue: Catalogue, options: OptionsOf<typeof ruleFlags>): Po
 }
 
 /** Resolves `TYPE[.GROUP][/SUBRESOURCE]`, where the type may be a short name or `*`. */
-function resolve(catalogue: Catalogue, text: string): { readonly group: string; readonly resource: string } {
+function resolve(catalogue: RestMapper, text: string): { readonly group: string; readonly resource: string } {
   const [type = "", ...subresource] = text.split("/");
   const [found, ...others] =
     type === "*" || type.startsWith("*.") ? [{ group: type.slice(2), plural: "*" }] : catalogue.resolve(type);

@@ -3,7 +3,7 @@ import { createFlags, createObject } from "#cli/changes/create-object.ts";
 import { UsageError } from "#cli/errors.ts";
 import { defineCommand } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { dataFlags, readData } from "./data-sources.ts";
+import { dataFlags, readDataSources } from "./data-sources.ts";
 
 const generic = defineCommand("generic <name>", "create a Secret from values or files")
   .with(dataFlags)
@@ -11,7 +11,7 @@ const generic = defineCommand("generic <name>", "create a Secret from values or 
   .with(createFlags)
   .examples("agent create secret generic database --from-file password=password.txt")
   .runs(async (io, name, options) => {
-    await createObject(io, options, { object: secretOf(name, options.type, await readData(io, options)) });
+    await createObject(io, options, { object: secretOf(name, options.type, await readDataSources(io, options)) });
   });
 
 const tls = defineCommand("tls <name>", "create a Secret from a certificate and its private key")

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { findRevision, progressOf } from "./deployments.ts";
+import { findRevision, rolloutProgressOf } from "./deployments.ts";
 
 describe("rollout progress, with kubectl's messages", () => {
   const deployment = (status: object, replicas = 3) =>
@@ -18,11 +18,11 @@ describe("rollout progress, with kubectl's messages", () => {
   ];
   for (const [status, done, words] of cases) {
     test(`reports "${words}"`, () =>
-      expect(progressOf(deployment(status))).toEqual({ done, message: expect.stringContaining(words) }));
+      expect(rolloutProgressOf(deployment(status))).toEqual({ done, message: expect.stringContaining(words) }));
   }
   test("a passed deadline fails", () => {
     const conditions = [{ type: "Progressing", status: "False", reason: "ProgressDeadlineExceeded" }];
-    expect(() => progressOf(deployment({ ...all, conditions }))).toThrow("exceeded its progress deadline");
+    expect(() => rolloutProgressOf(deployment({ ...all, conditions }))).toThrow("exceeded its progress deadline");
   });
 
   test("undo goes to the revision before, or to the one named", () => {

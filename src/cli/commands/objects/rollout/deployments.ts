@@ -2,9 +2,9 @@
 import { type Client, type ObjectName, resourceReferences } from "#api/client/index.ts";
 import { controllerOf } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
-import { fetchObjects, namedObject, parseTargets } from "#cli/arguments/targets.ts";
+import { fetchObjects, targetObjectName, parseResourceTargets } from "#cli/arguments/targets.ts";
 import { openSession, type Session } from "#cli/connection/session.ts";
-import { throwCollected, UsageError } from "#cli/errors.ts";
+import { throwIfAnyErrors, UsageError } from "#cli/errors.ts";
 import { defineFlags, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 
@@ -29,14 +29,14 @@ export async function forEachDeployment(
 ): Promise<void> {
   const session = await openSession(io, options);
   const names: ObjectName[] = [];
-  for (const target of await parseTargets(session, words)) {
+  for (const target of await parseResourceTargets(session, words)) {
     const { resource, name } = target;
     if (resource.plural !== "deployments") {
       throw new UsageError(
         `rollout works on deployments, not on ${resource.plural}; specify one such as deployment/web`,
       );
     }
-    if (name !== undefined) names.push(namedObject(session, { resource, name }));
+    if (name !== undefined) names.push(targetObjectName(session, { resource, name }));
     else
       for (const { metadata } of await fetchObjects(session, target, options)) {
         names.push({ name: metadata.name ?? "", namespace: metadata.namespace ?? "" });
@@ -45,11 +45,11 @@ export async function forEachDeployment(
   if (names.length === 0) io.error(`No resources found in ${session.namespace} namespace.\n`);
   const errors: unknown[] = [];
   for (const name of names) await action(session, name).catch((error: unknown) => errors.push(error));
-  throwCollected(errors);
+  throwIfAnyErrors(errors);
 }
 
 /** Returns the message of kubectl's `rollout status`. Throws if the progress deadline has passed. */
-export function progressOf(deployment: Deployment): { readonly done: boolean; readonly message: string } {
+export function rolloutProgressOf(deployment: Deployment): { readonly done: boolean; readonly message: string } {
   const name = deployment.metadata.name ?? "";
   const { spec, status = {} } = deployment;
   const wanted = spec?.replicas ?? 1;
@@ -99,7 +99,7 @@ export interface Revision {
   readonly replicaSet: ReplicaSet;
 }
 
-export const missingRevision = (revision: number, name: string) =>
+export const missingRevisionMessage = (revision: number, name: string) =>
   `unable to find specified revision ${revision} of deployment ${JSON.stringify(name)}; ` +
   `"agent rollout history deployment/${name}" lists them`;
 
@@ -109,7 +109,9 @@ export function findRevision(revisions: readonly Revision[], present: number, wa
   const found = wanted === 0 ? before : revisions.find((each) => each.revision === wanted);
   if (found) return found;
   throw new UsageError(
-    wanted === 0 ? `no rollout history found for deployment ${JSON.stringify(name)}` : missingRevision(wanted, name),
+    wanted === 0
+      ? `no rollout history found for deployment ${JSON.stringify(name)}`
+      : missingRevisionMessage(wanted, name),
   );
 }
 

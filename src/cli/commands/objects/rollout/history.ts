@@ -1,12 +1,12 @@
 import { resourceReferences } from "#api/client/index.ts";
 import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
-import { templateLines } from "#cli/describe/pod-spec.ts";
-import { render } from "#cli/describe/text.ts";
+import { podTemplateLines } from "#cli/describe/pod-spec.ts";
+import { renderDescription } from "#cli/describe/text.ts";
 import { UsageError } from "#cli/errors.ts";
 import { formatTable } from "#cli/output/table.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { deploymentFlags, forEachDeployment, listRevisions, missingRevision } from "./deployments.ts";
+import { deploymentFlags, forEachDeployment, listRevisions, missingRevisionMessage } from "./deployments.ts";
 
 const syntax = defineCommand("history <deployment...>", "list revisions")
   .with(deploymentFlags)
@@ -28,10 +28,10 @@ async function rolloutHistory(io: Io, words: readonly string[], options: Options
     const revisions = await listRevisions(session.client, deployment);
     if (wanted !== undefined) {
       const found = revisions.find((each) => each.revision === wanted);
-      if (!found) throw new UsageError(missingRevision(wanted, name.name));
+      if (!found) throw new UsageError(missingRevisionMessage(wanted, name.name));
       const template = found.replicaSet.spec?.template;
       io.out(`deployment.apps/${name.name} with revision #${wanted}\n`);
-      io.out(render([["Pod Template", { type: "fields", lines: templateLines(template) }]]));
+      io.out(renderDescription([["Pod Template", { type: "fields", lines: podTemplateLines(template) }]]));
       return;
     }
     const rows = revisions.map(({ revision, replicaSet }) => [

@@ -1,8 +1,14 @@
 import type { ControlPlaneComposition } from "#app/index.ts";
 import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { reportApi, runApi } from "#lab/bench/index.ts";
-import { controlPlaneFlags, controlPlaneOf, count, printAndKeep, withCluster } from "./harness.ts";
+import { apiBenchReport, runApiBench } from "#lab/bench/index.ts";
+import {
+  controlPlaneFlags,
+  controlPlaneOptionsOf,
+  parseCountFlag,
+  printAndSaveResults,
+  withCluster,
+} from "./harness.ts";
 
 const syntax = defineCommand("api", "measure API requests per second, in process")
   .with(controlPlaneFlags)
@@ -18,15 +24,15 @@ export const benchApiCommand = (composition: ControlPlaneComposition): CommandDe
 
 async function benchApi(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
   const figures = await withCluster(io, options, "starting", (directory, { update }) =>
-    runApi({
-      ...controlPlaneOf(options, directory),
+    runApiBench({
+      ...controlPlaneOptionsOf(options, directory),
       composition,
-      objects: count("--objects", options.objects, 10_000),
-      concurrency: count("--concurrency", options.concurrency, 32),
-      secondsEach: count("--seconds", options.seconds, 3),
+      objects: parseCountFlag("--objects", options.objects, 10_000),
+      concurrency: parseCountFlag("--concurrency", options.concurrency, 32),
+      secondsEach: parseCountFlag("--seconds", options.seconds, 3),
       onProgress: update,
     }),
   );
-  printAndKeep(io, options, figures, reportApi);
+  printAndSaveResults(io, options, figures, apiBenchReport);
   return 0;
 }

@@ -9,7 +9,7 @@ import { formatTable } from "#cli/output/table.ts";
 import { defineFlags, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { type Progress, withProgress } from "#cli/terminal/progress.ts";
-import { barChart, type ReconcileFigures, type Report, reportApi } from "#lab/bench/index.ts";
+import { barChart, type ReconcileBenchResults, type BenchReport, apiBenchReport } from "#lab/bench/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 
 export const benchFlags = defineFlags()
@@ -35,34 +35,37 @@ export const workloadFlags = defineFlags()
 export const barWidth = 24;
 
 export function podFailuresOf({ startMs, crashing }: OptionsOf<typeof workloadFlags>) {
-  return { startMs: count("--start-ms", startMs, 0), crashing: count("--crashing", crashing, 0) / 100 };
+  return {
+    startMs: parseCountFlag("--start-ms", startMs, 0),
+    crashing: parseCountFlag("--crashing", crashing, 0) / 100,
+  };
 }
 
-export function printAndKeep(
+export function printAndSaveResults(
   io: Io,
   options: BenchOptions,
-  figures: ReconcileFigures,
-  reportOf: typeof reportApi,
+  figures: ReconcileBenchResults,
+  reportOf: typeof apiBenchReport,
 ): void {
   const report = reportOf(figures);
   const bars = report.rows.flatMap(({ what: label, value, unit }) => (unit === "ms" ? { label, value } : []));
-  keep(options, figures, () => barChart("agent bench", "milliseconds", bars));
-  print(io, options, figures, report);
+  saveBenchResults(options, figures, () => barChart("agent bench", "milliseconds", bars));
+  printBenchResults(io, options, figures, report);
 }
 
-export function controlPlaneOf(options: OptionsOf<typeof controlPlaneFlags>, directory: string) {
-  const members = count("--members", options.members, 1);
+export function controlPlaneOptionsOf(options: OptionsOf<typeof controlPlaneFlags>, directory: string) {
+  const members = parseCountFlag("--members", options.members, 1);
   if (members !== 1 && members !== 3) throw new UsageError(`--members takes 1 or 3, not ${members}`);
   return { world: createSystemWorld({ level: "error" }), directory, members, batches: options.batches } as const;
 }
 
 /** Prints the figures as JSON or YAML, or their report. */
-export function print(io: Io, { output }: BenchOptions, figures: unknown, report: Report): void {
+export function printBenchResults(io: Io, { output }: BenchOptions, figures: unknown, report: BenchReport): void {
   io.out(isDataFormat(output) ? formatData(figures, output) : formatReport(report));
 }
 
 /** Each bar is scaled to the largest row with the same unit. */
-function formatReport({ rows, legend, verdict }: Report): string {
+function formatReport({ rows, legend, verdict }: BenchReport): string {
   const units = Map.groupBy(rows, ({ unit }) => unit);
   const lines = rows.map(({ what, value, unit }) => {
     const alike = units.get(unit)!.map((each) => each.value);
@@ -88,11 +91,11 @@ export async function withCluster<T>(
 }
 
 /** Writes the figures to `--file`, and a chart to `--chart`. */
-export function keep({ file, chart }: BenchOptions, figures: unknown, draw: () => string): void {
+export function saveBenchResults({ file, chart }: BenchOptions, figures: unknown, draw: () => string): void {
   if (file) writeFileSync(file, formatData(figures, "json"));
   if (chart) writeFileSync(chart, draw());
 }
 
-export function count(flag: string, text: string | undefined, preset: number): number {
+export function parseCountFlag(flag: string, text: string | undefined, preset: number): number {
   return text === undefined ? preset : parseWholeNumber(flag, text);
 }

@@ -2,14 +2,14 @@ import type { ControlPlaneComposition } from "#app/index.ts";
 import { isDataFormat } from "#cli/output/format.ts";
 import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { lineCharts, type MillionFigures, reportMillion, runMillion } from "#lab/bench/index.ts";
+import { lineCharts, type MillionPodsResults, millionPodsReport, runMillionPodsBench } from "#lab/bench/index.ts";
 import {
   barWidth,
   controlPlaneFlags,
-  controlPlaneOf,
-  count,
-  keep,
-  print,
+  controlPlaneOptionsOf,
+  parseCountFlag,
+  saveBenchResults,
+  printBenchResults,
   podFailuresOf,
   withCluster,
   workloadFlags,
@@ -35,24 +35,24 @@ export const benchMillionCommand = (composition: ControlPlaneComposition): Comma
   syntax.runs((io, ...input) => benchMillion(io, composition, ...input));
 
 async function benchMillion(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
-  const pods = count("--pods", options.pods, 1_000_000);
+  const pods = parseCountFlag("--pods", options.pods, 1_000_000);
   const figures = await withCluster(io, options, "registering nodes", (directory, { update }) =>
-    runMillion({
-      ...controlPlaneOf(options, directory),
+    runMillionPodsBench({
+      ...controlPlaneOptionsOf(options, directory),
       composition,
       pods,
-      nodes: count("--nodes", options.nodes, 5_000),
-      deployments: count("--deployments", options.deployments, 1_000),
+      nodes: parseCountFlag("--nodes", options.nodes, 5_000),
+      deployments: parseCountFlag("--deployments", options.deployments, 1_000),
       services: options.services ?? false,
       podFailures: podFailuresOf(options),
       onProgress: ({ running, podsPerSecond, rssMegabytes }) =>
         update(`${bar(running / pods)} ${running} of ${pods} pods run, ${podsPerSecond}/s, ${rssMegabytes} MB`),
     }),
   );
-  const series = (name: string, unit: string, valueOf: (sample: MillionFigures["samples"][number]) => number) => {
+  const series = (name: string, unit: string, valueOf: (sample: MillionPodsResults["samples"][number]) => number) => {
     return { name, unit, points: figures.samples.map((each) => ({ x: each.seconds, y: valueOf(each) })) };
   };
-  keep(options, figures, () =>
+  saveBenchResults(options, figures, () =>
     lineCharts(`${pods} pods on ${figures.nodes} nodes`, "s", [
       series("Running", "pods", ({ running }) => running),
       series("Rate", "pods a second", ({ podsPerSecond }) => podsPerSecond),
@@ -60,7 +60,7 @@ async function benchMillion(io: Io, composition: ControlPlaneComposition, option
     ]),
   );
   const { violations } = figures;
-  print(io, options, figures, reportMillion(figures));
+  printBenchResults(io, options, figures, millionPodsReport(figures));
   if (!isDataFormat(options.output)) io.out(violations.map((each) => `${each}\n`).join(""));
   return violations.length > 0 ? 1 : 0;
 }

@@ -1,12 +1,12 @@
 import type { ControlPlaneComposition } from "#app/index.ts";
 import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { reportReconcile, runReconcile } from "#lab/bench/index.ts";
+import { reconcileBenchReport, runReconcileBench } from "#lab/bench/index.ts";
 import {
   controlPlaneFlags,
-  controlPlaneOf,
-  count,
-  printAndKeep,
+  controlPlaneOptionsOf,
+  parseCountFlag,
+  printAndSaveResults,
   podFailuresOf,
   withCluster,
   workloadFlags,
@@ -32,20 +32,22 @@ export const benchReconcileCommand = (composition: ControlPlaneComposition): Com
   syntax.runs((io, ...input) => benchReconcile(io, composition, ...input));
 
 async function benchReconcile(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
-  const deployments = (options.deployments ?? "1,100,1000").split(",").map((each) => count("--deployments", each, 0));
+  const deployments = (options.deployments ?? "1,100,1000")
+    .split(",")
+    .map((each) => parseCountFlag("--deployments", each, 0));
   const figures = await withCluster(io, options, "registering nodes", (directory, { update }) =>
-    runReconcile({
-      ...controlPlaneOf(options, directory),
+    runReconcileBench({
+      ...controlPlaneOptionsOf(options, directory),
       composition,
       deployments,
-      nodes: count("--nodes", options.nodes, 100),
-      replicas: count("--replicas", options.replicas, 10_000),
-      idleSeconds: count("--idle-seconds", options.idleSeconds, 60),
+      nodes: parseCountFlag("--nodes", options.nodes, 100),
+      replicas: parseCountFlag("--replicas", options.replicas, 10_000),
+      idleSeconds: parseCountFlag("--idle-seconds", options.idleSeconds, 60),
       services: options.services ?? false,
       podFailures: podFailuresOf(options),
       onProgress: update,
     }),
   );
-  printAndKeep(io, options, figures, reportReconcile);
+  printAndSaveResults(io, options, figures, reconcileBenchReport);
   return 0;
 }

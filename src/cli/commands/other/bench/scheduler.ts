@@ -6,14 +6,21 @@ import type { Io } from "#cli/terminal/io.ts";
 import {
   barChart,
   lineCharts,
-  reportScheduler,
-  runScheduler,
-  type SchedulerFigures,
-  type Size,
-  type Workload,
-  workloads,
+  schedulerBenchReport,
+  runSchedulerBench,
+  type SchedulerBenchResults,
+  type WorkloadSize,
+  type SchedulerWorkload,
+  schedulerWorkloads,
 } from "#lab/bench/index.ts";
-import { controlPlaneFlags, controlPlaneOf, count, keep, print, withCluster } from "./harness.ts";
+import {
+  controlPlaneFlags,
+  controlPlaneOptionsOf,
+  parseCountFlag,
+  saveBenchResults,
+  printBenchResults,
+  withCluster,
+} from "./harness.ts";
 
 const syntax = defineCommand(
   "scheduler",
@@ -36,25 +43,25 @@ export const benchSchedulerCommand = (composition: ControlPlaneComposition): Com
 /** Returns the exit code, which is 1 if a result check fails. */
 async function benchScheduler(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
   const chosen = chosenWorkloads(options.workload ?? "SchedulingBasic");
-  const figures: SchedulerFigures[] = [];
+  const figures: SchedulerBenchResults[] = [];
   for (const workload of chosen) {
     if (chosen.length === 1) figures.push(await measure(io, composition, workload, options));
     // Run each workload in a new process, so that its memory use and JIT state cannot affect the next.
-    else figures.push(await inOwnProcess<SchedulerFigures>(["scheduler", "--workload", workload.name], options));
+    else figures.push(await inOwnProcess<SchedulerBenchResults>(["scheduler", "--workload", workload.name], options));
   }
   const data = figures.length === 1 ? figures[0] : figures;
-  keep(options, data, () => schedulerChart(figures));
-  print(io, options, data, reportScheduler(figures));
+  saveBenchResults(options, data, () => schedulerChart(figures));
+  printBenchResults(io, options, data, schedulerBenchReport(figures));
   const broken = figures.flatMap(({ workload, violations }) => violations.map((each) => `${workload}: ${each}\n`));
   if (!isDataFormat(options.output)) io.out(broken.join(""));
   return broken.length > 0 ? 1 : 0;
 }
 
-function chosenWorkloads(words: string): readonly Workload[] {
-  if (words === "all") return workloads;
+function chosenWorkloads(words: string): readonly SchedulerWorkload[] {
+  if (words === "all") return schedulerWorkloads;
   return words.split(",").map((word) => {
-    const found = workloads.find(({ name }) => name.toLowerCase() === word.toLowerCase());
-    const names = workloads.map(({ name }) => name).join(", ");
+    const found = schedulerWorkloads.find(({ name }) => name.toLowerCase() === word.toLowerCase());
+    const names = schedulerWorkloads.map(({ name }) => name).join(", ");
     if (found === undefined) throw new UsageError(`there is no workload ${JSON.stringify(word)}; use all, ${names}`);
     return found;
   });
@@ -63,18 +70,18 @@ function chosenWorkloads(words: string): readonly Workload[] {
 function measure(
   io: Io,
   composition: ControlPlaneComposition,
-  workload: Workload,
+  workload: SchedulerWorkload,
   options: Options,
-): Promise<SchedulerFigures> {
+): Promise<SchedulerBenchResults> {
   const { nodes, initPods, pods } = options;
-  const size: Size = {
-    nodes: count("--nodes", nodes, workload.size.nodes),
-    initPods: count("--init-pods", initPods, workload.size.initPods),
-    pods: count("--pods", pods, workload.size.pods),
+  const size: WorkloadSize = {
+    nodes: parseCountFlag("--nodes", nodes, workload.size.nodes),
+    initPods: parseCountFlag("--init-pods", initPods, workload.size.initPods),
+    pods: parseCountFlag("--pods", pods, workload.size.pods),
   };
   return withCluster(io, options, workload.name, (directory, { update }) =>
-    runScheduler({
-      ...controlPlaneOf(options, directory),
+    runSchedulerBench({
+      ...controlPlaneOptionsOf(options, directory),
       composition,
       workload,
       size,
@@ -98,7 +105,7 @@ async function inOwnProcess<T>(words: readonly string[], options: Options): Prom
   return JSON.parse(text) as T;
 }
 
-function schedulerChart(figures: readonly SchedulerFigures[]): string {
+function schedulerChart(figures: readonly SchedulerBenchResults[]): string {
   const [first, ...others] = figures;
   const unit = "pods bound a second";
   if (first !== undefined && others.length === 0) {

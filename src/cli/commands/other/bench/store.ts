@@ -1,8 +1,8 @@
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { reportStore, runStore } from "#lab/bench/index.ts";
+import { storeBenchReport, runStoreBench } from "#lab/bench/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { benchFlags, printAndKeep, withCluster } from "./harness.ts";
+import { benchFlags, printAndSaveResults, withCluster } from "./harness.ts";
 
 const syntax = defineCommand("store", "measure durable writes per second, with one member")
   .with(benchFlags)
@@ -14,7 +14,7 @@ export const benchStoreCommand = syntax.runs(benchStore);
 
 async function benchStore(io: Io, options: Options): Promise<number> {
   const world = createSystemWorld({ level: "error" });
-  const figures = await withCluster(io, options, "writing", (directory) => runStore(world, directory));
-  printAndKeep(io, options, figures, reportStore);
+  const figures = await withCluster(io, options, "writing", (directory) => runStoreBench(world, directory));
+  printAndSaveResults(io, options, figures, storeBenchReport);
   return 0;
 }

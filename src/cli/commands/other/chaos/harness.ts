@@ -2,11 +2,11 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { agentCommand, askAgent } from "#app/index.ts";
+import { agentCommand, callAdminSocket } from "#app/index.ts";
 import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
 import { UsageError } from "#cli/errors.ts";
 
-export const buildSelfImage = (dataDirectory: string) => askAgent({ dataDirectory }, "buildSelfImage");
+export const buildSelfImage = (dataDirectory: string) => callAdminSocket({ dataDirectory }, "buildSelfImage");
 
 export function requireRoot(): void {
   if (process.getuid?.() === 0) return;
@@ -21,7 +21,7 @@ export function parseSeed(text = String(Math.floor(Math.random() * 1_000_000))):
  * Reruns this command in new network, mount and PID namespaces, which the kernel tears down when it exits. The shell is
  * PID 1 and reaps orphans.
  */
-export async function startInside(seed: number): Promise<number> {
+export async function reexecInNamespaces(seed: number): Promise<number> {
   const words = [...process.argv.slice(2), "--inside", "--seed", String(seed)];
   const unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "--"];
   const init = ["sh", "-c", 'trap : INT; "$@"; exit $?', "sh"];

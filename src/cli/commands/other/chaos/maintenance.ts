@@ -5,8 +5,8 @@ import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { formatTable } from "#cli/output/table.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { type MaintenanceReport, operations, runMaintenance, type StepReport } from "#lab/chaos/index.ts";
-import { formatViolations, parseSeed, requireRoot, startInside } from "./harness.ts";
+import { type MaintenanceReport, maintenanceOperations, runMaintenance, type StepReport } from "#lab/chaos/index.ts";
+import { formatViolations, parseSeed, requireRoot, reexecInNamespaces } from "./harness.ts";
 
 const syntax = defineCommand(
   "maintenance",
@@ -37,11 +37,11 @@ async function maintain(io: Io, options: Options): Promise<number> {
   const seed = parseSeed(options.seed);
   const steps = parseWholeNumber("--steps", options.steps ?? "30", { min: 1, max: 10_000 });
   const nodes = parseWholeNumber("--nodes", options.nodes ?? "5", { min: 1, max: 5 });
-  const names = operations.map(({ name }) => name);
+  const names = maintenanceOperations.map(({ name }) => name);
   const unknown = options.only.find((name) => !names.includes(name));
   if (unknown !== undefined)
     throw new UsageError(`there is no operation ${JSON.stringify(unknown)}; use ${names.join(", ")}`);
-  if (!options.inside) return startInside(seed);
+  if (!options.inside) return reexecInNamespaces(seed);
   const report = await runMaintenance({
     seed,
     steps,

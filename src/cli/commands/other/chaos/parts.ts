@@ -1,11 +1,11 @@
-import { agentCommand, askAgent } from "#app/index.ts";
+import { agentCommand, callAdminSocket } from "#app/index.ts";
 import { parseDuration } from "#cli/arguments/duration.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { formatTable } from "#cli/output/table.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { type PartFaultsReport, runPartFaults } from "#lab/chaos/index.ts";
-import { buildSelfImage, formatViolations, parseSeed, requireRoot, startInside } from "./harness.ts";
+import { type ComponentFaultsReport, runComponentFaults } from "#lab/chaos/index.ts";
+import { buildSelfImage, formatViolations, parseSeed, requireRoot, reexecInNamespaces } from "./harness.ts";
 
 const syntax = defineCommand(
   "components",
@@ -28,15 +28,15 @@ export const chaosPartsCommand = syntax.runs(failParts);
 async function failParts(io: Io, options: Options): Promise<number> {
   requireRoot();
   const seed = parseSeed(options.seed);
-  if (!options.inside) return startInside(seed);
-  const report = await runPartFaults({
+  if (!options.inside) return reexecInNamespaces(seed);
+  const report = await runComponentFaults({
     seed,
     forMs: parseDuration(options.for ?? "10m"),
     everyMs: parseDuration(options.every ?? "1m"),
     command: agentCommand(),
     control: {
-      processes: async (dataDirectory) => (await askAgent({ dataDirectory }, "status")).agent.parts,
-      injectError: (dataDirectory, part) => askAgent({ dataDirectory }, "injectError", { part }),
+      processes: async (dataDirectory) => (await callAdminSocket({ dataDirectory }, "status")).agent.parts,
+      injectError: (dataDirectory, part) => callAdminSocket({ dataDirectory }, "injectError", { part }),
       buildSelfImage,
     },
     onProgress: (words) => io.error(`${words}\n`),
@@ -45,7 +45,7 @@ async function failParts(io: Io, options: Options): Promise<number> {
   return report.violations.length === 0 ? 0 : 1;
 }
 
-function formatPartFaults({ seed, seconds, faults: injected, clients, violations }: PartFaultsReport): string {
+function formatPartFaults({ seed, seconds, faults: injected, clients, violations }: ComponentFaultsReport): string {
   const rows = clients.map(({ name, requests, ownErrors, longestMsDuringOthers }) => {
     return [name, `${requests}`, `${ownErrors}`, `${longestMsDuringOthers} ms`];
   });

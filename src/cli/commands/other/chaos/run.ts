@@ -10,12 +10,12 @@ import {
   type ChaosReport,
   type FaultReport,
   faults,
-  formatClock,
+  formatMinutesSeconds,
   formatSeconds,
   runChaos,
   type StatusLine,
 } from "#lab/chaos/index.ts";
-import { buildSelfImage, formatViolations, parseSeed, requireRoot, startInside } from "./harness.ts";
+import { buildSelfImage, formatViolations, parseSeed, requireRoot, reexecInNamespaces } from "./harness.ts";
 
 const syntax = defineCommand(
   "run",
@@ -65,7 +65,7 @@ async function run(io: Io, options: Options, readStatusLine?: ReadStatusLine): P
     throw new UsageError(`there is no fault ${JSON.stringify(unknown)}; use ${names.join(", ")}`);
   const forMs = parseDuration(options.for ?? "5m");
   if (forMs > runMsMax) throw new UsageError("a run keeps its history in memory; use --for 24h or less");
-  if (!options.inside) return startInside(seed);
+  if (!options.inside) return reexecInNamespaces(seed);
   const report = await runChaos({
     nodes,
     seed,
@@ -124,7 +124,7 @@ function formatFault(fault: FaultReport): string[] {
   const optional = (ms: number | undefined): string => (ms === undefined ? "-" : formatSeconds(ms));
   const failed = failedRequests === 0 ? "0" : `${failedRequests} in ${formatSeconds(brokenMs)}`;
   return [
-    formatClock(fromMs),
+    formatMinutesSeconds(fromMs),
     name,
     node,
     formatSeconds(toMs - fromMs),

@@ -3,47 +3,47 @@
  * are allocated or deallocated. Pure.
  */
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
-import { nothingFound } from "../../devices/allocator.ts";
-import { claimsOf } from "../../devices/claims.ts";
+import { cannotAllocateReason } from "../../devices/allocator.ts";
+import { resourceClaimsOf } from "../../devices/claims.ts";
 import { dynamicResources } from "../../plugins/dynamic-resources.ts";
 import type { Filter, FilterStatus, Score, Snapshot } from "../../plugins/plugin.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo } from "../../state/pod-template.ts";
 import { SlotTable } from "../index/slot-table.ts";
-import type { Slots } from "../index/slots.ts";
-import { noNode, passes, type FilterStatuses } from "./filter-statuses.ts";
+import type { NodeSlots } from "../index/slots.ts";
+import { emptySlotStatus, fitsStatus, type FilterStatuses } from "./filter-statuses.ts";
 
 /**
  * Marks a node whose rejection reason includes the claim name. Claim names differ between pods, so the reason cannot be
  * cached and the plugin must be run for each pod.
  */
-export const namesClaim = -2;
+export const claimSpecificStatus = -2;
 
 /**
  * Returns a key shared by all pods that can use the same table. Returns undefined if the pod has no claims, or if a
  * claim is already allocated, because its device locations are specific to that claim.
  */
 export function deviceFitKey({ pod }: PodInfo, { devices }: Snapshot): string | undefined {
-  const claims: readonly ResourceClaim[] = claimsOf(pod, devices);
+  const claims: readonly ResourceClaim[] = resourceClaimsOf(pod, devices);
   if (claims.length === 0 || claims.some(({ status }) => status?.allocation)) return undefined;
   return JSON.stringify(claims.map(({ spec }) => spec));
 }
 
 export class DeviceFit extends SlotTable {
-  /** Indexed by slot. `namesClaim` means that the plugin must be run. */
+  /** Indexed by slot. `claimSpecificStatus` means that the plugin must be run. */
   statuses = new Int32Array(0);
   /** Indexed by slot. Scores differ only if requests have alternatives. */
   rawScores = new Int32Array(0);
   /** Slots whose status is an error. */
   readonly errorSlots = new Set<number>();
   readonly #snapshot: Snapshot;
-  readonly #slots: Slots;
+  readonly #slots: NodeSlots;
   readonly #statuses: FilterStatuses;
   #filter: Filter | undefined;
   #score: Score | undefined;
   #mark = 0;
 
-  constructor(snapshot: Snapshot, slots: Slots, statuses: FilterStatuses) {
+  constructor(snapshot: Snapshot, slots: NodeSlots, statuses: FilterStatuses) {
     super(slots, slots.nodeChanges);
     this.#snapshot = snapshot;
     this.#slots = slots;
@@ -69,7 +69,7 @@ export class DeviceFit extends SlotTable {
   }
 
   protected allocate(length: number): void {
-    this.statuses = new Int32Array(length).fill(noNode);
+    this.statuses = new Int32Array(length).fill(emptySlotStatus);
     this.rawScores = new Int32Array(length);
     this.errorSlots.clear();
   }
@@ -78,12 +78,14 @@ export class DeviceFit extends SlotTable {
     const status = info && this.#filter?.(info);
     if (status?.isError) this.errorSlots.add(slot);
     else this.errorSlots.delete(slot);
-    this.statuses[slot] = info ? this.#codeOf(status) : noNode;
-    this.rawScores[slot] = (this.statuses[slot] === passes && this.#score?.of(info!)) || 0;
+    this.statuses[slot] = info ? this.#codeOf(status) : emptySlotStatus;
+    this.rawScores[slot] = (this.statuses[slot] === fitsStatus && this.#score?.of(info!)) || 0;
   }
 
   #codeOf(status: FilterStatus | undefined): number {
-    if (!status) return passes;
-    return status.reasons[0] === nothingFound ? this.#statuses.codeOf("DynamicResources", status) : namesClaim;
+    if (!status) return fitsStatus;
+    return status.reasons[0] === cannotAllocateReason
+      ? this.#statuses.codeOf("DynamicResources", status)
+      : claimSpecificStatus;
   }
 }

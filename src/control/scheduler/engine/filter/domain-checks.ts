@@ -8,7 +8,7 @@ import { getKey } from "#lib/base/index.ts";
 import { affinityReasons } from "../../decision/messages.ts";
 import type { Snapshot } from "../../plugins/plugin.ts";
 import {
-  countsPod,
+  countsTowardSpread,
   spreadConstraints,
   type SpreadConstraint,
   type SpreadConstraints,
@@ -21,7 +21,7 @@ import type { ClusterIndex } from "../index/cluster-index.ts";
 import type { DomainCounts, PodCount } from "../index/pod-counts.ts";
 import { noDomain } from "../index/topology.ts";
 import type { FeasibleNodes } from "./feasible-nodes.ts";
-import { passes, type FilterStatuses } from "./filter-statuses.ts";
+import { fitsStatus, type FilterStatuses } from "./filter-statuses.ts";
 
 export interface DomainCheck {
   readonly counts: DomainCounts;
@@ -31,7 +31,7 @@ export interface DomainCheck {
   readonly missing: number;
   /** Status for a node whose domain has fewer than `min` or more than `max` pods. */
   readonly outside: number;
-  /** Set for topology spread, where `max` is derived from the counts. See `DomainWhatIf`. */
+  /** Set for topology spread, where `max` is derived from the counts. See `DomainSimulation`. */
   readonly spread?: SpreadLimit;
   /**
    * Set if the pod matches its own required affinity terms. Holds the pod counts of all those terms. While no existing
@@ -50,11 +50,11 @@ export function domainStatusAt({ counts, min, max, missing, outside }: DomainChe
   const domain = counts.topology.domains[slot]!;
   if (domain === noDomain) return missing;
   const pods = counts.sums[domain]!;
-  return pods < min || pods > max ? outside : passes;
+  return pods < min || pods > max ? outside : fitsStatus;
 }
 
 /** Equivalent to `feasible.keep` with `domainStatusAt`, inlined into one tight loop. */
-export function keepPassing(feasible: FeasibleNodes, { counts, min, max, missing }: DomainCheck): void {
+export function filterByDomain(feasible: FeasibleNodes, { counts, min, max, missing }: DomainCheck): void {
   const { slots, count } = feasible;
   const { domains } = counts.topology;
   const { sums } = counts;
@@ -62,7 +62,7 @@ export function keepPassing(feasible: FeasibleNodes, { counts, min, max, missing
   for (let at = 0; at < count; at++) {
     const slot = slots[at]!;
     const domain = domains[slot]!;
-    const isKept = domain === noDomain ? missing === passes : sums[domain]! >= min && sums[domain]! <= max;
+    const isKept = domain === noDomain ? missing === fitsStatus : sums[domain]! >= min && sums[domain]! <= max;
     if (isKept) slots[kept++] = slot;
   }
   feasible.count = kept;
@@ -152,7 +152,7 @@ export class DomainRules {
 
   /** Counts the pods that match a constraint, by node. */
   spreadCount(namespace: string, { selector, selectorKey }: SpreadConstraint): PodCount {
-    const isCounted = (other: PodTemplate) => (countsPod(selector, namespace, other) ? 1 : 0);
+    const isCounted = (other: PodTemplate) => (countsTowardSpread(selector, namespace, other) ? 1 : 0);
     return this.#index.count(`spread;${namespace};${selectorKey}`, isCounted, () => requiredLabels(selector));
   }
 
@@ -161,11 +161,17 @@ export class DomainRules {
     const { namespaceLabels } = this.#snapshot;
     if (affinity.length > 0) this.#addRequiredAffinity(template, checks);
     for (const term of antiAffinity) {
-      checks.push({ counts: this.matchingPods(term), min: 0, max: 0, missing: passes, outside: this.#ownAntiAffinity });
+      checks.push({
+        counts: this.matchingPods(term),
+        min: 0,
+        max: 0,
+        missing: fitsStatus,
+        outside: this.#ownAntiAffinity,
+      });
     }
     for (const { term, count } of this.#index.existingTerms("antiAffinity", template, namespaceLabels)) {
       const counts = count.byDomain(this.#index.topology(term.topologyKey));
-      checks.push({ counts, min: 0, max: 0, missing: passes, outside: this.#existingAntiAffinity });
+      checks.push({ counts, min: 0, max: 0, missing: fitsStatus, outside: this.#existingAntiAffinity });
     }
   }
 
@@ -192,11 +198,11 @@ export class DomainRules {
   /** Returns a node's status after the `coming` pods arrive, considering only their anti-affinity to this pod. */
   statusAfterComing({ labels }: NodeInfo, template: PodTemplate, coming: readonly PodInfo[]): number {
     const { profile, namespaceLabels } = this.#snapshot;
-    if (!profile.filters.has("InterPodAffinity")) return passes;
+    if (!profile.filters.has("InterPodAffinity")) return fitsStatus;
     const forbids = (term: PodTerm) =>
       getKey(labels, term.topologyKey) !== undefined && termMatches(term, template, namespaceLabels);
     const isForbidden = coming.some((each) => each.template.terms.antiAffinity.some(forbids));
-    return isForbidden ? this.#existingAntiAffinity : passes;
+    return isForbidden ? this.#existingAntiAffinity : fitsStatus;
   }
 
   /** Counts the pods that match a term, by domain. */

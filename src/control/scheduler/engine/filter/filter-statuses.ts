@@ -10,9 +10,9 @@ export interface PluginStatus extends FilterStatus {
 }
 
 /** Status code: the node fits. */
-export const passes = 0;
+export const fitsStatus = 0;
 /** Status code: the slot has no node. */
-export const noNode = -1;
+export const emptySlotStatus = -1;
 
 export class FilterStatuses {
   readonly #list: PluginStatus[] = [{ plugin: "", reasons: [], isResolvable: false }];

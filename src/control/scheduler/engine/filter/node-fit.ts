@@ -9,8 +9,8 @@ import type { PluginName } from "../../configuration/profile.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo } from "../../state/pod-template.ts";
 import { SlotTable } from "../index/slot-table.ts";
-import type { Slots } from "../index/slots.ts";
-import { noNode, passes, type FilterStatuses } from "./filter-statuses.ts";
+import type { NodeSlots } from "../index/slots.ts";
+import { emptySlotStatus, fitsStatus, type FilterStatuses } from "./filter-statuses.ts";
 
 export class NodeFit extends SlotTable {
   /** Indexed by slot. */
@@ -37,7 +37,7 @@ export class NodeFit extends SlotTable {
       snapshot,
       slots,
       statuses,
-    }: { readonly snapshot: Snapshot; readonly slots: Slots; readonly statuses: FilterStatuses },
+    }: { readonly snapshot: Snapshot; readonly slots: NodeSlots; readonly statuses: FilterStatuses },
   ) {
     super(slots, slots.nodeChanges);
     this.#statuses = statuses;
@@ -60,18 +60,18 @@ export class NodeFit extends SlotTable {
       const status = filter(info);
       if (status) return this.#statuses.codeOf(plugin, status);
     }
-    return passes;
+    return fitsStatus;
   }
 
   protected allocate(length: number): void {
-    this.statuses = new Int32Array(length).fill(noNode);
+    this.statuses = new Int32Array(length).fill(emptySlotStatus);
     this.softTaints = new Int32Array(length);
     this.preferences = new Int32Array(this.hasPreferences ? length : 0);
     this.#taintedCount = 0;
   }
 
   protected update(slot: number, info: NodeInfo | undefined): void {
-    this.statuses[slot] = info ? this.statusOf(info) : noNode;
+    this.statuses[slot] = info ? this.statusOf(info) : emptySlotStatus;
     const before = this.softTaints[slot]!;
     const after = info ? this.#countSoftTaints(info) : 0;
     this.softTaints[slot] = after;

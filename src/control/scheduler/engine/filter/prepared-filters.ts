@@ -5,11 +5,11 @@ import { isPortTaken, type NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo } from "../../state/pod-template.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
 import type { PodMoves } from "../index/pod-counts.ts";
-import type { Slots } from "../index/slots.ts";
-import { DomainWhatIf } from "../preempt/domain-what-if.ts";
-import { namesClaim, type DeviceFit } from "./device-fit.ts";
+import type { NodeSlots } from "../index/slots.ts";
+import { DomainSimulation } from "../preempt/domain-what-if.ts";
+import { claimSpecificStatus, type DeviceFit } from "./device-fit.ts";
 import { domainStatusAt, type DomainCheck, type DomainRules } from "./domain-checks.ts";
-import { passes, type FilterStatuses } from "./filter-statuses.ts";
+import { fitsStatus, type FilterStatuses } from "./filter-statuses.ts";
 import type { NodeFit } from "./node-fit.ts";
 import type { ResourceFit } from "./resource-fit.ts";
 
@@ -42,11 +42,11 @@ export class PreparedFilters {
   readonly hasPorts: boolean;
   readonly #snapshot: Snapshot;
   readonly #index: ClusterIndex;
-  readonly #slots: Slots;
+  readonly #slots: NodeSlots;
   readonly #statuses: FilterStatuses;
   readonly #rules: DomainRules;
   readonly #portsTaken: number;
-  #whatIfs: readonly DomainWhatIf[] | undefined;
+  #whatIfs: readonly DomainSimulation[] | undefined;
 
   constructor(
     pod: PodInfo,
@@ -83,29 +83,29 @@ export class PreparedFilters {
 
   statusAt(slot: number): number {
     const status = this.#nodeStatusAt(slot);
-    if (status !== passes) return status;
+    if (status !== fitsStatus) return status;
     if (this.hasPorts && this.arePortsTaken(slot)) return this.#portsTaken;
     const resources = this.tables.resourceFit.statuses[slot]!;
-    return resources === passes ? this.statusAfterResourcesAt(slot) : resources;
+    return resources === fitsStatus ? this.statusAfterResourcesAt(slot) : resources;
   }
 
   /** Returns the status according to the filters that come after resources. */
   statusAfterResourcesAt(slot: number): number {
     const { volumeFilters, domainChecks, otherFilters } = this.tables;
-    const status = volumeFilters.length > 0 ? this.statusBy(volumeFilters, slot) : passes;
-    if (status !== passes) return status;
+    const status = volumeFilters.length > 0 ? this.statusBy(volumeFilters, slot) : fitsStatus;
+    if (status !== fitsStatus) return status;
     for (const check of domainChecks) {
       const status = domainStatusAt(check, slot);
-      if (status !== passes) return status;
+      if (status !== fitsStatus) return status;
     }
-    return this.#deviceStatusAt(slot) || (otherFilters.length > 0 ? this.statusBy(otherFilters, slot) : passes);
+    return this.#deviceStatusAt(slot) || (otherFilters.length > 0 ? this.statusBy(otherFilters, slot) : fitsStatus);
   }
 
   #deviceStatusAt(slot: number): number {
     const { deviceFilters, deviceFit } = this.tables;
-    if (deviceFilters.length === 0) return passes;
-    const known = deviceFit?.statuses[slot] ?? namesClaim;
-    return known === namesClaim ? this.statusBy(deviceFilters, slot) : Math.max(passes, known);
+    if (deviceFilters.length === 0) return fitsStatus;
+    const known = deviceFit?.statuses[slot] ?? claimSpecificStatus;
+    return known === claimSpecificStatus ? this.statusBy(deviceFilters, slot) : Math.max(fitsStatus, known);
   }
 
   #nodeStatusAt(slot: number): number {
@@ -118,7 +118,7 @@ export class PreparedFilters {
       const status = filter(this.#slots.at(slot)!);
       if (status) return this.#statuses.codeOf(plugin, status);
     }
-    return passes;
+    return fitsStatus;
   }
 
   arePortsTaken(slot: number): boolean {
@@ -174,10 +174,10 @@ export class PreparedFilters {
    */
   statusWithout(node: NodeInfo, leaving: readonly PodInfo[] = noPods): number {
     const status = this.#nodeStatusAt(this.#slots.slotOf(node));
-    if (status !== passes) return status;
+    if (status !== fitsStatus) return status;
     const coming = this.#snapshot.cluster.nominatedBefore(this.pod.template.priority, node);
     return (
-      (coming.length > 0 ? this.#statusAfter(node, { leaving, coming }) : passes) ||
+      (coming.length > 0 ? this.#statusAfter(node, { leaving, coming }) : fitsStatus) ||
       this.#statusAfter(node, { leaving, coming: noPods })
     );
   }
@@ -194,15 +194,15 @@ export class PreparedFilters {
     // Both branches already count the nominated pods.
     const resources = leaving.length === 0 ? resourceFit.statuses[slot]! : resourceFit.statusOf(node, leaving);
     const status = resources || this.statusBy(volumeFilters, slot);
-    if (status !== passes) return status;
+    if (status !== fitsStatus) return status;
     for (const whatIf of this.#domainWhatIfs) {
       const status = whatIf.statusAt(slot, moves);
-      if (status !== passes) return status;
+      if (status !== fitsStatus) return status;
     }
     return this.#rules.statusAfterComing(node, template, coming) || this.#deviceStatusAt(slot);
   }
 
-  get #domainWhatIfs(): readonly DomainWhatIf[] {
-    return (this.#whatIfs ??= this.tables.domainChecks.map((each) => new DomainWhatIf(each)));
+  get #domainWhatIfs(): readonly DomainSimulation[] {
+    return (this.#whatIfs ??= this.tables.domainChecks.map((each) => new DomainSimulation(each)));
   }
 }

@@ -2,16 +2,16 @@
  * Caches each node's resource fit and score, for pods with the same requests and priority. Placing a pod recomputes
  * only its node. Pure.
  */
-import type { Profile } from "../../configuration/profile.ts";
-import { insufficient } from "../../decision/messages.ts";
+import type { SchedulerProfile } from "../../configuration/profile.ts";
+import { insufficientResourceReason } from "../../decision/messages.ts";
 import { allocationScore, balanceScore } from "../../plugins/resource-scores.ts";
 import type { ClusterState } from "../../state/cluster-state.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";
 import { checkedRequests } from "../../state/resources.ts";
 import { SlotTable } from "../index/slot-table.ts";
-import type { Slots } from "../index/slots.ts";
-import { passes, type FilterStatuses } from "./filter-statuses.ts";
+import type { NodeSlots } from "../index/slots.ts";
+import { fitsStatus, type FilterStatuses } from "./filter-statuses.ts";
 
 export class ResourceFit extends SlotTable {
   /** Indexed by slot. */
@@ -20,14 +20,20 @@ export class ResourceFit extends SlotTable {
   scores = new Int32Array(0);
   readonly #template: PodTemplate;
   readonly #cluster: ClusterState;
-  readonly #profile: Profile;
+  readonly #profile: SchedulerProfile;
   readonly #statuses: FilterStatuses;
   readonly #checked: readonly (readonly [name: string, amount: number])[];
   readonly #isChecked: boolean;
   readonly #fitWeight: number;
   readonly #balanceWeight: number;
 
-  constructor(template: PodTemplate, cluster: ClusterState, profile: Profile, slots: Slots, statuses: FilterStatuses) {
+  constructor(
+    template: PodTemplate,
+    cluster: ClusterState,
+    profile: SchedulerProfile,
+    slots: NodeSlots,
+    statuses: FilterStatuses,
+  ) {
     super(slots, slots.podChanges);
     this.#template = template;
     this.#cluster = cluster;
@@ -63,7 +69,7 @@ export class ResourceFit extends SlotTable {
 
   /** Returns the status that the node would have without the `leaving` pods. */
   statusOf(node: NodeInfo, leaving: readonly PodInfo[] = []): number {
-    if (!this.#isChecked) return passes;
+    if (!this.#isChecked) return fitsStatus;
     const nominated = this.#cluster.nominatedBefore(this.#template.priority, node);
     const isFull = node.podCount - leaving.length + nominated.length + 1 > (node.allocatable.get("pods") ?? 0);
     let lacking: string[] | undefined;
@@ -74,10 +80,10 @@ export class ResourceFit extends SlotTable {
       for (const { template } of nominated) free -= template.requests.get(name) ?? 0;
       for (const { template } of leaving) free += template.requests.get(name) ?? 0;
       if (amount <= free) continue;
-      (lacking ??= []).push(insufficient(name));
+      (lacking ??= []).push(insufficientResourceReason(name));
       if (amount > capacity) isResolvable = false;
     }
-    if (!isFull && !lacking) return passes;
+    if (!isFull && !lacking) return fitsStatus;
     const reasons = isFull ? ["Too many pods", ...(lacking ?? [])] : lacking!;
     return this.#statuses.codeOf("NodeResourcesFit", { reasons, isResolvable });
   }

@@ -3,19 +3,19 @@
  * one block, and readers scan blocks instead of nodes. Pure.
  */
 import type { NodeInfo } from "../../state/node-info.ts";
-import type { NameOrder } from "./name-order.ts";
+import type { NodeNameOrder } from "./name-order.ts";
 import { SlotTable } from "./slot-table.ts";
-import type { Slots } from "./slots.ts";
+import type { NodeSlots } from "./slots.ts";
 
 /** A block holds 64 nodes, so a large cluster has about as many blocks as a block has nodes. */
 const blockBits = 6;
 
 export abstract class BlockTable extends SlotTable {
-  protected readonly order: NameOrder;
-  #nodes: NameOrder["nodes"] = [];
+  protected readonly order: NodeNameOrder;
+  #nodes: NodeNameOrder["nodes"] = [];
   #isOutdated = new Uint8Array(0);
 
-  constructor(order: NameOrder, slots: Slots) {
+  constructor(order: NodeNameOrder, slots: NodeSlots) {
     super(slots, slots.podChanges);
     this.order = order;
   }

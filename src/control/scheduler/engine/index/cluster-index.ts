@@ -7,9 +7,9 @@ import type { ClusterObserver } from "../../state/cluster-state.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";
 import type { NamespaceLabels, PodTerm } from "../../state/pod-terms.ts";
-import { ExistingTerms, timesStated, weightedKey, type TermKind } from "./existing-terms.ts";
-import { PodCount, type Membership } from "./pod-counts.ts";
-import { Slots } from "./slots.ts";
+import { ExistingAffinityTerms, countEqualTerms, weightedTermKey, type AffinityTermKind } from "./existing-terms.ts";
+import { PodCount, type PodCountWeight } from "./pod-counts.ts";
+import { NodeSlots } from "./slots.ts";
 import { Topology } from "./topology.ts";
 
 /**
@@ -20,13 +20,13 @@ const countsMax = 4096;
 /** Maximum number of cached topologies. A limit is needed because any pod can introduce a new topology key. */
 const topologiesMax = 256;
 
-export interface ExistingTerm {
+export interface ExistingAffinityTerm {
   readonly term: PodTerm;
   /** The pods that declare the term. */
   readonly count: PodCount;
 }
 
-const none: readonly ExistingTerm[] = [];
+const none: readonly ExistingAffinityTerm[] = [];
 
 /** The counts that include pods of one template. */
 interface CountsOfTemplate {
@@ -39,7 +39,7 @@ interface CountsOfTemplate {
 }
 
 export class ClusterIndex implements ClusterObserver {
-  readonly slots = new Slots();
+  readonly slots = new NodeSlots();
   readonly #topologies = new Map<string, Topology>();
   readonly #counts = new Map<string, PodCount>();
   /**
@@ -54,7 +54,7 @@ export class ClusterIndex implements ClusterObserver {
   readonly #placed = new Map<PodTemplate, Map<number, number>>();
   /** Templates of placed pods, by label. */
   readonly #templatesByLabel = new Map<string, Set<PodTemplate>>();
-  readonly #existingTerms = new ExistingTerms();
+  readonly #existingTerms = new ExistingAffinityTerms();
   /** Number of templates with placed pods, by priority. */
   readonly #priorities = new Map<number, number>();
   #namespaceChanges = 0;
@@ -105,7 +105,7 @@ export class ClusterIndex implements ClusterObserver {
   }
 
   /** `key` identifies the membership. `labelsOf` returns labels that all members have (`requiredLabels`). */
-  count(key: string, membership: Membership, labelsOf: () => readonly string[] = () => []): PodCount {
+  count(key: string, membership: PodCountWeight, labelsOf: () => readonly string[] = () => []): PodCount {
     let count = this.#counts.get(key);
     if (count) return count;
     if (this.#counts.size >= countsMax) this.#forgetCounts();
@@ -136,11 +136,15 @@ export class ClusterIndex implements ClusterObserver {
   }
 
   /** Returns terms of placed pods that match pods of this template. */
-  existingTerms(kind: TermKind, template: PodTemplate, namespaceLabels: NamespaceLabels): readonly ExistingTerm[] {
+  existingTerms(
+    kind: AffinityTermKind,
+    template: PodTemplate,
+    namespaceLabels: NamespaceLabels,
+  ): readonly ExistingAffinityTerm[] {
     const terms = this.#existingTerms.matching(kind, template, namespaceLabels);
     if (terms.length === 0) return none;
     return terms.map((term) => {
-      const count = this.count(`${kind};${weightedKey(term)}`, (other) => timesStated(kind, term, other));
+      const count = this.count(`${kind};${weightedTermKey(term)}`, (other) => countEqualTerms(kind, term, other));
       return { term, count };
     });
   }

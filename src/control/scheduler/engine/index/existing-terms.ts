@@ -5,10 +5,10 @@
 import type { PodTemplate } from "../../state/pod-template.ts";
 import { termMatches, type NamespaceLabels, type PodTerm, type PodTerms } from "../../state/pod-terms.ts";
 
-export type TermKind = keyof PodTerms;
+export type AffinityTermKind = keyof PodTerms;
 
 const none: readonly PodTerm[] = [];
-const kinds: readonly TermKind[] = ["affinity", "antiAffinity", "preferredAffinity", "preferredAntiAffinity"];
+const kinds: readonly AffinityTermKind[] = ["affinity", "antiAffinity", "preferredAffinity", "preferredAntiAffinity"];
 
 interface CountedTerm {
   readonly term: PodTerm;
@@ -21,13 +21,13 @@ interface MatchingTerms {
   readonly terms: readonly PodTerm[];
 }
 
-export class ExistingTerms {
+export class ExistingAffinityTerms {
   readonly #terms = byKind(() => new Map<string, CountedTerm>());
   readonly #matching = byKind(() => new WeakMap<PodTemplate, MatchingTerms>());
   #version = 0;
 
   /** Returns terms that match pods of this template. */
-  matching(kind: TermKind, template: PodTemplate, namespaceLabels: NamespaceLabels): readonly PodTerm[] {
+  matching(kind: AffinityTermKind, template: PodTemplate, namespaceLabels: NamespaceLabels): readonly PodTerm[] {
     const existing = this.#terms[kind];
     if (existing.size === 0) return none;
     const known = this.#matching[kind].get(template);
@@ -48,7 +48,7 @@ export class ExistingTerms {
     for (const kind of kinds) {
       const existing = this.#terms[kind];
       for (const term of terms[kind]) {
-        const key = weightedKey(term);
+        const key = weightedTermKey(term);
         const known = existing.get(key);
         if (known) known.templates += by;
         else existing.set(key, { term, templates: 1 });
@@ -61,18 +61,18 @@ export class ExistingTerms {
 }
 
 /** Returns how many of the template's terms equal this term. */
-export function timesStated(kind: TermKind, term: PodTerm, { terms }: PodTemplate): number {
+export function countEqualTerms(kind: AffinityTermKind, term: PodTerm, { terms }: PodTemplate): number {
   const own = terms[kind];
   if (own.length === 0) return 0;
-  const key = weightedKey(term);
-  return own.reduce((times, each) => times + (weightedKey(each) === key ? 1 : 0), 0);
+  const key = weightedTermKey(term);
+  return own.reduce((times, each) => times + (weightedTermKey(each) === key ? 1 : 0), 0);
 }
 
-export function weightedKey({ key, weight }: PodTerm): string {
+export function weightedTermKey({ key, weight }: PodTerm): string {
   return `${weight};${key}`;
 }
 
-function byKind<T>(create: () => T): Readonly<Record<TermKind, T>> {
+function byKind<T>(create: () => T): Readonly<Record<AffinityTermKind, T>> {
   return {
     affinity: create(),
     antiAffinity: create(),

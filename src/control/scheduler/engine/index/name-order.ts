@@ -1,9 +1,9 @@
 /** Slots sorted by node name. Ties between nodes are broken by position in this order. Pure. */
 import type { ClusterState } from "../../state/cluster-state.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
-import type { Slots } from "./slots.ts";
+import type { NodeSlots } from "./slots.ts";
 
-export class NameOrder {
+export class NodeNameOrder {
   /** Indexed by position. */
   slots = new Int32Array(0);
   /** Indexed by slot. Meaningless for empty slots. */
@@ -11,9 +11,9 @@ export class NameOrder {
   /** Replaced with a new array whenever a node is added or removed. */
   nodes: readonly NodeInfo[] = [];
   readonly #cluster: ClusterState;
-  readonly #allSlots: Slots;
+  readonly #allSlots: NodeSlots;
 
-  constructor(cluster: ClusterState, slots: Slots) {
+  constructor(cluster: ClusterState, slots: NodeSlots) {
     this.#cluster = cluster;
     this.#allSlots = slots;
   }

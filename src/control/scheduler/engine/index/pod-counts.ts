@@ -4,11 +4,11 @@
  */
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";
-import { grown, type Slots } from "./slots.ts";
+import { growTypedArray, type NodeSlots } from "./slots.ts";
 import { noDomain, type Topology } from "./topology.ts";
 
 /** Returns how many times a pod of this template counts: 0 or 1, or more if it declares the same term repeatedly. */
-export type Membership = (template: PodTemplate) => number;
+export type PodCountWeight = (template: PodTemplate) => number;
 
 /** Pods hypothetically removed from or added to one node. */
 export interface PodMoves {
@@ -19,16 +19,16 @@ export interface PodMoves {
 export class PodCount {
   /** Identifies the membership. */
   readonly key: string;
-  readonly membership: Membership;
+  readonly membership: PodCountWeight;
   /** Labels that all members have. See `requiredLabels`. */
   readonly labels: readonly string[];
   bySlot: Int32Array;
-  readonly #slots: Slots;
+  readonly #slots: NodeSlots;
   readonly #domains = new Map<string, DomainCounts>();
 
   constructor(
-    of: { readonly key: string; readonly membership: Membership; readonly labels: readonly string[] },
-    slots: Slots,
+    of: { readonly key: string; readonly membership: PodCountWeight; readonly labels: readonly string[] },
+    slots: NodeSlots,
   ) {
     this.key = of.key;
     this.membership = of.membership;
@@ -38,7 +38,7 @@ export class PodCount {
   }
 
   add(slot: number, by: number): void {
-    if (slot >= this.bySlot.length) this.bySlot = grown(this.bySlot, this.#slots.capacity);
+    if (slot >= this.bySlot.length) this.bySlot = growTypedArray(this.bySlot, this.#slots.capacity);
     this.bySlot[slot]! += by;
     for (const counts of this.#domains.values()) counts.add(slot, by);
   }
@@ -62,13 +62,18 @@ export class DomainCounts {
   /** Number of included nodes, by domain. Domains with no included nodes are ignored. */
   nodes = new Int32Array(0);
   readonly count: PodCount;
-  readonly #slots: Slots;
+  readonly #slots: NodeSlots;
   readonly #includes: ((node: NodeInfo) => boolean) | undefined;
   #isIncluded = new Uint8Array(0);
   /** The `#version` at which the arrays were built. */
   #builtFrom = -1;
 
-  constructor(count: PodCount, topology: Topology, slots: Slots, includes: ((node: NodeInfo) => boolean) | undefined) {
+  constructor(
+    count: PodCount,
+    topology: Topology,
+    slots: NodeSlots,
+    includes: ((node: NodeInfo) => boolean) | undefined,
+  ) {
     this.count = count;
     this.topology = topology;
     this.#slots = slots;

@@ -1,14 +1,14 @@
 /** Base class for per-slot typed arrays that are updated from a log of changed nodes. Pure. */
 import type { NodeInfo } from "../../state/node-info.ts";
-import type { ChangeLog, Slots } from "./slots.ts";
+import type { ChangeLog, NodeSlots } from "./slots.ts";
 
 export abstract class SlotTable {
-  readonly #slots: Slots;
+  readonly #slots: NodeSlots;
   readonly #log: ChangeLog;
   #readTo = Number.NEGATIVE_INFINITY;
   #length = 0;
 
-  constructor(slots: Slots, log: ChangeLog) {
+  constructor(slots: NodeSlots, log: ChangeLog) {
     this.#slots = slots;
     this.#log = log;
   }

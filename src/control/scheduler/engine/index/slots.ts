@@ -7,7 +7,7 @@ import type { NodeInfo } from "../../state/node-info.ts";
 
 const capacityMin = 64;
 
-export class Slots {
+export class NodeSlots {
   readonly #free: number[] = [];
   readonly #nodes: (NodeInfo | undefined)[] = [];
   /** Node name hashes, for breaking ties. */
@@ -36,7 +36,7 @@ export class Slots {
   slotOf(info: NodeInfo): number {
     if (info.slot !== undefined) return info.slot;
     const slot = this.#free.pop() ?? this.#nodes.length;
-    if (slot === this.capacity) this.hashes = grown(this.hashes, slot * 2);
+    if (slot === this.capacity) this.hashes = growTypedArray(this.hashes, slot * 2);
     this.#nodes[slot] = info;
     info.slot = slot;
     this.hashes[slot] = hashName(info.name);
@@ -82,7 +82,7 @@ export class ChangeLog {
 }
 
 /** Returns a longer copy. */
-export function grown<T extends Uint32Array | Int32Array>(array: T, length: number): T {
+export function growTypedArray<T extends Uint32Array | Int32Array>(array: T, length: number): T {
   const longer = new (array.constructor as new (length: number) => T)(length);
   longer.set(array);
   return longer;

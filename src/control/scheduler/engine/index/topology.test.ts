@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import type { NodeInfo } from "../../state/node-info.ts";
-import { Slots } from "./slots.ts";
+import { NodeSlots } from "./slots.ts";
 import { Topology } from "./topology.ts";
 
 test("a removed node's domain ID is reused", () => {
-  const topology = new Topology("host", new Slots());
+  const topology = new Topology("host", new NodeSlots());
   const put = (slot: number, host: string | undefined) =>
     topology.update(slot, host === undefined ? undefined : ({ labels: { host } } as unknown as NodeInfo), 64);
   put(0, "stays");

@@ -1,7 +1,7 @@
 /** Maps each node to its topology domain for one label, such as its zone, rack or hostname. Pure. */
 import { getKey } from "#lib/base/index.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
-import type { Slots } from "./slots.ts";
+import type { NodeSlots } from "./slots.ts";
 
 /** The domain of nodes without the label. */
 export const noDomain = -1;
@@ -22,7 +22,7 @@ export class Topology {
   #sharedCount = 0;
   readonly #unlabelled = new Set<number>();
 
-  constructor(key: string, slots: Slots) {
+  constructor(key: string, slots: NodeSlots) {
     this.key = key;
     this.domains = new Int32Array(slots.capacity).fill(noDomain);
     for (let slot = 0; slot < slots.end; slot++) this.update(slot, slots.at(slot), slots.capacity);

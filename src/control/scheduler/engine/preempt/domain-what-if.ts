@@ -3,12 +3,12 @@
  * actually moving the pods and recounting would be far slower. Pure.
  */
 import type { DomainCheck } from "../filter/domain-checks.ts";
-import { passes } from "../filter/filter-statuses.ts";
+import { fitsStatus } from "../filter/filter-statuses.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
 import type { DomainCounts, PodMoves } from "../index/pod-counts.ts";
 import { noDomain } from "../index/topology.ts";
 
-export class DomainWhatIf {
+export class DomainSimulation {
   readonly #check: DomainCheck;
   /** Totals of `DomainCheck.selfAffinity`. */
   readonly #totals: readonly number[];
@@ -46,12 +46,12 @@ export class DomainWhatIf {
     if (spread) {
       const least =
         counts.nodes[domain] === 0 ? this.#leastOutside(domain) : Math.min(pods, this.#leastOutside(domain));
-      return pods - least > spread.skewMax ? outside : passes;
+      return pods - least > spread.skewMax ? outside : fitsStatus;
     }
-    if (!selfAffinity || pods > 0) return pods < min || pods > max ? outside : passes;
+    if (!selfAffinity || pods > 0) return pods < min || pods > max ? outside : fitsStatus;
     // If no pod that satisfies the affinity remains anywhere, this pod is the first and may go anywhere.
     const isFirst = selfAffinity.every((each, at) => this.#totals[at]! + each.changeBy(slot, moves) === 0);
-    return isFirst ? passes : outside;
+    return isFirst ? fitsStatus : outside;
   }
 
   /** Returns the smallest pod count in any other domain. */

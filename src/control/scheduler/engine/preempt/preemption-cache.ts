@@ -5,7 +5,7 @@
 import type { Preemption } from "../../preemption/preemption.ts";
 import type { DomainCounts } from "../index/pod-counts.ts";
 import { SlotTable } from "../index/slot-table.ts";
-import type { Slots } from "../index/slots.ts";
+import type { NodeSlots } from "../index/slots.ts";
 
 /** The best preemption on a node, or the status that it would still have after removing all lower-priority pods. */
 export type PreemptionResult = Preemption | number;
@@ -14,7 +14,7 @@ export class PreemptionCache extends SlotTable {
   readonly #known = new Map<number, { readonly domainState: readonly number[]; readonly result: PreemptionResult }>();
   #counts: readonly DomainCounts[] = [];
 
-  constructor(slots: Slots) {
+  constructor(slots: NodeSlots) {
     super(slots, slots.podChanges);
   }
 

@@ -2,18 +2,23 @@
  * DefaultPreemption for a pod that fits on no node: finds the node where evicting lower-priority pods does the least
  * harm. Pure.
  */
-import { noVictims, notHelpful, preemptionFailed, unavailable } from "../../decision/messages.ts";
+import {
+  noVictimsMessage,
+  preemptionNotHelpfulMessage,
+  preemptionFailed,
+  fitErrorMessage,
+} from "../../decision/messages.ts";
 import type { Snapshot } from "../../plugins/plugin.ts";
 import {
   chooseVictims,
-  leastHarm,
+  pickBestPreemption,
   potentialVictims,
-  whyNotEligible,
+  preemptionIneligibleReason,
   type Preemption,
 } from "../../preemption/preemption.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";
-import { passes, type FilterStatuses } from "../filter/filter-statuses.ts";
+import { fitsStatus, type FilterStatuses } from "../filter/filter-statuses.ts";
 import type { PreparedFilters } from "../filter/prepared-filters.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
 import { PreemptionCache, type PreemptionResult } from "./preemption-cache.ts";
@@ -21,7 +26,7 @@ import { noLowerPriority, preemptible, VictimTable } from "./victim-table.ts";
 import { tableCache } from "../table-cache.ts";
 
 export interface PreemptorOptions {
-  /** Each node's filter status, by slot. `noNode` where the filters did not run. */
+  /** Each node's filter status, by slot. `emptySlotStatus` where the filters did not run. */
   readonly statuses: Int32Array;
   /** The pod's nominated node. */
   readonly nominated: NodeInfo | undefined;
@@ -70,7 +75,10 @@ export class Preemptor {
   ): Preemption | string {
     const { slots } = this.#index;
     const isCandidate = (slot: number) => this.#statuses.isResolvable(statuses[slot]!);
-    const reason = whyNotEligible(pod, nominated && isCandidate(slots.slotOf(nominated)) ? nominated : undefined);
+    const reason = preemptionIneligibleReason(
+      pod,
+      nominated && isCandidate(slots.slotOf(nominated)) ? nominated : undefined,
+    );
     if (reason !== undefined) return preemptionFailed(reason);
     if (!filters || !this.#index.hasPodsBelow(pod.template.priority)) {
       return this.#explain(isCandidate, () => noLowerPriority);
@@ -124,7 +132,8 @@ export class Preemptor {
     }
     const best = table.best((slot) => isCandidate(slot) && results[slot] === preemptible, seed);
     return (
-      leastHarm(best ? [...examined, best] : examined, seed) ?? this.#explain(isCandidate, (slot) => results[slot]!)
+      pickBestPreemption(best ? [...examined, best] : examined, seed) ??
+      this.#explain(isCandidate, (slot) => results[slot]!)
     );
   }
 
@@ -139,8 +148,8 @@ export class Preemptor {
         ? filters.statusWithout(node, victims)
         : cluster.without(node, victims, () => this.#statusAt(pod, node));
     const status = statusWithout(potential);
-    if (status !== passes) return status;
-    return chooseVictims(node, potential, (victims) => statusWithout(victims) === passes, budgets);
+    if (status !== fitsStatus) return status;
+    return chooseVictims(node, potential, (victims) => statusWithout(victims) === fitsStatus, budgets);
   }
 
   #explain(isCandidate: (slot: number) => boolean, resultAt: (slot: number) => number): string {
@@ -155,10 +164,10 @@ export class Preemptor {
     let others = nodes.length;
     for (const [result, count] of byResult) {
       others -= count;
-      const texts = result === noLowerPriority ? [noVictims] : this.#statuses.get(result).reasons;
+      const texts = result === noLowerPriority ? [noVictimsMessage] : this.#statuses.get(result).reasons;
       for (const text of texts) reasons.set(text, (reasons.get(text) ?? 0) + count);
     }
-    if (others > 0) reasons.set(notHelpful, others);
-    return preemptionFailed(unavailable(nodes.length, reasons));
+    if (others > 0) reasons.set(preemptionNotHelpfulMessage, others);
+    return preemptionFailed(fitErrorMessage(nodes.length, reasons));
   }
 }

@@ -5,17 +5,17 @@
 import { tieRank } from "../../decision/tie-break.ts";
 import {
   chooseVictims,
-  harmParts,
+  preemptionCriteriaCount,
   potentialVictims,
-  type Budgets,
+  type PdbLister,
   type Preemption,
 } from "../../preemption/preemption.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo } from "../../state/pod-template.ts";
-import { passes } from "../filter/filter-statuses.ts";
+import { fitsStatus } from "../filter/filter-statuses.ts";
 import type { ResourceFit } from "../filter/resource-fit.ts";
 import { SlotTable } from "../index/slot-table.ts";
-import type { Slots } from "../index/slots.ts";
+import type { NodeSlots } from "../index/slots.ts";
 
 /** Preemption makes the pod fit on this node. */
 export const preemptible = -1;
@@ -29,12 +29,12 @@ export class VictimTable extends SlotTable {
   results = new Int32Array(0);
   readonly #pod: PodInfo;
   readonly #resourceFit: ResourceFit;
-  readonly #budgets: Budgets;
-  readonly #slots: Slots;
-  /** `Preemption.harm` by slot, `harmParts` numbers each. */
+  readonly #budgets: PdbLister;
+  readonly #slots: NodeSlots;
+  /** `Preemption.harm` by slot, `preemptionCriteriaCount` numbers each. */
   #harm = new Float64Array(0);
 
-  constructor(pod: PodInfo, resourceFit: ResourceFit, budgets: Budgets, slots: Slots) {
+  constructor(pod: PodInfo, resourceFit: ResourceFit, budgets: PdbLister, slots: NodeSlots) {
     super(slots, slots.podChanges);
     this.#pod = pod;
     this.#resourceFit = resourceFit;
@@ -60,13 +60,13 @@ export class VictimTable extends SlotTable {
 
   protected allocate(length: number): void {
     this.results = new Int32Array(length);
-    this.#harm = new Float64Array(length * harmParts);
+    this.#harm = new Float64Array(length * preemptionCriteriaCount);
   }
 
   protected update(slot: number, node: NodeInfo | undefined): void {
     const result = node ? this.#preemptionOn(node) : noLowerPriority;
     this.results[slot] = typeof result === "object" ? preemptible : result;
-    if (typeof result === "object") this.#harm.set(result.harm, slot * harmParts);
+    if (typeof result === "object") this.#harm.set(result.harm, slot * preemptionCriteriaCount);
   }
 
   #preemptionOn(node: NodeInfo): Preemption | number {
@@ -74,14 +74,14 @@ export class VictimTable extends SlotTable {
     if (potential.length === 0) return noLowerPriority;
     const fit = this.#resourceFit;
     const status = fit.statusOf(node, potential);
-    if (status !== passes) return status;
-    return chooseVictims(node, potential, (victims) => fit.statusOf(node, victims) === passes, this.#budgets);
+    if (status !== fitsStatus) return status;
+    return chooseVictims(node, potential, (victims) => fit.statusOf(node, victims) === fitsStatus, this.#budgets);
   }
 
   #compare(a: number, b: number): number {
     const harm = this.#harm;
-    for (let part = 0; part < harmParts; part++) {
-      const difference = harm[a * harmParts + part]! - harm[b * harmParts + part]!;
+    for (let part = 0; part < preemptionCriteriaCount; part++) {
+      const difference = harm[a * preemptionCriteriaCount + part]! - harm[b * preemptionCriteriaCount + part]!;
       if (difference !== 0) return difference;
     }
     return 0;

@@ -5,16 +5,16 @@
  * `block-table.ts`) instead of all nodes. The result is the same as checking every node with `DomainCheck` and
  * `DomainScores`. Pure.
  */
-import { pickEqual } from "../../decision/tie-break.ts";
+import { tieBreakIndex } from "../../decision/tie-break.ts";
 import { hostnameLabel, type SpreadConstraints } from "../../plugins/spread-constraints.ts";
 import type { PodTemplate } from "../../state/pod-template.ts";
 import type { DomainCheck, DomainRules } from "../filter/domain-checks.ts";
-import { passes } from "../filter/filter-statuses.ts";
+import { fitsStatus } from "../filter/filter-statuses.ts";
 import type { NodeFit } from "../filter/node-fit.ts";
 import type { ResourceFit } from "../filter/resource-fit.ts";
 import { BlockTable } from "../index/block-table.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
-import type { NameOrder } from "../index/name-order.ts";
+import type { NodeNameOrder } from "../index/name-order.ts";
 import type { DomainCounts } from "../index/pod-counts.ts";
 import { noDomain } from "../index/topology.ts";
 import { affinityScore, spreadScore, type AffinityTerm } from "./domain-scores.ts";
@@ -87,7 +87,7 @@ export class BestNodeClasses extends BlockTable {
 
   constructor(
     template: PodTemplate,
-    context: { readonly index: ClusterIndex; readonly rules: DomainRules; readonly order: NameOrder },
+    context: { readonly index: ClusterIndex; readonly rules: DomainRules; readonly order: NodeNameOrder },
   ) {
     super(context.order, context.index.slots);
     this.#template = template;
@@ -119,7 +119,7 @@ export class BestNodeClasses extends BlockTable {
         most = total;
       }
     }
-    return count === 0 ? undefined : this.#find(most, pickEqual(count, seed));
+    return count === 0 ? undefined : this.#find(most, tieBreakIndex(count, seed));
   }
 
   protected reset(): void {
@@ -141,7 +141,7 @@ export class BestNodeClasses extends BlockTable {
     const end = this.endOf(block);
     for (let at = this.startOf(block); at < end; at++) {
       const slot = slots[at]!;
-      if (nodeFit.statuses[slot] !== passes || resourceFit.statuses[slot] !== passes) {
+      if (nodeFit.statuses[slot] !== fitsStatus || resourceFit.statuses[slot] !== fitsStatus) {
         this.#classAt[at] = unfit;
         continue;
       }
@@ -266,7 +266,7 @@ function podsOf({ topology, sums }: DomainCounts, digit: number): number {
 }
 
 function passesCheck({ counts, min, max, missing }: DomainCheck, digit: number): boolean {
-  if (digit === 0) return missing === passes;
+  if (digit === 0) return missing === fitsStatus;
   const pods = podsOf(counts, digit);
   return pods >= min && pods <= max;
 }

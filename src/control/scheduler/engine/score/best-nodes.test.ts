@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { selectorFromLabels } from "#api/index.ts";
 import type { Affinity } from "#api/types/core.v1.ts";
-import { plan } from "../../plain/plan.ts";
+import { planScheduling } from "../../plain/plan.ts";
 import type { PodTemplate } from "../../state/pod-template.ts";
 import { testNode, testState, testPod } from "../../test-objects.ts";
 
@@ -33,7 +33,7 @@ test("with many nodes the engine finds the same best node as the reference imple
     const info = cluster.podInfo(testPod(`p${at}`, templates[at % templates.length]));
     const seed = Math.imul(at, 0x9e3779b1) >>> 0;
     const decision = engine.decide(info, { seed });
-    const planned = plan(info, snapshot, { seed });
+    const planned = planScheduling(info, snapshot, { seed });
     if (decision.type !== "bind" || planned.type !== "bind") throw new Error("there is room for all");
     expect(decision.nodeName).toBe(planned.nodeName);
     chosen.add(decision.nodeName);

@@ -1,11 +1,11 @@
 /** Finds the best node for pods whose scores differ by resources only. Pure. */
-import { pickEqual } from "../../decision/tie-break.ts";
-import { passes } from "../filter/filter-statuses.ts";
+import { tieBreakIndex } from "../../decision/tie-break.ts";
+import { fitsStatus } from "../filter/filter-statuses.ts";
 import type { NodeFit } from "../filter/node-fit.ts";
 import type { ResourceFit } from "../filter/resource-fit.ts";
 import { BlockTable } from "../index/block-table.ts";
-import type { NameOrder } from "../index/name-order.ts";
-import type { Slots } from "../index/slots.ts";
+import type { NodeNameOrder } from "../index/name-order.ts";
+import type { NodeSlots } from "../index/slots.ts";
 
 export class BestNodes extends BlockTable {
   readonly #nodeFit: NodeFit;
@@ -14,7 +14,11 @@ export class BestNodes extends BlockTable {
   #highest = new Int32Array(0);
   #equals = new Int32Array(0);
 
-  constructor(fits: { readonly nodeFit: NodeFit; readonly resourceFit: ResourceFit }, order: NameOrder, slots: Slots) {
+  constructor(
+    fits: { readonly nodeFit: NodeFit; readonly resourceFit: ResourceFit },
+    order: NodeNameOrder,
+    slots: NodeSlots,
+  ) {
     super(order, slots);
     this.#nodeFit = fits.nodeFit;
     this.#resourceFit = fits.resourceFit;
@@ -33,7 +37,7 @@ export class BestNodes extends BlockTable {
       most = highest[block]!;
       count += equals[block]!;
     }
-    return count === 0 ? undefined : this.#find(most, pickEqual(count, seed));
+    return count === 0 ? undefined : this.#find(most, tieBreakIndex(count, seed));
   }
 
   protected reset(): void {
@@ -51,7 +55,7 @@ export class BestNodes extends BlockTable {
     for (let at = this.startOf(block); at < end; at++) {
       const slot = slots[at]!;
       const score = scores[slot]!;
-      if (score < highest || nodeStatuses[slot] !== passes || resourceStatuses[slot] !== passes) continue;
+      if (score < highest || nodeStatuses[slot] !== fitsStatus || resourceStatuses[slot] !== fitsStatus) continue;
       equals = score > highest ? 1 : equals + 1;
       highest = score;
     }
@@ -73,7 +77,8 @@ export class BestNodes extends BlockTable {
     const { statuses: resourceStatuses, scores } = this.#resourceFit;
     for (let at = this.startOf(block); ; at++) {
       const slot = slots[at]!;
-      const isEqual = scores[slot] === score && nodeStatuses[slot] === passes && resourceStatuses[slot] === passes;
+      const isEqual =
+        scores[slot] === score && nodeStatuses[slot] === fitsStatus && resourceStatuses[slot] === fitsStatus;
       if (isEqual && left-- === 0) return slot;
     }
   }

@@ -2,13 +2,13 @@
  * Raw scores of InterPodAffinity and PodTopologySpread for the feasible nodes: one tight loop for each term or
  * constraint. Pure.
  */
-import { scoreMax, type Snapshot } from "../../plugins/plugin.ts";
+import { nodeScoreMax, type Snapshot } from "../../plugins/plugin.ts";
 import { hostnameLabel } from "../../plugins/spread-constraints.ts";
 import type { PodTemplate } from "../../state/pod-template.ts";
 import type { DomainRules } from "../filter/domain-checks.ts";
 import type { FeasibleNodes } from "../filter/feasible-nodes.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
-import type { TermKind } from "../index/existing-terms.ts";
+import type { AffinityTermKind } from "../index/existing-terms.ts";
 import type { DomainCounts } from "../index/pod-counts.ts";
 import { noDomain, type Topology } from "../index/topology.ts";
 
@@ -21,7 +21,7 @@ export interface AffinityTerm {
   readonly weight: number;
 }
 
-export interface Bounds {
+export interface ScoreBounds {
   readonly least: number;
   readonly most: number;
 }
@@ -62,7 +62,7 @@ export class DomainScores {
       terms.push({ counts: this.#rules.matchingPods(term), weight: -term.weight });
     }
     if (ignorePreferredTermsOfExistingPods && terms.length === 0) return terms;
-    const addExisting = (kind: TermKind, factor: number) => {
+    const addExisting = (kind: AffinityTermKind, factor: number) => {
       for (const { term, count } of this.#index.existingTerms(kind, template, namespaceLabels)) {
         const counts = count.byDomain(this.#index.topology(term.topologyKey));
         terms.push({ counts, weight: factor * term.weight });
@@ -101,13 +101,13 @@ export class DomainScores {
 }
 
 /** Normalizes a raw InterPodAffinity score, given the bounds over all nodes. */
-export function affinityScore(raw: number, { least, most }: Bounds): number {
-  return most === least ? 0 : Math.trunc(scoreMax * ((raw - least) / (most - least)));
+export function affinityScore(raw: number, { least, most }: ScoreBounds): number {
+  return most === least ? 0 : Math.trunc(nodeScoreMax * ((raw - least) / (most - least)));
 }
 
 /** Normalizes a raw PodTopologySpread score, given the bounds over all nodes. */
-export function spreadScore(raw: number, { least, most }: Bounds): number {
-  return most === 0 ? scoreMax : Math.floor((scoreMax * (most + least - raw)) / most);
+export function spreadScore(raw: number, { least, most }: ScoreBounds): number {
+  return most === 0 ? nodeScoreMax : Math.floor((nodeScoreMax * (most + least - raw)) / most);
 }
 
 function addSums(

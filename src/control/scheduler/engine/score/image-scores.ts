@@ -3,7 +3,7 @@
  */
 import { imageScore } from "../../plugins/image-locality.ts";
 import type { ClusterState } from "../../state/cluster-state.ts";
-import type { Slots } from "../index/slots.ts";
+import type { NodeSlots } from "../index/slots.ts";
 
 export class ImageScores {
   /** Indexed by slot. */
@@ -11,11 +11,11 @@ export class ImageScores {
   hasScores = false;
   readonly #images: readonly string[];
   readonly #cluster: ClusterState;
-  readonly #slots: Slots;
+  readonly #slots: NodeSlots;
   /** The `imagesVersion` at which the scores were computed. */
   #builtFrom = -1;
 
-  constructor(images: readonly string[], cluster: ClusterState, slots: Slots) {
+  constructor(images: readonly string[], cluster: ClusterState, slots: NodeSlots) {
     this.#images = images;
     this.#cluster = cluster;
     this.#slots = slots;

@@ -1,10 +1,10 @@
 /** Scores the feasible nodes and picks the best. Pure. */
 import { hasResourceClaims } from "#api/index.ts";
-import { pickEqual } from "../../decision/tie-break.ts";
+import { tieBreakIndex } from "../../decision/tie-break.ts";
 import { dynamicResources } from "../../plugins/dynamic-resources.ts";
-import { scoreMax, type Plugin, type Snapshot } from "../../plugins/plugin.ts";
+import { nodeScoreMax, type Plugin, type Snapshot } from "../../plugins/plugin.ts";
 import type { PluginName } from "../../configuration/profile.ts";
-import { unconstrained } from "../../plugins/spread-constraints.ts";
+import { noSpreadConstraints } from "../../plugins/spread-constraints.ts";
 import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";
 import type { DeviceFit } from "../filter/device-fit.ts";
 import type { DomainRules } from "../filter/domain-checks.ts";
@@ -13,10 +13,10 @@ import type { NodeFit } from "../filter/node-fit.ts";
 import type { FilterTables } from "../filter/prepared-filters.ts";
 import type { ResourceFit } from "../filter/resource-fit.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
-import type { NameOrder } from "../index/name-order.ts";
+import type { NodeNameOrder } from "../index/name-order.ts";
 import { BestNodeClasses } from "./best-node-classes.ts";
 import { BestNodes } from "./best-nodes.ts";
-import { affinityScore, DomainScores, spreadScore, unscored, type Bounds } from "./domain-scores.ts";
+import { affinityScore, DomainScores, spreadScore, unscored, type ScoreBounds } from "./domain-scores.ts";
 import { ImageScores } from "./image-scores.ts";
 import { tableCache } from "../table-cache.ts";
 
@@ -28,7 +28,7 @@ export class NodeScorer {
   readonly #index: ClusterIndex;
   readonly #domains: DomainScores;
   readonly #rules: DomainRules;
-  readonly #order: NameOrder;
+  readonly #order: NodeNameOrder;
   readonly #bestNodes = new WeakMap<ResourceFit, WeakMap<NodeFit, BestNodes>>();
   readonly #bestNodeClasses = tableCache<PodTemplate, BestNodeClasses>({
     name: "scheduler-node-classes",
@@ -56,7 +56,7 @@ export class NodeScorer {
   constructor(
     snapshot: Snapshot,
     index: ClusterIndex,
-    { rules, order }: { readonly rules: DomainRules; readonly order: NameOrder },
+    { rules, order }: { readonly rules: DomainRules; readonly order: NodeNameOrder },
   ) {
     this.#rules = rules;
     this.#order = order;
@@ -114,7 +114,7 @@ export class NodeScorer {
     if (!this.#isQuick(pod, nodeFit)) return undefined;
     const { template } = pod;
     const weights = this.#weights;
-    const spread = weights.spread > 0 ? this.#rules.constraintsOf(template, "ScheduleAnyway") : unconstrained;
+    const spread = weights.spread > 0 ? this.#rules.constraintsOf(template, "ScheduleAnyway") : noSpreadConstraints;
     const affinity = weights.affinity > 0 ? this.#domains.affinityTerms(template) : [];
     if (spread.constraints.length + checks.length + affinity.length > 0) {
       const context = { index: this.#index, rules: this.#rules, order: this.#order };
@@ -162,7 +162,7 @@ export class NodeScorer {
       equals[found++] = position;
     }
     if (!isOrdered) equals.subarray(0, found).sort();
-    return this.#order.slots[equals[pickEqual(found, seed)]!]!;
+    return this.#order.slots[equals[tieBreakIndex(found, seed)]!]!;
   }
 
   /**
@@ -177,11 +177,11 @@ export class NodeScorer {
     const weights = this.#weights;
     const mostTaints = weights.taints > 0 && hasSoftTaints ? highestOf(softTaints, feasible) : 0;
     for (let at = 0; at < count && mostTaints > 0; at++) {
-      totals[at]! -= weights.taints * Math.floor((scoreMax * softTaints[slots[at]!]!) / mostTaints);
+      totals[at]! -= weights.taints * Math.floor((nodeScoreMax * softTaints[slots[at]!]!) / mostTaints);
     }
     const mostPreferred = weights.nodes > 0 && hasPreferences ? highestOf(preferences, feasible) : 0;
     for (let at = 0; at < count && mostPreferred > 0; at++) {
-      totals[at]! += weights.nodes * Math.floor((scoreMax * preferences[slots[at]!]!) / mostPreferred);
+      totals[at]! += weights.nodes * Math.floor((nodeScoreMax * preferences[slots[at]!]!) / mostPreferred);
     }
   }
 
@@ -243,7 +243,7 @@ export class NodeScorer {
  * Returns the minimum and maximum, ignoring values equal to `except`. Giving `except` a default value makes the loop
  * five times slower.
  */
-function boundsOf(values: Float64Array, count: number, except: number): Bounds {
+function boundsOf(values: Float64Array, count: number, except: number): ScoreBounds {
   let least = Number.POSITIVE_INFINITY;
   let most = Number.NEGATIVE_INFINITY;
   for (let at = 0; at < count; at++) {

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "bun:test";
-import { affinityToNode, type KubeObject, localAnnotations, localVolumeDriver, serverLabel } from "#api/index.ts";
+import { affinityToNode, type KubeObject, localVolumeAnnotations, localVolumeDriver, serverLabel } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { known, type Resource } from "#dashboard/model/resources.ts";
-import { addressesOf } from "./addresses.ts";
-import { type ApplicationObjects, applicationsOf, summaryOf } from "./applications.ts";
+import { wellKnownResources, type Resource } from "#dashboard/model/resources.ts";
+import { publishedAddressesOf } from "./addresses.ts";
+import { type ApplicationObjects, applicationsOf, statusSummaryOf } from "./applications.ts";
 import { nodeFailureOf } from "./node-failure.ts";
-import { type Branch, treeOf } from "./tree.ts";
-import { type Infrastructure, volumesOf } from "./volumes.ts";
+import { type ResourceTreeNode, resourceTreeOf } from "./tree.ts";
+import { type Infrastructure, applicationVolumesOf } from "./volumes.ts";
 
 const namespace = "shop";
 const compose = { labels: { "compose.kubun.dev/project": "shop" } };
@@ -33,14 +33,21 @@ const conditions = (ready: string) => [
 const running = { phase: "Running", containerStatuses: [{ ready: true, state: { running: {} } }] };
 
 /** Returns the service `web`, whose workload reports that all of its pods are ready. */
-function web({ on = ["m1"], spec = {}, annotations, resource = known.deployments, podStatus }: Shape = {}) {
+function web({
+  on = ["m1"],
+  spec = {},
+  annotations,
+  resource = wellKnownResources.deployments,
+  podStatus,
+}: Shape = {}) {
   const podSpec = { containers: [{ name: "web", volumeMounts: [{ name: "data", mountPath: "/data" }] }], ...spec };
   const count = on.length;
   const workload = object("web", compose, {
     spec: { replicas: count, template: { metadata: { labels: { app: "web" } }, spec: podSpec } },
     status: { replicas: count, updatedReplicas: count, readyReplicas: count },
   });
-  const owner = resource === known.deployments ? ownedBy("ReplicaSet", "web-1") : ownedBy(resource.kind, "web");
+  const owner =
+    resource === wellKnownResources.deployments ? ownedBy("ReplicaSet", "web-1") : ownedBy(resource.kind, "web");
   const pods = on.map((nodeName, index): Pod => {
     const status = { ...running, conditions: conditions("True"), ...podStatus };
     const metadata = { ...owner, annotations, labels: { "pod-template-hash": "1" } };
@@ -61,7 +68,7 @@ test("workloads are grouped by their tool, namespace and name", () => {
     object("shop", { labels: { app: "shop", "app.kubernetes.io/managed-by": "agent-deploy" } }),
     object("converted", { ...compose, annotations: { "meta.helm.sh/release-name": "wiki" } }),
     object("plain", { labels: { app: "shop" } }),
-  ].map((each) => [known.deployments, each] as const);
+  ].map((each) => [wellKnownResources.deployments, each] as const);
   const releases = ["wiki", "crds"].map((name) => object<KubeObject>(`${name}.v1`, { labels: { name } }));
   const lines = find({ workloads, releases }).map(
     (each) => `${each.origin} ${each.namespace}/${each.name}: ${each.parts.map(({ name }) => name).join()}`,
@@ -78,8 +85,8 @@ test("workloads are grouped by their tool, namespace and name", () => {
 describe("a service on a dead node is not healthy", () => {
   const dead = [node("m1", { ready: "Unknown" }), node("m2")];
   test("even if its pod and its workload still say so", () => {
-    expect(summaryOf(find(web())[0]!).state).toBe("ready");
-    expect(summaryOf(find({ ...web(), nodes: dead })[0]!)).toEqual({ state: "nodeLost", tone: "bad" });
+    expect(statusSummaryOf(find(web())[0]!).state).toBe("ready");
+    expect(statusSummaryOf(find({ ...web(), nodes: dead })[0]!)).toEqual({ state: "nodeLost", tone: "bad" });
     expect(partOf({ ...web({ on: ["m1", "m2"] }), nodes: dead })).toMatchObject({ state: "degraded", counts: [1, 2] });
   });
   test("for a user who may not list nodes", () => {
@@ -105,18 +112,18 @@ test("the tree and the addresses follow Ingress rules and selectors, whatever th
   const sets = [1, 0].map((replicas) =>
     object(`web-${replicas}`, ownedBy("Deployment", "web"), { spec: { replicas } }),
   );
-  const linesOf = ({ items, children }: Branch): string[] => [
+  const linesOf = ({ items, children }: ResourceTreeNode): string[] => [
     items.map(({ kind, name }) => `${kind}/${name}`).join(" "),
     ...children.flatMap(linesOf).map((line) => ` ${line}`),
   ];
-  expect(linesOf(treeOf(part, sets))).toEqual([
+  expect(linesOf(resourceTreeOf(part, sets))).toEqual([
     "Ingress/site",
     " Service/web Service/open",
     "  Deployment/web",
     "   ReplicaSet/web-1",
     "    Pod/web-1-0",
   ]);
-  expect(addressesOf(part)).toEqual([
+  expect(publishedAddressesOf(part)).toEqual([
     { text: "a.example", url: "https://a.example/" },
     { text: "[2001:db8::1]:80/tcp" },
   ]);
@@ -153,7 +160,7 @@ const infrastructure: Infrastructure = {
 
 describe("the predicted effect of a node failure on a service", () => {
   const server = (name: string) => node(name, { labels: { [serverLabel]: "" } });
-  const failover = { persistentVolumeClaims: [claim({ [localAnnotations.failoverAfter]: "5m" })] };
+  const failover = { persistentVolumeClaims: [claim({ [localVolumeAnnotations.failoverAfter]: "5m" })] };
   const nfs = { persistentVolumes: [volume({ nfs: {} })] };
   test.each<[string, string | undefined, Shape, Partial<Infrastructure>]>([
     ["without state", "moves", {}, {}],
@@ -182,7 +189,7 @@ describe("the predicted effect of a node failure on a service", () => {
     ["with failover but no fence", "localVolume", { spec: withClaim }, { ...failover, backups: [backup] }],
     ["with a ReadWriteOnce claim", "needsConfirmation", { spec: withClaim }, nfs],
     ["with a ReadWriteOnce claim and a fence", "moves", { spec: withClaim, annotations: fenced }, nfs],
-    ["in a StatefulSet", "needsConfirmation", { resource: known.statefulSets }, {}],
+    ["in a StatefulSet", "needsConfirmation", { resource: wellKnownResources.statefulSets }, {}],
     ["whose user may not list nodes", "unknown", {}, { nodes: undefined }],
     ["whose user may not list volumes", "unknown", { spec: withClaim }, { persistentVolumes: undefined }],
   ])("%s: %s", (_, outcome, shape, changes) => {
@@ -208,6 +215,6 @@ test.each<[string, unknown, object, Partial<Infrastructure>]>([
     { backupRules: [object("r", {}, { spec: { source: "m1:/srv", action: "Include" } })] },
   ],
 ])("reports the last backup of %s", (_, expected, spec, changes) => {
-  const volumes = volumesOf(find(web({ spec }))[0]!, { ...infrastructure, ...changes });
+  const volumes = applicationVolumesOf(find(web({ spec }))[0]!, { ...infrastructure, ...changes });
   expect(volumes).toMatchObject([{ users: ["web"], backup: expected }]);
 });

@@ -1,37 +1,37 @@
 /** Groups workloads into applications by the labels of the tool that created them, and summarizes their state. */
-import { managedBy } from "#api/application/index.ts";
+import { managedByDeploy } from "#api/application/index.ts";
 import { controllerOf, findCondition, type KubeObject, selectorFromLabels, selectorMatches } from "#api/index.ts";
 import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import {
   type Resource,
-  routesOf,
+  ingressRoutesOf,
   sortedBy,
-  templateOf,
+  workloadPodTemplate,
   type Tone,
   type Workload,
   workloadOfPod,
   type WorkloadState,
   workloadSummary,
 } from "#dashboard/model/index.ts";
-import { composeLabels, serviceOf } from "#features/compose/api/index.ts";
+import { composeLabels, composeServiceOf } from "#features/compose/api/index.ts";
 import { containerStateOf } from "#features/compose/api/run/container-state.ts";
 
-export const origins = ["compose", "deploy", "helm"] as const;
+export const applicationOrigins = ["compose", "deploy", "helm"] as const;
 
 export interface ApplicationId {
-  readonly origin: (typeof origins)[number];
+  readonly origin: (typeof applicationOrigins)[number];
   readonly namespace: string;
   readonly name: string;
 }
 
 export interface Application extends ApplicationId {
   /** Sorted by name. Empty only for a Helm release without workloads. */
-  readonly parts: readonly Part[];
+  readonly parts: readonly ApplicationService[];
 }
 
 /** One workload with what belongs to it. The page calls it a service, as Compose does. */
-export interface Part extends Summary {
+export interface ApplicationService extends StatusSummary {
   readonly name: string;
   readonly resource: Resource;
   readonly workload: Workload;
@@ -41,10 +41,10 @@ export interface Part extends Summary {
   /** The Services that select its pods. */
   readonly services: readonly Service[];
   /** The Ingress rules that lead to those Services. */
-  readonly routes: readonly Route[];
+  readonly routes: readonly ApplicationRoute[];
 }
 
-export interface Route {
+export interface ApplicationRoute {
   readonly ingress: string;
   /** `*` if the rule has no host. */
   readonly host: string;
@@ -52,7 +52,7 @@ export interface Route {
   readonly service: string;
 }
 
-export interface Summary {
+export interface StatusSummary {
   readonly state: WorkloadState | "exited" | "nodeLost" | "unknown";
   readonly tone: Tone;
   /** Ready and desired pods. */
@@ -76,7 +76,7 @@ export function applicationIdOf({ metadata }: KubeObject): ApplicationId | undef
   const names = [
     ["helm", annotations["meta.helm.sh/release-name"]],
     ["compose", labels[composeLabels.project]],
-    ["deploy", labels[managedBy.label] === managedBy.value && labels["app"]],
+    ["deploy", labels[managedByDeploy.label] === managedByDeploy.value && labels["app"]],
   ] as const;
   const [origin, name] = names.find(([, each]) => each) ?? [];
   return origin && name ? { origin, namespace, name } : undefined;
@@ -84,14 +84,14 @@ export function applicationIdOf({ metadata }: KubeObject): ApplicationId | undef
 
 export const applicationKey = ({ name, namespace, origin }: ApplicationId): string => `${name} ${namespace} ${origin}`;
 
-export function belongsTo(object: KubeObject, application: ApplicationId): boolean {
+export function belongsToApplication(object: KubeObject, application: ApplicationId): boolean {
   const id = applicationIdOf(object);
   return id !== undefined && applicationKey(id) === applicationKey(application);
 }
 
 /** Returns the applications sorted by name. */
 export function applicationsOf(objects: ApplicationObjects): readonly Application[] {
-  const applications = new Map<string, ApplicationId & { parts: Part[] }>();
+  const applications = new Map<string, ApplicationId & { parts: ApplicationService[] }>();
   const add = (id: ApplicationId) => {
     if (!applications.has(applicationKey(id))) applications.set(applicationKey(id), { ...id, parts: [] });
     return applications.get(applicationKey(id))!;
@@ -119,7 +119,7 @@ function partFinder({ pods, services, ingresses, nodes = [] }: ApplicationObject
   const silentNodes = nodes
     .filter(({ status }) => findCondition(status?.conditions, "Ready")?.status === "Unknown")
     .map(({ metadata }) => metadata.name!);
-  return (resource: Resource, workload: Workload): Part => {
+  return (resource: Resource, workload: Workload): ApplicationService => {
     const { namespace, name = "" } = workload.metadata;
     const own =
       resource.kind === "CronJob"
@@ -128,13 +128,13 @@ function partFinder({ pods, services, ingresses, nodes = [] }: ApplicationObject
     const stranded = own.filter((pod) => isStranded(pod, silentNodes));
     const selecting = (servicesIn.get(namespace) ?? []).filter(({ spec }) => {
       const selector = selectorFromLabels(spec?.selector);
-      return selector.length > 0 && selectorMatches(selector, templateOf(workload)?.metadata?.labels);
+      return selector.length > 0 && selectorMatches(selector, workloadPodTemplate(workload)?.metadata?.labels);
     });
     const routes = (ingressesIn.get(namespace) ?? [])
-      .flatMap((ingress) => routesOf(ingress).map((route) => ({ ...route, ingress: ingress.metadata.name! })))
+      .flatMap((ingress) => ingressRoutesOf(ingress).map((route) => ({ ...route, ingress: ingress.metadata.name! })))
       .filter(({ service }) => selecting.some(({ metadata }) => metadata.name === service));
     const part = { resource, workload, pods: own, stranded };
-    return { ...part, ...summaryOfPart(part), name: serviceOf(workload) ?? name, services: selecting, routes };
+    return { ...part, ...summaryOfPart(part), name: composeServiceOf(workload) ?? name, services: selecting, routes };
   };
 }
 
@@ -150,7 +150,7 @@ const isStranded = (pod: Pod, silentNodes: readonly string[]): boolean =>
   containerStateOf(pod, [], 0, silentNodes).type === "unknown" &&
   (!pod.spec?.readinessGates?.length || silentNodes.includes(pod.spec.nodeName!));
 
-function summaryOfPart(part: Pick<Part, "resource" | "workload" | "pods" | "stranded">): Summary {
+function summaryOfPart(part: Pick<ApplicationService, "resource" | "workload" | "pods" | "stranded">): StatusSummary {
   const { resource, workload, stranded } = part;
   const { state, tone, pods: counts } = workloadSummary(resource.kind, workload);
   if (resource.kind === "Job" && state === "paused") return { state: "stopped", tone };
@@ -170,7 +170,7 @@ function summaryOfPart(part: Pick<Part, "resource" | "workload" | "pods" | "stra
 }
 
 /** Returns the state of the service in the worst condition. Services that have finished their work do not count. */
-export function summaryOf({ parts }: Application): Summary {
+export function statusSummaryOf({ parts }: Application): StatusSummary {
   const active = parts.filter(({ state }) => state !== "complete" && state !== "exited");
   const worst = active.find(({ tone }) => tone === "bad") ?? active.find(({ tone }) => tone === "busy");
   if (worst) return { state: worst.state, tone: worst.tone };

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { decodeRelease, newestRecordOf, releaseBytesMax } from "./helm.ts";
+import { decodeHelmRelease, latestReleaseSecret, releaseBytesMax } from "./helm.ts";
 
 const encode = (bytes: Uint8Array) => btoa(Buffer.from(bytes).toString("base64"));
 const record = {
@@ -11,7 +11,7 @@ const record = {
 test("a release is decoded with or without compression, and without its values", async () => {
   const json = Buffer.from(JSON.stringify(record));
   for (const bytes of [json, Bun.gzipSync(json)]) {
-    expect(await decodeRelease(encode(bytes))).toEqual({
+    expect(await decodeHelmRelease(encode(bytes))).toEqual({
       chart: "wiki",
       chartVersion: "1.2.0",
       appVersion: undefined,
@@ -23,7 +23,8 @@ test("a release is decoded with or without compression, and without its values",
 test("malformed, truncated and oversized releases are rejected", async () => {
   const truncated = Bun.gzipSync(JSON.stringify(record)).subarray(0, 30);
   const oversized = Bun.gzipSync(JSON.stringify(record) + " ".repeat(releaseBytesMax), { level: 1 });
-  for (const data of ["", "%", encode(truncated), encode(oversized)]) expect(await decodeRelease(data)).toBeUndefined();
+  for (const data of ["", "%", encode(truncated), encode(oversized)])
+    expect(await decodeHelmRelease(data)).toBeUndefined();
 });
 
 test("revisions are ordered by number", () => {
@@ -31,5 +32,5 @@ test("revisions are ordered by number", () => {
     const [name = "", version = ""] = text.split(" ");
     return { metadata: { labels: { name, version } } };
   });
-  expect(newestRecordOf(records, "wiki")).toBe(records[1]);
+  expect(latestReleaseSecret(records, "wiki")).toBe(records[1]);
 });

@@ -3,7 +3,7 @@ import type { KubeObject } from "#api/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 
 /** Omits the release's values, manifests and notes, which may contain credentials. */
-export interface Release {
+export interface HelmReleaseInfo {
   readonly chart: string | undefined;
   readonly chartVersion: string | undefined;
   readonly appVersion: string | undefined;
@@ -15,7 +15,7 @@ export interface Release {
 export const releaseBytesMax = 16 * 2 ** 20;
 
 /** Returns the Secret of the release's newest revision. Its labels have the `version` and the `status`. */
-export function newestRecordOf(records: readonly KubeObject[], release: string): KubeObject | undefined {
+export function latestReleaseSecret(records: readonly KubeObject[], release: string): KubeObject | undefined {
   const revisionOf = ({ metadata }: KubeObject) => Number(metadata.labels?.["version"]) || 0;
   const own = records.filter(({ metadata }) => metadata.labels?.["name"] === release);
   return own.toSorted((a, b) => revisionOf(b) - revisionOf(a))[0];
@@ -26,7 +26,7 @@ export function newestRecordOf(records: readonly KubeObject[], release: string):
  *
  * @returns undefined if the data is malformed, or expands to more than `releaseBytesMax`
  */
-export async function decodeRelease(data: string): Promise<Release | undefined> {
+export async function decodeHelmRelease(data: string): Promise<HelmReleaseInfo | undefined> {
   try {
     const bytes = Uint8Array.from(atob(atob(data)), (character) => character.charCodeAt(0));
     const isCompressed = bytes[0] === 0x1f && bytes[1] === 0x8b;

@@ -4,16 +4,16 @@ import {
   hasUntoleratedTaint,
   isLocalVolume,
   isPinned,
-  localAnnotations,
+  localVolumeAnnotations,
   pinnedByAnnotation,
   selectorFromLabels,
   selectorMatches,
   serverLabel,
 } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { hasEnded, nodeState, podState, type Tone } from "#dashboard/model/index.ts";
+import { isPodCompleted, nodeState, podState, type Tone } from "#dashboard/model/index.ts";
 import { failoverAfterMs, newestCopies } from "#features/backup/api/backups.ts";
-import type { Part } from "./applications.ts";
+import type { ApplicationService } from "./applications.ts";
 import { claimNamesIn, findClaim, hostPathsOf, type Infrastructure } from "./volumes.ts";
 
 export const outcomeTones = {
@@ -43,8 +43,8 @@ export interface NodeFailure {
 }
 
 /** Returns undefined if the service has no pod on a node. */
-export function nodeFailureOf(part: Part, infrastructure: Infrastructure): NodeFailure | undefined {
-  const placed = part.pods.filter((pod) => pod.spec?.nodeName && !hasEnded(pod));
+export function nodeFailureOf(part: ApplicationService, infrastructure: Infrastructure): NodeFailure | undefined {
+  const placed = part.pods.filter((pod) => pod.spec?.nodeName && !isPodCompleted(pod));
   const serving = placed.filter(
     (pod) => podState(pod).tone === "good" && !part.stranded.includes(pod) && !pod.metadata.deletionTimestamp,
   );
@@ -56,7 +56,7 @@ export function nodeFailureOf(part: Part, infrastructure: Infrastructure): NodeF
 }
 
 /** The checks are ordered so that a certain answer comes before one that needs more permissions. */
-function outcomeFor(pod: Pod, part: Part, infrastructure: Infrastructure): Omit<NodeFailure, "node"> {
+function outcomeFor(pod: Pod, part: ApplicationService, infrastructure: Infrastructure): Omit<NodeFailure, "node"> {
   const { nodes, backups } = infrastructure;
   const name = pod.spec!.nodeName;
   const node = nodes?.find(({ metadata }) => metadata.name === name) ?? { metadata: { name } };
@@ -85,7 +85,10 @@ function outcomeFor(pod: Pod, part: Part, infrastructure: Infrastructure): Omit<
   if (isServer(node) && others.filter((each) => isServer(each) && isUp(each)).length < 2)
     return { outcome: "losesQuorum" };
   if (local.length > 0)
-    return { outcome: "failsOver", detail: local[0]!.claim!.metadata.annotations![localAnnotations.failoverAfter] };
+    return {
+      outcome: "failsOver",
+      detail: local[0]!.claim!.metadata.annotations![localVolumeAnnotations.failoverAfter],
+    };
 
   const exclusive = external.filter(({ claim }) => claim!.spec?.accessModes?.every((mode) => mode.includes("Once")));
   const hasBlockDevice = exclusive.some(({ volume }) => volume!.spec?.csi?.fsType);

@@ -3,15 +3,15 @@ import { allPortsAnnotation, isControlledBy } from "#api/index.ts";
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import { podState, type Tone } from "#dashboard/model/index.ts";
-import type { Part } from "./applications.ts";
+import type { ApplicationService } from "./applications.ts";
 
-export interface Branch {
+export interface ResourceTreeNode {
   /** Usually one object. Several Services or Ingress rules that lead to the same pods share a branch. */
-  readonly items: readonly Item[];
-  readonly children: readonly Branch[];
+  readonly items: readonly ResourceTreeItem[];
+  readonly children: readonly ResourceTreeNode[];
 }
 
-export interface Item {
+export interface ResourceTreeItem {
   readonly kind: string;
   readonly name: string;
   /** In the API's own words, such as `Running · m1` or `10.43.0.7:80`. */
@@ -19,9 +19,9 @@ export interface Item {
   readonly tone?: Tone;
 }
 
-export function treeOf(part: Part, replicaSets: readonly ReplicaSet[]): Branch {
+export function resourceTreeOf(part: ApplicationService, replicaSets: readonly ReplicaSet[]): ResourceTreeNode {
   const { resource, workload, services, routes, pods, tone, counts } = part;
-  const podBranch = (pod: Pod): Branch => {
+  const podBranch = (pod: Pod): ResourceTreeNode => {
     const state = part.stranded.includes(pod) ? ({ status: "Unknown", tone: "bad" } as const) : podState(pod);
     const note = [state.status, pod.spec?.nodeName].filter(Boolean).join(" · ");
     return { items: [{ kind: "Pod", name: pod.metadata.name!, note, tone: state.tone }], children: [] };
@@ -29,7 +29,7 @@ export function treeOf(part: Part, replicaSets: readonly ReplicaSet[]): Branch {
   const sets = replicaSets
     .filter((set) => isControlledBy(set, workload))
     .filter((set) => set.spec?.replicas || pods.some((pod) => isControlledBy(pod, set)));
-  const setBranch = (set: ReplicaSet): Branch => {
+  const setBranch = (set: ReplicaSet): ResourceTreeNode => {
     const revision = set.metadata.annotations?.["deployment.kubernetes.io/revision"];
     return {
       items: [{ kind: "ReplicaSet", name: set.metadata.name!, note: revision ? `#${revision}` : "" }],
@@ -37,7 +37,7 @@ export function treeOf(part: Part, replicaSets: readonly ReplicaSet[]): Branch {
     };
   };
   const direct = pods.filter((pod) => !sets.some((set) => isControlledBy(pod, set)));
-  const own: Branch = {
+  const own: ResourceTreeNode = {
     items: [{ kind: resource.kind, name: workload.metadata.name!, note: counts?.join(" / ") ?? "", tone }],
     children: [...sets.map(setBranch), ...direct.map(podBranch)],
   };
@@ -51,10 +51,10 @@ export function treeOf(part: Part, replicaSets: readonly ReplicaSet[]): Branch {
   return above(rules, above(routedFirst.map(serviceItem), own));
 }
 
-const above = (items: readonly Item[], child: Branch): Branch =>
+const above = (items: readonly ResourceTreeItem[], child: ResourceTreeNode): ResourceTreeNode =>
   items.length === 0 ? child : { items, children: [child] };
 
-function serviceItem({ metadata, spec: { type, clusterIP, ports = [] } = {} }: Service): Item {
+function serviceItem({ metadata, spec: { type, clusterIP, ports = [] } = {} }: Service): ResourceTreeItem {
   const portList = metadata.annotations?.[allPortsAnnotation] ? "1–65535" : ports.map(({ port }) => port).join(", ");
   const note = [clusterIP === "None" ? "Headless" : type, portList];
   return { kind: "Service", name: metadata.name!, note: note.filter(Boolean).join(" · ") };

@@ -1,12 +1,12 @@
 /** Lists an application's persistent data, with the newest backup of each volume. */
-import { hostMountsOf, isInDirectory, isLocalVolume, localNodeOf } from "#api/index.ts";
+import { hostMountsOf, isInDirectory, isLocalVolume, localVolumeNodeOf } from "#api/index.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim, PodSpec } from "#api/types/core.v1.ts";
-import { templateOf } from "#dashboard/model/index.ts";
+import { workloadPodTemplate } from "#dashboard/model/index.ts";
 import type { BackupSource } from "#features/backup/api/backup-sources.ts";
 import { newestCopies, timeOfBackup } from "#features/backup/api/backups.ts";
 import type { Backup, BackupRule } from "#features/backup/api/index.ts";
-import { surveyBackupSources } from "#features/backup/problems/survey.ts";
-import { type Application, belongsTo, type Part } from "./applications.ts";
+import { backupSourcesOf } from "#features/backup/problems/survey.ts";
+import { type Application, belongsToApplication, type ApplicationService } from "./applications.ts";
 
 /** Each list is undefined if the user may not read it, or if it is still loading. */
 export interface Infrastructure {
@@ -32,11 +32,11 @@ export interface DataVolume {
 /** `time` is in RFC 3339 format. `undecided` means that backups skip the volume until an administrator includes it. */
 export type LastBackup = { readonly time: string } | "none" | "excluded" | "undecided" | "unknown";
 
-export function volumesOf(application: Application, infrastructure: Infrastructure): readonly DataVolume[] {
+export function applicationVolumesOf(application: Application, infrastructure: Infrastructure): readonly DataVolume[] {
   const { namespace, parts } = application;
   const { persistentVolumeClaims: claims = [], backups = [] } = infrastructure;
   const isKnown = Object.values(infrastructure).every((list) => list !== undefined);
-  const sources = surveyBackupSources({ ...infrastructure, pods: parts.flatMap(({ pods }) => pods) });
+  const sources = backupSourcesOf({ ...infrastructure, pods: parts.flatMap(({ pods }) => pods) });
   const copies = newestCopies(backups);
   const lastBackupOf = (source: BackupSource | undefined): LastBackup => {
     if (!isKnown) return "unknown";
@@ -45,7 +45,9 @@ export function volumesOf(application: Application, infrastructure: Infrastructu
     const copy = source && copies.get(source.name);
     return copy ? { time: timeOfBackup(copy.backup) } : "none";
   };
-  const labelled = claims.filter((claim) => belongsTo(claim, application)).map(({ metadata }) => metadata.name!);
+  const labelled = claims
+    .filter((claim) => belongsToApplication(claim, application))
+    .map(({ metadata }) => metadata.name!);
   const ofClaims = [...new Set([...parts.flatMap(claimNamesOf), ...labelled])].map((name): DataVolume => {
     const { claim, volume } = findClaim(name, infrastructure);
     return {
@@ -53,7 +55,7 @@ export function volumesOf(application: Application, infrastructure: Infrastructu
       name,
       users: parts.filter((part) => claimNamesOf(part).includes(name)).map((part) => part.name),
       capacity: (claim?.status?.capacity ?? claim?.spec?.resources?.requests)?.["storage"]?.toString(),
-      node: volume && isLocalVolume(volume) ? localNodeOf(volume) : undefined,
+      node: volume && isLocalVolume(volume) ? localVolumeNodeOf(volume) : undefined,
       backup: lastBackupOf(sources.find((each) => each.id === `${namespace}/${name}` && each.volume === volume)),
     };
   });
@@ -82,10 +84,12 @@ export const claimNamesIn = (spec: PodSpec | undefined): readonly string[] =>
   (spec?.volumes ?? []).flatMap(({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName ?? []);
 
 /** A StatefulSet's claims appear only in its pods. */
-const claimNamesOf = ({ workload, pods }: Part): readonly string[] =>
-  [templateOf(workload), ...pods].flatMap((each) => claimNamesIn(each?.spec));
+const claimNamesOf = ({ workload, pods }: ApplicationService): readonly string[] =>
+  [workloadPodTemplate(workload), ...pods].flatMap((each) => claimNamesIn(each?.spec));
 
 /** Returns the paths on the node that the service writes to. */
-export const hostPathsOf = ({ workload }: Part): readonly string[] => [
-  ...new Set(hostMountsOf(templateOf(workload)?.spec).flatMap(({ path, isWritable }) => (isWritable ? [path] : []))),
+export const hostPathsOf = ({ workload }: ApplicationService): readonly string[] => [
+  ...new Set(
+    hostMountsOf(workloadPodTemplate(workload)?.spec).flatMap(({ path, isWritable }) => (isWritable ? [path] : [])),
+  ),
 ];

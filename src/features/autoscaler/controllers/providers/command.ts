@@ -1,14 +1,14 @@
 /** The `command` provider, which runs an administrator's executable to create and delete machines. */
 import { join } from "node:path";
 import type { PoolMachine } from "../facts.ts";
-import type { Provider } from "../provider.ts";
-import { joinArguments, type ProviderSettings, run } from "./join.ts";
+import type { MachineProvider } from "../provider.ts";
+import { joinArguments, type ProviderSettings, runProviderCommand } from "./join.ts";
 
-export function commandProvider(settings: ProviderSettings): Provider {
+export function commandProvider(settings: ProviderSettings): MachineProvider {
   function call(verb: string, { pool, machine }: PoolMachine, signal: AbortSignal, env: Record<string, string> = {}) {
     const { name, args = [] } = pool.spec.provider.command!;
     const command = [join(settings.folder, name), verb, machine.name, ...args];
-    return run(command, { signal, env: { KUBUN_NODE_POOL: pool.metadata.name!, ...env } });
+    return runProviderCommand(command, { signal, env: { KUBUN_NODE_POOL: pool.metadata.name!, ...env } });
   }
   return {
     create: (poolMachine, token, signal) =>

@@ -1,7 +1,7 @@
 /** The machine providers. To add one, add a file, a line here, and a field in `spec.provider`. */
 import type { NodePoolSpec } from "../../api/node-pool.ts";
 import type { PoolMachine } from "../facts.ts";
-import type { Provider } from "../provider.ts";
+import type { MachineProvider } from "../provider.ts";
 import { commandProvider } from "./command.ts";
 import type { ProviderSettings } from "./join.ts";
 import { localProvider } from "./local.ts";
@@ -11,14 +11,14 @@ import { webhookProvider } from "./webhook.ts";
 export { removeLocalMachines } from "./local.ts";
 
 /** Returns a provider that dispatches each call to the pool's configured provider. */
-export function createProviders(settings: ProviderSettings): Provider {
-  const providers: Readonly<Record<keyof NodePoolSpec["provider"], Provider>> = {
+export function createProviders(settings: ProviderSettings): MachineProvider {
+  const providers: Readonly<Record<keyof NodePoolSpec["provider"], MachineProvider>> = {
     command: commandProvider(settings),
     webhook: webhookProvider(settings),
     ssh: sshProvider(settings),
     local: localProvider(settings),
   };
-  const of = ({ pool }: PoolMachine): Provider =>
+  const of = ({ pool }: PoolMachine): MachineProvider =>
     providers[Object.keys(pool.spec.provider)[0] as keyof typeof providers];
   return {
     create: (poolMachine, token, signal) => of(poolMachine).create(poolMachine, token, signal),

@@ -24,7 +24,7 @@ export function joinArguments({ server }: ProviderSettings, { pool, machine }: P
   return ["join", server, "--role", "worker", "--node-name", machine.name, ...taints];
 }
 
-export const quote = (words: readonly string[]): string => words.map(shellQuote).join(" ");
+export const quoteShellWords = (words: readonly string[]): string => words.map(shellQuote).join(" ");
 
 /**
  * An agent that runs in the background on a machine. `agent` is its command, and `folder` holds its data, log and PID
@@ -41,10 +41,10 @@ export interface BackgroundAgent {
  */
 export function startScript({ agent, folder }: BackgroundAgent, join: readonly string[], token: string): string {
   return `
-    mkdir -p -m 700 ${quote([folder])} && cd ${quote([folder])}
+    mkdir -p -m 700 ${quoteShellWords([folder])} && cd ${quoteShellWords([folder])}
     if ! { ${isRunning}; }; then
       rm -f pid log
-      KUBUN_TOKEN=${quote([token])} setsid sh -c 'echo $$ >pid; exec "$@"' sh ${quote([...agent, ...join])} --data-dir "$PWD/data" >log 2>&1 </dev/null &
+      KUBUN_TOKEN=${quoteShellWords([token])} setsid sh -c 'echo $$ >pid; exec "$@"' sh ${quoteShellWords([...agent, ...join])} --data-dir "$PWD/data" >log 2>&1 </dev/null &
       until grep -qs "is ready" log; do
         [ ! -s pid ] || { ${isRunning}; } || { tail -n 3 log >&2; exit 1; }
         sleep 0.1
@@ -59,7 +59,7 @@ export function startScript({ agent, folder }: BackgroundAgent, join: readonly s
 export function failIfVolumesScript({ folder }: BackgroundAgent): string {
   const folders = ["volumes", "snapshots"].map((name) => `${folder}/data/kubelet/${name}`);
   return `
-    for folder in ${quote(folders)}; do
+    for folder in ${quoteShellWords(folders)}; do
       if [ -n "$(ls "$folder" 2>/dev/null)" ]; then
         echo "the machine has data in $folder; move or delete it" >&2
         exit 1
@@ -70,17 +70,17 @@ export function failIfVolumesScript({ folder }: BackgroundAgent): string {
 /** Returns a script that stops the agent and its containers and removes its files. Volumes and backups are kept. */
 export function stopScript({ agent, folder }: BackgroundAgent): string {
   return `
-    if cd ${quote([folder])} 2>/dev/null; then
+    if cd ${quoteShellWords([folder])} 2>/dev/null; then
       while ${isRunning}; do kill "$(cat pid)" || true; sleep 0.2; done
-      [ ! -e data ] || ${quote(agent)} reset --yes --data-dir "$PWD/data" </dev/null
-      [ -e data ] || { rm -f pid log && cd / && { rmdir ${quote([folder])} || true; }; }
+      [ ! -e data ] || ${quoteShellWords(agent)} reset --yes --data-dir "$PWD/data" </dev/null
+      [ -e data ] || { rm -f pid log && cd / && { rmdir ${quoteShellWords([folder])} || true; }; }
     fi`;
 }
 
 /** After a reboot the PID may belong to another process, so also check that the process writes to the agent's log. */
 const isRunning = `[ -e pid ] && [ "/proc/$(cat pid)/fd/1" -ef log ]`;
 
-export interface RunOptions {
+export interface ProviderCommandOptions {
   readonly signal?: AbortSignal;
   readonly input?: string;
   readonly env?: Readonly<Record<string, string>>;
@@ -89,7 +89,10 @@ export interface RunOptions {
 const errorLengthMax = 500;
 
 /** Rejects with the tail of the command's stderr. If `signal` is given, the caller is responsible for the timeout. */
-export async function run(command: readonly string[], { signal, input, env }: RunOptions): Promise<void> {
+export async function runProviderCommand(
+  command: readonly string[],
+  { signal, input, env }: ProviderCommandOptions,
+): Promise<void> {
   try {
     const timeoutMs = signal ? Infinity : 5 * 60_000;
     await runProgram(command, { timeoutMs, signal, input, env: { ...process.env, ...env }, stdout: "ignore" });

@@ -6,13 +6,13 @@ import { join } from "node:path";
 import { cidrOf, Semaphore } from "#lib/base/index.ts";
 import { nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import { localNetwork } from "../hosts.ts";
-import type { Provider } from "../provider.ts";
+import type { MachineProvider } from "../provider.ts";
 import {
   joinArguments,
   type ProviderSettings,
-  quote,
+  quoteShellWords,
   failIfVolumesScript,
-  run,
+  runProviderCommand,
   startScript,
   stopScript,
 } from "./join.ts";
@@ -30,21 +30,21 @@ const agentOf = (settings: Settings, name: string) => ({
   folder: join(machinesIn(settings), name),
 });
 
-export function localProvider(settings: ProviderSettings): Provider {
+export function localProvider(settings: ProviderSettings): MachineProvider {
   const wiring = new Semaphore(1);
   return {
     async create(poolMachine, token, signal) {
       const { name, host = "" } = poolMachine.machine;
       if (!Bun.which("ip")) throw new Error("the ip command is missing; install iproute2");
-      await wiring.run(() => run(["sh", "-e"], { input: connectScript(name, host), signal }));
+      await wiring.run(() => runProviderCommand(["sh", "-e"], { input: connectScript(name, host), signal }));
       masquerade();
       const pods = ["--max-pods", String(poolMachine.pool.spec.capacity["pods"] ?? 110)];
       const input = startScript(agentOf(settings, name), [...joinArguments(settings, poolMachine), ...pods], token);
-      await run(["sh", "-e"], { input, signal });
+      await runProviderCommand(["sh", "-e"], { input, signal });
     },
     delete({ machine: { name } }, signal) {
       const input = failIfVolumesScript(agentOf(settings, name)) + removeScript(settings, name);
-      return run(["sh", "-e"], { input, signal });
+      return runProviderCommand(["sh", "-e"], { input, signal });
     },
   };
 }
@@ -53,13 +53,15 @@ export function localProvider(settings: ProviderSettings): Provider {
 export async function removeLocalMachines(settings: Settings): Promise<void> {
   if (!existsSync(machinesIn(settings))) return;
   const machines = readdirSync(machinesIn(settings)).map((name) => removeScript(settings, name));
-  await run(["sh", "-e"], { input: [...machines, `ip link delete ${bridge} 2>/dev/null || true`].join("\n") });
+  await runProviderCommand(["sh", "-e"], {
+    input: [...machines, `ip link delete ${bridge} 2>/dev/null || true`].join("\n"),
+  });
   using socket = new NftSocket();
   socket.commit(new NftBatch().addTable(bridge).deleteTable(bridge));
 }
 
 function connectScript(name: string, host: string): string {
-  const namespace = quote([namespaceOf(name)]);
+  const namespace = quoteShellWords([namespaceOf(name)]);
   const device = `kubun-local${host.split(".").at(-1)}`;
   return `
     if ! ip link show ${bridge} >/dev/null 2>&1; then
@@ -77,7 +79,7 @@ function connectScript(name: string, host: string): string {
 }
 
 function removeScript(settings: Settings, name: string): string {
-  const namespace = quote([namespaceOf(name)]);
+  const namespace = quoteShellWords([namespaceOf(name)]);
   // After a reboot the network namespace is gone. Recreate it, or `agent reset` would run in the server's namespace and
   // remove the server's own network rules.
   return `

@@ -5,15 +5,22 @@
 import { createSocket } from "node:dgram";
 import { join } from "node:path";
 import type { PoolMachine } from "../facts.ts";
-import type { Provider } from "../provider.ts";
-import { joinArguments, type ProviderSettings, failIfVolumesScript, run, startScript, stopScript } from "./join.ts";
+import type { MachineProvider } from "../provider.ts";
+import {
+  joinArguments,
+  type ProviderSettings,
+  failIfVolumesScript,
+  runProviderCommand,
+  startScript,
+  stopScript,
+} from "./join.ts";
 
 const remote = { agent: ["agent"], folder: "/var/lib/kubun-pool" };
 const removeScript = failIfVolumesScript(remote) + stopScript(remote);
 const retryMs = 3_000;
 const wakePort = 9;
 
-export function sshProvider(settings: ProviderSettings): Provider {
+export function sshProvider(settings: ProviderSettings): MachineProvider {
   /** Sends the script on stdin, so that the token never appears in process arguments. */
   function ssh({ pool, machine }: PoolMachine, script: string, signal: AbortSignal): Promise<void> {
     const { user, keyFile } = pool.spec.provider.ssh!;
@@ -29,7 +36,7 @@ export function sshProvider(settings: ProviderSettings): Provider {
       machine.host!,
       user === "root" ? "sh -e" : "sudo -n sh -e",
     ];
-    return run(command, { input: script, signal });
+    return runProviderCommand(command, { input: script, signal });
   }
 
   const macOf = ({ pool, machine }: PoolMachine): string | undefined =>

@@ -1,10 +1,10 @@
 /** The `webhook` provider, which calls an administrator's server to create and delete machines. */
 import { join } from "node:path";
 import type { PoolMachine } from "../facts.ts";
-import type { Provider } from "../provider.ts";
+import type { MachineProvider } from "../provider.ts";
 import { joinArguments, type ProviderSettings } from "./join.ts";
 
-export function webhookProvider(settings: ProviderSettings): Provider {
+export function webhookProvider(settings: ProviderSettings): MachineProvider {
   async function post({ pool, machine }: PoolMachine, body: object, signal: AbortSignal): Promise<void> {
     const { url, caBundle, tokenFile } = pool.spec.provider.webhook!;
     const bearer = tokenFile && (await Bun.file(join(settings.folder, tokenFile)).text()).trim();

@@ -1,5 +1,5 @@
 /** The BackupRule kind, which includes a volume or host path in backups or excludes it (decision 0147). */
-import { defineOwnKind, described, object } from "#api/bundled/index.ts";
+import { defineBundledKind, describedString, objectProperty } from "#api/bundled/index.ts";
 import type { KubeObject } from "#api/index.ts";
 
 export interface BackupRule extends KubeObject {
@@ -12,7 +12,7 @@ export interface BackupRule extends KubeObject {
   };
 }
 
-export const { reference: backupRules, definition: backupRuleDefinition } = defineOwnKind<BackupRule>({
+export const { reference: backupRules, definition: backupRuleDefinition } = defineBundledKind<BackupRule>({
   kind: "BackupRule",
   plural: "backuprules",
   namespaced: false,
@@ -21,15 +21,15 @@ export const { reference: backupRules, definition: backupRuleDefinition } = defi
     { name: "Source", type: "string", jsonPath: ".spec.source" },
     { name: "Action", type: "string", jsonPath: ".spec.action" },
   ],
-  spec: object(
+  spec: objectProperty(
     {
       source: {
-        ...described("NAMESPACE/CLAIM, NODE:/PATH, *:/PATH for all nodes, or nfs://SERVER/PATH."),
+        ...describedString("NAMESPACE/CLAIM, NODE:/PATH, *:/PATH for all nodes, or nfs://SERVER/PATH."),
         pattern: "^([a-z0-9-]+/[a-z0-9.-]+|([a-z0-9.-]+|\\*):/.*)$",
         maxLength: 4_400,
       },
-      action: { ...described("Include or Exclude."), enum: ["Include", "Exclude"] },
-      project: described("The namespace of the Compose project that mounts the path."),
+      action: { ...describedString("Include or Exclude."), enum: ["Include", "Exclude"] },
+      project: describedString("The namespace of the Compose project that mounts the path."),
     },
     ["source", "action"],
   ),

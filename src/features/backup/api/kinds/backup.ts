@@ -2,7 +2,14 @@
  * The Backup and BackupSchedule kinds. A backup saves the store, its encryption keys, the loaded images and all local
  * volumes in restic repositories.
  */
-import { count, defineOwnKind, described, listOf, object, text } from "#api/bundled/index.ts";
+import {
+  countProperty,
+  defineBundledKind,
+  describedString,
+  arrayProperty,
+  objectProperty,
+  stringProperty,
+} from "#api/bundled/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 
@@ -187,16 +194,18 @@ const limit = (description: string, value: number): JSONSchemaProps => ({
   ...setting(description, value, 1),
   maximum: backupLimitSecondsMax,
 });
-const copies = listOf(object({ location: text, snapshotId: text }));
+const copies = arrayProperty(objectProperty({ location: stringProperty, snapshotId: stringProperty }));
 
-const target = object(
+const target = objectProperty(
   {
     location: {
-      ...described("nodes for the disks of other nodes, node:NODE:/DIRECTORY, or a restic URL without a password."),
+      ...describedString(
+        "nodes for the disks of other nodes, node:NODE:/DIRECTORY, or a restic URL without a password.",
+      ),
       pattern: "^(nodes|node:[a-z0-9.-]+:/[^,]*|(azure|b2|gs|rclone|rest|s3|sftp|swift):[^,]+)$",
       maxLength: 1_000,
     },
-    secretName: described("A Secret in kube-system with the key password and the credentials for the location."),
+    secretName: describedString("A Secret in kube-system with the key password and the credentials for the location."),
     copies: setting("With the location nodes, the number of other nodes that store each backup.", 2, 1),
     hookBudgetSeconds: limit(
       "Total time allowed for hooks, per namespace and node.",
@@ -210,7 +219,7 @@ const target = object(
   ["location", "secretName"],
 );
 
-export const { reference: backups, definition: backupDefinition } = defineOwnKind<Backup>({
+export const { reference: backups, definition: backupDefinition } = defineBundledKind<Backup>({
   kind: "Backup",
   plural: "backups",
   namespaced: false,
@@ -221,64 +230,76 @@ export const { reference: backups, definition: backupDefinition } = defineOwnKin
     { name: "Location", type: "string", jsonPath: ".spec.target.location" },
     { name: "Verified", type: "date", jsonPath: ".status.verification.time" },
   ],
-  spec: object(
+  spec: objectProperty(
     {
       target,
-      scheduleName: described("The schedule that created the backup, and whose retention policy deletes it."),
-      verificationRequest: described("Set a new value to make the cluster read and check all data in the backup."),
+      scheduleName: describedString("The schedule that created the backup, and whose retention policy deletes it."),
+      verificationRequest: describedString(
+        "Set a new value to make the cluster read and check all data in the backup.",
+      ),
       recreate: { type: "boolean", description: "Recreate the repositories if they are missing from the target." },
       discard: { type: "boolean", description: "Delete the backup's data, and then this object." },
     },
     ["target"],
   ),
-  status: object({
+  status: objectProperty({
     phase: { type: "string", enum: [...backupPhases] },
-    message: text,
-    errors: listOf(text),
-    attempts: count,
-    sequence: count,
-    passwordGeneration: text,
-    startTime: text,
-    completionTime: text,
-    repositories: listOf(object({ location: text, name: text, keyDigest: text })),
-    keyMismatchError: text,
-    volumes: listOf(
-      object({
-        name: text,
-        claim: text,
-        claimUid: text,
-        hostPath: object({ path: text, singleFile: { type: "boolean" }, movable: { type: "boolean" } }),
+    message: stringProperty,
+    errors: arrayProperty(stringProperty),
+    attempts: countProperty,
+    sequence: countProperty,
+    passwordGeneration: stringProperty,
+    startTime: stringProperty,
+    completionTime: stringProperty,
+    repositories: arrayProperty(
+      objectProperty({ location: stringProperty, name: stringProperty, keyDigest: stringProperty }),
+    ),
+    keyMismatchError: stringProperty,
+    volumes: arrayProperty(
+      objectProperty({
+        name: stringProperty,
+        claim: stringProperty,
+        claimUid: stringProperty,
+        hostPath: objectProperty({
+          path: stringProperty,
+          singleFile: { type: "boolean" },
+          movable: { type: "boolean" },
+        }),
         external: { type: "boolean" },
         released: { type: "boolean" },
-        node: text,
-        group: text,
-        capacityBytes: count,
-        sizeBytes: count,
+        node: stringProperty,
+        group: stringProperty,
+        capacityBytes: countProperty,
+        sizeBytes: countProperty,
         copies,
       }),
     ),
-    skipped: listOf(object({ source: text, reason: { type: "string", enum: [...skipReasons] } })),
+    skipped: arrayProperty(
+      objectProperty({ source: stringProperty, reason: { type: "string", enum: [...skipReasons] } }),
+    ),
     state: copies,
     objects: copies,
     images: copies,
-    sizeBytes: count,
-    addedBytes: count,
-    verification: object({
-      request: text,
-      sequence: count,
-      time: text,
-      error: text,
-      keyMismatchError: text,
-      failedRepositories: listOf(object({ location: text, name: text })),
+    sizeBytes: countProperty,
+    addedBytes: countProperty,
+    verification: objectProperty({
+      request: stringProperty,
+      sequence: countProperty,
+      time: stringProperty,
+      error: stringProperty,
+      keyMismatchError: stringProperty,
+      failedRepositories: arrayProperty(objectProperty({ location: stringProperty, name: stringProperty })),
     }),
     lostCopies: copies,
-    lostAtSequence: count,
-    uncheckedRepositories: listOf(object({ location: text, name: text, error: text })),
-    discardError: text,
+    lostAtSequence: countProperty,
+    uncheckedRepositories: arrayProperty(
+      objectProperty({ location: stringProperty, name: stringProperty, error: stringProperty }),
+    ),
+    discardError: stringProperty,
   }),
 });
 
-export const { reference: backupSchedules, definition: backupScheduleDefinition } = defineOwnKind<BackupSchedule>({
+export const { reference: backupSchedules, definition: backupScheduleDefinition } = defineBundledKind<BackupSchedule>({
   kind: "BackupSchedule",
   plural: "backupschedules",
   namespaced: false,
@@ -289,12 +310,12 @@ export const { reference: backupSchedules, definition: backupScheduleDefinition 
     { name: "Suspend", type: "boolean", jsonPath: ".spec.suspend" },
     { name: "Last success", type: "date", jsonPath: ".status.lastSuccessfulTime" },
   ],
-  spec: object(
+  spec: objectProperty(
     {
-      schedule: described("When to back up, in CronJob syntax (UTC). The first backup starts immediately."),
+      schedule: describedString("When to back up, in CronJob syntax (UTC). The first backup starts immediately."),
       target,
       keep: {
-        ...object({
+        ...objectProperty({
           last: setting("Number of most recent backups to keep.", 3, 1),
           daily: setting("Number of daily backups to keep.", 7),
           weekly: setting("Number of weekly backups to keep.", 4),
@@ -307,12 +328,12 @@ export const { reference: backupSchedules, definition: backupScheduleDefinition 
     },
     ["schedule", "target"],
   ),
-  status: object({
-    message: text,
-    lastScheduleTime: text,
-    lastSuccessfulTime: text,
-    lastVerificationTime: text,
-    nextScheduleTime: text,
-    overdueTime: text,
+  status: objectProperty({
+    message: stringProperty,
+    lastScheduleTime: stringProperty,
+    lastSuccessfulTime: stringProperty,
+    lastVerificationTime: stringProperty,
+    nextScheduleTime: stringProperty,
+    overdueTime: stringProperty,
   }),
 });

@@ -1,5 +1,12 @@
 /** The Restore kind, which restores part of a Backup into the running cluster. */
-import { defineOwnKind, described, immutable, listOf, object, text } from "#api/bundled/index.ts";
+import {
+  defineBundledKind,
+  describedString,
+  immutableSpecRule,
+  arrayProperty,
+  objectProperty,
+  stringProperty,
+} from "#api/bundled/index.ts";
 import type { KubeObject } from "#api/index.ts";
 
 export interface Restore extends KubeObject {
@@ -48,7 +55,7 @@ export interface RestoreStatus {
   readonly directories?: readonly string[];
 }
 
-export const { reference: restores, definition: restoreDefinition } = defineOwnKind<Restore>({
+export const { reference: restores, definition: restoreDefinition } = defineBundledKind<Restore>({
   kind: "Restore",
   plural: "restores",
   namespaced: false,
@@ -59,16 +66,16 @@ export const { reference: restores, definition: restoreDefinition } = defineOwnK
     { name: "Message", type: "string", jsonPath: ".status.message" },
   ],
   spec: {
-    ...object(
+    ...objectProperty(
       {
-        backupName: described("The name of the Backup."),
+        backupName: describedString("The name of the Backup."),
         volumes: {
-          ...listOf(
-            object(
+          ...arrayProperty(
+            objectProperty(
               {
-                source: described("The volume in the backup."),
-                volumeName: described("The PersistentVolume to restore it to."),
-                claimUid: described(
+                source: describedString("The volume in the backup."),
+                volumeName: describedString("The PersistentVolume to restore it to."),
+                claimUid: describedString(
                   "The UID of the claim that receives the files. Required to restore to another namespace.",
                 ),
               },
@@ -78,20 +85,25 @@ export const { reference: restores, definition: restoreDefinition } = defineOwnK
           minItems: 1,
           maxItems: 1_000,
         },
-        hostPath: object(
+        hostPath: objectProperty(
           {
-            source: described("The volume or host path in the backup."),
-            path: { ...described("The directory or file to restore it to."), pattern: "^/." },
+            source: describedString("The volume or host path in the backup."),
+            path: { ...describedString("The directory or file to restore it to."), pattern: "^/." },
           },
           ["source", "path"],
         ),
-        node: described("The node to restore to. Defaults to the volumes' node, or a node where their pods fit."),
+        node: describedString("The node to restore to. Defaults to the volumes' node, or a node where their pods fit."),
         policy: {
-          ...described("Always, Missing (only if the files are missing), or NodeLost (only if the node is down)."),
+          ...describedString(
+            "Always, Missing (only if the files are missing), or NodeLost (only if the node is down).",
+          ),
           enum: ["Always", "Missing", "NodeLost"],
         },
-        namespace: object(
-          { source: described("The namespace in the backup."), name: described("The namespace to restore to.") },
+        namespace: objectProperty(
+          {
+            source: describedString("The namespace in the backup."),
+            name: describedString("The namespace to restore to."),
+          },
           ["source", "name"],
         ),
         images: { type: "boolean", description: "Load the images in the backup." },
@@ -104,15 +116,15 @@ export const { reference: restores, definition: restoreDefinition } = defineOwnK
       { required: ["namespace"] },
       { required: ["images"] },
     ],
-    ...immutable("a restore"),
+    ...immutableSpecRule("a restore"),
   },
-  status: object({
+  status: objectProperty({
     phase: { type: "string", enum: [...restorePhases] },
-    message: text,
-    error: text,
-    warnings: listOf(text),
-    lastTransitionTime: text,
-    node: text,
-    directories: listOf(text),
+    message: stringProperty,
+    error: stringProperty,
+    warnings: arrayProperty(stringProperty),
+    lastTransitionTime: stringProperty,
+    node: stringProperty,
+    directories: arrayProperty(stringProperty),
   }),
 });

@@ -5,7 +5,7 @@ import type { Io } from "#cli/index.ts";
 import { sourceIdOf } from "../volume/rules.ts";
 import { restoreClaim } from "./claim.ts";
 import { restoreToHostPath } from "./host-path.ts";
-import type { PartOptions } from "./run.ts";
+import type { PartialRestoreOptions } from "./run.ts";
 
 const { persistentVolumeClaims: claims, persistentVolumes: volumes } = resourceReferences;
 
@@ -14,7 +14,7 @@ export async function restoreSource(
   io: Io,
   argument: string,
   backupName: string | undefined,
-  options: PartOptions,
+  options: PartialRestoreOptions,
 ): Promise<number> {
   const { client, namespace: usualNamespace } = await openSession(io, options);
   const id = sourceIdOf(argument, usualNamespace, options);

@@ -1,6 +1,14 @@
 /** Restores one PersistentVolumeClaim into the running cluster. */
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
-import { controllerOf, groupOf, isConditionTrue, keyOf, localNodeOf, mustRestartFor, usesVolume } from "#api/index.ts";
+import {
+  controllerOf,
+  volumeGroupOf,
+  isConditionTrue,
+  keyOf,
+  localVolumeNodeOf,
+  mustRestartFor,
+  usesVolume,
+} from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { localVolumeOf } from "#cli/commands/index.ts";
 import { awaitStoppedPods, checkNodeIsReady, openSession } from "#cli/connection/index.ts";
@@ -9,7 +17,7 @@ import { restorableVolumes } from "../../api/backups.ts";
 import type { Backup, SavedVolume } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
 import { newClaim } from "./new-claim.ts";
-import { chooseBackup, describeBackup, type PartOptions, reportRestores, runRestore } from "./run.ts";
+import { chooseBackup, describeBackup, type PartialRestoreOptions, reportRestores, runRestore } from "./run.ts";
 
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
 
@@ -18,7 +26,7 @@ export async function restoreClaim(
   io: Io,
   claimName: string,
   backupName: string | undefined,
-  options: PartOptions,
+  options: PartialRestoreOptions,
 ): Promise<number> {
   const { client, namespace: sourceNamespace } = await openSession(io, options);
   await checkNodeIsReady(client, options.node);
@@ -52,7 +60,7 @@ export async function restoreClaim(
   const { wanted, question, isLost } = await planReplacement(client, { volume, saved, backup }, options);
   if (!options.yes && !(await isConfirmed(io, question))) return 1;
   const kept = isLost
-    ? `If ${localNodeOf(volume)} comes back, its files are kept but not mounted.`
+    ? `If ${localVolumeNodeOf(volume)} comes back, its files are kept but not mounted.`
     : "Its previous files are kept.";
   const restore = await runRestore(io, client, { ...spec, volumes: wanted });
   if (restore.status!.phase === "Succeeded")
@@ -77,16 +85,16 @@ async function planReplacement(
     saved,
     backup,
   }: { readonly volume: PersistentVolume; readonly saved: SavedVolume; readonly backup: Backup },
-  { node, force }: PartOptions,
+  { node, force }: PartialRestoreOptions,
 ) {
-  const oldNode = localNodeOf(volume);
+  const oldNode = localVolumeNodeOf(volume);
   const isLost = !isConditionTrue((await ifFound(client.get(nodes, { name: oldNode })))?.status?.conditions, "Ready");
   const leaves = isLost || (node !== undefined && node !== oldNode);
   const [all, neighbours] = await Promise.all([
     client.list(volumes, {}),
     client.list(pods, { namespace: volume.spec!.claimRef!.namespace! }),
   ]);
-  const group = groupOf(volume, leaves ? all.items : [], neighbours.items);
+  const group = volumeGroupOf(volume, leaves ? all.items : [], neighbours.items);
   const wanted = group.volumes.map((each) => {
     const volumeName = each.metadata.name!;
     if (each === volume) return { source: saved.name, volumeName, claimUid: each.spec!.claimRef!.uid };

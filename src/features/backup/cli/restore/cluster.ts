@@ -3,16 +3,16 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { hostPathId } from "#api/index.ts";
 import {
-  loadInstall,
-  type NodeChoice,
+  loadInstallModule,
+  type MissingNodePolicy,
   type NodeComposition,
   type NodeSettings,
-  type OtherNode,
+  type FormerNode,
   planRestore,
   resolveConfig,
   restoreNode,
 } from "#app/index.ts";
-import { askAboutNodes, describeNodes, formatNodes, restoredAccessWarning } from "#cli/commands/index.ts";
+import { promptForMissingNodes, describeNodes, formatNodes, restoredAccessWarning } from "#cli/commands/index.ts";
 import { installNode, up } from "#cli/commands/node/index.ts";
 import { type Io, UsageError, withProgress } from "#cli/index.ts";
 import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
@@ -22,16 +22,16 @@ import {
   repositoryHostOf,
   type SavedVolume,
   snapshotContents,
-  tagOf,
+  snapshotTagOf,
   targetOnNode,
 } from "#features/backup/api/index.ts";
-import { openLocation, readClusterSnapshot, writeFileDurably } from "#store/cluster-snapshot/index.ts";
-import { shellWord } from "#lib/base/index.ts";
+import { openSnapshotLocation, readClusterSnapshot, writeFileDurably } from "#store/cluster-snapshot/index.ts";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { stateFiles, writePendingRestore } from "../../app/pending-restore.ts";
 import { describeSkipped } from "../backups.ts";
-import { isEarly, openSource, type SourceOptions } from "../source.ts";
+import { isEarlyStateSnapshot, openRestoreSource, type RestoreSourceOptions } from "../source.ts";
 
-export interface DisasterOptions extends SourceOptions, NodeChoice {
+export interface ClusterRestoreOptions extends RestoreSourceOptions, MissingNodePolicy {
   readonly output?: "table" | "json" | "yaml";
   readonly install?: boolean;
   /** False with `--no-start`. */
@@ -43,10 +43,10 @@ export async function restoreCluster(
   io: Io,
   composition: NodeComposition,
   name: string | undefined,
-  options: DisasterOptions,
+  options: ClusterRestoreOptions,
   settings: NodeSettings,
 ): Promise<number> {
-  if (options.install) (await loadInstall()).checkCanInstall();
+  if (options.install) (await loadInstallModule()).checkCanInstall();
   await composition.checkConfig(await resolveConfig(settings));
   if (!(await writeDataDirectory(io, name, options, settings))) return 1;
   if (options.install) return installNode(io, composition, { settings });
@@ -60,26 +60,26 @@ export async function restoreCluster(
 async function writeDataDirectory(
   io: Io,
   name: string | undefined,
-  options: DisasterOptions,
+  options: ClusterRestoreOptions,
   settings: NodeSettings,
 ): Promise<boolean> {
   const { dataDirectory, nodeName } = await resolveConfig(settings);
-  using source = await openSource(io, options);
-  const named = source.states.filter((each) => name === undefined || tagOf(each, "backup") === name);
-  const snapshot = named.findLast((each) => !isEarly(each)) ?? named.at(-1);
+  using source = await openRestoreSource(io, options);
+  const named = source.states.filter((each) => name === undefined || snapshotTagOf(each, "backup") === name);
+  const snapshot = named.findLast((each) => !isEarlyStateSnapshot(each)) ?? named.at(-1);
   if (snapshot === undefined)
     throw new UsageError(`there is no backup ${name} in ${source.url}; see "agent backup list --from"`);
   if (snapshot !== named.at(-1)) {
     io.error(
-      `Warning: ${tagOf(named.at(-1)!, "backup")} has a newer copy of the store, but did not finish. Pass its name to restore it instead.\n`,
+      `Warning: ${snapshotTagOf(named.at(-1)!, "backup")} has a newer copy of the store, but did not finish. Pass its name to restore it instead.\n`,
     );
   }
   if (isInFuture(snapshot.time, Date.now())) {
-    io.error(`Warning: ${tagOf(snapshot, "backup")} is dated in the future. Check this machine's clock.\n`);
+    io.error(`Warning: ${snapshotTagOf(snapshot, "backup")} is dated in the future. Check this machine's clock.\n`);
   }
   const state = join(source.folder, snapshotContents.state);
   // Unlike `restic restore`, a dump does not trust file names, links or modes from the repository.
-  await withProgress(io, `reading ${tagOf(snapshot, "backup")}`, async () => {
+  await withProgress(io, `reading ${snapshotTagOf(snapshot, "backup")}`, async () => {
     for (const file of [stateFiles.store, stateFiles.keys, stateFiles.backup]) {
       await writeFileDurably(
         join(state, file),
@@ -87,17 +87,17 @@ async function writeDataDirectory(
       );
     }
   });
-  const store = await openLocation(state, {}).read(stateFiles.store, readClusterSnapshot);
+  const store = await openSnapshotLocation(state, {}).read(stateFiles.store, readClusterSnapshot);
   const saved = JSON.parse(readFileSync(join(state, stateFiles.backup), "utf8")) as Backup;
 
   const given = { dataDirectory, nodeName, missingNodes: options.missingNodes, exclude: options.exclude };
   const planned = await planRestore(store, given);
   // `restoreNode` will then fail with an error that lists the flags to pass.
   if (!planned.isDecided && !io.canAsk) io.error(formatNodes(planned.nodes));
-  const choice = !planned.isDecided && io.canAsk ? await askAboutNodes(io, planned.nodes) : {};
+  const choice = !planned.isDecided && io.canAsk ? await promptForMissingNodes(io, planned.nodes) : {};
   if (choice === undefined) return false;
 
-  const from = tagOf(snapshot, "location");
+  const from = snapshotTagOf(snapshot, "location");
   const to = source.url.startsWith("/") ? targetOnNode(nodeName, source.url) : source.url;
   const host = repositoryHostOf(from);
   const { nodes } = await planRestore(store, { ...given, ...choice });
@@ -128,10 +128,10 @@ async function writeDataDirectory(
 }
 
 /** Describes which directories the restore creates on this machine, and which backed-up volumes it skips. */
-function describeOtherVolumes({ status }: Backup, nodeName: string, others: readonly OtherNode[]): string {
+function describeOtherVolumes({ status }: Backup, nodeName: string, others: readonly FormerNode[]): string {
   const lineOf = ({ name, claim, node, hostPath, external }: SavedVolume): string => {
     if (external) {
-      const command = `agent volume restore ${shellWord(claim || name)} --path DIRECTORY --node ${nodeName}`;
+      const command = `agent volume restore ${shellQuoteIfNeeded(claim || name)} --path DIRECTORY --node ${nodeName}`;
       return `${claim || name} is on external storage and is not restored. To get the backed-up files, run "${command}".`;
     }
     const isAwaited = others.some((each) => each.name === node && !each.isExcluded);
@@ -140,7 +140,7 @@ function describeOtherVolumes({ status }: Backup, nodeName: string, others: read
     const info = statSync(path, { throwIfNoEntry: false });
     if (info === undefined || (info.isDirectory() && readdirSync(path).every((entry) => entry === "lost+found")))
       return `${path} will be restored on this machine.`;
-    const command = `agent volume restore ${shellWord(claim || hostPathId(nodeName, path))}`;
+    const command = `agent volume restore ${shellQuoteIfNeeded(claim || hostPathId(nodeName, path))}`;
     return `Warning: ${path} exists and will not be overwritten. To replace it with the backup, run "${command}".`;
   };
   const lines = (status!.volumes ?? []).map(lineOf).filter(Boolean);

@@ -8,7 +8,7 @@ import {
   isNodeReady,
   isSystemPath,
   keyOf,
-  localNodeOf,
+  localVolumeNodeOf,
   normalizeHostPath,
   parseHostPathId,
   pathsOverlap,
@@ -20,7 +20,7 @@ import { type Io, isConfirmed, UsageError } from "#cli/index.ts";
 import { hasChangedNamespace } from "../../api/backup-sources.ts";
 import { restorableVolumes } from "../../api/backups.ts";
 import type { Backup, SavedVolume } from "../../api/kinds/backup.ts";
-import { chooseBackup, describeBackup, type PartOptions, reportRestores, runRestore } from "./run.ts";
+import { chooseBackup, describeBackup, type PartialRestoreOptions, reportRestores, runRestore } from "./run.ts";
 
 const { nodes, pods } = resourceReferences;
 
@@ -33,7 +33,7 @@ export async function restoreToHostPath(
     backupName,
     volume,
   }: { readonly id: string; readonly backupName: string | undefined; readonly volume?: PersistentVolume },
-  options: PartOptions,
+  options: PartialRestoreOptions,
 ): Promise<number> {
   await checkNodeIsReady(client, options.node);
   const named = parseHostPathId(id);
@@ -55,7 +55,7 @@ export async function restoreToHostPath(
   if (path === undefined)
     throw new UsageError(`cannot restore directly to ${id}; specify a directory on a node with --path`);
   if (isSystemPath(path)) throw new UsageError(`${path} is a system path; specify another directory with --path`);
-  const ofVolume = volume && nodeNames.has(localNodeOf(volume)) ? localNodeOf(volume) : undefined;
+  const ofVolume = volume && nodeNames.has(localVolumeNodeOf(volume)) ? localVolumeNodeOf(volume) : undefined;
   const node = options.node ?? named?.nodeName ?? ofVolume ?? saved.node;
   if (!isNodeReady(allNodes.find(({ metadata }) => metadata.name === node))) {
     throw new UsageError(`the node ${node} is not ready; choose another with --node`);

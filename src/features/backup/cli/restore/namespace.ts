@@ -3,13 +3,20 @@ import { openSession } from "#cli/connection/index.ts";
 import { type Io, UsageError } from "#cli/index.ts";
 import { isCopyLost } from "../../api/backups.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
-import { chooseBackup, describeBackup, followRestore, type PartOptions, reportRestores, runRestore } from "./run.ts";
+import {
+  chooseBackup,
+  describeBackup,
+  followRestore,
+  type PartialRestoreOptions,
+  reportRestores,
+  runRestore,
+} from "./run.ts";
 
 /** Returns the exit code. */
 export async function restoreNamespace(
   io: Io,
   backupName: string | undefined,
-  options: PartOptions & { readonly namespace: string },
+  options: PartialRestoreOptions & { readonly namespace: string },
 ): Promise<number> {
   const { namespace: source, as: name = source } = options;
   if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name)) throw new UsageError(`${name} is not a valid namespace name`);

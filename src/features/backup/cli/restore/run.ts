@@ -5,12 +5,18 @@ import { awaitObject, type ConnectionOptions } from "#cli/connection/index.ts";
 import { type Io, UsageError } from "#cli/index.ts";
 import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
 import { equalJson } from "#lib/base/index.ts";
-import { endedBackups, hasRestoreEnded, isBackupDamaged, isOmission, timeOfBackup } from "../../api/backups.ts";
+import {
+  finishedBackups,
+  isRestoreFinished,
+  isBackupDamaged,
+  isNotRestoredWarning,
+  timeOfBackup,
+} from "../../api/backups.ts";
 import { type Backup, backups } from "../../api/kinds/backup.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
 import { findBackup } from "../backups.ts";
 
-export interface PartOptions extends ConnectionOptions {
+export interface PartialRestoreOptions extends ConnectionOptions {
   readonly output?: "table" | "json" | "yaml";
   readonly as?: string;
   readonly node?: string;
@@ -31,7 +37,7 @@ export async function chooseBackup(
 ): Promise<Backup> {
   const newest = await findBackup(client, name, fits, what);
   if (name !== undefined || !isBackupDamaged(newest)) return newest;
-  const other = endedBackups((await client.list(backups, {})).items).find(
+  const other = finishedBackups((await client.list(backups, {})).items).find(
     (each) => fits(each) && !isBackupDamaged(each),
   );
   if (other === undefined) return newest;
@@ -47,7 +53,7 @@ export const describeBackup = (backup: Backup): string =>
 /** Follows the same restore instead of starting another, if an interrupted command has left it running. */
 export async function runRestore(io: Io, client: Client, spec: Restore["spec"]): Promise<Restore> {
   const isSame = (each: Restore) => equalJson({ policy: "Always", ...each.spec }, { policy: "Always", ...spec });
-  const running = (await client.list(restores, {})).items.find((each) => !hasRestoreEnded(each) && isSame(each));
+  const running = (await client.list(restores, {})).items.find((each) => !isRestoreFinished(each) && isSame(each));
   return followRestore(
     io,
     client,
@@ -58,7 +64,7 @@ export async function runRestore(io: Io, client: Client, spec: Restore["spec"]):
 export async function followRestore(io: Io, client: Client, restore: Restore): Promise<Restore> {
   const ended = await awaitObject(io, client, restores, restore, {
     activity: "restoring",
-    isDone: hasRestoreEnded,
+    isDone: isRestoreFinished,
     progressOf: ({ status }) => status?.error ?? status?.message,
     warningOf: ({ metadata, status }) =>
       status?.error &&
@@ -70,16 +76,21 @@ export async function followRestore(io: Io, client: Client, restore: Restore): P
 }
 
 /** Returns the exit code. */
-export function reportRestores(io: Io, all: readonly Restore[], { output }: PartOptions, success: string): number {
+export function reportRestores(
+  io: Io,
+  all: readonly Restore[],
+  { output }: PartialRestoreOptions,
+  success: string,
+): number {
   const failed = all.filter(({ status }) => status!.phase === "Failed");
   const warnings = all.flatMap(({ status }) => status!.warnings ?? []);
-  const isComplete = failed.length === 0 && !warnings.some(isOmission);
+  const isComplete = failed.length === 0 && !warnings.some(isNotRestoredWarning);
   if (isDataFormat(output)) io.out(formatData(all, output));
   else if (isComplete) io.out(success);
   for (const warning of warnings) io.error(`Warning: ${oneLine(warning)}\n`);
   for (const { metadata, status } of failed)
     io.error(`error: restore/${metadata.name} failed: ${oneLine(status!.error!)}\n`);
-  if (warnings.some(isOmission))
+  if (warnings.some(isNotRestoredWarning))
     io.error("error: some objects were not restored. Fix the causes, and run this command again to add them.\n");
   return isComplete ? 0 : 1;
 }

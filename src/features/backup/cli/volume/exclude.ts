@@ -1,5 +1,5 @@
 import { defineCommand } from "#cli/index.ts";
-import { decideBackup } from "./rules.ts";
+import { setBackupRule } from "./rules.ts";
 
 export const volumeExcludeCommand = defineCommand(
   "exclude <volume>",
@@ -10,4 +10,4 @@ export const volumeExcludeCommand = defineCommand(
   .outputs("table", "json", "yaml")
   .connected()
   .examples("agent volume exclude shop/uploads", "agent volume exclude m1:/srv/media")
-  .runs((io, argument, options) => decideBackup(io, "Exclude", argument, options));
+  .runs((io, argument, options) => setBackupRule(io, "Exclude", argument, options));

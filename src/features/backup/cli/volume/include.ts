@@ -1,5 +1,5 @@
 import { defineCommand } from "#cli/index.ts";
-import { decideBackup } from "./rules.ts";
+import { setBackupRule } from "./rules.ts";
 
 export const volumeIncludeCommand = defineCommand(
   "include <volume>",
@@ -10,4 +10,4 @@ export const volumeIncludeCommand = defineCommand(
   .outputs("table", "json", "yaml")
   .connected()
   .examples("agent volume include shop/uploads", "agent volume include m1:/srv/media")
-  .runs((io, argument, options) => decideBackup(io, "Include", argument, options));
+  .runs((io, argument, options) => setBackupRule(io, "Include", argument, options));

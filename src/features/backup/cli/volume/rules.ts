@@ -1,6 +1,6 @@
 /** Implements `agent volume include` and `agent volume exclude`, which write BackupRules. */
 import { resolve } from "node:path";
-import { type Client, ifAbsent, resourceReferences } from "#api/client/index.ts";
+import { type Client, ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import { hostPathId, isSystemPath, parseHostPathId } from "#api/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
 import {
@@ -12,7 +12,7 @@ import {
 } from "#cli/connection/index.ts";
 import { type Io, UsageError } from "#cli/index.ts";
 import { formatData, isDataFormat } from "#cli/output/index.ts";
-import { isWithin, shellWord } from "#lib/base/index.ts";
+import { isWithin, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import {
   type BackupRule,
   backupRules,
@@ -26,7 +26,7 @@ import {
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
 const merge = { type: "merge" } as const;
 
-export async function decideBackup(
+export async function setBackupRule(
   io: Io,
   action: BackupRule["spec"]["action"],
   argument: string,
@@ -51,7 +51,7 @@ export async function decideBackup(
   }
   const wanted = newBackupRule({ source: id, action });
   const rule =
-    (await ifAbsent(client.create(backupRules, wanted))) ??
+    (await ignoreAlreadyExists(client.create(backupRules, wanted))) ??
     (await client.patch(backupRules, { name: wanted.metadata.name! }, { spec: wanted.spec }, merge));
   if (isDataFormat(options.output)) return io.out(formatData(rule, options.output));
   io.out(
@@ -82,7 +82,7 @@ async function checkHostPath(
   );
   if (action === "Exclude" && outer !== undefined) {
     throw new UsageError(
-      `${id} is backed up as part of ${outer.id}; exclude that first with "agent volume exclude ${shellWord(outer.id)}"`,
+      `${id} is backed up as part of ${outer.id}; exclude that first with "agent volume exclude ${shellQuoteIfNeeded(outer.id)}"`,
     );
   }
 }

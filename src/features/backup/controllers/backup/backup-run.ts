@@ -10,21 +10,21 @@
  */
 import { ifFound, resourceReferences } from "#api/client/index.ts";
 import { clusterImages, formatTime, hostPathId, isReason, storageBytes } from "#api/index.ts";
-import { errorMessage, repeat, Semaphore, within } from "#lib/base/index.ts";
+import { errorMessage, repeat, Semaphore, raceTimeout } from "#lib/base/index.ts";
 import { type BackupSource, claimOfVolume } from "../../api/backup-sources.ts";
 import {
   clusterRepository,
   earlyStateTag,
   repositoryHostOf,
   savedPathAnnotation,
-  type SaveJob,
-  type SaveOutcome,
-  sequenceOf,
+  type VolumeBackupJob,
+  type VolumeBackupResult,
+  backupSequenceOf,
   sequenceOfSnapshot,
   snapshotContents,
 } from "../../api/backups.ts";
-import { generationOf } from "../../api/generations.ts";
-import { saveOutcomeSchema } from "../../api/job-reports.ts";
+import { passwordGenerationOf } from "../../api/generations.ts";
+import { volumeBackupResultSchema } from "../../api/job-reports.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";
 import {
   type Backup,
@@ -38,25 +38,25 @@ import {
   type SnapshotCopy,
 } from "../../api/kinds/backup.ts";
 import { restores } from "../../api/kinds/restore.ts";
-import type { OpenRepository, Repository, Saved, SaveOptions } from "../../restic/index.ts";
-import { judgeCopies } from "../copy-check/plan.ts";
-import { timeoutOf, withDeadline } from "../deadline.ts";
+import type { OpenRepository, Repository, ResticBackupSummary, SaveOptions } from "../../restic/index.ts";
+import { copyCheckStatusOf } from "../copy-check/plan.ts";
+import { backupTimeoutOf, withDeadline } from "../deadline.ts";
 import type { BackupContext, SkippedImage } from "../engine.ts";
-import { labelOf, Repositories, runJob, SubstitutionError } from "../repositories.ts";
-import { patchStatus, uidTagOf } from "../status.ts";
+import { describeRepository, Repositories, runKubeletJob, RepositoryMismatchError } from "../repositories.ts";
+import { patchBackupStatus, uidTagOf } from "../status.ts";
 import { UnreachableNodes } from "../unreachable-nodes.ts";
 import { exportObjects } from "./export-objects.ts";
 import { inspectPaths } from "./inspect-paths.ts";
 import {
   copiedRepositories,
-  describeUnsaved,
+  describeUnsavedSource,
   describeUnsavedImage,
-  groupsOf,
+  groupBackupSources,
   keyOfRepository,
   mayRecreateTarget,
-  type NodePlan,
+  type NodeBackupPlan,
   planBackup,
-  planImages,
+  planImageBackup,
   snapshotsOf,
   type SourceGroup,
   volumeToSave,
@@ -113,7 +113,7 @@ export class BackupRun {
       sequence,
       startTime: formatTime(world.clock.now()),
     } as const;
-    await patchStatus(client, this.#backup, begun);
+    await patchBackupStatus(client, this.#backup, begun);
     const stopProgress = this.#showProgress();
     try {
       return await this.#saveAll(begun);
@@ -133,8 +133,8 @@ export class BackupRun {
       throw new Error('"agent rotate-credentials" is replacing the backup password');
     using repositories = await Repositories.open(this.#context, target);
     const { generation: passwordGeneration } = repositories;
-    if (passwordGeneration !== generationOf(this.#backup))
-      await patchStatus(client, this.#backup, { passwordGeneration });
+    if (passwordGeneration !== passwordGenerationOf(this.#backup))
+      await patchBackupStatus(client, this.#backup, { passwordGeneration });
     const begun = { ...running, ...(passwordGeneration && { passwordGeneration }) };
     const { plan, images } = await this.#plan();
     if (plan.cluster.length === 0) {
@@ -175,7 +175,7 @@ export class BackupRun {
       references.length === 0 ? undefined : saveImages(),
       ...plan.nodes.map((node) => turns.run(() => this.#saveNode(repositories, node))),
     ]);
-    if ((await within(world.clock, earlyStateMs, { result: saving, late: undefined })) === undefined) {
+    if ((await raceTimeout(world.clock, earlyStateMs, { result: saving, late: undefined })) === undefined) {
       const status = { ...parts, ...this.#outcome(["the store was saved before the other parts were complete"]) };
       // Ignore the error. If the failure persists, the final save of the store below reports it.
       await this.#saveState(repositories, cluster, status, [earlyStateTag]).catch((error: unknown) => {
@@ -234,7 +234,7 @@ export class BackupRun {
   }
 
   #writeRepositories(): Promise<void> {
-    return patchStatus(this.#context.client, this.#backup, { repositories: [...this.#touched.values()] });
+    return patchBackupStatus(this.#context.client, this.#backup, { repositories: [...this.#touched.values()] });
   }
 
   #outcome(first: readonly string[] = []): BackupStatus {
@@ -279,7 +279,7 @@ export class BackupRun {
     };
     return {
       plan: planBackup({ ...facts, target: this.#backup.spec.target, leader: engine.nodeName, awaited }),
-      images: planImages(images.items, { nodes, architecture: engine.images?.architecture }),
+      images: planImageBackup(images.items, { nodes, architecture: engine.images?.architecture }),
     };
   }
 
@@ -296,7 +296,7 @@ export class BackupRun {
         this.#touched.set(keyOfRepository(name), { ...name, keyDigest });
         await this.#writeRepositories();
       } catch (error) {
-        if (error instanceof SubstitutionError) this.#substitution ??= error.message;
+        if (error instanceof RepositoryMismatchError) this.#substitution ??= error.message;
         this.#errors.add(errorMessage(error));
         throw error;
       }
@@ -311,7 +311,7 @@ export class BackupRun {
   /** Returns the repositories that the node can write to, and records an error for each of the other repositories. */
   async #grantToNode(
     repositories: Repositories,
-    { nodeName, repositories: planned }: NodePlan,
+    { nodeName, repositories: planned }: NodeBackupPlan,
   ): Promise<readonly GrantedRepository[]> {
     const grant = async (name: RepositoryName): Promise<readonly GrantedRepository[]> => {
       try {
@@ -331,15 +331,15 @@ export class BackupRun {
     const { target, recreate } = this.#backup.spec;
     const key = keyOfRepository(name);
     const stored = this.#earlier.filter((backup) => snapshotsOf(backup).some((copy) => keyOfRepository(copy) === key));
-    const affected = stored.filter((backup) => generationOf(backup) === generation);
-    const newestSequence = Math.max(...this.#earlier.map(sequenceOf));
+    const affected = stored.filter((backup) => passwordGenerationOf(backup) === generation);
+    const newestSequence = Math.max(...this.#earlier.map(backupSequenceOf));
     // Node repositories are prepared after the cluster repository, which proves that the disk is mounted.
     const mustExist =
       stored.length > 0 && name.name === clusterRepository && !recreate && !mayRecreateTarget(target.location);
     // After a new password, the previous password's repository is that proof.
     if (mustExist && (affected.length > 0 || !(await Repositories.exists(this.#context, stored.at(-1)!, name)))) {
       throw new Error(
-        `${labelOf(name)} is gone; make it available again, or start over with "agent backup create --to ${target.location} --recreate"`,
+        `${describeRepository(name)} is gone; make it available again, or start over with "agent backup create --to ${target.location} --recreate"`,
       );
     }
     for (const { metadata } of affected) {
@@ -347,8 +347,8 @@ export class BackupRun {
       await this.#recordingLoss.run(async () => {
         const backup = await ifFound(this.#context.client.get(backups, { name: metadata.name! }));
         if (backup === undefined) return;
-        const findings = judgeCopies(backup, new Map([[key, { snapshotIds: [] }]]), newestSequence);
-        await patchStatus(this.#context.client, backup, findings);
+        const findings = copyCheckStatusOf(backup, new Map([[key, { snapshotIds: [] }]]), newestSequence);
+        await patchBackupStatus(this.#context.client, backup, findings);
       });
     }
   }
@@ -357,7 +357,7 @@ export class BackupRun {
     repositories: Repositories,
     names: readonly RepositoryName[],
     part: string,
-    save: (repository: OpenRepository, options: SaveOptions) => Promise<Saved>,
+    save: (repository: OpenRepository, options: SaveOptions) => Promise<ResticBackupSummary>,
   ): Promise<readonly SnapshotCopy[]> {
     const saveTo = async (name: RepositoryName) => {
       const tags = [...this.#tags(), `part=${part}`, `place=${name.location}`];
@@ -406,7 +406,7 @@ export class BackupRun {
   }
 
   /** Returns the source groups that the node can back up, and which of their sources are single files. */
-  async #findGroups({ sources }: NodePlan) {
+  async #findGroups({ sources }: NodeBackupPlan) {
     const inspections = await this.#inspect(sources.filter(({ type }) => type === "HostPath"));
     const isSavable = (source: BackupSource): boolean => {
       const inspection = inspections.get(source);
@@ -417,22 +417,22 @@ export class BackupRun {
         this.#skipped.push({ source: source.id, reason: type });
       else {
         const obstacle = type === "Unusable" ? inspection.obstacle : `${source.path} is missing or is not a directory`;
-        this.#errors.add(describeUnsaved(source, obstacle));
+        this.#errors.add(describeUnsavedSource(source, obstacle));
       }
       return false;
     };
     const files = new Set(sources.filter((source) => inspections.get(source)?.type === "File"));
-    return { groups: groupsOf(sources.filter(isSavable), (source) => files.has(source)), files };
+    return { groups: groupBackupSources(sources.filter(isSavable), (source) => files.has(source)), files };
   }
 
   /** Never rejects. */
-  async #saveNode(repositories: Repositories, plan: NodePlan): Promise<void> {
+  async #saveNode(repositories: Repositories, plan: NodeBackupPlan): Promise<void> {
     const { nodeName, isServer } = plan;
     const { groups, files } = await this.#findGroups(plan);
     if (groups.length === 0) return;
     const granted = await this.#grantToNode(repositories, plan);
     const { target } = this.#backup.spec;
-    using context = withDeadline(this.#context, timeoutOf(target, `the node ${nodeName}`));
+    using context = withDeadline(this.#context, backupTimeoutOf(target, `the node ${nodeName}`));
     const budgetMs = (target.hookBudgetSeconds ?? backupLimitDefaults.hookBudgetSeconds) * 1000;
     const hookMsByNamespace = new Map<string, number>();
     for (const group of groups) {
@@ -476,8 +476,8 @@ export class BackupRun {
     context: BackupContext,
     { nodeName, group, files, granted }: GroupOnNode,
     { titles, hookBudgetMs }: { readonly titles: string; readonly hookBudgetMs: number },
-  ): Promise<SaveOutcome> {
-    const job: SaveJob = {
+  ): Promise<VolumeBackupResult> {
+    const job: VolumeBackupJob = {
       volumes: group.sources.map((source) => {
         const volume = volumeToSave(source, files.has(source));
         return { ...volume, tags: [...this.#tags(), ...volume.tags] };
@@ -487,11 +487,15 @@ export class BackupRun {
       repositories: granted.map(({ repository }) => repository),
     };
     const onProgress = (text: string) => this.#progress.set(titles, text.slice(0, errorLengthMax));
-    const save = () => runJob(context, { nodeName, path: "save", resultSchema: saveOutcomeSchema }, job, onProgress);
+    const save = () =>
+      runKubeletJob(context, { nodeName, path: "save", resultSchema: volumeBackupResultSchema }, job, onProgress);
     return this.#unreachableNodes.retry(context, nodeName, save, onProgress);
   }
 
-  #record({ snapshots, hookErrors }: SaveOutcome, { nodeName, isServer, group, files, granted }: GroupOnNode): void {
+  #record(
+    { snapshots, hookErrors }: VolumeBackupResult,
+    { nodeName, isServer, group, files, granted }: GroupOnNode,
+  ): void {
     for (const error of hookErrors.slice(0, errorsMax)) this.#errors.add(error);
     for (const [index, source] of group.sources.entries()) {
       const copies: SnapshotCopy[] = [];
@@ -526,7 +530,7 @@ export class BackupRun {
   }
 
   /** Only the first copy counts toward the size. */
-  #count({ sizeBytes, addedBytes }: Saved, before: readonly SnapshotCopy[]): void {
+  #count({ sizeBytes, addedBytes }: ResticBackupSummary, before: readonly SnapshotCopy[]): void {
     if (before.length > 0) return;
     this.#sizeBytes += sizeBytes;
     this.#addedBytes += addedBytes;
@@ -549,7 +553,7 @@ export class BackupRun {
       const message = Array.from(this.#progress, ([part, text]) => `${part}: ${text}`).join("; ");
       if (message === shown) return undefined;
       shown = message;
-      writing = patchStatus(client, this.#backup, { message }).catch((error: unknown) => {
+      writing = patchBackupStatus(client, this.#backup, { message }).catch((error: unknown) => {
         world.log.debug("failed to write backup progress", { error });
       });
       return writing;

@@ -5,12 +5,12 @@
 import { formatTime } from "#api/index.ts";
 import { type ControllerDescriptor, deleteObject, watch } from "#control/controllers/public.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { compareBackups, hasBackupEnded, isVerificationPending } from "../../api/backups.ts";
-import { generationOf } from "../../api/generations.ts";
+import { compareBackups, isBackupFinished, isVerificationPending } from "../../api/backups.ts";
+import { passwordGenerationOf } from "../../api/generations.ts";
 import { type Backup, backups, type BackupStatus } from "../../api/kinds/backup.ts";
-import { identity, LongRuns, permissions, restorePendingMs } from "../descriptor.ts";
+import { backupControllerIdentity, LongRunningReconciles, backupPermissions, restorePendingMs } from "../descriptor.ts";
 import type { BackupOptions } from "../engine.ts";
-import { patchStatus } from "../status.ts";
+import { patchBackupStatus } from "../status.ts";
 
 /**
  * A new leader restarts an interrupted backup, up to this many attempts. The limit stops a backup that crashes every
@@ -24,13 +24,13 @@ const heldMs = 2_000;
 
 export const backupController: ControllerDescriptor<BackupOptions> = {
   name: "backup-controller",
-  identity,
-  permissions,
+  identity: backupControllerIdentity,
+  permissions: backupPermissions,
   // A stalled target occupies one work queue worker for a long time, and must not block other targets.
   concurrency: 8,
   setUp({ world, client, informers, recorder, options: { backups: engine } }) {
     if (engine === undefined) return { watches: [], reconcile: async () => undefined };
-    const runs = new LongRuns();
+    const runs = new LongRunningReconciles();
     const contextOf = (signal: AbortSignal) => ({ world, client, engine, signal });
     const warn = (backup: Backup, reason: string, message: string) =>
       recorder.event(backup, { type: "Warning", reason, message });
@@ -47,7 +47,7 @@ export const backupController: ControllerDescriptor<BackupOptions> = {
               completionTime: formatTime(world.clock.now()),
             }
           : await runs.run(backup, (signal) => new BackupRun(contextOf(signal), backup, others).run(sequence));
-      await patchStatus(client, backup, { ...status, message: null });
+      await patchBackupStatus(client, backup, { ...status, message: null });
       if (status.phase !== "Completed") warn(backup, "BackupFailed", status.errors![0]!);
     }
 
@@ -61,7 +61,7 @@ export const backupController: ControllerDescriptor<BackupOptions> = {
       );
       const time = formatTime(world.clock.now());
       const verification = { request: backup.spec.verificationRequest, sequence, time, ...result };
-      await patchStatus(client, backup, { verification });
+      await patchBackupStatus(client, backup, { verification });
       if (result.error !== null) warn(backup, "BackupVerificationFailed", result.error);
     }
 
@@ -75,7 +75,7 @@ export const backupController: ControllerDescriptor<BackupOptions> = {
       for (const backup of discarded) {
         const discardError = failures.get(backup);
         if (discardError === undefined) await deleteObject(client, backups, backup);
-        else await patchStatus(client, backup, { discardError });
+        else await patchBackupStatus(client, backup, { discardError });
       }
       const [first] = failures;
       if (first !== undefined) warn(first[0], "BackupNotDeleted", first[1]);
@@ -97,18 +97,18 @@ export const backupController: ControllerDescriptor<BackupOptions> = {
         const kept = all.filter(({ spec }) => !spec.discard);
         const pauseMs = (discardPausedUntil.get(location) ?? 0) - world.clock.monotonicMs();
         if (pauseMs <= 0) discardPausedUntil.delete(location);
-        const waiting = kept.find((each) => !hasBackupEnded(each));
+        const waiting = kept.find((each) => !isBackupFinished(each));
         const isHeld = waiting !== undefined && waiting.status === undefined && (await engine.isPasswordExposed());
         const unfinished = isHeld ? undefined : waiting;
         const unverified = kept.find(isVerificationPending);
         // Delete backups first, to free space.
         const due = discarded.filter(({ status }) => pauseMs <= 0 || status?.discardError === undefined);
         if (due.length > 0) {
-          for (const group of Map.groupBy(due, generationOf).values()) await discard(location, group);
+          for (const group of Map.groupBy(due, passwordGenerationOf).values()) await discard(location, group);
         } else if (unfinished)
           await make(
             unfinished,
-            kept.filter(hasBackupEnded),
+            kept.filter(isBackupFinished),
             nextOf(items, ({ sequence }) => sequence),
           );
         else if (unverified)

@@ -2,13 +2,13 @@
 import * as v from "valibot";
 import type { PathInspection } from "#api/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { opaque } from "#lib/base/schema/index.ts";
+import { opaqueObject } from "#lib/base/schema/index.ts";
 import type { BackupSource } from "../../api/backup-sources.ts";
 import { repositoryHostOf, type PathQuery } from "../../api/backups.ts";
 import type { BackupTarget } from "../../api/kinds/backup.ts";
 import { withDeadline } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
-import { runJob } from "../repositories.ts";
+import { runKubeletJob } from "../repositories.ts";
 import type { UnreachableNodes } from "../unreachable-nodes.ts";
 
 const inspectMsMax = 90_000;
@@ -31,8 +31,8 @@ export async function inspectPaths(
     paths: sources.map(({ path }) => path!),
     ...(host?.nodeName === nodeName && host.folder !== undefined && { targetDirectory: host.folder }),
   };
-  const resultSchema = v.array(opaque<PathInspection>());
-  const ask = () => runJob(context, { nodeName, path: "inspect", resultSchema }, query);
+  const resultSchema = v.array(opaqueObject<PathInspection>());
+  const ask = () => runKubeletJob(context, { nodeName, path: "inspect", resultSchema }, query);
   try {
     const answers = await unreachableNodes.retry(context, nodeName, ask);
     return new Map(sources.map((source, index) => [source, { ...answers[index]! }]));

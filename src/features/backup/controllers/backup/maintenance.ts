@@ -4,7 +4,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import { repositoryHostOf } from "../../api/backups.ts";
 import type { Backup, RepositoryName } from "../../api/kinds/backup.ts";
 import type { BackupContext } from "../engine.ts";
-import { hasReason, labelOf, Repositories, SubstitutionError } from "../repositories.ts";
+import { hasResticReason, describeRepository, Repositories, RepositoryMismatchError } from "../repositories.ts";
 import { uidTagOf } from "../status.ts";
 import { copiedRepositories, distinctRepositories, keyOfRepository, snapshotsOf } from "./plan.ts";
 
@@ -29,7 +29,8 @@ export async function verifyBackup(context: BackupContext, backup: Backup): Prom
       const repository = await repositories.onLeader(name, "read");
       const present = await repository.snapshots();
       const missing = snapshots.find(({ snapshotId }) => !present.some(({ id }) => id.startsWith(snapshotId)));
-      if (missing !== undefined) throw new Error(`${labelOf(name)} is missing the snapshot ${missing.snapshotId}`);
+      if (missing !== undefined)
+        throw new Error(`${describeRepository(name)} is missing the snapshot ${missing.snapshotId}`);
       await repository.check();
     } catch (error) {
       context.signal.throwIfAborted();
@@ -40,7 +41,7 @@ export async function verifyBackup(context: BackupContext, backup: Backup): Prom
   return {
     failedRepositories,
     error: errors.map(errorMessage).join("; ") || null,
-    keyMismatchError: errors.find((error) => error instanceof SubstitutionError)?.message ?? null,
+    keyMismatchError: errors.find((error) => error instanceof RepositoryMismatchError)?.message ?? null,
   };
 }
 
@@ -70,7 +71,7 @@ export async function discardBackups(
     } catch (error) {
       context.signal.throwIfAborted();
       // A missing repository counts as deleted, except in a node directory, whose disk may just be unmounted.
-      if (repositoryHostOf(name.location)?.folder === undefined && hasReason(error, "NoRepository")) continue;
+      if (repositoryHostOf(name.location)?.folder === undefined && hasResticReason(error, "NoRepository")) continue;
       // A failed attempt may not have created a repository, or may have found a repository with a different password.
       const hasData = (backup: Backup) =>
         copiedRepositories(backup).some((each) => keyOfRepository(each) === keyOfRepository(name));

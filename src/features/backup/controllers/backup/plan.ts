@@ -5,26 +5,26 @@ import {
   holdsImage,
   isLocalVolumeUsed,
   isNodeReady,
-  localAnnotations,
+  localVolumeAnnotations,
   localFolderOf,
   serverLabel,
 } from "#api/index.ts";
 import { nodePoolLabel } from "#api/kubun/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { shellWord } from "#lib/base/index.ts";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import {
   type BackupSource,
   claimOfVolume,
   findBackupSources,
   nfsShareId,
-  type SourceFacts,
+  type BackupSourceInput,
 } from "../../api/backup-sources.ts";
 import {
   clusterRepository,
   compareBackups,
-  endedBackups,
-  hasRestoreEnded,
-  otherNodes,
+  finishedBackups,
+  isRestoreFinished,
+  otherNodesTarget,
   partsOfBackup,
   targetOnNode,
   type StoredSnapshot,
@@ -33,7 +33,7 @@ import {
 import type { Backup, BackupTarget, PinnedRepository, RepositoryName } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
 
-export interface BackupFacts extends Omit<SourceFacts, "nodeNames"> {
+export interface BackupFacts extends Omit<BackupSourceInput, "nodeNames"> {
   readonly target: BackupTarget;
   /** Name of the node that saves the store. */
   readonly leader: string;
@@ -47,14 +47,14 @@ export interface BackupFacts extends Omit<SourceFacts, "nodeNames"> {
 
 export interface BackupPlan {
   readonly cluster: readonly RepositoryName[];
-  readonly nodes: readonly NodePlan[];
+  readonly nodes: readonly NodeBackupPlan[];
   /** The sources that the user has not included. */
   readonly skipped: readonly BackupSource[];
   /** What cannot be backed up, and why. */
   readonly errors: readonly string[];
 }
 
-export interface NodePlan {
+export interface NodeBackupPlan {
   readonly nodeName: string;
   readonly isServer: boolean;
   readonly repositories: readonly RepositoryName[];
@@ -76,7 +76,7 @@ export function planBackup(facts: BackupFacts): BackupPlan {
     ({ type, volume }) => type !== "Local" || isLocalVolumeUsed(volume!),
   );
   const errors: string[] = [];
-  const nodes: NodePlan[] = [];
+  const nodes: NodeBackupPlan[] = [];
   const included = all.filter(({ decision }) => decision === "Included");
   for (const [nodeName, sources] of Map.groupBy(included, (source) => source.nodeName)) {
     const node = nodesByName.get(nodeName);
@@ -86,11 +86,13 @@ export function planBackup(facts: BackupFacts): BackupPlan {
         ? `its node ${nodeName} is ${node ? "not ready" : "no longer in the cluster"}`
         : repositories.length === 0 && "no other node is ready";
     const savable: BackupSource[] = [];
-    for (const group of groupsOf(sources)) {
-      const isMoving = group.sources.some(({ volume }) => volume?.metadata.annotations?.[localAnnotations.moving]);
+    for (const group of groupBackupSources(sources)) {
+      const isMoving = group.sources.some(
+        ({ volume }) => volume?.metadata.annotations?.[localVolumeAnnotations.moving],
+      );
       for (const source of group.sources) {
         const reason = skipReasonOf(source, facts) || ofNode || (isMoving && "it is being moved");
-        if (reason) errors.push(describeUnsaved(source, reason));
+        if (reason) errors.push(describeUnsavedSource(source, reason));
         else savable.push(source);
       }
     }
@@ -112,14 +114,14 @@ function skipReasonOf({ type, nodeName, path, pods }: BackupSource, { restores }
   if (nodeName === "") return "no pod uses it, so its node is unknown";
   const isRestoring = restores.some(
     (each) =>
-      !hasRestoreEnded(each) && each.spec.hostPath?.path === path && (each.status?.node ?? nodeName) === nodeName,
+      !isRestoreFinished(each) && each.spec.hostPath?.path === path && (each.status?.node ?? nodeName) === nodeName,
   );
   return isRestoring ? "it is being restored" : undefined;
 }
 
 /** For any source but a local volume, the cause may be permanent, so the message explains how to exclude the source. */
-export function describeUnsaved({ id, type }: BackupSource, reason: string): string {
-  const advice = type === "Local" ? "" : `. To exclude it, run "agent volume exclude ${shellWord(id)}"`;
+export function describeUnsavedSource({ id, type }: BackupSource, reason: string): string {
+  const advice = type === "Local" ? "" : `. To exclude it, run "agent volume exclude ${shellQuoteIfNeeded(id)}"`;
   return `${id} was not saved: ${reason}${advice}`;
 }
 
@@ -132,7 +134,7 @@ const isAvailable = (node: Node, { awaited }: BackupFacts): boolean =>
  * Groups the sources on one node. Single files and externally mounted volumes each get their own group: they are copied
  * differently, or can fail for reasons that must not affect the pod's other volumes.
  */
-export function groupsOf(
+export function groupBackupSources(
   sources: readonly BackupSource[],
   isFile: (source: BackupSource) => boolean = () => false,
 ): readonly SourceGroup[] {
@@ -188,8 +190,8 @@ function repositoriesOf(
   facts: BackupFacts,
 ): readonly RepositoryName[] {
   const { target, nodes, earlier } = facts;
-  if (target.location !== otherNodes) return [{ location: target.location, name }];
-  const used = endedBackups(earlier)
+  if (target.location !== otherNodesTarget) return [{ location: target.location, name }];
+  const used = finishedBackups(earlier)
     .flatMap(copiedRepositories)
     .filter((each) => each.name === name);
   const candidates = nodes
@@ -220,7 +222,7 @@ export const snapshotsOf = (backup: Backup): readonly StoredSnapshot[] => partsO
  * REST server, may just be on an unmounted disk, so its repositories are recreated only at the user's request.
  */
 export const mayRecreateTarget = (location: string): boolean =>
-  location === otherNodes || /^(s3|b2|gs|azure|swift):/.test(location);
+  location === otherNodesTarget || /^(s3|b2|gs|azure|swift):/.test(location);
 
 export const keyOfRepository = ({ location, name }: RepositoryName): string => `${location} ${name}`;
 
@@ -243,9 +245,9 @@ export interface RepositoryHistory {
  * Returns what the Backups record about a repository. The most recently pinned key digest wins, because a lost node
  * repository is recreated with a new key.
  */
-export function historyOf(name: RepositoryName, all: readonly Backup[]): RepositoryHistory {
+export function repositoryHistoryOf(name: RepositoryName, all: readonly Backup[]): RepositoryHistory {
   const isSame = (other: RepositoryName) => keyOfRepository(other) === keyOfRepository(name);
-  const snapshots = endedBackups(all).flatMap(snapshotsOf).filter(isSame);
+  const snapshots = finishedBackups(all).flatMap(snapshotsOf).filter(isSame);
   const pinned: PinnedRepository | undefined = all
     .toSorted(compareBackups)
     .flatMap(({ status }) => status?.repositories ?? [])
@@ -257,7 +259,7 @@ export function historyOf(name: RepositoryName, all: readonly Backup[]): Reposit
 }
 
 /** Returns the images that the leader can fetch, and an error for each image that it cannot. */
-export function planImages(
+export function planImageBackup(
   images: readonly ClusterImage[],
   { nodes, architecture }: { readonly nodes: readonly Node[]; readonly architecture: string | undefined },
 ): { readonly saved: readonly ClusterImage[]; readonly errors: readonly string[] } {

@@ -6,14 +6,14 @@ import { resourceReferences } from "#api/client/index.ts";
 import { formatTime, isNodeReady } from "#api/index.ts";
 import { type ControllerDescriptor, createIfAbsent, watch, watchChanges } from "#control/controllers/public.ts";
 import { exactBackoffMs } from "#lib/base/index.ts";
-import { endedBackups, hasBackupEnded, sequenceOf } from "../../api/backups.ts";
-import { generationOf } from "../../api/generations.ts";
+import { finishedBackups, isBackupFinished, backupSequenceOf } from "../../api/backups.ts";
+import { passwordGenerationOf } from "../../api/generations.ts";
 import { type Backup, backups, backupSchedules } from "../../api/kinds/backup.ts";
 import { restores } from "../../api/kinds/restore.ts";
-import { identity, LongRuns, permissions, restorePendingMs } from "../descriptor.ts";
+import { backupControllerIdentity, LongRunningReconciles, backupPermissions, restorePendingMs } from "../descriptor.ts";
 import type { BackupOptions } from "../engine.ts";
 import type { CopyCheck } from "./copy-check.ts";
-import { planReplacement } from "./plan.ts";
+import { planReplacementBackup } from "./plan.ts";
 
 const periodMs = 30_000;
 /** Exponential backoff between replacement backups, in case a host keeps losing every new copy. */
@@ -28,12 +28,12 @@ interface Replacements {
 
 export const backupCopyCheckController: ControllerDescriptor<BackupOptions> = {
   name: "backup-copy-check-controller",
-  identity,
-  permissions,
+  identity: backupControllerIdentity,
+  permissions: backupPermissions,
   concurrency: 4,
   setUp({ world, client, informers, recorder, options: { backups: engine } }) {
     if (engine === undefined) return { watches: [], reconcile: async () => undefined };
-    const runs = new LongRuns();
+    const runs = new LongRunningReconciles();
     const context = { world, client, engine, signal: runs.stopped };
     const allBackups = informers.informer(backups);
     const schedules = informers.informer(backupSchedules);
@@ -48,7 +48,7 @@ export const backupCopyCheckController: ControllerDescriptor<BackupOptions> = {
       const nowMs = world.clock.monotonicMs();
       const { count, atMs } = replacements.get(location) ?? { count: 0, atMs: -Infinity };
       if (nowMs - atMs < exactBackoffMs(replacementBackoff, count)) return;
-      const replacement = planReplacement({
+      const replacement = planReplacementBackup({
         location,
         backups: [...allBackups.list()],
         schedules: [...schedules.list()],
@@ -66,7 +66,7 @@ export const backupCopyCheckController: ControllerDescriptor<BackupOptions> = {
 
     return {
       watches: [
-        watch(allBackups, (backup) => (hasBackupEnded(backup) ? [locationOf(backup)] : [])),
+        watch(allBackups, (backup) => (isBackupFinished(backup) ? [locationOf(backup)] : [])),
         watchChanges(nodes, (change, enqueue) => {
           if (change.type === "updated" && isNodeReady(change.old) === isNodeReady(change.object)) return;
           for (const location of checks.keys()) enqueue(location);
@@ -77,7 +77,7 @@ export const backupCopyCheckController: ControllerDescriptor<BackupOptions> = {
       async reconcile(location) {
         if (engine.isRestorePending()) return { requeueAfterMs: restorePendingMs };
         const all = [...allBackups.list()];
-        const ended = endedBackups(all).filter((each) => locationOf(each) === location);
+        const ended = finishedBackups(all).filter((each) => locationOf(each) === location);
         if (ended.length === 0) {
           checks.delete(location);
           replacements.delete(location);
@@ -86,12 +86,12 @@ export const backupCopyCheckController: ControllerDescriptor<BackupOptions> = {
         const { CopyCheck } = await import("./copy-check.ts");
         const byGeneration = checks.getOrInsert(location, new Map());
         let hasChanged = false;
-        for (const [generation, group] of Map.groupBy(ended, generationOf)) {
+        for (const [generation, group] of Map.groupBy(ended, passwordGenerationOf)) {
           const check = byGeneration.getOrInsertComputed(
             generation,
             () => new CopyCheck(context, (name) => nodes.get(name)),
           );
-          const outcome = await check.run(group, all, sequenceOf(ended[0]!));
+          const outcome = await check.run(group, all, backupSequenceOf(ended[0]!));
           hasChanged ||= outcome.hasChanged;
           if (outcome.suspect === undefined) continue;
           const spec = { verificationRequest: formatTime(world.clock.now()) };

@@ -8,14 +8,14 @@ import { isNodeReady, semanticallyEqual } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { repositoryHostOf } from "../../api/backups.ts";
-import { generationOf, repositoryDirectory } from "../../api/generations.ts";
+import { passwordGenerationOf, repositoryDirectory } from "../../api/generations.ts";
 import type { Backup, RepositoryName } from "../../api/kinds/backup.ts";
 import { copiedRepositories, distinctRepositories, keyOfRepository } from "../backup/plan.ts";
 import { withDeadline } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
-import { hasReason, labelOf, listOnNode, Repositories } from "../repositories.ts";
-import { patchStatus } from "../status.ts";
-import { judgeCopies, type Listing } from "./plan.ts";
+import { hasResticReason, describeRepository, listHostedRepository, Repositories } from "../repositories.ts";
+import { patchBackupStatus } from "../status.ts";
+import { copyCheckStatusOf, type SnapshotListing } from "./plan.ts";
 
 const remotePeriodMs = 3 * 60_000;
 const listMsMax = 60_000;
@@ -23,7 +23,7 @@ const listMsMax = 60_000;
 const failingMsMin = 25_000;
 const errorLengthMax = 1_000;
 
-export interface CheckOutcome {
+export interface CopyCheckOutcome {
   readonly hasChanged: boolean;
   /** A backup that needs verification because data files disappeared from one of its repositories. */
   readonly suspect: Backup | undefined;
@@ -51,19 +51,19 @@ export class CopyCheck {
    * @param all all backups in the cluster
    * @param newestSequence the sequence number of the location's newest backup, of any generation
    */
-  async run(ended: readonly Backup[], all: readonly Backup[], newestSequence: number): Promise<CheckOutcome> {
+  async run(ended: readonly Backup[], all: readonly Backup[], newestSequence: number): Promise<CopyCheckOutcome> {
     this.#forgetCountsAfterPruning(ended, all);
     const names = distinctRepositories(ended.flatMap(copiedRepositories));
     const onNodes = names.filter(({ location }) => repositoryHostOf(location) !== undefined);
     const remote = names.filter((name) => !onNodes.includes(name));
-    const listings = new Map<string, Listing>();
+    const listings = new Map<string, SnapshotListing>();
     const list = async (name: RepositoryName): Promise<void> => {
       const listing = await this.#list(name, ended[0]!);
       if (listing !== undefined) listings.set(keyOfRepository(name), listing);
     };
     const findChanges = () =>
       ended.flatMap((backup) => {
-        const next = judgeCopies(backup, listings, newestSequence);
+        const next = copyCheckStatusOf(backup, listings, newestSequence);
         const { lostCopies = [], uncheckedRepositories = [] } = backup.status!;
         const isSame =
           semanticallyEqual(next.lostCopies, lostCopies) &&
@@ -79,7 +79,7 @@ export class CopyCheck {
       for (const name of remote.filter((each) => !due.includes(each))) await list(name);
     }
     const changes = findChanges();
-    for (const { backup, next } of changes) await patchStatus(this.#context.client, backup, next);
+    for (const { backup, next } of changes) await patchBackupStatus(this.#context.client, backup, next);
     const shrunk = this.#findShrunk(listings);
     const isSuspect = (backup: Backup) => copiedRepositories(backup).some((name) => shrunk.has(keyOfRepository(name)));
     return { hasChanged: changes.length > 0, suspect: changes.length > 0 ? undefined : ended.find(isSuspect) };
@@ -96,7 +96,7 @@ export class CopyCheck {
   }
 
   /** Returns undefined after a failure that is too recent to be recorded. */
-  async #list(name: RepositoryName, newest: Backup): Promise<Listing | undefined> {
+  async #list(name: RepositoryName, newest: Backup): Promise<SnapshotListing | undefined> {
     const { world, signal } = this.#context;
     const key = keyOfRepository(name);
     try {
@@ -113,24 +113,24 @@ export class CopyCheck {
     }
   }
 
-  async #read(name: RepositoryName, backup: Backup): Promise<Listing> {
-    const message = `${labelOf(name)} did not respond within ${listMsMax / 1000} s`;
+  async #read(name: RepositoryName, backup: Backup): Promise<SnapshotListing> {
+    const message = `${describeRepository(name)} did not respond within ${listMsMax / 1000} s`;
     using context = withDeadline(this.#context, { ms: listMsMax, message });
     const host = repositoryHostOf(name.location);
     if (host !== undefined) {
       const node = this.#nodeOf(host.nodeName);
       if (node === undefined) return { snapshotIds: [] };
       if (!isNodeReady(node)) throw new Error(`the node ${host.nodeName} is not ready`);
-      return await listOnNode(context, host.nodeName, {
+      return await listHostedRepository(context, host.nodeName, {
         folder: host.folder,
-        name: repositoryDirectory(name.name, generationOf(backup)),
+        name: repositoryDirectory(name.name, passwordGenerationOf(backup)),
       });
     }
     using repositories = await Repositories.of(context, backup);
     try {
       return { snapshotIds: (await repositories.listSnapshots(name)).map(({ id }) => id) };
     } catch (error) {
-      if (hasReason(error, "NoRepository")) return { snapshotIds: [] };
+      if (hasResticReason(error, "NoRepository")) return { snapshotIds: [] };
       throw error;
     }
   }
@@ -144,7 +144,7 @@ export class CopyCheck {
   }
 
   /** Returns the keys of the repositories that have fewer data files than at the last check. */
-  #findShrunk(listings: ReadonlyMap<string, Listing>): ReadonlySet<string> {
+  #findShrunk(listings: ReadonlyMap<string, SnapshotListing>): ReadonlySet<string> {
     const shrunk = new Set<string>();
     for (const [key, listing] of listings) {
       if (!("dataFileCount" in listing) || listing.dataFileCount === undefined) continue;

@@ -3,22 +3,22 @@ import { isNodeReady } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import {
   clusterRepository,
-  endedBackups,
-  hasBackupEnded,
-  hasRestoreEnded,
+  finishedBackups,
+  isBackupFinished,
+  isRestoreFinished,
   isCopyLost,
   newBackupName,
-  otherNodes,
+  otherNodesTarget,
   restoredBackupAnnotation,
-  sequenceOf,
-  unreplacedLosses,
+  backupSequenceOf,
+  backupsWithLostCopies,
 } from "../../api/backups.ts";
 import type { Backup, BackupSchedule, BackupStatus, RepositoryName } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
 import { copiedRepositories, keyOfRepository, mayRecreateTarget, snapshotsOf } from "../backup/plan.ts";
 
 /** The snapshots in a repository, or why they could not be listed. A missing repository has no snapshots. */
-export type Listing =
+export type SnapshotListing =
   { readonly snapshotIds: readonly string[]; readonly dataFileCount?: number } | { readonly error: string };
 
 export type CopyCheckStatus = Required<Pick<BackupStatus, "lostCopies" | "uncheckedRepositories" | "lostAtSequence">>;
@@ -29,9 +29,9 @@ export type CopyCheckStatus = Required<Pick<BackupStatus, "lostCopies" | "unchec
  * @param listings taken after the backup finished, by `keyOfRepository`
  * @param newestSequence sequence number of the newest finished backup in the same location
  */
-export function judgeCopies(
+export function copyCheckStatusOf(
   backup: Backup,
-  listings: ReadonlyMap<string, Listing>,
+  listings: ReadonlyMap<string, SnapshotListing>,
   newestSequence: number,
 ): CopyCheckStatus {
   const { uncheckedRepositories: before = [], lostAtSequence = 0 } = backup.status!;
@@ -50,7 +50,7 @@ export function judgeCopies(
   };
   // The original cluster may have pruned old backups after saving the store that this cluster was restored from.
   const isInherited = backup.metadata.annotations?.[restoredBackupAnnotation] !== undefined;
-  const noticedAt = isInherited ? sequenceOf(backup) : newestSequence;
+  const noticedAt = isInherited ? backupSequenceOf(backup) : newestSequence;
   return {
     lostCopies: lost.map(({ location, snapshotId }) => ({ location, snapshotId })),
     uncheckedRepositories: copiedRepositories(backup).flatMap(unchecked),
@@ -58,7 +58,7 @@ export function judgeCopies(
   };
 }
 
-export interface ReplacementFacts {
+export interface ReplacementBackupInput {
   readonly location: string;
   readonly backups: readonly Backup[];
   readonly schedules: readonly BackupSchedule[];
@@ -70,22 +70,24 @@ export interface ReplacementFacts {
 /**
  * Returns the replacement Backup and the backup that lost a copy, or undefined if none is needed or could succeed now.
  */
-export function planReplacement(
-  facts: ReplacementFacts,
+export function planReplacementBackup(
+  facts: ReplacementBackupInput,
 ): { readonly backup: Backup; readonly lost: Backup } | undefined {
   const { location, nowMs } = facts;
   const isHere = ({ spec }: Backup | BackupSchedule) => spec.target.location === location;
   const here = facts.backups.filter(isHere);
-  const [newest] = endedBackups(here);
+  const [newest] = finishedBackups(here);
   if (newest === undefined) return undefined;
   // Each loss triggers one attempt. If that backup fails, it is reported separately and a schedule retries it.
-  const unreplaced = unreplacedLosses(here).find(({ status }) => status!.lostAtSequence! >= sequenceOf(newest));
-  const lost = unreplaced ?? (lacksCopies(endedBackups(here), facts.nodes) ? newest : undefined);
+  const unreplaced = backupsWithLostCopies(here).find(
+    ({ status }) => status!.lostAtSequence! >= backupSequenceOf(newest),
+  );
+  const lost = unreplaced ?? (lacksCopies(finishedBackups(here), facts.nodes) ? newest : undefined);
   if (lost === undefined) return undefined;
-  if (here.some((each) => !hasBackupEnded(each) && !each.spec.discard)) return undefined;
-  if (newest.status!.keyMismatchError !== undefined || !facts.restores.every(hasRestoreEnded)) return undefined;
-  if (location === otherNodes && facts.nodes.filter(isNodeReady).length < 2) return undefined;
-  const hasClusterRepository = endedBackups(here).some((backup) =>
+  if (here.some((each) => !isBackupFinished(each) && !each.spec.discard)) return undefined;
+  if (newest.status!.keyMismatchError !== undefined || !facts.restores.every(isRestoreFinished)) return undefined;
+  if (location === otherNodesTarget && facts.nodes.filter(isNodeReady).length < 2) return undefined;
+  const hasClusterRepository = finishedBackups(here).some((backup) =>
     snapshotsOf(backup).some((copy) => copy.name === clusterRepository && !isCopyLost(backup, copy)),
   );
   if (!hasClusterRepository && !mayRecreateTarget(location)) return undefined;

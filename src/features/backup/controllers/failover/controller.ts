@@ -5,21 +5,21 @@
 import { resourceReferences } from "#api/client/index.ts";
 import {
   findCondition,
-  groupOf,
+  volumeGroupOf,
   isBoundTo,
   isLocalVolume,
   isNodeReady,
   keyOf,
-  localNodeOf,
+  localVolumeNodeOf,
   parseTime,
 } from "#api/index.ts";
 import { keepsPods } from "#api/kubun/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { createIfAbsent, defineController, watchChanges } from "#control/controllers/public.ts";
-import { failoverAfterMs, hasRestoreEnded, newestBackupOf } from "../../api/backups.ts";
+import { failoverAfterMs, isRestoreFinished, newestBackupOf } from "../../api/backups.ts";
 import { backups } from "../../api/kinds/backup.ts";
 import { restores } from "../../api/kinds/restore.ts";
-import { identity, permissions } from "../descriptor.ts";
+import { backupControllerIdentity, backupPermissions } from "../descriptor.ts";
 import type { BackupOptions } from "../engine.ts";
 
 const { persistentVolumeClaims: claimResource } = resourceReferences;
@@ -29,8 +29,8 @@ const pollMs = 1_000;
 
 export const volumeFailoverController = defineController<PersistentVolumeClaim, BackupOptions>({
   name: "volume-failover-controller",
-  identity,
-  permissions,
+  identity: backupControllerIdentity,
+  permissions: backupPermissions,
   for: claimResource,
   filter: (claim) => failoverAfterMs(claim) !== undefined,
   concurrency: 1,
@@ -60,7 +60,7 @@ export const volumeFailoverController = defineController<PersistentVolumeClaim, 
       async reconcile(claim, key) {
         const volume = volumes.get(claim.spec?.volumeName ?? "");
         if (volume === undefined || !isLocalVolume(volume) || !isBoundTo(volume, claim)) return undefined;
-        const nodeName = localNodeOf(volume);
+        const nodeName = localVolumeNodeOf(volume);
         const node = nodes.get(nodeName);
         const ready = findCondition(node?.status?.conditions, "Ready");
         if (ready?.status === "True" || failoverAfterMs(claim) === undefined) return void lostSince.delete(key);
@@ -68,10 +68,10 @@ export const volumeFailoverController = defineController<PersistentVolumeClaim, 
         // A deleted Node has no transition time, and a time in the future comes from a wrong clock.
         const lostAtMs = Math.min(parseTime(ready?.lastTransitionTime) ?? Infinity, lostSince.getOrInsert(key, nowMs));
 
-        const group = groupOf(volume, [...volumes.list()], [...pods.list()]);
+        const group = volumeGroupOf(volume, [...volumes.list()], [...pods.list()]);
         const names = group.volumes.map(({ metadata }) => metadata.name!).sort();
         const isRestoring = [...allRestores.list()].some(
-          (each) => !hasRestoreEnded(each) && each.spec.volumes?.some(({ volumeName }) => names.includes(volumeName)),
+          (each) => !isRestoreFinished(each) && each.spec.volumes?.some(({ volumeName }) => names.includes(volumeName)),
         );
         const backup = newestBackupOf(allBackups.list(), names);
         const isDue = nowMs - lostAtMs >= Math.max(...group.volumes.map(waitOf));

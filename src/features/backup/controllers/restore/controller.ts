@@ -3,12 +3,12 @@ import { ifFound } from "#api/client/index.ts";
 import { formatTime, parseTime } from "#api/index.ts";
 import { defineController, deleteObject, writeStatus } from "#control/controllers/public.ts";
 import { errorMessage, pollDelayMs } from "#lib/base/index.ts";
-import { hasBackupEnded, hasRestoreEnded, hasUnseenWarnings, snapshotContents } from "../../api/backups.ts";
+import { isBackupFinished, isRestoreFinished, hasUnseenWarnings, snapshotContents } from "../../api/backups.ts";
 import { type Backup, backups } from "../../api/kinds/backup.ts";
 import { type Restore, restores, type RestoreStatus } from "../../api/kinds/restore.ts";
-import { identity, LongRuns, permissions, restorePendingMs } from "../descriptor.ts";
+import { backupControllerIdentity, LongRunningReconciles, backupPermissions, restorePendingMs } from "../descriptor.ts";
 import type { BackupContext, BackupOptions } from "../engine.ts";
-import { fromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
+import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
 
 const pollMs = 1_000;
 const retryMs = { first: 2_000, max: 60_000 };
@@ -24,12 +24,12 @@ const warningLengthMax = 1_000;
 
 export const restoreController = defineController<Restore, BackupOptions>({
   name: "restore-controller",
-  identity,
-  permissions,
+  identity: backupControllerIdentity,
+  permissions: backupPermissions,
   for: restores,
   concurrency: 4,
   setUp({ world, client, recorder, options: { backups: engine, chooseNodeForVolumes } }, informer) {
-    const runs = new LongRuns();
+    const runs = new LongRunningReconciles();
     /** Monotonic times of the first consecutive error and of the next attempt, by Restore name. */
     const failures = new Map<string, { readonly sinceMs: number; readonly retryAtMs: number }>();
 
@@ -41,7 +41,7 @@ export const restoreController = defineController<Restore, BackupOptions>({
       const backup = await ifFound(client.get(backups, { name: spec.backupName }));
       if (backup === undefined || backup.spec.discard)
         throw new PermanentRestoreError(`there is no backup ${spec.backupName}`);
-      if (!hasBackupEnded(backup)) return { phase: "Pending", message: "waiting for the backup to finish" };
+      if (!isBackupFinished(backup)) return { phase: "Pending", message: "waiting for the backup to finish" };
       if (spec.volumes) {
         const volumes = new (await import("./restore-volumes.ts")).VolumeRestore(context, restore, backup);
         return status?.phase === "Restoring" ? volumes.carryOut() : volumes.plan(chooseNodeForVolumes);
@@ -96,7 +96,7 @@ export const restoreController = defineController<Restore, BackupOptions>({
         if (pauseMs > 0) return { requeueAfterMs: pauseMs };
         // A finished phase must never run again, so read from the API instead of the possibly stale informer cache.
         const restore = await client.get(restores, { name });
-        if (hasRestoreEnded(restore)) return clearAway(restore);
+        if (isRestoreFinished(restore)) return clearAway(restore);
         const next = await runs.run(restore, (signal) =>
           advance(restore, signal).then(
             (status) => {
@@ -133,7 +133,7 @@ async function restoreImages(context: BackupContext, backup: Backup) {
   if (images === undefined)
     throw new Error("the leader cannot load images because it does not use the embedded runtime");
   using repositories = await (await import("../repositories.ts")).Repositories.of(context, backup);
-  const { names, skipped } = await fromAnyCopy("loaded images", backup.status!.images, async (name, snapshotId) =>
+  const { names, skipped } = await readFromAnyCopy("loaded images", backup.status!.images, async (name, snapshotId) =>
     images.load((await repositories.onLeader(name, "read")).dump(snapshotId, snapshotContents.images)),
   );
   const warnings = skipped.map(({ reference, reason }) => `the image ${reference} was not loaded: ${reason}`);

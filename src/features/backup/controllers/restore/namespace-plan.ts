@@ -6,7 +6,7 @@ import type { PersistentVolumeClaim, Pod, Secret, Service } from "#api/types/cor
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
 import type { SavedVolume } from "../../api/kinds/backup.ts";
 
-export interface NamespaceFacts {
+export interface NamespaceRestoreInput {
   readonly source: string;
   readonly name: string;
   /** The Namespace and its objects, as backed up. */
@@ -43,7 +43,7 @@ const firstKinds = [
 /** Kinds that their owner's controller recreates. */
 const derivedKinds = ["Pod", "ReplicaSet", "Job", "EndpointSlice", "ResourceClaim"];
 
-export function planNamespace(facts: NamespaceFacts): readonly PlannedObject[] {
+export function planNamespaceRestore(facts: NamespaceRestoreInput): readonly PlannedObject[] {
   const rankOf = ({ kind = "" }: KubeObject) =>
     firstKinds.includes(kind) ? firstKinds.indexOf(kind) : firstKinds.length + Number(kind === "ResourceQuota");
   return facts.objects
@@ -52,7 +52,7 @@ export function planNamespace(facts: NamespaceFacts): readonly PlannedObject[] {
     .map((saved) => planObject(saved, facts));
 }
 
-function isWanted(object: KubeObject, { objects }: NamespaceFacts): boolean {
+function isWanted(object: KubeObject, { objects }: NamespaceRestoreInput): boolean {
   const { kind = "", metadata } = object;
   const controller = controllerOf(object);
   if (metadata.deletionTimestamp || (controller && derivedKinds.includes(kind))) return false;
@@ -74,7 +74,7 @@ function isWanted(object: KubeObject, { objects }: NamespaceFacts): boolean {
   }
 }
 
-function planObject(saved: KubeObject, facts: NamespaceFacts): PlannedObject {
+function planObject(saved: KubeObject, facts: NamespaceRestoreInput): PlannedObject {
   const { source, name: namespace } = facts;
   const { status: _, ...copy } = structuredClone(saved) as KubeObject & { status?: unknown };
   const { name = "", labels = {}, annotations = {} } = copy.metadata;
@@ -123,7 +123,7 @@ function planObject(saved: KubeObject, facts: NamespaceFacts): PlannedObject {
 }
 
 /** A tenant can put any name in `spec.volumeName`, so only the binding that the backup recorded proves ownership. */
-const ownVolumesOf = ({ metadata: { name, uid } }: KubeObject, { source, volumes }: NamespaceFacts) =>
+const ownVolumesOf = ({ metadata: { name, uid } }: KubeObject, { source, volumes }: NamespaceRestoreInput) =>
   volumes.filter(
     ({ claim, claimUid, released }) => claim === `${source}/${name}` && !released && (claimUid ?? uid) === uid,
   );

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { PodSpec } from "#api/types/core.v1.ts";
-import { pinnedNodeOf, repinned } from "./repin.ts";
+import { pinnedNodeOf, repinPodSpec } from "./repin.ts";
 
 const hostname = "kubernetes.io/hostname";
 const move = { from: "old", to: "new" };
@@ -20,9 +20,9 @@ test.each<[string, (node: string) => Partial<PodSpec>]>([
 ])("a pod that is pinned by %s moves only from its own node", (_, pin) => {
   const specOn = (node: string) => ({ containers: [], ...pin(node) });
   const original = specOn("old");
-  expect(repinned(original, move)).toEqual(specOn("new"));
+  expect(repinPodSpec(original, move)).toEqual(specOn("new"));
   expect(pinnedNodeOf(original)).toBe("old");
-  expect(repinned(specOn("other"), move)).toBeUndefined();
+  expect(repinPodSpec(specOn("other"), move)).toBeUndefined();
 });
 
 test.each<[string, Partial<PodSpec>]>([
@@ -34,5 +34,5 @@ test.each<[string, Partial<PodSpec>]>([
   ["no values", requiring("matchExpressions", hostname, "In")],
 ])("a pod with %s is not pinned", (_, fields) => {
   const spec = { containers: [], ...fields };
-  expect([repinned(spec, move), pinnedNodeOf(spec)]).toEqual([undefined, undefined]);
+  expect([repinPodSpec(spec, move), pinnedNodeOf(spec)]).toEqual([undefined, undefined]);
 });

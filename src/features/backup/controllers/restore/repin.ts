@@ -4,7 +4,7 @@ import type { PodSpec } from "#api/types/core.v1.ts";
 const hostnameLabel = "kubernetes.io/hostname";
 
 /** Returns a copy of the spec that requires the node `to`, or undefined if the spec does not require the node `from`. */
-export function repinned(
+export function repinPodSpec(
   original: PodSpec,
   { from, to }: { readonly from: string; readonly to: string },
 ): PodSpec | undefined {

@@ -1,5 +1,5 @@
 import { expect, mock, test } from "bun:test";
-import { fromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
+import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
 
 test.each([
   ["an error is reported once, after every copy was tried", new Error("refused"), 2],
@@ -7,6 +7,6 @@ test.each([
 ])("when restoring from several copies, %s", async (_, error, count) => {
   const read = mock(() => Promise.reject(error));
   const copies = ["node:a", "node:b"].map((location) => ({ location, snapshotId: "1" }));
-  await expect(fromAnyCopy("the objects", copies, read)).rejects.toEqual(error);
+  await expect(readFromAnyCopy("the objects", copies, read)).rejects.toEqual(error);
   expect(read).toHaveBeenCalledTimes(count);
 });

@@ -9,7 +9,7 @@ export class PermanentRestoreError extends Error {
 }
 
 /** Tries each copy in turn, from the repository called `name`. If all fail, rejects with the combined errors. */
-export async function fromAnyCopy<T>(
+export async function readFromAnyCopy<T>(
   what: string,
   copies: readonly SnapshotCopy[] = [],
   read: (repository: RepositoryName, snapshotId: string) => Promise<T>,

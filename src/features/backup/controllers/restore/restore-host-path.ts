@@ -21,18 +21,18 @@ import { restoredByAnnotation } from "#api/kubun/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolume, PodSpec } from "#api/types/core.v1.ts";
 import { createIfAbsent, deleteObject } from "#control/controllers/public.ts";
-import { errorMessage, isWithin, shellWord } from "#lib/base/index.ts";
+import { errorMessage, isWithin, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { hasChangedNamespace, newBackupRule } from "../../api/backup-sources.ts";
 import type { HostPathJob, HostPathOutcome } from "../../api/backups.ts";
 import { hostPathOutcomeSchema } from "../../api/job-reports.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";
 import type { Backup, SavedVolume } from "../../api/kinds/backup.ts";
 import type { Restore, RestoreStatus } from "../../api/kinds/restore.ts";
-import { timeoutOf, withDeadline } from "../deadline.ts";
+import { backupTimeoutOf, withDeadline } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
-import { Repositories, runJob } from "../repositories.ts";
-import { repinned } from "./repin.ts";
-import { fromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
+import { Repositories, runKubeletJob } from "../repositories.ts";
+import { repinPodSpec } from "./repin.ts";
+import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
 
 const { daemonSets, deployments, nodes, persistentVolumes, pods, statefulSets } = resourceReferences;
 const workloadResources = [deployments, statefulSets, daemonSets] as readonly ResourceReference<Deployment>[];
@@ -110,7 +110,7 @@ export class HostPathRestore {
 
   #commandFor(nodeName: string): string {
     const { name, claim } = this.#saved;
-    const subject = claim ? `${claim.split("/")[1]} -n ${claim.split("/")[0]}` : shellWord(name);
+    const subject = claim ? `${claim.split("/")[1]} -n ${claim.split("/")[0]}` : shellQuoteIfNeeded(name);
     return `"agent volume restore ${subject} --backup ${this.#backup.metadata.name} --node ${nodeName}"`;
   }
 
@@ -128,17 +128,21 @@ export class HostPathRestore {
     using repositories = await Repositories.of(this.#context, this.#backup);
     // Try without a snapshot first: a node that already has the files needs no repository.
     const ask = async (job: HostPathJob): Promise<HostPathOutcome> => {
-      using context = withDeadline(this.#context, timeoutOf(target, `the node ${nodeName}`));
-      return await runJob(context, { nodeName, path: "restore-host-path", resultSchema: hostPathOutcomeSchema }, job);
+      using context = withDeadline(this.#context, backupTimeoutOf(target, `the node ${nodeName}`));
+      return await runKubeletJob(
+        context,
+        { nodeName, path: "restore-host-path", resultSchema: hostPathOutcomeSchema },
+        job,
+      );
     };
     const present = await ask(fill);
     if (!present.needsSnapshot) return present;
-    const read: Parameters<typeof fromAnyCopy<HostPathOutcome>>[2] = async (repositoryName, snapshotId) =>
+    const read: Parameters<typeof readFromAnyCopy<HostPathOutcome>>[2] = async (repositoryName, snapshotId) =>
       ask({
         ...fill,
         snapshot: { repository: await repositories.forNode(repositoryName, nodeName, "read"), snapshotId },
       });
-    return await fromAnyCopy(name, copies, read, node);
+    return await readFromAnyCopy(name, copies, read, node);
   }
 
   /** Returns the paths in the destination that pods mount or will mount, relative to it. */
@@ -185,7 +189,7 @@ export class HostPathRestore {
     for (const resource of workloadResources) {
       for (const workload of (await client.list(resource, {})).items) {
         const { template } = workload.spec!;
-        const spec = repinned(template.spec!, { from: this.#saved.node, to });
+        const spec = repinPodSpec(template.spec!, { from: this.#saved.node, to });
         if (spec === undefined || !(this.#mountsPath(spec) || isCompanion(workload, spec))) continue;
         await client
           .update(resource, { ...workload, spec: { ...workload.spec!, template: { ...template, spec } } })
@@ -221,7 +225,7 @@ export class HostPathRestore {
       if (!usesPath || pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed") continue;
       const current = pod.spec!.nodeName;
       const hasOldFiles = this.#isNamed && current === nodeName;
-      const isStuck = !current && controllerOf(pod) && repinned(pod.spec!, { from, to: nodeName }) !== undefined;
+      const isStuck = !current && controllerOf(pod) && repinPodSpec(pod.spec!, { from, to: nodeName }) !== undefined;
       if (!hasOldFiles && !(isMove && (current === from || isStuck))) continue;
       const isAlive = !current || isNodeReady(await ifFound(client.get(nodes, { name: current })));
       await deleteObject(client, pods, pod, isAlive ? {} : { gracePeriodSeconds: 0 });

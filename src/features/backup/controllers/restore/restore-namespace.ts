@@ -10,19 +10,19 @@ import { isReason, type KubeObject } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { createIfAbsent } from "#control/controllers/public.ts";
 import { errorMessage, linesOf, parseJson } from "#lib/base/index.ts";
-import { omissionOf, snapshotContents } from "../../api/backups.ts";
+import { notRestoredWarning, snapshotContents } from "../../api/backups.ts";
 import type { Backup } from "../../api/kinds/backup.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
 import type { BackupContext } from "../engine.ts";
 import { Repositories } from "../repositories.ts";
-import { type PlannedObject, planNamespace } from "./namespace-plan.ts";
-import { fromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
+import { type PlannedObject, planNamespaceRestore } from "./namespace-plan.ts";
+import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
 
 /** The API server accepts no larger object. */
 const lineLengthMax = 8 * 2 ** 20;
 const namespaceLengthMax = 256 * 2 ** 20;
 
-export interface NamespaceOutcome {
+export interface NamespaceRestoreResult {
   readonly message: string;
   readonly warnings: readonly string[];
 }
@@ -32,7 +32,7 @@ export async function restoreNamespace(
   context: BackupContext,
   restore: Restore,
   backup: Backup,
-): Promise<NamespaceOutcome> {
+): Promise<NamespaceRestoreResult> {
   const { engine, signal } = context;
   const { administrator } = engine;
   const { source, name } = restore.spec.namespace!;
@@ -41,7 +41,7 @@ export async function restoreNamespace(
   const present = await ifFound(administrator.get(resourceReferences.namespaces, { name }));
   if (present?.metadata.deletionTimestamp) throw new Error(`the namespace ${name} is still being deleted`);
   const unique = restore.metadata.uid!.slice(0, 8);
-  const planned = planNamespace({ source, name, objects, volumes: backup.status!.volumes ?? [], unique });
+  const planned = planNamespaceRestore({ source, name, objects, volumes: backup.status!.volumes ?? [], unique });
   const { resources } = await discoverResources(administrator, signal);
   const resourceOf = ({ apiVersion, kind }: KubeObject): DiscoveredResource => {
     const found = resources.find((each) => each.kind === kind && apiVersionOf(each) === apiVersion);
@@ -76,7 +76,7 @@ export async function restoreNamespace(
     } catch (error) {
       if (wanted.kind === "Namespace" || isReason(error, "ServiceUnavailable", "Timeout")) throw error;
       // These come first, because the list may be truncated.
-      warnings.unshift(omissionOf(`${wanted.kind} ${wanted.metadata.name}`, errorMessage(error)));
+      warnings.unshift(notRestoredWarning(`${wanted.kind} ${wanted.metadata.name}`, errorMessage(error)));
     }
   }
 
@@ -124,7 +124,7 @@ async function restoreClaims(
 
 async function readObjects(context: BackupContext, backup: Backup, namespace: string): Promise<readonly KubeObject[]> {
   using repositories = await Repositories.of(context, backup);
-  return await fromAnyCopy("the objects", backup.status!.objects, async (name, snapshotId) => {
+  return await readFromAnyCopy("the objects", backup.status!.objects, async (name, snapshotId) => {
     const bytes = (await repositories.onLeader(name, "read")).dump(snapshotId, snapshotContents.objects);
     const objects: KubeObject[] = [];
     let length = 0;

@@ -16,12 +16,12 @@ import {
   isLocalVolume,
   isNodeReady,
   keyOf,
-  localAnnotations,
+  localVolumeAnnotations,
   localFolderOf,
-  localNodeOf,
+  localVolumeNodeOf,
   locationPatchOf,
   mustRestartFor,
-  newFolderOf,
+  newVolumeDirectoryName,
   newLocalVolume,
   storageBytes,
   usesVolume,
@@ -32,10 +32,10 @@ import { hasChangedNamespace } from "../../api/backup-sources.ts";
 import type { RestoreJob } from "../../api/backups.ts";
 import type { Backup, SavedVolume } from "../../api/kinds/backup.ts";
 import type { Restore, RestoreStatus } from "../../api/kinds/restore.ts";
-import { timeoutOf, withDeadline } from "../deadline.ts";
+import { backupTimeoutOf, withDeadline } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
-import { Repositories, runJob } from "../repositories.ts";
-import { fromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
+import { Repositories, runKubeletJob } from "../repositories.ts";
+import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
 
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
 const merge = { type: "merge" } as const;
@@ -64,7 +64,7 @@ export class VolumeRestore {
     const destinations = await this.#destinations();
     const unneeded = await this.#whyUnneeded(destinations);
     if (unneeded !== undefined) return { phase: "Succeeded", message: unneeded };
-    const own = localNodeOf(destinations[0]!.volume);
+    const own = localVolumeNodeOf(destinations[0]!.volume);
     const ownNode = own === "" ? undefined : await ifFound(this.#context.client.get(nodes, { name: own }));
     if (spec.policy === "Missing" && ownNode !== undefined) {
       if (!isNodeReady(ownNode)) return { phase: "Pending", message: `waiting for the node ${own}` };
@@ -76,7 +76,7 @@ export class VolumeRestore {
     return {
       phase: "Restoring",
       node,
-      directories: destinations.map(({ volume }) => newFolderOf(volume, metadata.uid!.slice(0, 8))),
+      directories: destinations.map(({ volume }) => newVolumeDirectoryName(volume, metadata.uid!.slice(0, 8))),
     };
   }
 
@@ -131,19 +131,19 @@ export class VolumeRestore {
     using repositories = await Repositories.of(this.#context, this.#backup);
     for (const [index, { saved, volume }] of destinations.entries()) {
       const sizes = { capacityBytes: storageBytes(volume.spec!.capacity), sizeBytes: saved.sizeBytes };
-      const read: Parameters<typeof fromAnyCopy>[2] = async (name, snapshotId) => {
+      const read: Parameters<typeof readFromAnyCopy>[2] = async (name, snapshotId) => {
         const repository = await repositories.forNode(name, nodeName, "read");
         const job: RestoreJob = { repository, snapshotId, folder: directories[index]!, ...sizes };
-        using context = withDeadline(this.#context, timeoutOf(this.#backup.spec.target, `the node ${nodeName}`));
-        await runJob(context, { nodeName, path: "restore", resultSchema: v.unknown() }, job);
+        using context = withDeadline(this.#context, backupTimeoutOf(this.#backup.spec.target, `the node ${nodeName}`));
+        await runKubeletJob(context, { nodeName, path: "restore", resultSchema: v.unknown() }, job);
       };
-      await fromAnyCopy(`the volume ${saved.name}`, saved.copies, read, saved.node);
+      await readFromAnyCopy(`the volume ${saved.name}`, saved.copies, read, saved.node);
     }
   }
 
   async #switch({ volume, exists }: Destination, nodeName: string, folder: string): Promise<void> {
     const { client, world } = this.#context;
-    const annotations = { [localAnnotations.used]: formatTime(world.clock.now()) };
+    const annotations = { [localVolumeAnnotations.used]: formatTime(world.clock.now()) };
     const patch = locationPatchOf(volume, { nodeName, folder, annotations });
     if (!exists) {
       const metadata = {
@@ -182,7 +182,7 @@ export class VolumeRestore {
   /** Returns why a failover is no longer needed, if so. Throws while a pod may still be writing to the old files. */
   async #whyUnneeded(destinations: readonly Destination[]): Promise<string | undefined> {
     if (this.#restore.spec.policy !== "NodeLost") return undefined;
-    const name = localNodeOf(destinations[0]!.volume);
+    const name = localVolumeNodeOf(destinations[0]!.volume);
     if (isNodeReady(await ifFound(this.#context.client.get(nodes, { name }))))
       return `nothing was restored, because the node ${name} is ready`;
     const pod = (await this.#podsOf(destinations)).find(({ spec }) => spec?.nodeName === name);
@@ -214,7 +214,7 @@ export class VolumeRestore {
           `the volume ${volumeName} belongs to another claim; restore to a new claim with --as`,
         );
       if (!isLocalVolume(volume)) throw new PermanentRestoreError(`${volumeName} is not a local volume`);
-      if (volume.metadata.annotations?.[localAnnotations.moving])
+      if (volume.metadata.annotations?.[localVolumeAnnotations.moving])
         throw new Error(`the volume ${volumeName} is being moved`);
       return { saved, volume, exists: existing !== undefined };
     };

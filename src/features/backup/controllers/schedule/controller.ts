@@ -1,13 +1,19 @@
 /** Reconciles BackupSchedules by applying the decisions of `plan.ts`. */
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { formatTime, parseTime } from "#api/index.ts";
-import { createIfAbsent, defineController, unlessChanged, watch, writeStatus } from "#control/controllers/public.ts";
-import { hasRestoreEnded, newBackupName } from "../../api/backups.ts";
+import {
+  createIfAbsent,
+  defineController,
+  ignoreConflictOrNotFound,
+  watch,
+  writeStatus,
+} from "#control/controllers/public.ts";
+import { isRestoreFinished, newBackupName } from "../../api/backups.ts";
 import type { BackupSchedule } from "../../api/index.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";
 import { type Backup, backups, backupSchedules } from "../../api/kinds/backup.ts";
 import { restores } from "../../api/kinds/restore.ts";
-import { identity, permissions, restorePendingMs } from "../descriptor.ts";
+import { backupControllerIdentity, backupPermissions, restorePendingMs } from "../descriptor.ts";
 import type { BackupOptions } from "../engine.ts";
 import { planSchedule } from "./plan.ts";
 
@@ -16,14 +22,16 @@ const requeueMsMax = 30 * 60_000;
 
 export const backupScheduleController = defineController<BackupSchedule, BackupOptions>({
   name: "backup-schedule-controller",
-  identity,
-  permissions,
+  identity: backupControllerIdentity,
+  permissions: backupPermissions,
   for: backupSchedules,
   concurrency: 1,
   setUp({ world, client, informers, recorder, options }, schedules) {
-    const written = createOwnWrites(schedules);
+    const written = createWriteTracker(schedules);
     const change = ({ metadata: { name = "", resourceVersion } }: Backup, spec: Partial<Backup["spec"]>) =>
-      unlessChanged(client.patch(backups, { name }, { metadata: { resourceVersion }, spec }, { type: "merge" }));
+      ignoreConflictOrNotFound(
+        client.patch(backups, { name }, { metadata: { resourceVersion }, spec }, { type: "merge" }),
+      );
     return {
       watches: [watch(informers.informer(backups), ({ spec }) => (spec.scheduleName ? [spec.scheduleName] : []))],
       memories: [written],
@@ -48,7 +56,7 @@ export const backupScheduleController = defineController<BackupSchedule, BackupO
             ...volumes.items.map(({ metadata }) => metadata.name!),
             ...rules.items.flatMap(({ spec }) => (spec.action === "Include" ? [spec.source] : [])),
           ]),
-          inUse: new Set(restoring.items.filter((each) => !hasRestoreEnded(each)).map(({ spec }) => spec.backupName)),
+          inUse: new Set(restoring.items.filter((each) => !isRestoreFinished(each)).map(({ spec }) => spec.backupName)),
           nowMs,
         });
         if (plan.isDue) {

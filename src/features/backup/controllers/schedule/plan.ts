@@ -1,10 +1,10 @@
 /** Decides which backups a BackupSchedule creates, verifies and deletes next. Pure. */
-import { formatTime, nextTime, parseSchedule, parseTime } from "#api/index.ts";
-import { dueAtMs, lateAtMs, retained } from "#lib/base/index.ts";
+import { formatTime, nextScheduleTimeMs, parseSchedule, parseTime } from "#api/index.ts";
+import { dueAtMs, overdueAtMs, applyRetentionPolicy } from "#lib/base/index.ts";
 import {
   compareBackups,
-  endedBackups,
-  hasBackupEnded,
+  finishedBackups,
+  isBackupFinished,
   isBackupLost,
   isInFuture,
   isVerificationPending,
@@ -43,10 +43,10 @@ export function planSchedule(facts: ScheduleFacts): SchedulePlan {
   const { schedule, backups, nowMs } = facts;
   const { spec, status: before = {} } = schedule;
   const parsed = parseSchedule(spec.schedule);
-  const after = (ms: number) => (typeof parsed === "string" ? undefined : nextTime(parsed, undefined, ms));
+  const after = (ms: number) => (typeof parsed === "string" ? undefined : nextScheduleTimeMs(parsed, undefined, ms));
   const message =
     typeof parsed === "string" ? parsed : after(nowMs) === undefined ? "the schedule never fires" : undefined;
-  const ended = endedBackups(backups);
+  const ended = finishedBackups(backups);
   const success = ended.find(({ status }) => status!.phase === "Completed");
   const verified = ended.flatMap(({ status }) =>
     status!.verification && !status!.verification.error ? [status!.verification.time] : [],
@@ -62,7 +62,7 @@ export function planSchedule(facts: ScheduleFacts): SchedulePlan {
   };
   if (message !== undefined || spec.suspend) return { status: known, isDue: false, discard: [] };
 
-  const running = backups.find((each) => !hasBackupEnded(each) && !each.spec.discard);
+  const running = backups.find((each) => !isBackupFinished(each) && !each.spec.discard);
   const last = backups.toSorted(compareBackups).at(-1);
   const lastTimes = [before.lastScheduleTime, last && timeOfBackup(last)].filter((time) => time !== undefined);
   // If all known timestamps are in the future, count from now.
@@ -78,7 +78,7 @@ export function planSchedule(facts: ScheduleFacts): SchedulePlan {
   const lateAfter = (ms: number) =>
     known.lastSuccessfulTime === undefined
       ? ms + firstBackupMsMax
-      : lateAtMs(after(ms)!, { graceMs, lastDurationMs: durationOf(success) });
+      : overdueAtMs(after(ms)!, { graceMs, lastDurationMs: durationOf(success) });
   const lateMs = isInFuture(sinceTime, nowMs)
     ? Math.min(lateAfter(nowMs), parseTime(before.overdueTime) ?? Infinity)
     : lateAfter(parseTime(sinceTime)!);
@@ -131,10 +131,10 @@ function expiredOf(ended: readonly Backup[], { schedule, volumeNames, inUse }: S
   const sinceComplete = intact.length === 0 ? ended : ended.slice(0, ended.indexOf(intact[0]!));
   const newestWith = (name: string) => ended.find(({ status }) => status!.volumes?.some((each) => each.name === name));
   const kept = new Set([
-    ...retained(complete, keep),
-    ...retained(intact, keep),
+    ...applyRetentionPolicy(complete, keep),
+    ...applyRetentionPolicy(intact, keep),
     ...Array.from(volumeNames, newestWith),
-    ...retained(withPhase(sinceComplete, "PartiallyFailed"), keep),
+    ...applyRetentionPolicy(withPhase(sinceComplete, "PartiallyFailed"), keep),
     ...withPhase(sinceComplete, "Failed").slice(0, 1),
     ...[...newestCopies(ended)].flatMap(([name, { backup }]) => (volumeNames.has(name) ? [backup] : [])),
   ]);

@@ -5,12 +5,12 @@
 import type { DaemonSet, Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { composeAnnotations, objectName, serviceOf, shortHash } from "../names.ts";
+import { composeAnnotations, toDnsLabel, composeServiceOf, shortHash } from "../names.ts";
 
 type Workload = Deployment | Job | DaemonSet;
 
 /** What the cluster already has of a project. */
-export interface Deployed {
+export interface DeployedObjects {
   readonly workloads: readonly Workload[];
   readonly claims: readonly PersistentVolumeClaim[];
 }
@@ -27,17 +27,17 @@ export interface ImageFacts {
 
 /** The name of the first claim for an anonymous volume. Later claims add `-2`, `-3` and so on. */
 export const anonymousClaimName = (service: string, path: string): string =>
-  `${objectName(service)}-${shortHash(path)}`;
+  `${toDnsLabel(service)}-${shortHash(path)}`;
 
 export const isAnonymousClaim = (name: string, service: string, path: string): boolean =>
   `${name}-`.startsWith(`${anonymousClaimName(service, path)}-`);
 
 /** Returns the claim that the service has at `path`, or the name for a new claim if it has none or `isRenewed`. */
-export function claimNameAt(
-  { workloads, claims }: Deployed,
+export function anonymousClaimNameAt(
+  { workloads, claims }: DeployedObjects,
   { service, path, isRenewed }: { service: string; path: string; isRenewed: boolean },
 ): string {
-  const workload = workloads.find((each) => serviceOf(each) === service);
+  const workload = workloads.find((each) => composeServiceOf(each) === service);
   const inherited = workload && claimsByPath(workload).get(path);
   if (inherited !== undefined && !isRenewed) return inherited;
   // An unbound claim was left by a failed `up`, and has no data.
@@ -51,7 +51,7 @@ export function claimNameAt(
 /** Returns the names of the claims for the workload's own anonymous volumes. */
 export const anonymousClaimsOf = (workload: Workload): readonly string[] =>
   [...claimsByPath(workload)]
-    .filter(([path, name]) => isAnonymousClaim(name, serviceOf(workload)!, path))
+    .filter(([path, name]) => isAnonymousClaim(name, composeServiceOf(workload)!, path))
     .map(([, name]) => name);
 
 function claimsByPath({ spec }: Workload): ReadonlyMap<string, string> {

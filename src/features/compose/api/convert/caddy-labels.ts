@@ -4,9 +4,9 @@
  *
  * @see https://caddyserver.com/docs/caddyfile/concepts#addresses
  */
-import { canonicalHost, type LabeledService, type Route, type Unsupported } from "./proxy-labels.ts";
+import { canonicalHost, type LabeledService, type LabelRoute, type UnsupportedRoute } from "./proxy-labels.ts";
 
-export function caddyRoutes(services: readonly LabeledService[]): readonly (Route | Unsupported)[] {
+export function caddyRoutes(services: readonly LabeledService[]): readonly (LabelRoute | UnsupportedRoute)[] {
   const isBound = services.some(({ labels }) => labels.keys().some((key) => /^caddy(_\d+)?\.default_bind/.test(key)));
   return services.flatMap((service) =>
     service.labels
@@ -20,7 +20,7 @@ function siteRoutes(
   { name: service, labels }: LabeledService,
   label: string,
   isBound: boolean,
-): readonly (Route | Unsupported)[] {
+): readonly (LabelRoute | UnsupportedRoute)[] {
   const origin = { proxy: "caddy", service, label } as const;
   const site = labels.below(label);
   const upstream = /^\{\{\s*upstreams(?:\s+(https?))?(?:\s+(\d+))?\s*\}\}$/.exec(site.get("reverse_proxy") ?? "");

@@ -1,13 +1,13 @@
 /** Converts a service's process settings into a container and its options (decision 0113). */
-import { literalText } from "#api/application/index.ts";
+import { escapeEnvReferences } from "#api/application/index.ts";
 import { type ContainerOptions, isNamespacedSysctl, ulimitNames } from "#api/index.ts";
 import type { Container, Probe, ResourceRequirements, Secret, SecurityContext, Signal } from "#api/types/core.v1.ts";
 import { parseComposeDuration } from "../load/short-forms.ts";
-import { objectName, shortHash } from "../names.ts";
-import { compact, type ServiceContext, serviceMetadata } from "./context.ts";
+import { toDnsLabel, shortHash } from "../names.ts";
+import { omitEmptyFields, type ServiceContext, serviceMetadata } from "./context.ts";
 import { toBase64 } from "./storage.ts";
 
-export interface Process {
+export interface ConvertedContainer {
   readonly container: Container;
   readonly options: ContainerOptions;
   /** Holds the environment variables, because Compose files often put passwords in them. */
@@ -15,20 +15,24 @@ export interface Process {
 }
 
 /** For a service with `build` but no `image`, returns the name that Docker Compose would give the image. */
-export const imageOf = ({ project, name, service }: Pick<ServiceContext, "project" | "name" | "service">): string =>
+export const serviceImageOf = ({
+  project,
+  name,
+  service,
+}: Pick<ServiceContext, "project" | "name" | "service">): string =>
   service.image ?? `${project.name}-${name}`.toLowerCase();
 
-export const secondsOf = (duration: string | undefined): number | undefined =>
+export const durationSecondsOf = (duration: string | undefined): number | undefined =>
   duration === undefined ? undefined : Math.ceil(parseComposeDuration(duration) / 1000);
 
 /**
  * `routedPort` is the port that an Ingress routes to. With `isBalanced`, the pod delays its shutdown so that proxies
  * can stop sending to it.
  */
-export function processOf(
+export function convertContainer(
   context: ServiceContext,
   { routedPort, isBalanced }: { routedPort: number | undefined; isBalanced: boolean },
-): Process {
+): ConvertedContainer {
   const { service, name } = context;
   const { entrypoint, command } = service;
   const variables = Object.entries(service.environment ?? {}).filter(
@@ -43,15 +47,17 @@ export function processOf(
     : undefined;
   const { readinessProbe, healthcheck } = healthOf(context, routedPort);
   const { securityContext, user } = securityOf(context);
-  const container: Container = compact({
-    name: objectName(name),
-    image: imageOf(context),
+  const container: Container = omitEmptyFields({
+    name: toDnsLabel(name),
+    image: serviceImageOf(context),
     imagePullPolicy: service.pull_policy === "never" ? "Never" : "IfNotPresent",
-    command: entrypoint?.map(literalText),
-    args: command?.map(literalText),
+    command: entrypoint?.map(escapeEnvReferences),
+    args: command?.map(escapeEnvReferences),
     workingDir: service.working_dir,
     envFrom: secret && [{ secretRef: { name: secret.metadata.name! } }],
-    env: variables.filter((each) => !isKey(each)).map(([key, value]) => ({ name: key, value: literalText(value) })),
+    env: variables
+      .filter((each) => !isKey(each))
+      .map(([key, value]) => ({ name: key, value: escapeEnvReferences(value) })),
     resources: resourcesOf(context),
     readinessProbe,
     lifecycle: lifecycleOf(context, isBalanced),
@@ -60,9 +66,9 @@ export function processOf(
     tty: service.tty || undefined,
   });
   const pids = service.pids_limit ?? service.deploy?.resources?.limits?.pids ?? 0;
-  const options: ContainerOptions = compact({
+  const options: ContainerOptions = omitEmptyFields({
     user,
-    groups: service.group_add?.filter((group) => !isId(group)),
+    groups: service.group_add?.filter((group) => !isNumericId(group)),
     // Any entrypoint, even an empty one, drops the image's command.
     without:
       entrypoint?.length === 0
@@ -78,7 +84,7 @@ export function processOf(
   return { container, options, secret };
 }
 
-export const isId = (text: string): boolean => /^\d+$/.test(text);
+export const isNumericId = (text: string): boolean => /^\d+$/.test(text);
 
 /** Does not know the image's `HEALTHCHECK`. */
 export const hasHealthcheck = (context: ServiceContext): boolean =>
@@ -98,12 +104,12 @@ function healthOf(
     start_period: startPeriod,
   } = service.healthcheck ?? {};
   const isOff = disable === true || kind === "NONE";
-  const startPeriodSeconds = secondsOf(startPeriod);
+  const startPeriodSeconds = durationSecondsOf(startPeriod);
   if (!isOff && words.length > 0) {
     const readinessProbe = {
       exec: { command: kind === "CMD" ? words : ["/bin/sh", "-c", ...words] },
-      periodSeconds: secondsOf(interval) || 30,
-      timeoutSeconds: secondsOf(timeout) || 30,
+      periodSeconds: durationSecondsOf(interval) || 30,
+      timeoutSeconds: durationSecondsOf(timeout) || 30,
       failureThreshold: retries || 3,
     };
     return { readinessProbe, healthcheck: { startPeriodSeconds: startPeriodSeconds ?? 0 } };
@@ -111,11 +117,11 @@ function healthOf(
   // An application may be slow to open its port, and Docker would not mark it unhealthy for that.
   const readinessProbe =
     routedPort === undefined ? undefined : { tcpSocket: { port: routedPort }, periodSeconds: 5, failureThreshold: 60 };
-  const fromImage = compact({
+  const fromImage = omitEmptyFields({
     fromImage: true,
     startPeriodSeconds,
-    intervalSeconds: secondsOf(interval),
-    timeoutSeconds: secondsOf(timeout),
+    intervalSeconds: durationSecondsOf(interval),
+    timeoutSeconds: durationSecondsOf(timeout),
     retries,
   });
   return { readinessProbe, healthcheck: isOff ? readinessProbe && { fromImage: false } : fromImage };
@@ -130,15 +136,15 @@ function resourcesOf({ service }: ServiceContext): ResourceRequirements {
   const ofQuota = service.cpu_quota === undefined ? undefined : service.cpu_quota / (service.cpu_period || 100_000);
   const cpu = (cpus: number | undefined) => (cpus !== undefined && cpus > 0 ? `${Math.ceil(cpus * 1000)}m` : undefined);
   const memory = (bytes: string | undefined) => (Number(bytes) > 0 ? bytes : undefined);
-  const most = compact({
+  const most = omitEmptyFields({
     cpu: cpu(service.cpus ?? limits.cpus ?? ofQuota),
     memory: memory(service.mem_limit ?? limits.memory),
   });
-  const least = compact({
+  const least = omitEmptyFields({
     cpu: cpu(reservations.cpus) ?? (most.cpu && "0"),
     memory: memory(service.mem_reservation ?? reservations.memory) ?? (most.memory && "0"),
   });
-  return compact({ limits: most, requests: least }) as ResourceRequirements;
+  return omitEmptyFields({ limits: most, requests: least }) as ResourceRequirements;
 }
 
 function lifecycleOf({ service, notes, at }: ServiceContext, isBalanced: boolean): Container["lifecycle"] {
@@ -148,10 +154,11 @@ function lifecycleOf({ service, notes, at }: ServiceContext, isBalanced: boolean
     return first && { exec: { command: [...first.command] } };
   };
   const signal = service.stop_signal?.toUpperCase();
-  if (signal !== undefined && isId(signal)) notes.reject(at("stop_signal"), "use the signal name, such as SIGINT");
+  if (signal !== undefined && isNumericId(signal))
+    notes.reject(at("stop_signal"), "use the signal name, such as SIGINT");
   // The API rejects a delay that is longer than the grace period.
-  const delaysStop = isBalanced && secondsOf(service.stop_grace_period) !== 0;
-  return compact({
+  const delaysStop = isBalanced && durationSecondsOf(service.stop_grace_period) !== 0;
+  return omitEmptyFields({
     postStart: hookOf("post_start"),
     preStop: hookOf("pre_stop") ?? (delaysStop ? { sleep: { seconds: 1 } } : undefined),
     stopSignal: signal?.replace(/^(SIG)?/, "SIG") as Signal | undefined,
@@ -163,7 +170,7 @@ function securityOf({ service, notes, at }: ServiceContext): {
   user: string | undefined;
 } {
   const [user = "", group] = service.user?.split(":") ?? [];
-  const isNumeric = isId(user) && (group === undefined || isId(group));
+  const isNumeric = isNumericId(user) && (group === undefined || isNumericId(group));
   const capabilities = (names: readonly string[] | undefined) =>
     names?.map((each) => each.toUpperCase().replace(/^CAP_/, ""));
   const settings = (service.security_opt ?? []).map((each) => each.replace("=", ":"));
@@ -177,11 +184,11 @@ function securityOf({ service, notes, at }: ServiceContext): {
   const hasNoNewPrivileges = settings.some((each) => /^no-new-privileges(:true)?$/.test(each));
   if (hasNoNewPrivileges && service.privileged)
     notes.warn(at("security_opt"), "no-new-privileges has no effect in a privileged container");
-  const securityContext = compact<SecurityContext>({
+  const securityContext = omitEmptyFields<SecurityContext>({
     privileged: service.privileged || undefined,
     allowPrivilegeEscalation: hasNoNewPrivileges && !service.privileged ? false : undefined,
     readOnlyRootFilesystem: service.read_only || undefined,
-    capabilities: compact({ add: capabilities(service.cap_add), drop: capabilities(service.cap_drop) }),
+    capabilities: omitEmptyFields({ add: capabilities(service.cap_add), drop: capabilities(service.cap_drop) }),
     runAsUser: isNumeric ? Number(user) : undefined,
     runAsGroup: isNumeric && group !== undefined ? Number(group) : undefined,
     seccompProfile: { type: settings.includes("seccomp:unconfined") ? "Unconfined" : "RuntimeDefault" },

@@ -1,13 +1,13 @@
 /** Types and helpers shared by all steps of the conversion. */
 import type { KubeObject } from "#api/index.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
-import type { ComposeService, Environment, Files, Path, Project } from "../model.ts";
-import { composeLabels, objectName, projectLabel, serviceOf } from "../names.ts";
-import type { Notes } from "../notes.ts";
-import { type Deployed, type ImageFacts, imageFactsOf } from "./anonymous-volumes.ts";
+import type { ComposeService, Environment, ProjectFileSystem, YamlPath, Project } from "../model.ts";
+import { composeLabels, toDnsLabel, projectLabel, composeServiceOf } from "../names.ts";
+import type { Diagnostics } from "../notes.ts";
+import { type DeployedObjects, type ImageFacts, imageFactsOf } from "./anonymous-volumes.ts";
 
 /** The cluster that a project will run on. */
-export interface Target {
+export interface TargetCluster {
   readonly namespace: string;
   /** Undefined if the objects are only printed. */
   readonly nodes?: readonly TargetNode[] | undefined;
@@ -16,7 +16,7 @@ export interface Target {
   /** Resolves an image name to its current content, so that pods are replaced when the image behind a name changes. */
   readonly resolveImage?: (image: string) => { readonly image: string; readonly id?: string | undefined };
   /** Defaults to an empty namespace. */
-  readonly deployed?: Deployed;
+  readonly deployed?: DeployedObjects;
   /** By service. Defaults to the facts that are recorded on the deployed workloads. */
   readonly imageFacts?: ReadonlyMap<string, ImageFacts>;
   /** Services that get new anonymous volumes. */
@@ -43,23 +43,24 @@ export const sharedFoldersAnnotation = "kubun.dev/shared-directories";
 export const localPortsAnnotation = "kubun.dev/local-ports";
 
 /** Returns the first node of an `agent local` cluster, or undefined for any other cluster. */
-export const localNodeOf = ({ nodes }: Target): TargetNode | undefined => nodes?.find(({ localPorts }) => localPorts);
+export const localNodeOf = ({ nodes }: TargetCluster): TargetNode | undefined =>
+  nodes?.find(({ localPorts }) => localPorts);
 
-export interface Context {
+export interface ConversionContext {
   readonly project: Project;
   readonly directory: string;
   readonly environment: Environment;
-  readonly files: Files;
-  readonly target: Target;
-  readonly notes: Notes;
+  readonly files: ProjectFileSystem;
+  readonly target: TargetCluster;
+  readonly notes: Diagnostics;
 }
 
-export interface ServiceContext extends Context {
+export interface ServiceContext extends ConversionContext {
   readonly name: string;
   readonly service: ComposeService;
   readonly extension: ServiceExtension;
   /** Returns the path of a key within the service. */
-  readonly at: (...steps: Path) => Path;
+  readonly at: (...steps: YamlPath) => YamlPath;
 }
 
 /** The `x-kubun` key of a service. */
@@ -69,13 +70,13 @@ export interface ServiceExtension {
   readonly node?: string;
 }
 
-export function projectMetadata({ project, target }: Context, name: string): ObjectMeta {
+export function projectMetadata({ project, target }: ConversionContext, name: string): ObjectMeta {
   return { name, namespace: target.namespace, labels: { [composeLabels.project]: projectLabel(project.name) } };
 }
 
-export const selectorOf = ({ project, name }: ServiceContext) => ({
+export const serviceSelectorOf = ({ project, name }: ServiceContext) => ({
   [composeLabels.project]: projectLabel(project.name),
-  [composeLabels.service]: objectName(name),
+  [composeLabels.service]: toDnsLabel(name),
 });
 
 /** `suffix` distinguishes a service's objects of the same kind. */
@@ -85,16 +86,16 @@ export function serviceMetadata(
   annotations: ObjectMeta["annotations"] = {},
 ): KubeObject["metadata"] {
   return {
-    name: objectName(context.name) + suffix,
+    name: toDnsLabel(context.name) + suffix,
     namespace: context.target.namespace,
-    labels: selectorOf(context),
+    labels: serviceSelectorOf(context),
     annotations: { [composeLabels.service]: context.name, ...annotations },
   };
 }
 
 /** Returns undefined if no node has inspected an image of the service. */
-export function factsOf({ target, name }: Pick<ServiceContext, "target" | "name">): ImageFacts | undefined {
-  const workload = target.deployed?.workloads.find((each) => serviceOf(each) === name);
+export function serviceImageInfo({ target, name }: Pick<ServiceContext, "target" | "name">): ImageFacts | undefined {
+  const workload = target.deployed?.workloads.find((each) => composeServiceOf(each) === name);
   return target.imageFacts?.get(name) ?? (workload && imageFactsOf(workload));
 }
 
@@ -102,8 +103,8 @@ export function factsOf({ target, name }: Pick<ServiceContext, "target" | "name"
 export function readExtension<T extends object>(
   value: unknown,
   types: Readonly<Record<keyof T, readonly string[]>>,
-  path: Path,
-  notes: Notes,
+  path: YamlPath,
+  notes: Diagnostics,
 ): T {
   const known = Object.keys(types).join(", ");
   if (value === undefined) return {} as T;
@@ -125,7 +126,7 @@ export function readExtension<T extends object>(
 }
 
 /** Omits fields that are undefined, empty lists or empty maps. */
-export function compact<T extends object>(fields: T): T {
+export function omitEmptyFields<T extends object>(fields: T): T {
   const isEmpty = (value: unknown) =>
     value === undefined || (typeof value === "object" && value !== null && Object.keys(value).length === 0);
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value))) as T;

@@ -4,14 +4,14 @@ import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress, NetworkPolicy } from "#api/types/networking.v1.ts";
 import { serviceKeys } from "../load/validate.ts";
-import { convert } from "../test-project.ts";
-import { serviceTable } from "./keys.ts";
+import { convertTestProject } from "../test-project.ts";
+import { serviceKeySupport } from "./keys.ts";
 
 const fileOf = (keys: string, rest = "") => `services:\n  web: {image: a, ${keys}}\n${rest}`;
 const nodes = ["m1", "m2"].map((name) => ({ name, address: undefined, bootId: undefined, sharedFolders: [] }));
 
-function web(...parameters: Parameters<typeof convert>) {
-  const conversion = convert(...parameters);
+function web(...parameters: Parameters<typeof convertTestProject>) {
+  const conversion = convertTestProject(...parameters);
   const { spec } = conversion.get<Deployment>("Deployment/web");
   const { metadata = {}, spec: pod } = spec!.template;
   return {
@@ -25,11 +25,11 @@ function web(...parameters: Parameters<typeof convert>) {
 
 describe("Compose keys", () => {
   test("each key in the specification has a support level", () => {
-    expect(serviceKeys.filter((key) => !Object.hasOwn(serviceTable, key))).toEqual([]);
+    expect(serviceKeys.filter((key) => !Object.hasOwn(serviceKeySupport, key))).toEqual([]);
   });
 
   test("a key without an effect gives a warning with its line", () => {
-    expect(convert(fileOf("logging: {driver: syslog}")).warnings).toEqual([
+    expect(convertTestProject(fileOf("logging: {driver: syslog}")).warnings).toEqual([
       expect.stringMatching(/^compose.yaml:2: services.web.logging: has no effect/),
     ]);
   });
@@ -40,7 +40,7 @@ describe("Compose keys", () => {
     ["sysctls: {vm.swappiness: 1}", "whole host"],
     ["network_mode: 'container:x'", "a separate pod"],
     ["x-kubun: {hosts: a}", "kubun has no such key"],
-  ])("%s is rejected", (keys, reason) => expect(() => convert(fileOf(keys))).toThrow(reason));
+  ])("%s is rejected", (keys, reason) => expect(() => convertTestProject(fileOf(keys))).toThrow(reason));
 });
 
 describe("a service's container", () => {
@@ -76,7 +76,7 @@ describe("a service's container", () => {
 
   test("is a Job if another service waits for it to complete", () => {
     const file = fileOf("depends_on: {once: {condition: service_completed_successfully}}", "  once: {image: a}");
-    expect(convert(file).keys).toContain("Job/once");
+    expect(convertTestProject(file).keys).toContain("Job/once");
   });
 });
 
@@ -89,12 +89,12 @@ describe("storage", () => {
   test("a volume with empty options is a PVC, and one of an unknown type is rejected", () => {
     const file = (type: string) =>
       `services: {web: {image: a, volumes: ["data:/data"]}}\nvolumes: {data: {driver_opts: {type: "${type}", o: "", device: ""}}}`;
-    expect(convert(file("")).keys).toContain("PersistentVolumeClaim/data");
-    expect(() => convert(file("cifs"))).toThrow("kubun mounts directories and NFS, but not cifs;");
+    expect(convertTestProject(file("")).keys).toContain("PersistentVolumeClaim/data");
+    expect(() => convertTestProject(file("cifs"))).toThrow("kubun mounts directories and NFS, but not cifs;");
   });
 
   test("two volumes never become one PVC", () => {
-    expect(() => convert(fileOf("volumes: ['a_b:/a', 'a-b:/b']", "volumes: {a_b: , a-b: }"))).toThrow(
+    expect(() => convertTestProject(fileOf("volumes: ['a_b:/a', 'a-b:/b']", "volumes: {a_b: , a-b: }"))).toThrow(
       "would both be the claim a-b",
     );
   });
@@ -109,7 +109,7 @@ describe("storage", () => {
       "volumes: ['data:/d']",
       "  proxy: {image: a, volumes: ['data:/d', './certs:/c']}\nvolumes: {data: }",
     );
-    const { get, warnings } = convert(file, { nodes, nodeWithPath: () => "m2" });
+    const { get, warnings } = convertTestProject(file, { nodes, nodeWithPath: () => "m2" });
     expect(get("Deployment/web").metadata.annotations!["kubun.dev/pinned-by"]).toStartWith(
       'service "web" shares a volume with "proxy", which mounts ./certs from m2 (compose.yaml:3). Move',
     );
@@ -135,7 +135,7 @@ describe("storage", () => {
     expect(
       web(fileOf("volumes: ['./a.conf:/a:ro']"), { nodes }, { "a.conf": "x" }).pod.volumes![0]!.secret,
     ).toBeDefined();
-    expect(() => convert(fileOf("volumes: ['./site:/s']"), { nodes })).toThrow(
+    expect(() => convertTestProject(fileOf("volumes: ['./site:/s']"), { nodes })).toThrow(
       "no cluster node can access /home/jane/shop/site",
     );
   });
@@ -144,11 +144,11 @@ describe("storage", () => {
 describe("the network", () => {
   test("a service has all of its names", () => {
     const file = "services: {my_db: {image: a, container_name: pg, networks: {default: {aliases: [db.internal]}}}}";
-    expect(aliasesOf(convert(file).get<Service>("Service/my-db"))).toEqual(["my_db", "pg", "db.internal"]);
+    expect(aliasesOf(convertTestProject(file).get<Service>("Service/my-db"))).toEqual(["my_db", "pg", "db.internal"]);
   });
 
   test("a service has a virtual IP, unless it asks for dnsrr", () => {
-    expect(convert(fileOf("")).keys).toContain("Service/web--vip");
+    expect(convertTestProject(fileOf("")).keys).toContain("Service/web--vip");
     const { keys, spec } = web(fileOf("deploy: {endpoint_mode: dnsrr}"));
     expect(keys).not.toContain("Service/web--vip");
     expect(aliasesOf({ metadata: spec.template.metadata! })).toEqual([]);
@@ -159,7 +159,7 @@ describe("the network", () => {
       "networks: {default: {aliases: [private]}, edge: {aliases: [public]}}",
       "networks: {edge: {external: true}}",
     );
-    const names = networkNamesOf(convert(file).get<Service>("Service/web"));
+    const names = networkNamesOf(convertTestProject(file).get<Service>("Service/web"));
     expect(names.map(({ network, name }) => `${network} ${name}`)).toEqual([
       "edge web",
       "edge shop-web-1",
@@ -175,26 +175,27 @@ describe("the network", () => {
 
   test("on a local cluster, a port that Docker does not publish and an unshared directory name their flags", () => {
     const local = { nodes: [{ ...nodes[0]!, localPorts: [8080] }] };
-    expect(convert(fileOf("ports: ['8080:80', '9000:80']"), local).warnings).toEqual([
+    expect(convertTestProject(fileOf("ports: ['8080:80', '9000:80']"), local).warnings).toEqual([
       expect.stringContaining("agent local create --port 9000"),
     ]);
-    expect(() => convert(fileOf("volumes: ['./site:/s']"), local)).toThrow("agent local create --share .");
+    expect(() => convertTestProject(fileOf("volumes: ['./site:/s']"), local)).toThrow("agent local create --share .");
   });
 
   test("an internal network has no egress", () => {
-    const { spec } = convert(fileOf("networks: [back]", "networks: {back: {internal: true}}")).get<NetworkPolicy>(
-      "NetworkPolicy/network-back",
-    );
+    const { spec } = convertTestProject(
+      fileOf("networks: [back]", "networks: {back: {internal: true}}"),
+    ).get<NetworkPolicy>("NetworkPolicy/network-back");
     expect(spec!.egress).toEqual([{ to: [{ podSelector: spec!.podSelector! }] }]);
   });
 });
 
 describe("routes", () => {
-  const labelled = (labels: Readonly<Record<string, string>>) => convert(fileOf(`labels: ${JSON.stringify(labels)}`));
+  const labelled = (labels: Readonly<Record<string, string>>) =>
+    convertTestProject(fileOf(`labels: ${JSON.stringify(labels)}`));
   const router = { "traefik.http.routers.a.rule": "Host(`a.example`)" };
 
   test("one line gives a host with HTTPS", () => {
-    const { spec } = convert(fileOf("x-kubun: {host: a.example, port: 3000}")).get<Ingress>("Ingress/web");
+    const { spec } = convertTestProject(fileOf("x-kubun: {host: a.example, port: 3000}")).get<Ingress>("Ingress/web");
     expect(spec).toMatchObject({
       tls: [{ hosts: ["a.example"] }],
       rules: [{ http: { paths: [{ backend: { service: { port: { number: 3000 } } } }] } }],
@@ -244,7 +245,9 @@ test("a secret file that a container can replace with a symlink is mounted, and 
       services: { web: { image: "web", volumes: [mount], secrets: ["key"] } },
       secrets: { key: { file: "./data/key" } },
     };
-    return convert(JSON.stringify(project), {}, { "data/key": "x" }).keys.some((key) => /^secret/i.test(key));
+    return convertTestProject(JSON.stringify(project), {}, { "data/key": "x" }).keys.some((key) =>
+      /^secret/i.test(key),
+    );
   };
   expect([isCopied("./data:/data"), isCopied("./data:/data:ro")]).toEqual([false, true]);
 });

@@ -1,19 +1,25 @@
 /** Converts a project into ordinary Kubernetes objects. Pure. */
 import { hostPathId, isSystemPath, type KubeObject, normalizeHostPath } from "#api/index.ts";
 import type { LoadedProject } from "../load/load-project.ts";
-import type { Files, Project } from "../model.ts";
-import { serviceOf } from "../names.ts";
-import { Notes } from "../notes.ts";
-import { hasHealthcheck, processOf } from "./container.ts";
-import { type Context, readExtension, type ServiceContext, type ServiceExtension, type Target } from "./context.ts";
-import { judgeKeys } from "./keys.ts";
-import { exposureOf, networkPoliciesOf } from "./network.ts";
+import type { ProjectFileSystem, Project } from "../model.ts";
+import { composeServiceOf } from "../names.ts";
+import { Diagnostics } from "../notes.ts";
+import { hasHealthcheck, convertContainer } from "./container.ts";
+import {
+  type ConversionContext,
+  readExtension,
+  type ServiceContext,
+  type ServiceExtension,
+  type TargetCluster,
+} from "./context.ts";
+import { checkKeySupport } from "./keys.ts";
+import { portExposureOf, networkPoliciesOf } from "./network.ts";
 import { placementOf } from "./placement.ts";
-import { routingsOf } from "./routes.ts";
-import { type Attachment, attachmentsOf } from "./storage.ts";
-import { needsExclusion, type Workload, workloadOf } from "./workload.ts";
+import { routingByService } from "./routes.ts";
+import { type ConvertedMount, convertMounts } from "./storage.ts";
+import { needsRecreateStrategy, type Workload, workloadOf } from "./workload.ts";
 
-export interface Conversion {
+export interface ConvertedProject {
   readonly project: Project;
   readonly namespace: string;
   /** Objects that do not belong to a single service. */
@@ -23,41 +29,45 @@ export interface Conversion {
   readonly disabled: readonly string[];
   readonly warnings: readonly string[];
   /** Converts the project again, once more is known about the target. */
-  readonly retarget: (changes: Partial<Target>) => Conversion;
+  readonly retarget: (changes: Partial<TargetCluster>) => ConvertedProject;
 }
 
 export interface ConvertedService {
   readonly workload: Workload;
   /** Objects that must exist before the workload. Several services may share a claim. */
   readonly objects: readonly KubeObject[];
-  readonly externals: readonly NonNullable<Attachment["external"]>[];
+  readonly externals: readonly NonNullable<ConvertedMount["external"]>[];
   readonly urls: readonly string[];
   /** The bind mounts inside the project's directory, as `NODE:/PATH`. */
   readonly projectPaths: readonly string[];
 }
 
 /** Throws a ComposeError that lists everything that is unsupported or invalid. */
-export function convertProject(loaded: LoadedProject, files: Files, target: Target): Conversion {
+export function convertProject(
+  loaded: LoadedProject,
+  files: ProjectFileSystem,
+  target: TargetCluster,
+): ConvertedProject {
   const { project, directory, environment, disabled } = loaded;
-  const notes = new Notes(loaded.locate, new Set(loaded.warnings));
-  const context: Context = { project, directory, environment, files, target, notes };
-  judgeKeys(project, notes);
+  const notes = new Diagnostics(loaded.locate, new Set(loaded.warnings));
+  const context: ConversionContext = { project, directory, environment, files, target, notes };
+  checkKeySupport(project, notes);
   const contexts = Object.keys(project.services).map((name) => serviceContextOf(context, name));
   if (contexts.length === 0)
     notes.reject(
       [],
       disabled.length > 0 ? "no profile enables a service; pass --profile" : "the project has no service",
     );
-  const attachments = new Map(contexts.map((each) => [each.name, attachmentsOf(each)]));
-  const routings = routingsOf(contexts);
+  const attachments = new Map(contexts.map((each) => [each.name, convertMounts(each)]));
+  const routings = routingByService(contexts);
   const services = contexts.map((each): [string, ConvertedService] => {
     const own = attachments.get(each.name)!;
     const { objects: routes, urls, port: routedPort } = routings.get(each.name)!;
-    const exposure = exposureOf(each);
+    const exposure = portExposureOf(each);
     // The virtual IP moves from the old pod to the new pod without losing a request only if a health check gates it.
-    const handsOver = hasHealthcheck(each) && !needsExclusion(each, { attachments: own, exposure });
+    const handsOver = hasHealthcheck(each) && !needsRecreateStrategy(each, { attachments: own, exposure });
     const isBalanced = exposure.isBalanced || routedPort !== undefined || handsOver;
-    const process = processOf(each, { routedPort, isBalanced });
+    const process = convertContainer(each, { routedPort, isBalanced });
     const workload = workloadOf(each, {
       process,
       exposure,
@@ -82,29 +92,29 @@ export function convertProject(loaded: LoadedProject, files: Files, target: Targ
   };
   rejectClashes(conversion, notes);
   notes.check();
-  const retarget = (changes: Partial<Target>) => convertProject(loaded, files, { ...target, ...changes });
+  const retarget = (changes: Partial<TargetCluster>) => convertProject(loaded, files, { ...target, ...changes });
   return { ...conversion, warnings: notes.warnings, retarget };
 }
 
-function projectPathOf({ isOfProject, node, source }: Attachment): readonly string[] {
+function projectPathOf({ isOfProject, node, source }: ConvertedMount): readonly string[] {
   if (!isOfProject || node === undefined) return [];
   const path = normalizeHostPath(source.hostPath!.path!);
   return isSystemPath(path) ? [] : [hostPathId(node, path)];
 }
 
 /** Returns each object once, in a valid order for applying. */
-export function objectsOf(
-  { shared, services }: Pick<Conversion, "shared" | "services">,
+export function objectsInApplyOrder(
+  { shared, services }: Pick<ConvertedProject, "shared" | "services">,
   names: Iterable<string> = services.keys(),
 ): readonly KubeObject[] {
   const chosen = Array.from(names, (name) => services.get(name)!);
   const all = [...shared, ...chosen.flatMap(({ objects }) => objects), ...chosen.map(({ workload }) => workload)];
-  return [...new Map(all.map((object) => [keyOf(object), object])).values()];
+  return [...new Map(all.map((object) => [kindNameKey(object), object])).values()];
 }
 
-export const keyOf = ({ kind, metadata }: KubeObject): string => `${kind}/${metadata.name}`;
+export const kindNameKey = ({ kind, metadata }: KubeObject): string => `${kind}/${metadata.name}`;
 
-function serviceContextOf(context: Context, name: string): ServiceContext {
+function serviceContextOf(context: ConversionContext, name: string): ServiceContext {
   const service = context.project.services[name]!;
   const at: ServiceContext["at"] = (...steps) => ["services", name, ...steps];
   const types = { host: ["string", "list"], port: ["number", "string"], node: ["string"] };
@@ -120,12 +130,12 @@ function serviceContextOf(context: Context, name: string): ServiceContext {
 }
 
 /** The services `a_b` and `a-b` would get objects with the same name, as would `web-http` and the routes of `web`. */
-function rejectClashes({ services }: Pick<Conversion, "services">, notes: Notes): void {
+function rejectClashes({ services }: Pick<ConvertedProject, "services">, notes: Diagnostics): void {
   const all = [...services.values()]
     .flatMap(({ objects }) => objects)
-    .filter((object) => serviceOf(object) !== undefined);
-  for (const [key, twins] of Map.groupBy(all, keyOf)) {
-    const [first, second] = new Set(twins.map(serviceOf));
+    .filter((object) => composeServiceOf(object) !== undefined);
+  for (const [key, twins] of Map.groupBy(all, kindNameKey)) {
+    const [first, second] = new Set(twins.map(composeServiceOf));
     if (second !== undefined)
       notes.reject(["services", second], `this service and ${first} would both have the ${key}; rename one of them`);
   }

@@ -3,8 +3,8 @@
  * an error instead if the key affects security or the application cannot work without the key.
  */
 import { isJsonObject } from "#lib/base/index.ts";
-import type { Path } from "../model.ts";
-import type { Notes } from "../notes.ts";
+import type { YamlPath } from "../model.ts";
+import type { Diagnostics } from "../notes.ts";
 
 /** A nested table applies to the keys below, or to the keys of each list item. `*` matches any name. */
 type KeySupport = true | readonly [action: "warn" | "reject", reason: string] | Table;
@@ -26,7 +26,7 @@ const hook: Table = {
 const reference: Table = supported("source target mode uid gid");
 const onlyLabels = "only Docker uses these labels";
 
-export const serviceTable: Table = {
+export const serviceKeySupport: Table = {
   ...supported(
     "annotations attach cap_add cap_drop command container_name cpu_period cpu_quota cpus depends_on devices",
   ),
@@ -137,7 +137,7 @@ const fileObject: Table = {
 
 const projectTable: Table = {
   name: true,
-  services: { "*": serviceTable },
+  services: { "*": serviceKeySupport },
   networks: {
     "*": {
       ...supported("name external internal driver attachable"),
@@ -151,8 +151,14 @@ const projectTable: Table = {
   ...rejected("jobs", "kubun reads only services; use a Kubernetes Job or CronJob instead"),
 };
 
-export function judgeKeys(value: unknown, notes: Notes, table: Table = projectTable, path: Path = []): void {
-  if (Array.isArray(value)) return value.forEach((item, index) => judgeKeys(item, notes, table, [...path, index]));
+export function checkKeySupport(
+  value: unknown,
+  notes: Diagnostics,
+  table: Table = projectTable,
+  path: YamlPath = [],
+): void {
+  if (Array.isArray(value))
+    return value.forEach((item, index) => checkKeySupport(item, notes, table, [...path, index]));
   if (!isJsonObject(value)) return;
   for (const [key, each] of Object.entries(value)) {
     const support = table["*"] ?? (Object.hasOwn(table, key) ? table[key] : undefined);
@@ -160,7 +166,7 @@ export function judgeKeys(value: unknown, notes: Notes, table: Table = projectTa
     // The specification reserves x- keys for extensions and YAML anchors.
     if (support === true || isEmpty || (support === undefined && key.startsWith("x-"))) continue;
     if (support === undefined) notes.warn([...path, key], "has no effect, because kubun does not know it");
-    else if (!Array.isArray(support)) judgeKeys(each, notes, support as Table, [...path, key]);
+    else if (!Array.isArray(support)) checkKeySupport(each, notes, support as Table, [...path, key]);
     else notes[support[0] as "warn" | "reject"]([...path, key], support[1] as string);
   }
 }

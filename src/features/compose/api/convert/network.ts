@@ -7,25 +7,25 @@ import {
   networkNamesAnnotation,
   networksAnnotation,
   onLoopbackAnnotation,
-  readyFirstAnnotation,
+  preferReadyAnnotation,
   virtualIpAnnotation,
 } from "#api/index.ts";
 import type { ContainerPort, Protocol, Service, ServiceSpec } from "#api/types/core.v1.ts";
 import type { NetworkPolicy, NetworkPolicySpec } from "#api/types/networking.v1.ts";
-import { rangeOf } from "../load/short-forms.ts";
-import type { ComposeService, Network, Project } from "../model.ts";
-import { objectName } from "../names.ts";
+import { expandPortRange } from "../load/short-forms.ts";
+import type { ComposeService, ComposeNetwork, Project } from "../model.ts";
+import { toDnsLabel } from "../names.ts";
 import {
-  compact,
-  type Context,
+  omitEmptyFields,
+  type ConversionContext,
   localNodeOf,
   projectMetadata,
-  selectorOf,
+  serviceSelectorOf,
   type ServiceContext,
   serviceMetadata,
 } from "./context.ts";
 
-export interface Exposure {
+export interface PortExposure {
   readonly objects: readonly KubeObject[];
   /** Only one pod per node can hold these ports, so a replacement cannot start alongside it. */
   readonly hostPorts: readonly ContainerPort[];
@@ -43,7 +43,7 @@ interface Published {
 
 export const portsSuffix = "-ports";
 
-export function exposureOf(context: ServiceContext): Exposure {
+export function portExposureOf(context: ServiceContext): PortExposure {
   const ports = publishedOf(context);
   for (const each of ports) warnIfUnreachable(context, each);
   const own = ports.filter(needsHostPort);
@@ -64,18 +64,19 @@ export function exposureOf(context: ServiceContext): Exposure {
   };
   const objects = [
     ...nameServicesOf(context),
-    balanced.length > 0 && serviceWith(context, portsSuffix, loadBalancer, { [onLoopbackAnnotation]: "true" }),
-    anywhere.length > 0 && serviceWith(context, "-node-ports", { type: "NodePort", ports: servicePorts(anywhere) }),
+    balanced.length > 0 && newServiceObject(context, portsSuffix, loadBalancer, { [onLoopbackAnnotation]: "true" }),
+    anywhere.length > 0 &&
+      newServiceObject(context, "-node-ports", { type: "NodePort", ports: servicePorts(anywhere) }),
     fromOutside.length > 0 &&
       policyOf(serviceMetadata(context, portsSuffix), {
-        podSelector: { matchLabels: selectorOf(context) },
+        podSelector: { matchLabels: serviceSelectorOf(context) },
         ingress: [{ ports: fromOutside.map(({ target, protocol }) => ({ port: target, protocol })) }],
       }),
   ];
   return {
     objects: objects.filter((each) => each !== false),
     hostPorts: own.map(({ port, target, protocol, address }) =>
-      compact({ containerPort: target, hostPort: port, protocol, hostIP: address }),
+      omitEmptyFields({ containerPort: target, hostPort: port, protocol, hostIP: address }),
     ),
     isBalanced: balanced.length + anywhere.length > 0,
   };
@@ -115,7 +116,7 @@ function publishedOf({ service, notes, at }: ServiceContext): readonly Published
   const all = (service.ports ?? []).flatMap(
     ({ target, published = "0", host_ip: given, protocol }, index): Published[] => {
       const address = given === "0.0.0.0" || given === "::" || given === "" ? undefined : given;
-      const port = rangeOf(published || "0")?.[0];
+      const port = expandPortRange(published || "0")?.[0];
       if (port === undefined) notes.reject(at("ports", index), `${published} is not a valid port`);
       else if (port === 0 && address !== undefined)
         notes.reject(
@@ -139,12 +140,17 @@ function publishedOf({ service, notes, at }: ServiceContext): readonly Published
   ];
 }
 
-export function serviceWith(context: ServiceContext, suffix: string, spec: ServiceSpec, annotations = {}): Service {
+export function newServiceObject(
+  context: ServiceContext,
+  suffix: string,
+  spec: ServiceSpec,
+  annotations = {},
+): Service {
   const metadata = serviceMetadata(context, suffix, annotations);
-  return { apiVersion: "v1", kind: "Service", metadata, spec: { ...spec, selector: selectorOf(context) } };
+  return { apiVersion: "v1", kind: "Service", metadata, spec: { ...spec, selector: serviceSelectorOf(context) } };
 }
 
-/** `objectName` never yields two hyphens in a row, so this cannot clash with another service. */
+/** `toDnsLabel` never yields two hyphens in a row, so this cannot clash with another service. */
 const virtualIpSuffix = "--vip";
 
 /**
@@ -157,20 +163,20 @@ function nameServicesOf(context: ServiceContext): readonly Service[] {
     notes.reject(at("deploy", "endpoint_mode"), "use vip or dnsrr");
   const shared = networksOf(project, service).filter((each) => isShared(project, each));
   const networkNames = shared.flatMap(([key, network]) =>
-    namesOf(context, [key]).map((each) => `${objectName(network.name)}/${each}`),
+    namesOf(context, [key]).map((each) => `${toDnsLabel(network.name)}/${each}`),
   );
-  const annotations = compact({
-    [readyFirstAnnotation]: "true",
-    [aliasesAnnotation]: listOf(allNamesOf(context).filter((each) => each !== objectName(name))),
-    [virtualIpAnnotation]: hasVirtualIp(context) ? objectName(name) + virtualIpSuffix : undefined,
-    [networksAnnotation]: listOf(shared.map(([, network]) => objectName(network.name))),
+  const annotations = omitEmptyFields({
+    [preferReadyAnnotation]: "true",
+    [aliasesAnnotation]: listOf(allNamesOf(context).filter((each) => each !== toDnsLabel(name))),
+    [virtualIpAnnotation]: hasVirtualIp(context) ? toDnsLabel(name) + virtualIpSuffix : undefined,
+    [networksAnnotation]: listOf(shared.map(([, network]) => toDnsLabel(network.name))),
     [networkNamesAnnotation]: listOf(networkNames),
   });
-  const headless = serviceWith(context, "", { clusterIP: "None", publishNotReadyAddresses: true }, annotations);
+  const headless = newServiceObject(context, "", { clusterIP: "None", publishNotReadyAddresses: true }, annotations);
   if (!hasVirtualIp(context)) return [headless];
   // The API requires a port. This is the port of the discard protocol, which no application uses.
   const ports = [{ name: "all-ports", port: 9 }];
-  return [headless, serviceWith(context, virtualIpSuffix, { ports }, { [allPortsAnnotation]: "true" })];
+  return [headless, newServiceObject(context, virtualIpSuffix, { ports }, { [allPortsAnnotation]: "true" })];
 }
 
 /**
@@ -205,27 +211,27 @@ function allNamesOf(context: ServiceContext): readonly string[] {
 }
 
 /** Other projects join a network by its name. */
-const isShared = (project: Project, [key, { name }]: readonly [string, Network]): boolean =>
+const isShared = (project: Project, [key, { name }]: readonly [string, ComposeNetwork]): boolean =>
   name !== `${project.name}_${key}`;
 
 /** `network_mode` is treated as an implicit network. */
 function networksOf(
   project: Project,
   { networks = {}, network_mode: mode }: ComposeService,
-): readonly (readonly [string, Network])[] {
+): readonly (readonly [string, ComposeNetwork])[] {
   if (mode === "host") return [];
   if (mode !== undefined)
     return [[`mode-${mode}`, { name: `${project.name}_mode-${mode}`, internal: mode === "none" }]];
   return Object.keys(networks).map((key) => [key, project.networks![key]!]);
 }
 
-const labelOf = ({ name }: Network) => ({ [`network.compose.kubun.dev/${objectName(name)}`]: "true" });
+const labelOf = ({ name }: ComposeNetwork) => ({ [`network.compose.kubun.dev/${toDnsLabel(name)}`]: "true" });
 
 export const networkLabelsOf = ({ project, service }: ServiceContext): Readonly<Record<string, string>> =>
   Object.assign({}, ...networksOf(project, service).map(([, network]) => labelOf(network))) as Record<string, string>;
 
 /** NetworkPolicies are additive, like Compose networks: a pod is reachable from every network that it is in. */
-export function networkPoliciesOf(context: Context): readonly NetworkPolicy[] {
+export function networkPoliciesOf(context: ConversionContext): readonly NetworkPolicy[] {
   const { project, notes } = context;
   const networks = new Map(Object.values(project.services).flatMap((service) => networksOf(project, service)));
   const limitsEgress = [...networks.values()].some(({ internal }) => internal);
@@ -246,10 +252,10 @@ export function networkPoliciesOf(context: Context): readonly NetworkPolicy[] {
     }
     const peers = key === "mode-none" ? undefined : [{ podSelector, ...(isOpen && { namespaceSelector: {} }) }];
     const egress = network.internal ? (peers ? [{ to: peers }] : []) : [{}];
-    return policyOf(projectMetadata(context, `network-${objectName(key)}`), {
+    return policyOf(projectMetadata(context, `network-${toDnsLabel(key)}`), {
       podSelector,
       policyTypes: limitsEgress ? ["Ingress", "Egress"] : ["Ingress"],
-      ...compact({ ingress: peers && [{ from: peers }], egress: limitsEgress ? egress : undefined }),
+      ...omitEmptyFields({ ingress: peers && [{ from: peers }], egress: limitsEgress ? egress : undefined }),
     });
   });
 }

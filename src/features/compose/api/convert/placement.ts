@@ -1,15 +1,15 @@
 /** Decides which node a service must run on, and explains why. Pure. */
 import { relative } from "node:path";
-import type { Path } from "../model.ts";
+import type { YamlPath } from "../model.ts";
 import type { ServiceContext } from "./context.ts";
-import type { Attachment } from "./storage.ts";
+import type { ConvertedMount } from "./storage.ts";
 import type { Placement } from "./workload.ts";
 
 /** A key of the Compose file that ties a service to a node. */
 interface Pin {
   readonly service: string;
   readonly node: string;
-  readonly at: Path;
+  readonly at: YamlPath;
   /** A predicate, such as `mounts ./certs from m1`. */
   readonly cause: string;
   /** An imperative sentence without its period. */
@@ -20,7 +20,7 @@ interface Pin {
 export function placementOf(
   context: ServiceContext,
   all: readonly ServiceContext[],
-  attachments: ReadonlyMap<string, readonly Attachment[]>,
+  attachments: ReadonlyMap<string, readonly ConvertedMount[]>,
 ): Placement {
   const claimsOf = ({ name }: ServiceContext) =>
     attachments.get(name)!.flatMap(({ source }) => source.persistentVolumeClaim?.claimName ?? []);
@@ -45,7 +45,7 @@ export function placementOf(
 
 function pinsOf(
   { name: service, extension, at, directory }: ServiceContext,
-  own: readonly Attachment[],
+  own: readonly ConvertedMount[],
 ): readonly Pin[] {
   if (extension.node !== undefined) {
     const { node } = extension;

@@ -1,8 +1,8 @@
 /** What the labels of Traefik and caddy-docker-proxy are parsed into. */
-import type { Texts } from "../model.ts";
+import type { StringMapping } from "../model.ts";
 
 /** Where a route is defined, for messages. */
-export interface Origin {
+export interface RouteOrigin {
   readonly proxy: "traefik" | "caddy" | "kubun";
   /** The Compose service that has the label. */
   readonly service: string;
@@ -10,7 +10,7 @@ export interface Origin {
 }
 
 /** Forwards the requests for one host and path. */
-export interface Route extends Origin {
+export interface LabelRoute extends RouteOrigin {
   readonly host: string;
   /** A prefix of the path's text, so `/a` also matches `/ab`. With `isExact`, the whole path. */
   readonly path: string;
@@ -21,13 +21,13 @@ export interface Route extends Origin {
   readonly scheme: "http" | "https" | "any";
   /** Redirects plain HTTP to HTTPS instead of forwarding it. */
   readonly redirects?: boolean | undefined;
-  readonly backend: Backend;
+  readonly backend: LabelRouteBackend;
   readonly allowedRanges?: string | undefined;
   /** Lines in htpasswd format. */
   readonly users?: string | undefined;
 }
 
-export interface Backend {
+export interface LabelRouteBackend {
   /** The name of a Compose service. */
   readonly service: string;
   readonly port: string;
@@ -35,15 +35,15 @@ export interface Backend {
 }
 
 /** A route that kubun cannot reproduce. It may protect some requests that other routes match too. */
-export interface Unsupported extends Origin {
+export interface UnsupportedRoute extends RouteOrigin {
   readonly reason: string;
   /** The hosts that it names. */
   readonly hosts: readonly string[];
   /** Set if it may also match other hosts. */
-  readonly others?: OtherHosts | undefined;
+  readonly others?: HostPatternHint | undefined;
 }
 
-export interface OtherHosts {
+export interface HostPatternHint {
   /** Every matching host contains all of these words. */
   readonly words: readonly string[];
   readonly priority: number;
@@ -57,10 +57,10 @@ export const isProxyLabel = (key: string): boolean => /^(traefik\.|caddy(_\d+)?(
 export const canonicalHost = (host: string): string => host.toLowerCase().replace(/\.$/, "");
 
 /** Labels with dot-separated, case-insensitive keys. */
-export class Labels {
+export class ProxyLabels {
   readonly #values: ReadonlyMap<string, string>;
 
-  constructor(values: Texts) {
+  constructor(values: StringMapping) {
     this.#values = new Map(Object.entries(values).map(([key, value]) => [key.toLowerCase(), value]));
   }
 
@@ -72,10 +72,10 @@ export class Labels {
     return [...this.#values.keys()];
   }
 
-  below(prefix: string): Labels {
+  below(prefix: string): ProxyLabels {
     const start = `${prefix.toLowerCase()}.`;
     const entries = [...this.#values].filter(([key]) => key.startsWith(start));
-    return new Labels(Object.fromEntries(entries.map(([key, value]) => [key.slice(start.length), value])));
+    return new ProxyLabels(Object.fromEntries(entries.map(([key, value]) => [key.slice(start.length), value])));
   }
 
   namesBelow(prefix: string): readonly string[] {
@@ -83,7 +83,7 @@ export class Labels {
     return [...new Set(keys.map((key) => key.split(".")[0]!))];
   }
 
-  equals(other: Labels): boolean {
+  equals(other: ProxyLabels): boolean {
     return this.#values.size === other.#values.size && this.keys().every((key) => this.get(key) === other.get(key));
   }
 }
@@ -91,7 +91,7 @@ export class Labels {
 /** A Compose service, as a proxy sees it. */
 export interface LabeledService {
   readonly name: string;
-  readonly labels: Labels;
+  readonly labels: ProxyLabels;
   /** The container's declared TCP ports, in the order of the file. */
   readonly ports: readonly number[];
 }

@@ -4,9 +4,9 @@
  * All requests that an Ingress assigns to one path match the same routes: those whose prefix starts that path. So each
  * path gets the backend and the protection of the route that wins in the original proxy.
  */
-import type { Backend, Route, Unsupported } from "./proxy-labels.ts";
+import type { LabelRouteBackend, LabelRoute, UnsupportedRoute } from "./proxy-labels.ts";
 
-export interface IngressPath extends Route {
+export interface IngressPath extends LabelRoute {
   /** Redirects plain HTTP to HTTPS. */
   readonly needsTls: boolean;
 }
@@ -14,14 +14,14 @@ export interface IngressPath extends Route {
 export interface RouteTable {
   readonly paths: readonly IngressPath[];
   /** The routes whose hosts are not served, each with the cause. */
-  readonly withheld: readonly { readonly route: Route; readonly cause: Unsupported }[];
+  readonly withheld: readonly { readonly route: LabelRoute; readonly cause: UnsupportedRoute }[];
 }
 
 /**
  * A host that an unsupported route may match is not served at all. Otherwise the host's other routes would receive the
  * requests that the unsupported route is meant to protect.
  */
-export function routeTableOf(routes: readonly Route[], unsupported: readonly Unsupported[]): RouteTable {
+export function routeTableOf(routes: readonly LabelRoute[], unsupported: readonly UnsupportedRoute[]): RouteTable {
   const hosts = Array.from(
     Map.groupBy(routes, ({ host }) => host),
     ([host, own]) => ({ host, own, outcomes: pathsOf(own, unsupported) }),
@@ -40,27 +40,27 @@ export function routeTableOf(routes: readonly Route[], unsupported: readonly Uns
 /** A wildcard receives the requests for any subdomain that is not served. */
 const covers = (host: string, name: string): boolean => host === name || host === name.replace(/^[^.]*/, "*");
 
-function mayMatch({ others, proxy, service }: Unsupported, route: Route): boolean {
+function mayMatch({ others, proxy, service }: UnsupportedRoute, route: LabelRoute): boolean {
   if (others === undefined || (route.proxy !== proxy && route.backend.service !== service)) return false;
   return route.host.startsWith("*") || others.words.every((word) => route.host.includes(word));
 }
 
-function mayOutrank(cause: Unsupported, routes: readonly Route[]): boolean {
+function mayOutrank(cause: UnsupportedRoute, routes: readonly LabelRoute[]): boolean {
   const { others } = cause;
   return !others?.onlyRedirects && routes.some((route) => mayMatch(cause, route) && others!.priority >= route.priority);
 }
 
 /** `routes` are all routes of one host. */
 function pathsOf(
-  routes: readonly Route[],
-  unsupported: readonly Unsupported[],
-): readonly (IngressPath | Unsupported)[] {
+  routes: readonly LabelRoute[],
+  unsupported: readonly UnsupportedRoute[],
+): readonly (IngressPath | UnsupportedRoute)[] {
   const hasHttps = routes.some(({ scheme }) => scheme === "https");
-  const forwards = ({ redirects, scheme }: Route) =>
+  const forwards = ({ redirects, scheme }: LabelRoute) =>
     !redirects || scheme === "https" || (scheme === "any" && !hasHttps);
   const isRedirected = unsupported.some((each) => each.others?.onlyRedirects && mayMatch(each, routes[0]!));
   const distinct = Map.groupBy(routes, ({ path, isExact = false }) => `${isExact} ${path}`);
-  return [...distinct.values()].flatMap((twins): readonly (IngressPath | Unsupported)[] => {
+  return [...distinct.values()].flatMap((twins): readonly (IngressPath | UnsupportedRoute)[] => {
     const { proxy, service, label, host, path, isExact } = twins[0]!;
     const matching = routes.filter((each) =>
       each.isExact ? isExact && each.path === path : path.startsWith(each.path),
@@ -85,10 +85,10 @@ function pathsOf(
   });
 }
 
-const isSameBackend = (a: Backend, b: Backend): boolean =>
+const isSameBackend = (a: LabelRouteBackend, b: LabelRouteBackend): boolean =>
   a.service === b.service && a.port === b.port && !a.isTls === !b.isTls;
 
-function highestOf(routes: readonly Route[]): readonly Route[] {
+function highestOf(routes: readonly LabelRoute[]): readonly LabelRoute[] {
   const highest = Math.max(...routes.map(({ priority }) => priority));
   return routes.filter(({ priority }) => priority === highest);
 }

@@ -4,14 +4,20 @@ import type { Secret } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { shortHash } from "../names.ts";
 import { caddyRoutes } from "./caddy-labels.ts";
-import { compact, type ServiceContext, serviceMetadata } from "./context.ts";
-import { serviceWith } from "./network.ts";
-import { type LabeledService, Labels, type Origin, type Route, type Unsupported } from "./proxy-labels.ts";
+import { omitEmptyFields, type ServiceContext, serviceMetadata } from "./context.ts";
+import { newServiceObject } from "./network.ts";
+import {
+  type LabeledService,
+  ProxyLabels,
+  type RouteOrigin,
+  type LabelRoute,
+  type UnsupportedRoute,
+} from "./proxy-labels.ts";
 import { type IngressPath, routeTableOf } from "./route-table.ts";
 import { toBase64 } from "./storage.ts";
 import { traefikRoutes } from "./traefik-labels.ts";
 
-export interface Routing {
+export interface ServiceRouting {
   readonly objects: readonly KubeObject[];
   readonly urls: readonly string[];
   /** A pod without a health check is ready once it accepts connections on this port. */
@@ -19,9 +25,9 @@ export interface Routing {
 }
 
 /** Returns the routing for each service, by name. */
-export function routingsOf(contexts: readonly ServiceContext[]): ReadonlyMap<string, Routing> {
+export function routingByService(contexts: readonly ServiceContext[]): ReadonlyMap<string, ServiceRouting> {
   const byName = new Map(contexts.map((context) => [context.name, context]));
-  const warn = ({ service, label }: Origin, text: string) => {
+  const warn = ({ service, label }: RouteOrigin, text: string) => {
     const { notes, at } = byName.get(service)!;
     notes.warn(label === "x-kubun" ? at(label, "host") : at("labels", label), text);
   };
@@ -50,11 +56,11 @@ function labeledServiceOf({ name, service }: ServiceContext): LabeledService {
     ...(service.ports ?? []).filter(({ protocol }) => protocol === "tcp").map(({ target }) => target),
     ...(service.expose ?? []).filter((each) => !/\/(udp|sctp)$/.test(each)).map((each) => parseInt(each, 10)),
   ];
-  return { name, ports, labels: new Labels({ ...service.deploy?.labels, ...service.labels }) };
+  return { name, ports, labels: new ProxyLabels({ ...service.deploy?.labels, ...service.labels }) };
 }
 
 /** They have the lowest priority, so that they never bypass the protection in a label. */
-function ownRoutes(context: ServiceContext): readonly Route[] {
+function ownRoutes(context: ServiceContext): readonly LabelRoute[] {
   const { name: service, extension, notes, at } = context;
   const backend = { service, port: String(extension.port || (labeledServiceOf(context).ports[0] ?? 80)) };
   const common = {
@@ -71,7 +77,7 @@ function ownRoutes(context: ServiceContext): readonly Route[] {
   });
 }
 
-function checked(route: Route): Route | Unsupported {
+function checked(route: LabelRoute): LabelRoute | UnsupportedRoute {
   const { proxy, service, label, host, backend } = route;
   const refuse = (reason: string) => ({ proxy, service, label, hosts: [host], reason });
   if (checkDns1123Subdomain(host.replace(/^\*\./, "")).length > 0 || /^[\d.]+$/.test(host))
@@ -80,10 +86,10 @@ function checked(route: Route): Route | Unsupported {
   return isPort ? route : refuse(`${backend.port} is not a valid port`);
 }
 
-function routingOf(context: ServiceContext, paths: readonly IngressPath[]): Routing {
+function routingOf(context: ServiceContext, paths: readonly IngressPath[]): ServiceRouting {
   const ports = [...new Set(paths.map(({ backend }) => Number(backend.port)))];
   if (ports.length === 0) return { objects: [], urls: [], port: undefined };
-  const service = serviceWith(context, "-http", { ports: ports.map((port) => ({ name: `http-${port}`, port })) });
+  const service = newServiceObject(context, "-http", { ports: ports.map((port) => ({ name: `http-${port}`, port })) });
   // A path with settings has its own Ingress, whose name does not depend on them. Changing the settings is then a single
   // update, with no moment in which a less protected path receives the requests.
   const groups = Map.groupBy(paths, ({ host, path, isExact = false, allowedRanges, users, backend }) =>
@@ -127,7 +133,7 @@ function ingressOf(
           metadata: serviceMetadata(context, `-users${suffix}`),
           data: { auth: toBase64(new TextEncoder().encode(users)) },
         };
-  const settings = compact({
+  const settings = omitEmptyFields({
     "allowlist-source-range": allowedRanges,
     "auth-type": secret && "basic",
     "auth-secret": secret?.metadata.name,

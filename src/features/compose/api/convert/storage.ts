@@ -4,14 +4,14 @@ import type { KubeObject } from "#api/index.ts";
 import type { ConfigMap, PersistentVolumeClaim, Secret, Volume, VolumeMount } from "#api/types/core.v1.ts";
 import { getKey, isWithin, lookupTable } from "#lib/base/index.ts";
 import { parseBytes } from "../load/short-forms.ts";
-import type { FileReference, FileStat, Path, Project, ServiceVolume } from "../model.ts";
-import { composeAnnotations, objectName, pathOnNode, shortHash } from "../names.ts";
-import { anonymousClaimName, claimNameAt, isAnonymousClaim } from "./anonymous-volumes.ts";
+import type { FileReference, FileStat, YamlPath, Project, ServiceVolume } from "../model.ts";
+import { composeAnnotations, toDnsLabel, pathOnNode, shortHash } from "../names.ts";
+import { anonymousClaimName, anonymousClaimNameAt, isAnonymousClaim } from "./anonymous-volumes.ts";
 import { copiedFileVolumeName } from "./copied-files.ts";
 import {
-  compact,
+  omitEmptyFields,
   localNodeOf,
-  factsOf,
+  serviceImageInfo,
   projectMetadata,
   readExtension,
   type ServiceContext,
@@ -19,7 +19,7 @@ import {
 } from "./context.ts";
 
 /** One container mount, with everything that it needs. */
-export interface Attachment {
+export interface ConvertedMount {
   readonly mount: Omit<VolumeMount, "name">;
   readonly source: Omit<Volume, "name">;
   /** The claim, Secret or ConfigMap to create for the mount. */
@@ -30,7 +30,7 @@ export interface Attachment {
   /** The pod must run on this node. */
   readonly node?: string | undefined;
   /** The key of the Compose file that pins the pod to `node`. */
-  readonly pinnedAt?: Path;
+  readonly pinnedAt?: YamlPath;
   /** For a copy of a file, the name of its pod volume. */
   readonly copyName?: string;
   /** True if the host path is inside the project directory. Such paths are included in backups. */
@@ -44,7 +44,7 @@ export const defaultClaimSize = "10Gi";
 /** A Secret is limited to 1 MiB. */
 const fileBytesMax = 1_000_000;
 
-export function attachmentsOf(context: ServiceContext): readonly Attachment[] {
+export function convertMounts(context: ServiceContext): readonly ConvertedMount[] {
   const { service, at, notes } = context;
   const all = [
     ...borrowed(context),
@@ -71,15 +71,15 @@ export function attachmentsOf(context: ServiceContext): readonly Attachment[] {
  * Returns the anonymous volumes for the image's `VOLUME` paths. A path inside another mount gets none, because a new
  * volume would hide the data that is already there.
  */
-function imageVolumesOf(context: ServiceContext, mounted: readonly string[]): readonly Attachment[] {
+function imageVolumesOf(context: ServiceContext, mounted: readonly string[]): readonly ConvertedMount[] {
   const at = ["services", context.name, context.service.image === undefined ? "build" : "image"];
-  return (factsOf(context)?.volumes ?? [])
+  return (serviceImageInfo(context)?.volumes ?? [])
     .filter((path) => !mounted.some((each) => isWithin(path, each.replace(/(.)\/+$/, "$1"))))
     .map((mountPath) => anonymousVolumeOf(context, { mount: { mountPath }, isFilled: true }, at));
 }
 
 /** `volumes_from` entries look like `data` or `data:ro`. */
-function borrowed(context: ServiceContext): readonly (Attachment | undefined)[] {
+function borrowed(context: ServiceContext): readonly (ConvertedMount | undefined)[] {
   const { project, service, at, notes } = context;
   return (service.volumes_from ?? []).flatMap((entry, index) => {
     const [name = "", mode] = entry.split(":");
@@ -103,10 +103,10 @@ function borrowed(context: ServiceContext): readonly (Attachment | undefined)[] 
   });
 }
 
-function volumeOf(context: ServiceContext, volume: ServiceVolume, path: Path): Attachment | undefined {
+function volumeOf(context: ServiceContext, volume: ServiceVolume, path: YamlPath): ConvertedMount | undefined {
   const { type, source = "", target = "", read_only: isReadOnly } = volume;
   if (!target.startsWith("/")) return context.notes.reject(path, `the container path ${target} must be absolute`);
-  const mount = compact({
+  const mount = omitEmptyFields({
     mountPath: target,
     readOnly: isReadOnly || undefined,
     subPath: volume.volume?.subpath ?? volume.image?.subpath,
@@ -120,7 +120,11 @@ function volumeOf(context: ServiceContext, volume: ServiceVolume, path: Path): A
   return anonymousVolumeOf(context, { mount, isFilled }, path);
 }
 
-function anonymousVolumeOf(context: ServiceContext, use: Pick<Attachment, "mount" | "isFilled">, at: Path): Attachment {
+function anonymousVolumeOf(
+  context: ServiceContext,
+  use: Pick<ConvertedMount, "mount" | "isFilled">,
+  at: YamlPath,
+): ConvertedMount {
   const { name: service, target, notes } = context;
   const path = use.mount.mountPath;
   const temporary = { ...use, source: { emptyDir: {} } };
@@ -130,7 +134,7 @@ function anonymousVolumeOf(context: ServiceContext, use: Pick<Attachment, "mount
     return temporary;
   }
   const isRenewed = target.renewed?.includes(service) ?? false;
-  const name = claimNameAt(target.deployed ?? { workloads: [], claims: [] }, { service, path, isRenewed });
+  const name = anonymousClaimNameAt(target.deployed ?? { workloads: [], claims: [] }, { service, path, isRenewed });
   if (!isAnonymousClaim(name, service, path)) {
     notes.warn(at, `${path} keeps the volume ${name} from the previous container; "up -V" replaces it with a new one`);
     return { ...use, source: { persistentVolumeClaim: { claimName: name } } };
@@ -167,9 +171,9 @@ interface VolumeExtension {
 function namedVolumeOf(
   context: ServiceContext,
   key: string,
-  use: Pick<Attachment, "mount" | "isFilled">,
-  path: Path,
-): Attachment | undefined {
+  use: Pick<ConvertedMount, "mount" | "isFilled">,
+  path: YamlPath,
+): ConvertedMount | undefined {
   const { project, notes } = context;
   const volume = project.volumes![key]!;
   const { driver = "local", driver_opts: { type = "", o = "", device = "" } = {} } = volume;
@@ -198,7 +202,7 @@ function namedVolumeOf(
     return {
       mount: use.mount,
       source: {
-        nfs: compact({
+        nfs: omitEmptyFields({
           server: valueOf("addr") ?? server ?? "",
           path: folder,
           readOnly: options.includes("ro") || undefined,
@@ -228,14 +232,14 @@ function namedVolumeOf(
 
 /** Omits the project prefix, because the namespace already separates projects. */
 const claimNameOf = (project: string, key: string, name: string): string =>
-  objectName(name === `${project}_${key}` ? key : name);
+  toDnsLabel(name === `${project}_${key}` ? key : name);
 
 function claimOf(context: ServiceContext, name: string, { size = defaultClaimSize, storageClass }: VolumeExtension) {
   const object: PersistentVolumeClaim = {
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",
     metadata: projectMetadata(context, name),
-    spec: compact({
+    spec: omitEmptyFields({
       accessModes: ["ReadWriteOnce"],
       resources: { requests: { storage: size } },
       storageClassName: storageClass,
@@ -254,9 +258,9 @@ const propagations = lookupTable<VolumeMount["mountPropagation"]>({
 function bindOf(
   context: ServiceContext,
   { source = "", bind }: ServiceVolume,
-  given: Attachment["mount"],
-  path: Path,
-): Attachment | undefined {
+  given: ConvertedMount["mount"],
+  path: YamlPath,
+): ConvertedMount | undefined {
   const { target, files, notes, directory, extension, service } = context;
   if (/(^|\/)(docker|podman)\.sock$/.test(source)) {
     return notes.reject(
@@ -267,9 +271,9 @@ function bindOf(
   const mountPropagation = propagations[bind?.propagation ?? ""];
   if (mountPropagation === "Bidirectional" && !service.privileged)
     return notes.reject(path, "a shared mount needs privileged: true");
-  const mount = compact({ ...given, mountPropagation });
+  const mount = omitEmptyFields({ ...given, mountPropagation });
   const local = target.nodeWithPath?.(source);
-  const isOfProject = isBelow(source, directory);
+  const isOfProject = isWithinDirectory(source, directory);
   const isOutOfReach = target.nodes !== undefined && isOfProject && local === undefined && extension.node === undefined;
   const stat = isOfProject && extension.node === undefined ? files.stat(source) : undefined;
   if (stat?.isFile && stat.sizeBytes <= fileBytesMax) {
@@ -303,12 +307,13 @@ function modeOfCopy({ permissions }: FileStat): number | undefined {
 const isWritten = ({ services }: Project, file: string): boolean =>
   Object.values(services).some(({ volumes = [] }) =>
     volumes.some(
-      ({ type, source = "", read_only: isReadOnly }) => type === "bind" && !isReadOnly && isBelow(file, source),
+      ({ type, source = "", read_only: isReadOnly }) =>
+        type === "bind" && !isReadOnly && isWithinDirectory(file, source),
     ),
   );
 
 /** A directory counts as below itself. Across Windows drives, `relative` returns an absolute path. */
-export function isBelow(path: string, folder: string): boolean {
+export function isWithinDirectory(path: string, folder: string): boolean {
   const relativePath = relative(folder, path);
   return !relativePath.startsWith("..") && !isAbsolute(relativePath);
 }
@@ -317,9 +322,9 @@ export function isBelow(path: string, folder: string): boolean {
 function onNode(
   context: ServiceContext,
   source: string,
-  use: Pick<Attachment, "mount" | "isDevice" | "isOfProject">,
-  path: Path,
-): Attachment | undefined {
+  use: Pick<ConvertedMount, "mount" | "isDevice" | "isOfProject">,
+  path: YamlPath,
+): ConvertedMount | undefined {
   const { target, extension, notes } = context;
   const attachment = { ...use, source: { hostPath: { path: pathOnNode(source) } } };
   const [first, ...others] = target.nodes ?? [];
@@ -336,17 +341,17 @@ function onNode(
 function deviceOf(
   context: ServiceContext,
   device: NonNullable<ServiceContext["service"]["devices"]>[number],
-  path: Path,
+  path: YamlPath,
 ) {
   const { source, target = source, permissions = "rwm" } = device;
   if (!source.startsWith("/"))
     return context.notes.reject(path, "kubun assigns CDI devices through a ResourceClaim (docs/guides/devices.md)");
-  const mount = compact({ mountPath: target, readOnly: permissions.includes("w") ? undefined : true });
+  const mount = omitEmptyFields({ mountPath: target, readOnly: permissions.includes("w") ? undefined : true });
   return onNode(context, source, { mount, isDevice: true }, path);
 }
 
 /** An entry is a path with optional settings, such as `:size=64m,mode=1777`. */
-function tmpfsOf({ notes }: ServiceContext, entry: string, path: Path): Attachment {
+function tmpfsOf({ notes }: ServiceContext, entry: string, path: YamlPath): ConvertedMount {
   const [mountPath = "", text = ""] = entry.split(":");
   const options = text.split(",").filter((each) => !/^(|rw|exec|mode=1?777)$/.test(each));
   const size = options.find((each) => each.startsWith("size="));
@@ -359,17 +364,17 @@ function tmpfsOf({ notes }: ServiceContext, entry: string, path: Path): Attachme
   return inMemory(mountPath, size && String(parseBytes(size.slice("size=".length))));
 }
 
-const inMemory = (mountPath: string, sizeLimit: string | undefined): Attachment => ({
+const inMemory = (mountPath: string, sizeLimit: string | undefined): ConvertedMount => ({
   mount: { mountPath },
-  source: { emptyDir: compact({ medium: "Memory", sizeLimit: Number(sizeLimit) > 0 ? sizeLimit : undefined }) },
+  source: { emptyDir: omitEmptyFields({ medium: "Memory", sizeLimit: Number(sizeLimit) > 0 ? sizeLimit : undefined }) },
 });
 
 function fileOf(
   context: ServiceContext,
   section: "secrets" | "configs",
   reference: FileReference,
-  path: Path,
-): Attachment | undefined {
+  path: YamlPath,
+): ConvertedMount | undefined {
   const { project, files, environment, notes } = context;
   const { source: key, target = key, uid = "0", gid = "0" } = reference;
   const { name, external, file, content, environment: variable } = project[section]![key]!;
@@ -380,8 +385,8 @@ function fileOf(
   if (external) {
     const kind = section === "secrets" ? "Secret" : "ConfigMap";
     return {
-      ...mountedKey(section, objectName(name), name, { mountPath, mode }),
-      external: { kind, name: objectName(name) },
+      ...mountedKey(section, toDnsLabel(name), name, { mountPath, mode }),
+      external: { kind, name: toDnsLabel(name) },
     };
   }
   if (file === undefined) {
@@ -409,7 +414,7 @@ function copyOfFile(
   section: "secrets" | "configs",
   file: string,
   place: FileMount,
-): Attachment {
+): ConvertedMount {
   const copyName = copiedFileVolumeName([section, relative(context.directory, file), place.mountPath]);
   return { ...copyOf(context, section, context.files.read(file)!, place), copyName };
 }
@@ -423,7 +428,7 @@ function copyOf(
   section: "secrets" | "configs",
   content: Uint8Array,
   place: FileMount,
-): Attachment {
+): ConvertedMount {
   const data = { content: toBase64(content) };
   const metadata = serviceMetadata(context, `-file-${shortHash(data)}`);
   const object: Secret | ConfigMap =
@@ -438,7 +443,7 @@ function mountedKey(
   name: string,
   key: string,
   { mountPath, mode }: FileMount,
-): Attachment {
+): ConvertedMount {
   const items = [{ key, path: "content", mode }];
   return {
     mount: { mountPath, subPath: "content", readOnly: true },

@@ -3,11 +3,14 @@
  *
  * @see https://doc.traefik.io/traefik/reference/routing-config/other-providers/docker/
  */
-import type { Backend, LabeledService, Labels, Route, Unsupported } from "./proxy-labels.ts";
-import { parseRule } from "./traefik-rule.ts";
+import type { LabelRouteBackend, LabeledService, ProxyLabels, LabelRoute, UnsupportedRoute } from "./proxy-labels.ts";
+import { parseTraefikRule } from "./traefik-rule.ts";
 
 /** Routers, middlewares and Traefik services share one namespace, so a router may refer to another container's definitions. */
-export function traefikRoutes(project: string, all: readonly LabeledService[]): readonly (Route | Unsupported)[] {
+export function traefikRoutes(
+  project: string,
+  all: readonly LabeledService[],
+): readonly (LabelRoute | UnsupportedRoute)[] {
   const services = all.filter(({ labels }) => isTrue(labels.get("traefik.enable") ?? "true"));
   const isOptIn = services.some(({ labels }) => labels.get("traefik.enable") !== undefined);
   return services.flatMap((own) => [
@@ -38,14 +41,16 @@ const knownRouterKeys =
   /^(rule|rulesyntax|priority|entrypoints|middlewares|service|tls|tls\.(certresolver|domains.*)|observability\..*)$/;
 
 /** A TCP router takes a host's TLS connections before any HTTP router sees them. */
-function streamRoute(label: string, { name: service, labels }: LabeledService): Unsupported {
+function streamRoute(label: string, { name: service, labels }: LabeledService): UnsupportedRoute {
   const entryPoints = listOf(labels.get(`${label}.entrypoints`));
   const isOnWebPorts = entryPoints.length === 0 || entryPoints.some(isUsualEntryPoint);
-  const hosts = isOnWebPorts ? parseRule(labels.get(`${label}.rule`) ?? "").flatMap(({ host }) => host ?? []) : [];
+  const hosts = isOnWebPorts
+    ? parseTraefikRule(labels.get(`${label}.rule`) ?? "").flatMap(({ host }) => host ?? [])
+    : [];
   return { proxy: "traefik", service, label, hosts, reason: "kubun routes only HTTP; publish the port instead" };
 }
 
-function httpRoutes(label: string, scope: Scope): readonly (Route | Unsupported)[] {
+function httpRoutes(label: string, scope: Scope): readonly (LabelRoute | UnsupportedRoute)[] {
   const { own, isOptIn } = scope;
   const origin = { proxy: "traefik", service: own.name, label } as const;
   const router = own.labels.below(label);
@@ -73,15 +78,16 @@ function httpRoutes(label: string, scope: Scope): readonly (Route | Unsupported)
     ...middlewares.map((each) => each.problem),
   ].find(Boolean);
   const common = { ...origin, priority, scheme, redirects, allowedRanges: ranges[0], users: users[0] };
-  return parseRule(rule).map(({ host, words, path = { path: "/" }, isPartial }) => {
-    if (host !== undefined && !isPartial && !ofRouter) return { ...common, ...path, host, backend: backend as Backend };
+  return parseTraefikRule(rule).map(({ host, words, path = { path: "/" }, isPartial }) => {
+    if (host !== undefined && !isPartial && !ofRouter)
+      return { ...common, ...path, host, backend: backend as LabelRouteBackend };
     const reason = ofRouter || "kubun supports only rules with Host, Path and PathPrefix, and each needs a host";
     if (host !== undefined) return { ...origin, reason, hosts: [host] };
     return { ...origin, reason, hosts: [], others: { words, priority, onlyRedirects } };
   });
 }
 
-function schemeOf(router: Labels, entryPoints: readonly string[]): Route["scheme"] {
+function schemeOf(router: ProxyLabels, entryPoints: readonly string[]): LabelRoute["scheme"] {
   if (isTrue(router.get("tls") ?? "") || router.namesBelow("tls").length > 0) return "https";
   const secure = entryPoints.filter((name) => /s(ecure)?$/i.test(name));
   if (entryPoints.length === 0) return "any";
@@ -89,7 +95,7 @@ function schemeOf(router: Labels, entryPoints: readonly string[]): Route["scheme
 }
 
 /** Returns the different definitions below `prefix`. Traefik uses none of them if there are several. */
-function definitionsOf(prefix: string, { services }: Scope): readonly Labels[] {
+function definitionsOf(prefix: string, { services }: Scope): readonly ProxyLabels[] {
   const all = services.map(({ labels }) => labels.below(prefix)).filter((each) => each.keys().length > 0);
   return all.filter((each, index) => all.findIndex((first) => first.equals(each)) === index);
 }
@@ -97,7 +103,7 @@ function definitionsOf(prefix: string, { services }: Scope): readonly Labels[] {
 const withoutProvider = (name: string): string => name.replace(/@(docker|swarm)$/, "");
 
 /** Returns the reason if the backend is not supported. */
-function backendOf(given: string | undefined, { project, own, services }: Scope): Backend | string {
+function backendOf(given: string | undefined, { project, own, services }: Scope): LabelRouteBackend | string {
   const implicitName = ({ name }: LabeledService) => `${name}-${project}`.toLowerCase().replace(/[^a-z0-9]+/g, "-");
   const namesOf = (service: LabeledService) => {
     const names = service.labels.namesBelow("traefik.http.services");
@@ -121,7 +127,7 @@ function backendOf(given: string | undefined, { project, own, services }: Scope)
 function middlewareOf(
   name: string,
   scope: Scope,
-): Pick<Route, "redirects" | "allowedRanges" | "users"> & { readonly problem?: string } {
+): Pick<LabelRoute, "redirects" | "allowedRanges" | "users"> & { readonly problem?: string } {
   const [middleware, other] = definitionsOf(`traefik.http.middlewares.${withoutProvider(name)}`, scope);
   if (middleware === undefined) return { problem: `the middleware ${name} is not in the file` };
   if (other !== undefined) return { problem: `several services define the middleware ${name} differently` };

@@ -6,7 +6,7 @@
 import { canonicalHost } from "./proxy-labels.ts";
 
 /** A conjunction of matchers. A rule matches a request if any of its alternatives does. */
-export interface Alternative {
+export interface TraefikRuleClause {
   /** Undefined if the alternative does not name exactly one host. */
   readonly host?: string | undefined;
   /** Every matching host contains all of these words. */
@@ -16,24 +16,24 @@ export interface Alternative {
   readonly isPartial: boolean;
 }
 
-const unknown: Alternative = { words: [], isPartial: true };
+const unknown: TraefikRuleClause = { words: [], isPartial: true };
 const tokensMax = 1_000;
 const alternativesMax = 1_000;
 
 /** Returns the disjunctive normal form. An invalid or oversized rule yields one alternative that may match anything. */
-export function parseRule(rule: string): readonly Alternative[] {
+export function parseTraefikRule(rule: string): readonly TraefikRuleClause[] {
   const tokens = rule.match(/`[^`]*`|"[^"]*"|\w+|&&|\|\||\S/g) ?? [];
   let isValid = tokens.length <= tokensMax;
   const skip = (token: string): boolean => isValid && tokens[0] === token && tokens.shift() !== undefined;
   const expect = (token: string): void => {
     isValid = skip(token);
   };
-  const disjunction = (): readonly Alternative[] => {
+  const disjunction = (): readonly TraefikRuleClause[] => {
     const all = [...conjunction()];
     while (skip("||")) all.push(...conjunction());
     return all;
   };
-  const conjunction = (): readonly Alternative[] => {
+  const conjunction = (): readonly TraefikRuleClause[] => {
     let all = operand();
     while (skip("&&")) {
       const next = operand();
@@ -42,7 +42,7 @@ export function parseRule(rule: string): readonly Alternative[] {
     }
     return all;
   };
-  const operand = (): readonly Alternative[] => {
+  const operand = (): readonly TraefikRuleClause[] => {
     if (skip("!")) {
       operand();
       return [unknown];
@@ -68,7 +68,7 @@ export function parseRule(rule: string): readonly Alternative[] {
   return isValid && tokens.length === 0 ? alternatives : [unknown];
 }
 
-function matcherOf(name: string, value: string): Alternative {
+function matcherOf(name: string, value: string): TraefikRuleClause {
   if (/^host(header|sni)?$/.test(name) && !value.includes("*"))
     return { host: canonicalHost(value), words: [], isPartial: false };
   if (name.startsWith("host")) return { words: wordsOf(value), isPartial: true };
@@ -78,7 +78,7 @@ function matcherOf(name: string, value: string): Alternative {
   return { words: [], path: { path: value, isExact: name === "path" }, isPartial: false };
 }
 
-function both(left: Alternative, right: Alternative): Alternative {
+function both(left: TraefikRuleClause, right: TraefikRuleClause): TraefikRuleClause {
   const isRepeated = (["host", "path"] as const).some((key) => left[key] !== undefined && right[key] !== undefined);
   return {
     host: left.host ?? right.host,

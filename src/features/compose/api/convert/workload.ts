@@ -13,21 +13,27 @@ import type { DaemonSet, Deployment, DeploymentStrategy } from "#api/types/apps.
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Affinity, HostAlias, PodSpec, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { isIp } from "#lib/base/index.ts";
-import { composeAnnotations, composeLabels, objectName, projectLabel, shortHash } from "../names.ts";
+import { composeAnnotations, composeLabels, toDnsLabel, projectLabel, shortHash } from "../names.ts";
 import type { ImageFacts } from "./anonymous-volumes.ts";
-import { isId, type Process, secondsOf } from "./container.ts";
+import { isNumericId, type ConvertedContainer, durationSecondsOf } from "./container.ts";
 import { copiedFilesOf } from "./copied-files.ts";
-import { compact, factsOf, selectorOf, type ServiceContext, serviceMetadata } from "./context.ts";
-import { dnsAnnotationsOf, type Exposure, networkLabelsOf } from "./network.ts";
+import {
+  omitEmptyFields,
+  serviceImageInfo,
+  serviceSelectorOf,
+  type ServiceContext,
+  serviceMetadata,
+} from "./context.ts";
+import { dnsAnnotationsOf, type PortExposure, networkLabelsOf } from "./network.ts";
 import { isProxyLabel } from "./proxy-labels.ts";
-import { type Attachment, replicasOf } from "./storage.ts";
+import { type ConvertedMount, replicasOf } from "./storage.ts";
 
 export type Workload = Deployment | Job | DaemonSet;
 
 export interface WorkloadParts {
-  readonly process: Process;
-  readonly attachments: readonly Attachment[];
-  readonly exposure: Exposure;
+  readonly process: ConvertedContainer;
+  readonly attachments: readonly ConvertedMount[];
+  readonly exposure: PortExposure;
   readonly placement: Placement;
 }
 
@@ -43,18 +49,18 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
   const { service, notes, at } = context;
   const restart = restartOf(context);
   const replicas = replicasOf(context);
-  const isExclusive = needsExclusion(context, parts);
+  const isExclusive = needsRecreateStrategy(context, parts);
   const mode = service.deploy?.mode ?? "replicated";
   const plain = templateOf(context, parts, { isExclusive, restart: isOneShot(context) ? {} : restart });
   const canSpread = mode === "replicated" && !isOneShot(context) && parts.placement.node === undefined;
-  const template = canSpread ? withResilientReplicas(plain, selectorOf(context)) : plain;
+  const template = canSpread ? withResilientReplicas(plain, serviceSelectorOf(context)) : plain;
   const copies = copiedFilesOf(template.spec);
   const volumes = template.spec!.volumes?.filter(({ name }) => !copies.has(name));
   const hashed = { ...template, spec: { ...template.spec, volumes } };
   template.metadata!.annotations![composeAnnotations.templateHash] = shortHash([hashed, restart]);
   const dependencies = Object.entries(service.depends_on ?? {});
   const awaited = dependencies.filter(([, { condition, required }]) => required && condition !== "service_started");
-  const facts = factsOf(context);
+  const facts = serviceImageInfo(context);
   // These may change without replacing the pods, so they are not in the template.
   const relations = {
     [composeAnnotations.awaits]: awaited.map(([other, { condition }]) => `${other}=${condition}`).join(),
@@ -76,14 +82,14 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
     const counts = { completions: replicas, parallelism: replicas, backoffLimit };
     return { apiVersion: "batch/v1", kind: "Job", metadata, spec: { ...counts, template: { ...template, spec } } };
   }
-  const common = { selector: { matchLabels: selectorOf(context) }, template };
+  const common = { selector: { matchLabels: serviceSelectorOf(context) }, template };
   if (mode === "global") return { apiVersion: "apps/v1", kind: "DaemonSet", metadata, spec: common };
   if (mode !== "replicated") notes.reject(at("deploy", "mode"), "kubun supports only the modes replicated and global");
   const strategy: DeploymentStrategy = isExclusive
     ? { type: "Recreate" }
     : { type: "RollingUpdate", rollingUpdate: { maxUnavailable: 0, maxSurge: "25%" } };
   const minReadySeconds = isExclusive || hasHealthcheck(template, facts) ? undefined : uncheckedReadySeconds;
-  const spec = { replicas, strategy, ...compact({ minReadySeconds }), ...common };
+  const spec = { replicas, strategy, ...omitEmptyFields({ minReadySeconds }), ...common };
   return { apiVersion: "apps/v1", kind: "Deployment", metadata, spec };
 }
 
@@ -113,7 +119,7 @@ function restartOf({ service, notes, at }: ServiceContext): Restart {
   const [word = "", count] = (policy ? (policy.condition ?? "any") : (service.restart ?? "no")).split(":");
   if (["always", "unless-stopped", "any"].includes(word)) return {};
   if (word === "on-failure")
-    return compact({ restart: "on-failure", maxRestarts: policy?.max_attempts || Number(count) || undefined });
+    return omitEmptyFields({ restart: "on-failure", maxRestarts: policy?.max_attempts || Number(count) || undefined });
   if (!["no", "none", ""].includes(word)) notes.reject(at("restart"), "use no, always, unless-stopped or on-failure");
   return { restart: "no" };
 }
@@ -122,11 +128,11 @@ function restartOf({ service, notes, at }: ServiceContext): Restart {
  * Returns true if old and new pods must not overlap, because they would write the same files or need the same port or
  * device.
  */
-export function needsExclusion(
+export function needsRecreateStrategy(
   { service }: ServiceContext,
   { attachments, exposure }: Pick<WorkloadParts, "attachments" | "exposure">,
 ): boolean {
-  const isShared = ({ source, mount, isDevice }: Attachment) =>
+  const isShared = ({ source, mount, isDevice }: ConvertedMount) =>
     isDevice || (!mount.readOnly && (source.persistentVolumeClaim ?? source.hostPath ?? source.nfs) !== undefined);
   const hasPorts = exposure.hostPorts.length > 0 || service.network_mode === "host";
   return attachments.some(isShared) || hasPorts || service.deploy?.update_config?.order === "stop-first";
@@ -141,53 +147,55 @@ function templateOf(
   const { process, attachments, exposure, placement } = parts;
   const pathsOf = (key: "isFilled" | "isDevice") =>
     attachments.filter((each) => each[key]).map(({ mount }) => mount.mountPath);
-  const options = compact({
+  const options = omitEmptyFields({
     ...process.options,
     ...restart,
     devices: pathsOf("isDevice"),
     fillFromImage: pathsOf("isFilled"),
   });
   // A pod must not reference the same claim twice.
-  const volumeNameOf = ({ source, copyName }: Attachment, index: number) =>
+  const volumeNameOf = ({ source, copyName }: ConvertedMount, index: number) =>
     copyName ?? (source.persistentVolumeClaim ? `claim-${shortHash(source)}` : `volume-${index}`);
   const volumes = new Map(attachments.map((each, index) => [volumeNameOf(each, index), each.source]));
   const { image, id } = target.resolveImage?.(process.container.image!) ?? { image: process.container.image! };
-  const container = compact({
+  const container = omitEmptyFields({
     ...process.container,
     image,
     ports: [...exposure.hostPorts],
     volumeMounts: attachments.map((each, index) => ({ name: volumeNameOf(each, index), ...each.mount })),
   });
-  const annotations = compact({
+  const annotations = omitEmptyFields({
     ...annotationsOf(context),
     ...dnsAnnotationsOf(context),
     [composeLabels.service]: context.name,
     [containerOptionsPrefix + container.name]: JSON.stringify(options),
     [imageIdAnnotation]: id,
   }) as Record<string, string>;
-  const spec: PodSpec = compact({
+  const spec: PodSpec = omitEmptyFields({
     containers: [container],
     volumes: Array.from(volumes, ([name, source]) => ({ name, ...source })),
     ...namespacesOf(context),
     ...hostnameOf(context, isExclusive && replicasOf(context) === 1),
     hostAliases: hostAliasesOf(context, placement),
-    dnsConfig: compact({
+    dnsConfig: omitEmptyFields({
       searches: service.dns_search?.filter((domain) => domain !== "."),
-      options: service.dns_opt?.map((option) => compact({ name: option.split(":")[0], value: option.split(":")[1] })),
+      options: service.dns_opt?.map((option) =>
+        omitEmptyFields({ name: option.split(":")[0], value: option.split(":")[1] }),
+      ),
     }),
-    securityContext: compact({ supplementalGroups: service.group_add?.filter(isId).map(Number) }),
+    securityContext: omitEmptyFields({ supplementalGroups: service.group_add?.filter(isNumericId).map(Number) }),
     nodeSelector: service.platform?.includes("/")
       ? { "kubernetes.io/arch": architectureOf(service.platform) }
       : undefined,
     affinity: affinityOf(context, placement),
     runtimeClassName: service.runtime === "runc" ? undefined : service.runtime,
     os: service.stop_signal === undefined ? undefined : { name: "linux" },
-    terminationGracePeriodSeconds: secondsOf(service.stop_grace_period) ?? 10,
+    terminationGracePeriodSeconds: durationSecondsOf(service.stop_grace_period) ?? 10,
     // A Service named `redis` would set REDIS_PORT=tcp://…, which many images mistake for their own setting.
     enableServiceLinks: false,
     automountServiceAccountToken: false,
   });
-  return { metadata: { labels: { ...selectorOf(context), ...networkLabelsOf(context) }, annotations }, spec };
+  return { metadata: { labels: { ...serviceSelectorOf(context), ...networkLabelsOf(context) }, annotations }, spec };
 }
 
 function architectureOf(platform: string): string {
@@ -233,7 +241,7 @@ function namespacesOf({ service, notes, at }: ServiceContext): Partial<PodSpec> 
  */
 function hostnameOf({ service, name, notes, at }: ServiceContext, isSingle: boolean): Partial<PodSpec> {
   const { hostname } = service;
-  if (!hostname) return isSingle && service.network_mode !== "host" ? { hostname: objectName(name) } : {};
+  if (!hostname) return isSingle && service.network_mode !== "host" ? { hostname: toDnsLabel(name) } : {};
   if (service.network_mode === "host")
     notes.warn(at("hostname"), "has no effect, because the service uses its node's host name");
   else if (checkDns1123Label(hostname).length === 0) return { hostname };
@@ -241,9 +249,9 @@ function hostnameOf({ service, name, notes, at }: ServiceContext, isSingle: bool
   else {
     notes.warn(
       at("hostname"),
-      `the pod's host name will be ${objectName(hostname)}, because only a-z, 0-9, - and . are allowed`,
+      `the pod's host name will be ${toDnsLabel(hostname)}, because only a-z, 0-9, - and . are allowed`,
     );
-    return { hostname: objectName(hostname) };
+    return { hostname: toDnsLabel(hostname) };
   }
   return {};
 }
@@ -276,7 +284,7 @@ function affinityOf({ project }: ServiceContext, { node, companions }: Placement
   if (companions.length === 0) return undefined;
   const labelSelector = {
     matchLabels: { [composeLabels.project]: projectLabel(project.name) },
-    matchExpressions: [{ key: composeLabels.service, operator: "In", values: companions.map(objectName) }],
+    matchExpressions: [{ key: composeLabels.service, operator: "In", values: companions.map(toDnsLabel) }],
   };
   return {
     podAffinity: {

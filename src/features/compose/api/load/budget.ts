@@ -2,23 +2,24 @@
  * Limits the work of loading a project. Aliases, variables, `include` and `extends` all repeat values, so a few lines
  * could otherwise exhaust memory. Every repetition counts.
  */
-import { type Files, textBytesMax } from "../model.ts";
+import { type ProjectFileSystem, composeFileBytesMax } from "../model.ts";
 import { TooLargeError } from "../notes.ts";
 
 const readsMax = 10_000;
 const bytesMax = 32 * 2 ** 20;
 
 /** All methods throw TooLargeError when a limit is exceeded. */
-export class Budget {
+export class LoadBudget {
   #reads = 0;
   #bytes = 0;
 
   /** Returns undefined if there is no such file. */
-  read(files: Files, path: string): string | undefined {
+  read(files: ProjectFileSystem, path: string): string | undefined {
     this.countRead(path);
     const content = files.read(path);
     if (content === undefined) return undefined;
-    if (content.length > textBytesMax) throw new TooLargeError(`${path} is larger than ${textBytesMax / 2 ** 20} MiB`);
+    if (content.length > composeFileBytesMax)
+      throw new TooLargeError(`${path} is larger than ${composeFileBytesMax / 2 ** 20} MiB`);
     this.spend(content.length, path);
     return new TextDecoder().decode(content);
   }

@@ -1,10 +1,10 @@
 /** Project checks that the schema cannot express: references must resolve, and settings must not conflict. */
 import type { ComposeService, Project } from "../model.ts";
-import type { Notes } from "../notes.ts";
+import type { Diagnostics } from "../notes.ts";
 import { dependenciesOf, withDependencies } from "./selection.ts";
 
 /** `disabled` lists the services that no profile enables. */
-export function checkProject(project: Project, disabled: readonly string[], notes: Notes): void {
+export function checkProject(project: Project, disabled: readonly string[], notes: Diagnostics): void {
   const containerNames = new Map<string, string>();
   for (const [name, service] of Object.entries(project.services)) {
     const reject = (key: string, text: string) => notes.reject(["services", name, ...(key ? [key] : [])], text);

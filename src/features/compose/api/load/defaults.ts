@@ -1,7 +1,7 @@
 /** Fills in a project's implicit values: the `default` network, names, dependencies, and variables from env files. */
 import { type JsonObject, mapValues } from "#lib/base/index.ts";
-import type { ComposeService, Dependency, Files, Path, Project } from "../model.ts";
-import type { Notes } from "../notes.ts";
+import type { ComposeService, ServiceDependency, ProjectFileSystem, YamlPath, Project } from "../model.ts";
+import type { Diagnostics } from "../notes.ts";
 import { parseDotenv, parseRawEnv } from "./dotenv.ts";
 import type { Variables } from "./interpolate.ts";
 
@@ -43,7 +43,7 @@ function impliedDependencies({
   links = [],
   volumes_from: lenders = [],
   ...service
-}: ComposeService): Record<string, Dependency> {
+}: ComposeService): Record<string, ServiceDependency> {
   const started = { condition: "service_started", required: true } as const;
   const shared = [service.network_mode, service.ipc, service.pid].flatMap(
     (mode) => /^service:(.*)/.exec(mode ?? "")?.[1] ?? [],
@@ -56,9 +56,9 @@ function impliedDependencies({
 }
 
 interface Surroundings {
-  readonly files: Files;
+  readonly files: ProjectFileSystem;
   readonly variables: Variables;
-  readonly notes: Notes;
+  readonly notes: Diagnostics;
 }
 
 interface EnvFile {
@@ -107,7 +107,7 @@ export function withEnvironment(project: Project, surroundings: Surroundings): P
 /** References in values resolve against the user's environment, then `own`, then earlier files. */
 function readFiles(
   list: readonly EnvFile[],
-  path: Path,
+  path: YamlPath,
   own: Readonly<Record<string, string | null>>,
   { files, variables, notes }: Surroundings,
 ): Record<string, string> {

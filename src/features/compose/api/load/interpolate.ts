@@ -1,12 +1,12 @@
 /** Replaces `$NAME`, `${NAME}`, `${NAME:-default}`, `${NAME:+other}`, `${NAME:?message}` and `$$`. */
 import { ComposeError } from "../notes.ts";
-import type { Budget } from "./budget.ts";
+import type { LoadBudget } from "./budget.ts";
 
 export interface Variables {
   get(name: string): string | undefined;
   /** Called for a variable that has neither a value nor a default. */
   onUnset(name: string): void;
-  readonly budget: Budget;
+  readonly budget: LoadBudget;
 }
 
 /** Throws ComposeError for an invalid expression, or for a required variable without a value. */

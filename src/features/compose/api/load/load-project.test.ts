@@ -1,13 +1,14 @@
 import { describe, expect, test } from "bun:test";
-import { load } from "../test-project.ts";
-import { Budget } from "./budget.ts";
+import { loadTestProject } from "../test-project.ts";
+import { LoadBudget } from "./budget.ts";
 import { parseDotenv } from "./dotenv.ts";
 import { interpolate } from "./interpolate.ts";
-import { loadPasted } from "./pasted.ts";
+import { loadPastedProject } from "./pasted.ts";
 import { parseCommand, parsePorts } from "./short-forms.ts";
 
-const variables = { get: (name: string) => ({ A: "a", EMPTY: "" })[name], onUnset() {}, budget: new Budget() };
-const web = (...parameters: Parameters<typeof load>) => load(...parameters).project.services["web"]!;
+const variables = { get: (name: string) => ({ A: "a", EMPTY: "" })[name], onUnset() {}, budget: new LoadBudget() };
+const web = (...parameters: Parameters<typeof loadTestProject>) =>
+  loadTestProject(...parameters).project.services["web"]!;
 
 describe("variables", () => {
   test.each([
@@ -18,13 +19,13 @@ describe("variables", () => {
   ])("%s becomes %j", (text, expected) => expect(interpolate(text, variables)).toBe(expected));
 
   test("a missing required variable reports its location and its reason", () => {
-    expect(() => load("services:\n  web:\n    image: ${TAG:?choose a version}")).toThrow(
+    expect(() => loadTestProject("services:\n  web:\n    image: ${TAG:?choose a version}")).toThrow(
       "compose.yaml:3: services.web.image: the required variable TAG has no value: choose a version",
     );
   });
 
   test("an unset variable causes a warning", () => {
-    expect(load("services: {web: {image: a$TAG}}").warnings).toEqual([
+    expect(loadTestProject("services: {web: {image: a$TAG}}").warnings).toEqual([
       "the variable TAG is not set, and defaults to an empty string",
     ]);
   });
@@ -122,15 +123,15 @@ describe("several files", () => {
 
   test("an included project has its own variables", () => {
     const others = { "db/compose.yaml": "services: {db: {image: $IMAGE}}", "db/.env": "IMAGE=postgres" };
-    expect(load("include: [db/compose.yaml]\nservices: {web: {image: a}}", others).project.services["db"]!.image).toBe(
-      "postgres",
-    );
+    expect(
+      loadTestProject("include: [db/compose.yaml]\nservices: {web: {image: a}}", others).project.services["db"]!.image,
+    ).toBe("postgres");
   });
 
   test("cycles are rejected", () => {
-    expect(() => load("include: [compose.yaml]")).toThrow("forms a cycle");
-    expect(() => load("services: {a: {extends: b}, b: {extends: a}}")).toThrow("forms a cycle");
-    expect(() => load("services: {a: {image: a, depends_on: [b]}, b: {image: a, depends_on: [a]}}")).toThrow(
+    expect(() => loadTestProject("include: [compose.yaml]")).toThrow("forms a cycle");
+    expect(() => loadTestProject("services: {a: {extends: b}, b: {extends: a}}")).toThrow("forms a cycle");
+    expect(() => loadTestProject("services: {a: {image: a, depends_on: [b]}, b: {image: a, depends_on: [a]}}")).toThrow(
       "depends on itself",
     );
   });
@@ -138,13 +139,13 @@ describe("several files", () => {
 
 test("a profile enables a service, and so does its name", () => {
   const file = "services: {web: {image: a}, debug: {image: a, profiles: [tools]}}";
-  expect(load(file).disabled).toEqual(["debug"]);
-  expect(load(file, {}, { profiles: ["tools"] }).disabled).toEqual([]);
-  expect(load(file, {}, { services: ["debug"] }).disabled).toEqual([]);
+  expect(loadTestProject(file).disabled).toEqual(["debug"]);
+  expect(loadTestProject(file, {}, { profiles: ["tools"] }).disabled).toEqual([]);
+  expect(loadTestProject(file, {}, { services: ["debug"] }).disabled).toEqual([]);
 });
 
 test("all schema errors are reported together, each with its line", () => {
-  expect(() => load("services:\n  web:\n    image: a\n    prots: []\n    ports: 80")).toThrow(
+  expect(() => loadTestProject("services:\n  web:\n    image: a\n    prots: []\n    ports: 80")).toThrow(
     /compose.yaml:5: services.web.ports: the value must be a list[^]*compose.yaml:4: services.web.prots: the Compose Specification has no such key here/,
   );
 });
@@ -152,7 +153,7 @@ test("all schema errors are reported together, each with its line", () => {
 test("a list that is merged into a mapping is rejected with its line", () => {
   const file =
     "x-a: &list [A=1]\nx-b: &map {image: a}\nservices:\n  web:\n    <<: [*map]\n    environment:\n      <<: *list";
-  expect(() => load(file)).toThrow("compose.yaml:7: << merges only mappings");
+  expect(() => loadTestProject(file)).toThrow("compose.yaml:7: << merges only mappings");
 });
 
 describe("a project cannot exhaust memory", () => {
@@ -163,50 +164,54 @@ describe("a project cannot exhaust memory", () => {
 
   test.each(["[a]", "[]"])("by aliases of aliases of %s", (first) => {
     const levels = lines(12, (at) => `x-${at + 1}: &a${at + 1} [${`*a${at},`.repeat(9)}]`);
-    expect(() => load(`x-0: &a0 ${first}\n${levels}`)).toThrow(byAliases);
+    expect(() => loadTestProject(`x-0: &a0 ${first}\n${levels}`)).toThrow(byAliases);
   });
 
   test("by merge keys, by aliases of a long text, or by an anchor that contains itself", () => {
     const levels = lines(40, (at) => `x-${at + 1}: &a${at + 1} {<<: [*a${at}, *a${at}]}`);
-    expect(() => load(`x-0: &a0 {a: b}\n${levels}`)).toThrow(byAliases);
-    expect(() => load(`x-a: &a ${long}\nx-b: [${"*a,".repeat(40)}]`)).toThrow(byAliases);
-    expect(() => load("x-a: &a [*a]")).toThrow("compose.yaml:1: anchor 'a' value contains itself");
+    expect(() => loadTestProject(`x-0: &a0 {a: b}\n${levels}`)).toThrow(byAliases);
+    expect(() => loadTestProject(`x-a: &a ${long}\nx-b: [${"*a,".repeat(40)}]`)).toThrow(byAliases);
+    expect(() => loadTestProject("x-a: &a [*a]")).toThrow("compose.yaml:1: anchor 'a' value contains itself");
   });
 
   test("by variables", () => {
-    expect(() => load("services: {}", { ".env": `A=a\n${"A=$A$A\n".repeat(40)}` })).toThrow("with the variable A,");
-    expect(() => load(`x-a: [${"$A,".repeat(40)}]`, { ".env": `A=${long}` })).toThrow(/^with the variable A, [^\n]*$/);
+    expect(() => loadTestProject("services: {}", { ".env": `A=a\n${"A=$A$A\n".repeat(40)}` })).toThrow(
+      "with the variable A,",
+    );
+    expect(() => loadTestProject(`x-a: [${"$A,".repeat(40)}]`, { ".env": `A=${long}` })).toThrow(
+      /^with the variable A, [^\n]*$/,
+    );
   });
 
   test("by extends", () => {
     const heirs = lines(40, (at) => `  s${at}: {extends: base}`);
-    expect(() => load(`services:\n  base: {image: ${long}}\n${heirs}`)).toThrow("with the extends key of s");
+    expect(() => loadTestProject(`services:\n  base: {image: ${long}}\n${heirs}`)).toThrow("with the extends key of s");
   });
 
   test("by files that include the next one twice", () => {
     const files = Array.from({ length: 30 }, (_, at) => [`${at}.yaml`, `include: [${at + 1}.yaml, ${at + 1}.yaml]`]);
-    expect(() => load("include: [0.yaml]", { ...Object.fromEntries(files), "30.yaml": "services: {}" })).toThrow(
-      "the project reads files more than 10000 times",
-    );
+    expect(() =>
+      loadTestProject("include: [0.yaml]", { ...Object.fromEntries(files), "30.yaml": "services: {}" }),
+    ).toThrow("the project reads files more than 10000 times");
   });
 
   test.each(["compose.yaml", ".env", "web.env"])("by a large %s", (name) => {
-    expect(() => load("services: {web: {image: a, env_file: web.env}}", { [name]: `#${long.repeat(4)}` })).toThrow(
-      `${name} is larger than 4 MiB`,
-    );
+    expect(() =>
+      loadTestProject("services: {web: {image: a, env_file: web.env}}", { [name]: `#${long.repeat(4)}` }),
+    ).toThrow(`${name} is larger than 4 MiB`);
   });
 
   test("but many services may share an anchor", () => {
     const common = `x-common: &common\n  image: a\n  environment:\n${lines(100, (at) => `    V${at}: value`)}`;
-    const { project } = load(`${common}services:\n${lines(300, (at) => `  s${at}: {<<: *common}`)}`);
+    const { project } = loadTestProject(`${common}services:\n${lines(300, (at) => `  s${at}: {<<: *common}`)}`);
     expect(Object.keys(project.services)).toHaveLength(300);
   });
 });
 
 test("a pasted file needs a name", () => {
   const pasted = { file: "services: {web: {image: $A}}", variables: "A=b" };
-  expect(() => loadPasted({ ...pasted, name: "" })).toThrow("the project has no name");
-  expect(loadPasted({ ...pasted, name: "shop" }).loaded.project).toMatchObject({
+  expect(() => loadPastedProject({ ...pasted, name: "" })).toThrow("the project has no name");
+  expect(loadPastedProject({ ...pasted, name: "shop" }).loaded.project).toMatchObject({
     name: "shop",
     services: { web: { image: "b" } },
   });

@@ -6,21 +6,21 @@
  */
 import { basename, dirname, join, relative } from "node:path";
 import { equalJson, getKey, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
-import type { Environment, Files, Path, Project } from "../model.ts";
-import { ComposeError, type Locate, Notes } from "../notes.ts";
-import { Budget } from "./budget.ts";
+import type { Environment, ProjectFileSystem, YamlPath, Project } from "../model.ts";
+import { ComposeError, type SourceLocator, Diagnostics } from "../notes.ts";
+import { LoadBudget } from "./budget.ts";
 import { checkProject } from "./checks.ts";
 import { withDefaults, withEnvironment } from "./defaults.ts";
 import { parseDotenv } from "./dotenv.ts";
 import { interpolate, type Variables } from "./interpolate.ts";
 import { toLongForms } from "./long-forms.ts";
-import { merge } from "./merge.ts";
-import { selectServices, withoutUnused } from "./selection.ts";
-import { validateFile } from "./validate.ts";
+import { mergeComposeFiles } from "./merge.ts";
+import { selectServices, withoutUnusedResources } from "./selection.ts";
+import { validateComposeFile } from "./validate.ts";
 import { parseYamlFile, type YamlDocument } from "./yaml-file.ts";
 
 export interface LoadRequest {
-  readonly files: Files;
+  readonly files: ProjectFileSystem;
   /** Absolute paths. Later files override earlier ones. */
   readonly paths: readonly string[];
   /** Base directory for relative paths in the files. */
@@ -41,7 +41,7 @@ export interface LoadedProject {
   /** Services that are defined but not enabled by any profile. */
   readonly disabled: readonly string[];
   readonly warnings: readonly string[];
-  readonly locate: Locate;
+  readonly locate: SourceLocator;
 }
 
 /** Throws a ComposeError whose message includes files and line numbers. */
@@ -51,7 +51,7 @@ export function loadProject(request: LoadRequest): LoadedProject {
   const name = loader.projectName();
   const environment: Environment = { ...request.environment, COMPOSE_PROJECT_NAME: name };
   const merged = loader.loadAll(paths, { directory, environment, parents: [] });
-  const notes = new Notes(loader.locate, loader.warnings);
+  const notes = new Diagnostics(loader.locate, loader.warnings);
   const whole = withDefaults(merged, { name, directory });
   const profiles = request.profiles?.length ? request.profiles : (environment["COMPOSE_PROFILES"]?.split(",") ?? []);
   const { project: selected, disabled } = selectServices(whole, profiles, request.services ?? []);
@@ -59,7 +59,7 @@ export function loadProject(request: LoadRequest): LoadedProject {
   checkProject(project, disabled, notes);
   notes.check();
   return {
-    project: withoutUnused(project),
+    project: withoutUnusedResources(project),
     directory,
     environment,
     disabled,
@@ -73,10 +73,10 @@ export function loadProject(request: LoadRequest): LoadedProject {
  * ComposeError.
  */
 export function readEnvironment(
-  files: Files,
+  files: ProjectFileSystem,
   outer: Environment,
   { paths, directory }: { readonly paths: readonly string[]; readonly directory: string },
-  budget = new Budget(),
+  budget = new LoadBudget(),
 ): Environment {
   const own: Record<string, string> = {};
   for (const path of paths.length > 0 ? paths : [join(directory, ".env")]) {
@@ -106,7 +106,7 @@ const sections = ["services", "networks", "volumes", "secrets", "configs"] as co
 class Loader {
   readonly warnings = new Set<string>();
   readonly #request: LoadRequest;
-  readonly #budget = new Budget();
+  readonly #budget = new LoadBudget();
   readonly #documents = new Map<string, readonly YamlDocument[]>();
 
   constructor(request: LoadRequest) {
@@ -114,7 +114,7 @@ class Loader {
   }
 
   /** Picks the file that contains the longest prefix of the path. On a tie, the file read last wins. */
-  readonly locate: Locate = (path) => {
+  readonly locate: SourceLocator = (path) => {
     const places = [...this.#documents].flatMap(([file, all]) => all.map((each) => ({ file, ...each.find(path) })));
     const best = places.findLast(({ depth }) => depth > 0 && places.every((other) => other.depth <= depth));
     return best && `${this.#shortName(best.file)}:${best.line}`;
@@ -153,7 +153,7 @@ class Loader {
           name,
           this.#extended(name, { path, document, services }, scope),
         ]);
-        merged = merge(merged, { ...whole, services: Object.fromEntries(extended) }, document.replaced);
+        merged = mergeComposeFiles(merged, { ...whole, services: Object.fromEntries(extended) }, document.replaced);
       }
     }
     return merged;
@@ -176,10 +176,10 @@ class Loader {
 
   #prepare(path: string, document: YamlDocument, { directory, environment }: Scope): JsonObject {
     this.#budget.spend(JSON.stringify(document.value).length, path);
-    const notes = new Notes((steps) => `${this.#shortName(path)}:${document.find(steps).line}`, this.warnings);
+    const notes = new Diagnostics((steps) => `${this.#shortName(path)}:${document.find(steps).line}`, this.warnings);
     const value = withVariables(document.value, [], this.variablesOf(environment), notes) as JsonObject;
     notes.check();
-    validateFile(value, notes);
+    validateComposeFile(value, notes);
     return toLongForms(value, { directory, home: this.#request.files.home, notes });
   }
 
@@ -207,7 +207,7 @@ class Loader {
         const twice = section === "services" ? undefined : Object.keys(theirs).find(differs);
         if (twice !== undefined)
           throw new ComposeError(`${this.#shortName(first)} defines ${section}.${twice}, which already exists`);
-        if (Object.keys(theirs).length > 0) result[section] = merge(theirs, ours);
+        if (Object.keys(theirs).length > 0) result[section] = mergeComposeFiles(theirs, ours);
       }
     }
     return result;
@@ -235,7 +235,7 @@ class Loader {
     );
     const inherited = this.#extended(service, { path, document, services }, next);
     this.#budget.spend(JSON.stringify(inherited).length, `the extends key of ${name}`);
-    return merge(
+    return mergeComposeFiles(
       inherited,
       own,
       replaced.map((each) => each.slice(2)),
@@ -280,7 +280,7 @@ const normalName = (text: string): string =>
     .replace(/^[_-]+/, "");
 
 /** Interpolates values, but not keys. */
-function withVariables(value: unknown, path: Path, variables: Variables, notes: Notes): unknown {
+function withVariables(value: unknown, path: YamlPath, variables: Variables, notes: Diagnostics): unknown {
   if (typeof value === "string") return notes.attempt(path, () => interpolate(value, variables));
   if (Array.isArray(value)) return value.map((each, index) => withVariables(each, [...path, index], variables, notes));
   if (!isJsonObject(value)) return value;

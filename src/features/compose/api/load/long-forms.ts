@@ -4,8 +4,8 @@
  */
 import { isAbsolute, join, posix, resolve } from "node:path";
 import { formatDuration, isJsonObject, type JsonObject } from "#lib/base/index.ts";
-import type { Path } from "../model.ts";
-import type { Notes } from "../notes.ts";
+import type { YamlPath } from "../model.ts";
+import type { Diagnostics } from "../notes.ts";
 import {
   parseBoolean,
   parseBytes,
@@ -17,23 +17,23 @@ import {
   parseVolume,
 } from "./short-forms.ts";
 
-export interface RuleContext {
+export interface LongFormContext {
   /** Base directory for relative paths. */
   readonly directory: string;
   readonly home: string;
-  readonly notes: Notes;
+  readonly notes: Diagnostics;
 }
 
 /** A rule may throw ComposeError, which is reported at the value's path. */
-type Rule = (value: unknown, path: Path, ruleContext: RuleContext) => unknown;
+type Rule = (value: unknown, path: YamlPath, ruleContext: LongFormContext) => unknown;
 
-export function toLongForms(value: JsonObject, ruleContext: RuleContext): JsonObject {
+export function toLongForms(value: JsonObject, ruleContext: LongFormContext): JsonObject {
   const result = file(value, [], ruleContext) as JsonObject;
   ruleContext.notes.check();
   return result;
 }
 
-const apply = (rule: Rule | undefined, value: unknown, path: Path, ruleContext: RuleContext): unknown =>
+const apply = (rule: Rule | undefined, value: unknown, path: YamlPath, ruleContext: LongFormContext): unknown =>
   rule === undefined || value === null ? value : ruleContext.notes.attempt(path, () => rule(value, path, ruleContext));
 
 const byKey =

@@ -1,6 +1,6 @@
 /** Merges files, and a service with the service that it extends, following section 13 of the Compose Specification. */
 import { getKey, isJsonObject, type JsonObject, lookupTable, setKey } from "#lib/base/index.ts";
-import type { Path } from "../model.ts";
+import type { YamlPath } from "../model.ts";
 
 /** A later list with one of these keys replaces the earlier one. All other lists are appended. */
 const replacedLists: ReadonlySet<string> = new Set(["command", "entrypoint", "test"]);
@@ -18,11 +18,15 @@ const identities = lookupTable<(item: JsonObject) => unknown>({
 /**
  * Both inputs must be in long form, and neither is mutated. Values in `earlier` at the `replaced` paths are dropped.
  */
-export function merge(earlier: JsonObject, later: JsonObject, replaced: readonly Path[] = []): JsonObject {
+export function mergeComposeFiles(
+  earlier: JsonObject,
+  later: JsonObject,
+  replaced: readonly YamlPath[] = [],
+): JsonObject {
   return mergeValues(replaced.reduce(without, earlier), later, "") as JsonObject;
 }
 
-function without(value: JsonObject, [step, ...rest]: Path): JsonObject {
+function without(value: JsonObject, [step, ...rest]: YamlPath): JsonObject {
   const { [String(step)]: inner, ...others } = value;
   if (rest.length === 0) return others;
   return isJsonObject(inner) ? { ...others, [String(step)]: without(inner, rest) } : value;

@@ -1,8 +1,8 @@
 /** Loads a project from a single string, as pasted in the dashboard. */
-import type { Files } from "../model.ts";
+import type { ProjectFileSystem } from "../model.ts";
 import { type LoadedProject, loadProject, readEnvironment } from "./load-project.ts";
 
-export interface Pasted {
+export interface PastedProject {
   readonly file: string;
   /** In `.env` format. */
   readonly variables: string;
@@ -14,18 +14,18 @@ export interface Pasted {
 const directory = "/(…)";
 
 /** Throws ComposeError. */
-export function loadPasted({ file, variables, name }: Pasted): {
+export function loadPastedProject({ file, variables, name }: PastedProject): {
   readonly loaded: LoadedProject;
-  readonly files: Files;
+  readonly files: ProjectFileSystem;
 } {
   const path = `${directory}/compose.yaml`;
-  const files = filesOf({ [path]: file, [`${directory}/.env`]: variables }, `${directory}/~`);
+  const files = inMemoryFiles({ [path]: file, [`${directory}/.env`]: variables }, `${directory}/~`);
   const environment = readEnvironment(files, {}, { paths: [], directory });
   return { files, loaded: loadProject({ files, paths: [path], directory, environment, name }) };
 }
 
 /** Returns an in-memory file system with these contents, keyed by absolute path. */
-export function filesOf(texts: Readonly<Record<string, string>>, home: string): Files {
+export function inMemoryFiles(texts: Readonly<Record<string, string>>, home: string): ProjectFileSystem {
   const read = (path: string) => (Object.hasOwn(texts, path) ? new TextEncoder().encode(texts[path]) : undefined);
   return { home, read, stat: (path) => read(path) && { isFile: true, sizeBytes: read(path)!.length } };
 }

@@ -31,7 +31,7 @@ export const dependenciesOf = ({ services }: Project, name: string): readonly st
   Object.keys(getKey(services, name)?.depends_on ?? {}).filter((other) => Object.hasOwn(services, other));
 
 /** Removes the networks, volumes, secrets and configs that no service uses. */
-export function withoutUnused({ networks, volumes, secrets, configs, ...project }: Project): Project {
+export function withoutUnusedResources({ networks, volumes, secrets, configs, ...project }: Project): Project {
   const used = (namesOf: (service: ComposeService) => readonly (string | undefined)[]) => {
     const names = new Set(Object.values(project.services).flatMap(namesOf));
     return (name: string) => names.has(name);

@@ -10,8 +10,8 @@ export function parsePorts(text: string): readonly JsonObject[] {
   const form = /^(?:(?:(.*):)?([\d-]*):)?([\d-]+)(?:\/(tcp|udp|sctp))?$/i;
   const [, address, published = "", target = "", protocol = "tcp"] = form.exec(text) ?? [];
   const host = address?.replace(/^\[(.*)\]$/, "$1");
-  const targets = rangeOf(target);
-  const publics = published === "" ? [] : rangeOf(published);
+  const targets = expandPortRange(target);
+  const publics = published === "" ? [] : expandPortRange(published);
   if (!targets || !publics || (host && !isIp(host))) throw wrong(text, "a port such as 8080:80 or 127.0.0.1:53:53/udp");
   if (targets.length > 1 && publics.length > 0 && publics.length !== targets.length) {
     throw new ComposeError(`the two port ranges in ${text} differ in length`);
@@ -25,7 +25,7 @@ export function parsePorts(text: string): readonly JsonObject[] {
 }
 
 /** Expands `80` or `8000-8010` to a list of ports. Returns undefined if the text is invalid. */
-export function rangeOf(text: string): readonly number[] | undefined {
+export function expandPortRange(text: string): readonly number[] | undefined {
   const [, first, last = first] = /^(\d+)(?:-(\d+))?$/.exec(text) ?? [];
   const length = Number(last) - Number(first) + 1;
   return length >= 1 && Number(last) <= 65_535

@@ -2,8 +2,8 @@
 import { type OutputUnit, type Schema, Validator } from "@cfworker/json-schema";
 import { getKey, isJsonObject, type JsonObject, lookupTable } from "#lib/base/index.ts";
 import schema from "./compose-spec.json";
-import type { Path } from "../model.ts";
-import type { Notes } from "../notes.ts";
+import type { YamlPath } from "../model.ts";
+import type { Diagnostics } from "../notes.ts";
 
 let validator: Validator | undefined;
 
@@ -19,7 +19,7 @@ const summaries: ReadonlySet<string> = new Set(
   "properties patternProperties additionalProperties unevaluatedProperties items $ref oneOf anyOf allOf".split(" "),
 );
 
-export function validateFile(value: JsonObject, notes: Notes): void {
+export function validateComposeFile(value: JsonObject, notes: Diagnostics): void {
   // Copy the schema, because the validator mutates it.
   validator ??= new Validator(JSON.parse(JSON.stringify(schema, withoutUniqueItems)) as Schema, "2020-12", false);
   const all = validator.validate(value).errors.filter((error) => !summaries.has(error.keyword) && !isBystander(error));
@@ -61,7 +61,7 @@ const typeWords = lookupTable<string>({
 });
 
 /** `location` is a JSON pointer in URI fragment form (RFC 6901 §6). */
-function pathOf(root: unknown, location: string): Path {
+function pathOf(root: unknown, location: string): YamlPath {
   let value = root;
   return location
     .split("/")

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Budget } from "./budget.ts";
+import { LoadBudget } from "./budget.ts";
 import { parseYamlFile } from "./yaml-file.ts";
 
 test.each<[string, unknown]>([
@@ -10,5 +10,5 @@ test.each<[string, unknown]>([
   ["[1, !reset 2]", [1]],
   ["{b: &reset {c: !reset 1}, d: {<<: *reset}}", { b: {}, d: {} }],
 ])("reads %j as Docker Compose does", (text, a) => {
-  expect(parseYamlFile("compose.yaml", `a: ${text}`, new Budget())[0]!.value).toEqual({ a });
+  expect(parseYamlFile("compose.yaml", `a: ${text}`, new LoadBudget())[0]!.value).toEqual({ a });
 });

@@ -1,23 +1,23 @@
 /** Parses one YAML file into its values, the line numbers of its keys, and the paths tagged `!reset` or `!override`. */
 import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import { lineAt, locatePath, parseYamlNodes, toJsonValue, YamlError, type YamlNode } from "#lib/yaml/index.ts";
-import type { Path } from "../model.ts";
+import type { YamlPath } from "../model.ts";
 import { ComposeError } from "../notes.ts";
-import type { Budget } from "./budget.ts";
+import type { LoadBudget } from "./budget.ts";
 
 export interface YamlDocument {
   readonly value: JsonObject;
   /** Paths at which values from earlier files are dropped. */
-  readonly replaced: readonly Path[];
+  readonly replaced: readonly YamlPath[];
   /** Returns the line number and length of the longest prefix of `path` that exists in the document. */
-  find(path: Path): { readonly line: number; readonly depth: number };
+  find(path: YamlPath): { readonly line: number; readonly depth: number };
 }
 
 /** Approximate memory overhead per value. */
 const valueBytes = 16;
 
 /** `name` is used in messages. Throws ComposeError. */
-export function parseYamlFile(name: string, text: string, budget: Budget): readonly YamlDocument[] {
+export function parseYamlFile(name: string, text: string, budget: LoadBudget): readonly YamlDocument[] {
   const read = (root: YamlNode): YamlDocument[] => {
     budget.spend(root.expandedNodes * valueBytes + root.expandedCharacters, `${name} and its aliases`);
     // Very large integers are IDs in environment variables and labels, which must keep all their digits.
@@ -28,7 +28,7 @@ export function parseYamlFile(name: string, text: string, budget: Budget): reado
     });
     if (value === null) return [];
     if (!isJsonObject(value)) throw new ComposeError(`${name}: a Compose file must be a mapping with a services key`);
-    const find = (path: Path) => {
+    const find = (path: YamlPath) => {
       const { node, depth } = locatePath(root, path);
       return { line: depth === 0 ? 1 : lineAt(text, node.start), depth };
     };
@@ -57,7 +57,7 @@ function withoutResets(node: YamlNode): YamlNode {
 }
 
 /** Returns the paths of the values with `!reset` or `!override`. */
-function taggedPaths(node: YamlNode, path: Path): readonly Path[] {
+function taggedPaths(node: YamlNode, path: YamlPath): readonly YamlPath[] {
   if (node.type !== "mapping") return [];
   return node.pairs.flatMap(({ key, value }) => {
     const own = key.type === "scalar" && key.text !== "<<" ? [...path, key.text] : path;

@@ -1,5 +1,5 @@
 /** Includes the bind mounts inside a project's directory in backups (decision 0147). */
-import { ifAbsent } from "#api/client/index.ts";
+import { ignoreAlreadyExists } from "#api/client/index.ts";
 import { isReason, parseHostPathId } from "#api/index.ts";
 import { backupRules, newBackupRule } from "#features/backup/api/index.ts";
 import { isWithin } from "#lib/base/index.ts";
@@ -23,7 +23,9 @@ export async function includeInBackups(
       const { nodeName, path } = parseHostPathId(source)!;
       const isExcluded = excluded.some((each) => [nodeName, "*"].includes(each.nodeName) && isWithin(path, each.path));
       if (isExcluded || items.some(({ spec }) => spec.source === source)) continue;
-      await ifAbsent(client.create(backupRules, newBackupRule({ source, action: "Include", project: namespace })));
+      await ignoreAlreadyExists(
+        client.create(backupRules, newBackupRule({ source, action: "Include", project: namespace })),
+      );
     }
   } catch (error) {
     if (!isReason(error, "Forbidden", "NotFound")) throw error;

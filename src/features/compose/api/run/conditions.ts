@@ -5,13 +5,13 @@ import type { Job } from "#api/types/batch.v1.ts";
 import type { PodTemplateSpec } from "#api/types/core.v1.ts";
 import { copiedFilesOf } from "../convert/copied-files.ts";
 import type { Workload } from "../convert/workload.ts";
-import type { Dependency } from "../model.ts";
-import { composeAnnotations, serviceOf } from "../names.ts";
+import type { ServiceDependency } from "../model.ts";
+import { composeAnnotations, composeServiceOf } from "../names.ts";
 import type { ContainerState } from "./container-state.ts";
-import { podsOf, type Snapshot, stateOf } from "./observer.ts";
+import { servicePodsOf, type ProjectSnapshot, podContainerState } from "./observer.ts";
 
 /** `settled` means that the service is healthy or has exited successfully. */
-export type Condition = Dependency["condition"] | "settled";
+export type WaitCondition = ServiceDependency["condition"] | "settled";
 
 /** Undefined means "not yet". */
 export type ConditionResult = "met" | { readonly failure: string } | undefined;
@@ -20,12 +20,16 @@ export type ConditionResult = "met" | { readonly failure: string } | undefined;
 const maxRestarts = 3;
 const loadBalancerPatienceMs = 5_000;
 
-export function judge(snapshot: Snapshot, service: string, condition: Condition): ConditionResult {
-  const workload = snapshot.workloads.find((each) => serviceOf(each) === service);
+export function evaluateWaitCondition(
+  snapshot: ProjectSnapshot,
+  service: string,
+  condition: WaitCondition,
+): ConditionResult {
+  const workload = snapshot.workloads.find((each) => composeServiceOf(each) === service);
   if (workload === undefined) return { failure: "it was removed" };
-  const all = podsOf(snapshot, service).filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+  const all = servicePodsOf(snapshot, service).filter(({ metadata }) => metadata.deletionTimestamp === undefined);
   const current = all.filter((pod) => isUpToDate(pod, workload));
-  const results = current.map((pod) => resultOf(stateOf(snapshot, pod), condition));
+  const results = current.map((pod) => resultOf(podContainerState(snapshot, pod), condition));
   const failure =
     results.find((each) => typeof each === "object") ??
     refusalOf(snapshot, workload, current.length) ??
@@ -33,10 +37,10 @@ export function judge(snapshot: Snapshot, service: string, condition: Condition)
   if (failure !== undefined) return failure;
   const isReplaced = all.every((pod) => current.includes(pod) || pod.status?.phase === "Failed");
   // A rolling update keeps the old pods until the new ones are ready, which an exited container never becomes.
-  const exited = current.map((pod) => stateOf(snapshot, pod)).find((state) => state.type === "exited");
+  const exited = current.map((pod) => podContainerState(snapshot, pod)).find((state) => state.type === "exited");
   if (!isReplaced && exited)
     return { failure: `it exited with code ${exited.exitCode}, so the old container was kept` };
-  const isMet = isReplaced && results.length === wantedOf(workload) && results.every((each) => each === "met");
+  const isMet = isReplaced && results.length === desiredPodCount(workload) && results.every((each) => each === "met");
   return isMet ? portsResult(snapshot, service) : undefined;
 }
 
@@ -50,22 +54,22 @@ export const revisionOf = ({ metadata, spec }: PodTemplateSpec): string =>
   [metadata?.annotations?.[composeAnnotations.templateHash], ...copiedFilesOf(spec).values()].join();
 
 /** A service that stops before its replacement starts cannot be replaced while its node may still be running it. */
-function blockageOf(snapshot: Snapshot, workload: Workload): ConditionResult {
+function blockageOf(snapshot: ProjectSnapshot, workload: Workload): ConditionResult {
   if ((workload as Deployment).spec?.strategy?.type !== "Recreate") return undefined;
-  const states = podsOf(snapshot, serviceOf(workload)!).map((pod) => stateOf(snapshot, pod));
+  const states = servicePodsOf(snapshot, composeServiceOf(workload)!).map((pod) => podContainerState(snapshot, pod));
   const unknown = states.find((state) => state.type === "unknown");
   return unknown && states.every(({ type }) => type === "unknown") ? resultOf(unknown, "settled") : undefined;
 }
 
 /** Returns the desired number of pods. For a DaemonSet, it is undefined until the controller has counted the nodes. */
-export function wantedOf(workload: Workload): number | undefined {
+export function desiredPodCount(workload: Workload): number | undefined {
   if (workload.kind === "Job") return (workload as Job).spec?.completions;
   if (workload.kind === "Deployment") return (workload as Deployment).spec?.replicas;
   const { metadata, status } = workload as DaemonSet;
   return status?.observedGeneration === metadata.generation ? status?.desiredNumberScheduled : undefined;
 }
 
-function resultOf(state: ContainerState, condition: Condition): ConditionResult {
+function resultOf(state: ContainerState, condition: WaitCondition): ConditionResult {
   if (state.type === "failed") return { failure: state.detail };
   if (state.type === "unknown") return { failure: `${state.detail}; see "agent status"` };
   if (state.type === "created") return undefined;
@@ -82,14 +86,14 @@ function resultOf(state: ContainerState, condition: Condition): ConditionResult 
   return state.type === "running" ? "met" : undefined;
 }
 
-const warningOf = ({ warnings }: Snapshot, { metadata }: KubeObject) =>
+const warningOf = ({ warnings }: ProjectSnapshot, { metadata }: KubeObject) =>
   warnings.findLast(({ involvedObject }) => involvedObject?.uid === metadata.uid);
 
 /** Detects missing pods: admission may accept a workload but reject its pods, and a failed Job removes its pods. */
-function refusalOf(snapshot: Snapshot, workload: Workload, pods: number): ConditionResult {
+function refusalOf(snapshot: ProjectSnapshot, workload: Workload, pods: number): ConditionResult {
   const { metadata, status } = workload as Deployment;
   const isSeen = workload.kind === "Job" || status?.observedGeneration === metadata.generation;
-  if (!isSeen || pods >= (wantedOf(workload) ?? 0)) return undefined;
+  if (!isSeen || pods >= (desiredPodCount(workload) ?? 0)) return undefined;
   const condition = ["ReplicaFailure", "Failed"]
     .map((type) => findCondition(status?.conditions, type))
     .find((each) => each?.status === "True");
@@ -98,10 +102,12 @@ function refusalOf(snapshot: Snapshot, workload: Workload, pods: number): Condit
   return failure === undefined ? undefined : { failure };
 }
 
-function portsResult(snapshot: Snapshot, service: string): ConditionResult {
+function portsResult(snapshot: ProjectSnapshot, service: string): ConditionResult {
   const pending = snapshot.services.find(
     (each) =>
-      serviceOf(each) === service && each.spec?.type === "LoadBalancer" && !each.status?.loadBalancer?.ingress?.length,
+      composeServiceOf(each) === service &&
+      each.spec?.type === "LoadBalancer" &&
+      !each.status?.loadBalancer?.ingress?.length,
   );
   if (pending === undefined) return "met";
   const ageMs = snapshot.nowMs - (parseTime(pending.metadata.creationTimestamp) ?? 0);

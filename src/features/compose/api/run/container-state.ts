@@ -1,6 +1,6 @@
 /** Maps a pod's container status to the state that Docker would report. Pure. */
-import { containerOptionsOf, findCondition, isConditionTrue, parseTime, staysDown } from "#api/index.ts";
-import { lastSeen } from "#api/problems/index.ts";
+import { containerOptionsOf, findCondition, isConditionTrue, parseTime, preventsRestart } from "#api/index.ts";
+import { eventLastSeen } from "#api/problems/index.ts";
 import type { ContainerStatus, Event, Pod } from "#api/types/core.v1.ts";
 
 export type ContainerState =
@@ -45,7 +45,8 @@ function reportedStateOf(pod: Pod, warnings: readonly Event[], nowMs: number): C
   const [container] = status?.containerStatuses ?? [];
   const { running, waiting, terminated } = container?.state ?? {};
   // Events outlive the container that they describe.
-  const isCurrent = (event: Event) => (parseTime(lastSeen(event)) ?? nowMs) >= (parseTime(running?.startedAt) ?? 0);
+  const isCurrent = (event: Event) =>
+    (parseTime(eventLastSeen(event)) ?? nowMs) >= (parseTime(running?.startedAt) ?? 0);
   const warningOf = (reason: string) =>
     warnings
       .findLast((each) => each.involvedObject?.uid === metadata.uid && each.reason === reason && isCurrent(each))
@@ -80,7 +81,7 @@ function isOver(pod: Pod, { name, state, restartCount: restarts }: ContainerStat
   const { exitCode, reason } = state.terminated;
   const policy = pod.spec?.restartPolicy;
   if (policy === "Never" || (policy === "OnFailure" && exitCode === 0)) return true;
-  return staysDown(containerOptionsOf(pod, name), { exitCode, reason, restarts });
+  return preventsRestart(containerOptionsOf(pod, name), { exitCode, reason, restarts });
 }
 
 /** Returns the port that a running container's readiness probe has been waiting on for a long time, if any. */

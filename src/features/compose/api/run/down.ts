@@ -2,12 +2,19 @@
 import type { KubeObject } from "#api/index.ts";
 import { anonymousClaimsOf } from "../convert/anonymous-volumes.ts";
 import type { Workload } from "../convert/workload.ts";
-import { composeAnnotations, serviceOf } from "../names.ts";
+import { composeAnnotations, composeServiceOf } from "../names.ts";
 import { deleteObject, isClaim, isInUse, isWorkload, listObjects } from "./objects.ts";
-import { isOneOff, Observer, type ProjectHandle, takeSnapshot } from "./observer.ts";
-import { dependsOn, inOrder, type Operation, removeWorkload, stopWorkload, workloadsOf } from "./workloads.ts";
+import { isOneOff, ProjectObserver, type ProjectHandle, takeProjectSnapshot } from "./observer.ts";
+import {
+  dependsOn,
+  inDependencyOrder,
+  type ComposeOperation,
+  removeWorkload,
+  stopWorkload,
+  workloadsOf,
+} from "./workloads.ts";
 
-export type StopOptions = Pick<Operation, "timeoutSeconds">;
+export type StopOptions = Pick<ComposeOperation, "timeoutSeconds">;
 
 export interface DownOptions extends StopOptions {
   /** Defaults to all services. */
@@ -23,24 +30,26 @@ const isNeededBy = (workload: Workload, other: Workload): boolean => dependsOn(o
 /** Returns the names of the claims that were kept. The namespace is kept too, because it may contain other objects. */
 export async function down(handle: ProjectHandle, options: DownOptions): Promise<readonly string[]> {
   const { services, isDeleted, deletesAnonymous = false, timeoutSeconds } = options;
-  const [objects, before] = await Promise.all([listObjects(handle), takeSnapshot(handle)]);
-  const operation = { handle, observer: new Observer(handle), before, timeoutSeconds };
+  const [objects, before] = await Promise.all([listObjects(handle), takeProjectSnapshot(handle)]);
+  const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds };
   const isChosen = (service: string | undefined) => service === undefined || (services?.includes(service) ?? true);
   const remaining = {
-    pods: before.pods.filter((pod) => !isChosen(serviceOf(pod))),
-    workloads: before.workloads.filter((each) => !isChosen(serviceOf(each))),
+    pods: before.pods.filter((pod) => !isChosen(composeServiceOf(pod))),
+    workloads: before.workloads.filter((each) => !isChosen(composeServiceOf(each))),
   };
-  const removed = before.workloads.filter((each) => isChosen(serviceOf(each)));
-  const oneOffs = before.pods.filter((pod) => isOneOff(pod) && isChosen(serviceOf(pod)));
+  const removed = before.workloads.filter((each) => isChosen(composeServiceOf(each)));
+  const oneOffs = before.pods.filter((pod) => isOneOff(pod) && isChosen(composeServiceOf(pod)));
   await Promise.all(oneOffs.map((pod) => deleteObject(handle, pod)));
-  await inOrder(removed, isNeededBy, async (workload, name) => {
+  await inDependencyOrder(removed, isNeededBy, async (workload, name) => {
     await removeWorkload(operation, workload);
     handle.report(name, "Removed");
   });
 
-  const remainingServices = new Set([...remaining.pods, ...remaining.workloads].map(serviceOf));
+  const remainingServices = new Set([...remaining.pods, ...remaining.workloads].map(composeServiceOf));
   const isNeeded = (object: KubeObject) =>
-    serviceOf(object) === undefined ? remainingServices.size > 0 : remainingServices.has(serviceOf(object));
+    composeServiceOf(object) === undefined
+      ? remainingServices.size > 0
+      : remainingServices.has(composeServiceOf(object));
   const rest = objects.filter((object) => !isWorkload(object) && !isClaim(object) && !isNeeded(object));
   await Promise.all(rest.map((object) => deleteObject(handle, object)));
 
@@ -67,10 +76,10 @@ export async function stop(
   services: readonly string[],
   { timeoutSeconds }: StopOptions = {},
 ): Promise<void> {
-  const before = await takeSnapshot(handle);
-  const operation = { handle, observer: new Observer(handle), before, timeoutSeconds };
+  const before = await takeProjectSnapshot(handle);
+  const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds };
   const isKill = timeoutSeconds === 0;
-  await inOrder(workloadsOf(before, services), isKill ? () => false : isNeededBy, async (workload, name) => {
+  await inDependencyOrder(workloadsOf(before, services), isKill ? () => false : isNeededBy, async (workload, name) => {
     await stopWorkload(operation, workload);
     handle.report(name, isKill ? "Killed" : "Stopped");
   });

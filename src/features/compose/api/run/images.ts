@@ -5,38 +5,48 @@ import {
   type ClusterImage,
   clusterImages,
   containerOptionsPrefix,
-  imageInspected,
+  imageInspectedReason,
   internalAddressOf,
   isReason,
 } from "#api/index.ts";
 import type { Container, Pod, PodSpec } from "#api/types/core.v1.ts";
 import { type ImageFacts, imageFactsOf, parseImageFacts } from "../convert/anonymous-volumes.ts";
-import { compact, localPortsAnnotation, sharedFoldersAnnotation, type Target } from "../convert/context.ts";
+import {
+  omitEmptyFields,
+  localPortsAnnotation,
+  sharedFoldersAnnotation,
+  type TargetCluster,
+} from "../convert/context.ts";
 import type { Workload } from "../convert/workload.ts";
-import { composeLabels, objectName, projectLabel, projectSelector, serviceOf, shortHash } from "../names.ts";
+import { composeLabels, toDnsLabel, projectLabel, projectSelector, composeServiceOf, shortHash } from "../names.ts";
 import { ComposeError } from "../notes.ts";
 import { deleteObject } from "./objects.ts";
 import {
   emptyIfDenied,
   isOneOff,
-  Observer,
-  podsOf,
+  ProjectObserver,
+  servicePodsOf,
   type ProjectHandle,
-  type Snapshot,
-  stateOf,
-  takeSnapshot,
+  type ProjectSnapshot,
+  podContainerState,
+  takeProjectSnapshot,
 } from "./observer.ts";
-import type { Operation } from "./workloads.ts";
+import type { ComposeOperation } from "./workloads.ts";
 
 /** Returns the fully qualified image name, or undefined if the name is invalid. */
-export type FullName = (image: string) => string | undefined;
+export type ImageNameResolver = (image: string) => string | undefined;
 
-export interface Survey extends Required<Pick<Target, "namespace" | "nodes" | "resolveImage" | "deployed">> {
+export interface ClusterInventory extends Required<
+  Pick<TargetCluster, "namespace" | "nodes" | "resolveImage" | "deployed">
+> {
   readonly isLoaded: (image: string) => boolean;
 }
 
 /** If the user may not list nodes or cluster images, those lists are treated as empty. */
-export async function surveyCluster(handle: ProjectHandle, fullName: FullName): Promise<Survey> {
+export async function readClusterInventory(
+  handle: ProjectHandle,
+  fullName: ImageNameResolver,
+): Promise<ClusterInventory> {
   const { client, namespace } = handle;
   const { deployments, jobs, daemonSets, persistentVolumeClaims } = resourceReferences;
   const selection = { namespace, labelSelector: projectSelector(handle.project) };
@@ -70,7 +80,7 @@ export async function surveyCluster(handle: ProjectHandle, fullName: FullName): 
   };
 }
 
-const pinsName = ({ project, namespace }: ProjectHandle) => ({ namespace, name: `${objectName(project)}-images` });
+const pinsName = ({ project, namespace }: ProjectHandle) => ({ namespace, name: `${toDnsLabel(project)}-images` });
 
 async function readPins(handle: ProjectHandle): Promise<Map<string, string>> {
   const found = await ifFound(handle.client.get(resourceReferences.configMaps, pinsName(handle)));
@@ -81,10 +91,10 @@ async function readPins(handle: ProjectHandle): Promise<Map<string, string>> {
  * Resolves the image names at their registries, and pins the digests that differ from what is running. The next `up`
  * then replaces only those pods, with the same image on every node. Rejects with ComposeError.
  */
-export async function pull(handle: ProjectHandle, images: readonly string[]): Promise<void> {
+export async function pullProjectImages(handle: ProjectHandle, images: readonly string[]): Promise<void> {
   const { client, project } = handle;
-  const observer = new Observer(handle);
-  const [pins, { pods }] = await Promise.all([readPins(handle), takeSnapshot(handle)]);
+  const observer = new ProjectObserver(handle);
+  const [pins, { pods }] = await Promise.all([readPins(handle), takeProjectSnapshot(handle)]);
   const pullOne = async (image: string): Promise<readonly string[]> => {
     const outcome = await pullOnNode(handle, observer, { container: { image, imagePullPolicy: "Always" } });
     if ("obstacle" in outcome) return [`${image}: ${outcome.obstacle}`];
@@ -118,7 +128,7 @@ export async function pull(handle: ProjectHandle, images: readonly string[]): Pr
  * @throws ComposeError if an image cannot be pulled
  */
 export async function inspectImages(
-  { handle, observer, before }: Operation,
+  { handle, observer, before }: ComposeOperation,
   workloads: readonly Workload[],
 ): Promise<ReadonlyMap<string, ImageFacts>> {
   const imageOf = ({ spec }: Workload) => ({
@@ -132,17 +142,17 @@ export async function inspectImages(
   const leftovers = before.pods.filter((pod) => isPull(pod) && pullOutcomeOf(before, pod) !== undefined);
   await Promise.all(leftovers.map((pod) => deleteObject(handle, pod)));
   const inspect = async (users: readonly Workload[]): Promise<readonly string[]> => {
-    const services = users.map((each) => serviceOf(each)!);
+    const services = users.map((each) => composeServiceOf(each)!);
     const { containers, affinity, nodeSelector } = users[0]!.spec!.template.spec!;
     const { image, imagePullPolicy, resources } = containers[0]!;
     // Prefer the node that will need the image.
-    const matchFields = podsOf(before, services[0]!)
+    const matchFields = servicePodsOf(before, services[0]!)
       .flatMap(({ spec }) => spec!.nodeName ?? [])
       .slice(0, 1)
       .map((node) => ({ key: "metadata.name", operator: "In" as const, values: [node] }));
     const preferred = matchFields.length === 0 ? [] : [{ weight: 100, preference: { matchFields } }];
     const nodeAffinity =
-      affinity?.nodeAffinity ?? compact({ preferredDuringSchedulingIgnoredDuringExecution: preferred });
+      affinity?.nodeAffinity ?? omitEmptyFields({ preferredDuringSchedulingIgnoredDuringExecution: preferred });
     const outcome = await pullOnNode(handle, observer, {
       // A ResourceQuota may require limits. The pod reserves nothing.
       container: {
@@ -150,7 +160,7 @@ export async function inspectImages(
         imagePullPolicy,
         resources: { limits: resources?.limits, requests: { cpu: "0", memory: "0" } },
       },
-      placement: compact({ affinity: compact({ nodeAffinity }), nodeSelector }),
+      placement: omitEmptyFields({ affinity: omitEmptyFields({ nodeAffinity }), nodeSelector }),
       inspects: true,
     }).catch((error: unknown) => {
       if (!isReason(error, "Forbidden", "Invalid")) throw error;
@@ -189,7 +199,7 @@ type PullOutcome =
  */
 async function pullOnNode(
   handle: ProjectHandle,
-  observer: Observer,
+  observer: ProjectObserver,
   { container, placement, inspects = false }: PullRequest,
 ): Promise<PullOutcome> {
   const { client, project, namespace } = handle;
@@ -225,15 +235,16 @@ async function pullOnNode(
   }
 }
 
-const isPull = (pod: Pod): boolean => isOneOff(pod) && serviceOf(pod) === undefined;
+const isPull = (pod: Pod): boolean => isOneOff(pod) && composeServiceOf(pod) === undefined;
 
 /** Returns undefined while the pull is in progress. */
-function pullOutcomeOf(snapshot: Snapshot, pod: Pod): PullOutcome | undefined {
+function pullOutcomeOf(snapshot: ProjectSnapshot, pod: Pod): PullOutcome | undefined {
   const { imageID, state: { waiting } = {} } = pod.status?.containerStatuses?.[0] ?? {};
-  if (imageID || waiting?.reason === imageInspected) return { digest: digestOf(pod), description: waiting?.message };
+  if (imageID || waiting?.reason === imageInspectedReason)
+    return { digest: digestOf(pod), description: waiting?.message };
   if (waiting?.message && /Image/.test(waiting.reason ?? ""))
     return { failure: `${pod.spec!.containers[0]!.image}: ${waiting.message}` };
-  const state = stateOf(snapshot, pod);
+  const state = podContainerState(snapshot, pod);
   const unscheduled = pod.status?.conditions?.find(({ reason }) => reason === "Unschedulable");
   const obstacle = "detail" in state ? state.detail : unscheduled?.message;
   return obstacle === undefined ? undefined : { obstacle };

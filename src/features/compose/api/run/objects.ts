@@ -4,7 +4,7 @@ import type { KubeObject } from "#api/index.ts";
 import type { PodTemplateSpec } from "#api/types/core.v1.ts";
 import type { NetworkPolicy } from "#api/types/networking.v1.ts";
 import { projectSelector } from "../names.ts";
-import type { ProjectHandle, Snapshot } from "./observer.ts";
+import type { ProjectHandle, ProjectSnapshot } from "./observer.ts";
 
 const {
   deployments,
@@ -61,7 +61,7 @@ export function applyObject(
 }
 
 /** Returns true if a pod or a pod template mounts or reads the object, or is selected by it if it is a NetworkPolicy. */
-export function isInUse(object: KubeObject, { pods, workloads }: Pick<Snapshot, "pods" | "workloads">): boolean {
+export function isInUse(object: KubeObject, { pods, workloads }: Pick<ProjectSnapshot, "pods" | "workloads">): boolean {
   const users: readonly PodTemplateSpec[] = [
     ...pods.filter(({ metadata }) => !metadata.deletionTimestamp),
     ...workloads.map(({ spec }) => spec!.template),

@@ -4,7 +4,7 @@ import { findCondition, isReason } from "#api/index.ts";
 import type { Event, Pod, Service } from "#api/types/core.v1.ts";
 import { type Clock, sleep, untilAborted } from "#lib/base/index.ts";
 import type { Workload } from "../convert/workload.ts";
-import { composeLabels, projectSelector, serviceOf } from "../names.ts";
+import { composeLabels, projectSelector, composeServiceOf } from "../names.ts";
 import { type ContainerState, containerStateOf } from "./container-state.ts";
 
 /** A project in a cluster, with the client and callbacks needed to operate on it. */
@@ -19,7 +19,7 @@ export interface ProjectHandle {
   readonly warn: (text: string) => void;
 }
 
-export interface Snapshot {
+export interface ProjectSnapshot {
   readonly nowMs: number;
   readonly workloads: readonly Workload[];
   /** Oldest first. */
@@ -31,7 +31,10 @@ export interface Snapshot {
 }
 
 /** Lists the nodes too, unless `knownSilentNodes` is given. */
-export async function takeSnapshot(handle: ProjectHandle, knownSilentNodes?: readonly string[]): Promise<Snapshot> {
+export async function takeProjectSnapshot(
+  handle: ProjectHandle,
+  knownSilentNodes?: readonly string[],
+): Promise<ProjectSnapshot> {
   const { client, clock, project, namespace } = handle;
   const selection = { namespace, labelSelector: projectSelector(project) };
   const [silentNodes, pods, services, events, ...workloads] = await Promise.all([
@@ -67,24 +70,24 @@ export function emptyIfDenied(error: unknown): { items: never[] } {
   throw error;
 }
 
-export const stateOf = ({ warnings, nowMs, silentNodes }: Snapshot, pod: Pod): ContainerState =>
+export const podContainerState = ({ warnings, nowMs, silentNodes }: ProjectSnapshot, pod: Pod): ContainerState =>
   containerStateOf(pod, warnings, nowMs, silentNodes);
 
 export const isOneOff = ({ metadata }: Pod): boolean => metadata.labels?.[composeLabels.oneOff] !== undefined;
 
 /** Excludes pods from `agent compose run`. */
-export const podsOf = ({ pods }: Pick<Snapshot, "pods">, service: string): readonly Pod[] =>
-  pods.filter((pod) => serviceOf(pod) === service && !isOneOff(pod));
+export const servicePodsOf = ({ pods }: Pick<ProjectSnapshot, "pods">, service: string): readonly Pod[] =>
+  pods.filter((pod) => composeServiceOf(pod) === service && !isOneOff(pod));
 
 /** Nodes are large objects that rarely change, so they are polled less often. */
 const nodesAgeMsMax = 2000;
 
-export class Observer {
+export class ProjectObserver {
   readonly #handle: ProjectHandle;
-  #next: Promise<Snapshot> | undefined;
+  #next: Promise<ProjectSnapshot> | undefined;
   #sinceMs: number;
   /** The last snapshot for which the nodes were listed. */
-  #withNodes: Snapshot | undefined;
+  #withNodes: ProjectSnapshot | undefined;
 
   constructor(handle: ProjectHandle) {
     this.#handle = handle;
@@ -92,7 +95,7 @@ export class Observer {
   }
 
   /** Polls until `check` returns a value other than undefined. `check` sees only snapshots taken after this call. */
-  async until<T>(check: (snapshot: Snapshot) => T | undefined): Promise<T> {
+  async until<T>(check: (snapshot: ProjectSnapshot) => T | undefined): Promise<T> {
     this.#sinceMs = this.#handle.clock.now();
     for (;;) {
       const result = check(await untilAborted((this.#next ??= this.#read()), this.#handle.signal));
@@ -101,12 +104,12 @@ export class Observer {
   }
 
   /** The poll interval grows with the time that the newest caller has waited. */
-  async #read(): Promise<Snapshot> {
+  async #read(): Promise<ProjectSnapshot> {
     const { clock } = this.#handle;
     await sleep(clock, Math.min(500, 15 + (clock.now() - this.#sinceMs) / 25));
     this.#next = undefined;
     const last = this.#withNodes;
-    if (last && clock.now() - last.nowMs < nodesAgeMsMax) return takeSnapshot(this.#handle, last.silentNodes);
-    return (this.#withNodes = await takeSnapshot(this.#handle));
+    if (last && clock.now() - last.nowMs < nodesAgeMsMax) return takeProjectSnapshot(this.#handle, last.silentNodes);
+    return (this.#withNodes = await takeProjectSnapshot(this.#handle));
   }
 }

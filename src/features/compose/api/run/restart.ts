@@ -1,21 +1,27 @@
 /** Starts, restarts and scales the services that a project already has. It does not need the Compose files. */
 import { anonymousClaimsOf } from "../convert/anonymous-volumes.ts";
-import type { Conversion } from "../convert/convert.ts";
+import type { ConvertedProject } from "../convert/convert.ts";
 import { editedFilesOf } from "../convert/copied-files.ts";
 import type { Workload } from "../convert/workload.ts";
-import { composeAnnotations, serviceOf } from "../names.ts";
+import { composeAnnotations, composeServiceOf } from "../names.ts";
 import { ComposeError } from "../notes.ts";
-import { type Condition, judge } from "./conditions.ts";
+import { type WaitCondition, evaluateWaitCondition } from "./conditions.ts";
 import { applyObject, deleteObject } from "./objects.ts";
-import { Observer, podsOf, type ProjectHandle, type Snapshot, takeSnapshot } from "./observer.ts";
+import {
+  ProjectObserver,
+  servicePodsOf,
+  type ProjectHandle,
+  type ProjectSnapshot,
+  takeProjectSnapshot,
+} from "./observer.ts";
 import {
   dependsOn,
   hasExited,
-  inOrder,
-  isDown,
+  inDependencyOrder,
+  isServiceDown,
   isStopped,
   mergePatch,
-  type Operation,
+  type ComposeOperation,
   replicasToRun,
   rerunWorkload,
   workloadsOf,
@@ -23,7 +29,7 @@ import {
 
 export interface StartOptions {
   /** The project as its files are now. Only the contents of mounted files are taken from it, as in Docker. */
-  readonly conversion?: Conversion | undefined;
+  readonly conversion?: ConvertedProject | undefined;
 }
 
 /**
@@ -36,13 +42,13 @@ export async function start(
   services: readonly string[],
   { conversion, waits = false }: StartOptions & { readonly waits?: boolean | undefined } = {},
 ): Promise<void> {
-  const before = await takeSnapshot(handle);
-  const operation = { handle, observer: new Observer(handle), before };
+  const before = await takeProjectSnapshot(handle);
+  const operation = { handle, observer: new ProjectObserver(handle), before };
   const missing = services.find((name) => workloadsOf(before, [name]).length === 0);
   if (missing !== undefined || before.workloads.length === 0)
     throw new ComposeError(`${missing ?? handle.project} has no container to start; run "agent compose up" first`);
   const chosen = closureOf(before, workloadsOf(before, services), dependsOn);
-  await inOrder(chosen, dependsOn, async (workload, name) => {
+  await inDependencyOrder(chosen, dependsOn, async (workload, name) => {
     for (const [other, condition] of awaitedBy(workload)) {
       if (workloadsOf(before, [other]).length === 0)
         throw new ComposeError(`${name} depends on ${other}, which has no container; run "agent compose up ${name}"`);
@@ -56,16 +62,16 @@ export async function start(
 
 /** Runs the containers that are stopped or have exited. Returns false if there are none. */
 export async function startWorkload(
-  operation: Operation,
+  operation: ComposeOperation,
   workload: Workload,
-  conversion?: Conversion,
+  conversion?: ConvertedProject,
 ): Promise<boolean> {
   const { handle, before } = operation;
-  if (isDown(before, workload)) {
+  if (isServiceDown(before, workload)) {
     await rerun(operation, workload, conversion);
     return true;
   }
-  const exited = podsOf(before, serviceOf(workload)!).filter(
+  const exited = servicePodsOf(before, composeServiceOf(workload)!).filter(
     (pod) => workload.kind !== "Job" && hasExited(before, pod),
   );
   await Promise.all(exited.map((pod) => deleteObject(handle, pod)));
@@ -81,14 +87,15 @@ export async function startWorkload(
 export async function restart(
   handle: ProjectHandle,
   services: readonly string[],
-  options: StartOptions & Pick<Operation, "timeoutSeconds"> & { readonly withFollowers?: boolean } = {},
+  options: StartOptions & Pick<ComposeOperation, "timeoutSeconds"> & { readonly withFollowers?: boolean } = {},
 ): Promise<void> {
   const { conversion, timeoutSeconds, withFollowers = true } = options;
-  const before = await takeSnapshot(handle);
-  const operation = { handle, observer: new Observer(handle), before, timeoutSeconds };
+  const before = await takeProjectSnapshot(handle);
+  const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds };
   const named = workloadsOf(before, services);
-  const isFollowedBy = (workload: Workload, other: Workload) => withFollowers && follows(other, [serviceOf(workload)!]);
-  await inOrder(closureOf(before, named, isFollowedBy), dependsOn, async (workload, name) => {
+  const isFollowedBy = (workload: Workload, other: Workload) =>
+    withFollowers && restartsWithDependency(other, [composeServiceOf(workload)!]);
+  await inDependencyOrder(closureOf(before, named, isFollowedBy), dependsOn, async (workload, name) => {
     await rerun(operation, workload, conversion);
     await reach(operation, name, "settled");
     handle.report(name, "Restarted");
@@ -96,12 +103,14 @@ export async function restart(
 }
 
 /** Returns the dependencies whose replacement also restarts the workload. */
-export const leadersOf = ({ metadata }: Workload): readonly string[] =>
+export const restartDependenciesOf = ({ metadata }: Workload): readonly string[] =>
   metadata.annotations?.[composeAnnotations.restartsWith]?.split(",") ?? [];
 
 /** Returns true if the workload must restart because one of the services got new pods. */
-export const follows = (workload: Workload, services: readonly string[]): boolean =>
-  workload.kind !== "Job" && !isStopped(workload) && leadersOf(workload).some((name) => services.includes(name));
+export const restartsWithDependency = (workload: Workload, services: readonly string[]): boolean =>
+  workload.kind !== "Job" &&
+  !isStopped(workload) &&
+  restartDependenciesOf(workload).some((name) => services.includes(name));
 
 /**
  * Sets the number of a service's containers until the next `up`.
@@ -109,7 +118,7 @@ export const follows = (workload: Workload, services: readonly string[]): boolea
  * @throws ComposeError if the service cannot be scaled without converting its files again, or fails to start
  */
 export async function scale(handle: ProjectHandle, service: string, replicas: number): Promise<void> {
-  const before = await takeSnapshot(handle);
+  const before = await takeProjectSnapshot(handle);
   const [workload] = workloadsOf(before, [service]);
   if (workload === undefined) throw new ComposeError(`the project ${handle.project} has no service ${service}`);
   const remedy = `run "agent compose scale ${service}=${replicas}" in the project's directory`;
@@ -120,14 +129,18 @@ export async function scale(handle: ProjectHandle, service: string, replicas: nu
     throw new ComposeError(`the containers of ${service} would share an anonymous volume; to scale it, ${remedy}`);
   const annotations = { [composeAnnotations.replicas]: String(replicas || replicasToRun(workload)) };
   await mergePatch(handle, workload, { metadata: { annotations }, spec: { replicas } });
-  await reach({ handle, observer: new Observer(handle), before }, service, "service_started");
+  await reach({ handle, observer: new ProjectObserver(handle), before }, service, "service_started");
   handle.report(service, "Scaled");
 }
 
 /** Gives the workload new pods, with the current contents of its mounted files. */
-async function rerun(operation: Operation, workload: Workload, conversion: Conversion | undefined): Promise<void> {
+async function rerun(
+  operation: ComposeOperation,
+  workload: Workload,
+  conversion: ConvertedProject | undefined,
+): Promise<void> {
   const { handle } = operation;
-  const next = conversion?.services.get(serviceOf(workload)!);
+  const next = conversion?.services.get(composeServiceOf(workload)!);
   const edited = next && editedFilesOf(podSpecOf(workload), { pod: podSpecOf(next.workload), objects: next.objects });
   await Promise.all((edited?.objects ?? []).map((object) => applyObject(handle, object)));
   await rerunWorkload(operation, workload, edited?.volumes);
@@ -135,19 +148,19 @@ async function rerun(operation: Operation, workload: Workload, conversion: Conve
 
 const podSpecOf = ({ spec }: Workload) => spec!.template.spec!;
 
-async function reach({ observer }: Operation, service: string, condition: Condition): Promise<void> {
-  const result = await observer.until((snapshot) => judge(snapshot, service, condition));
+async function reach({ observer }: ComposeOperation, service: string, condition: WaitCondition): Promise<void> {
+  const result = await observer.until((snapshot) => evaluateWaitCondition(snapshot, service, condition));
   if (result !== "met") throw new ComposeError(`${service}: ${result.failure}`);
 }
 
 const awaitedBy = ({ metadata }: Workload) =>
   (metadata.annotations?.[composeAnnotations.awaits]?.split(",") ?? []).map(
-    (pair) => pair.split("=") as [string, Condition],
+    (pair) => pair.split("=") as [string, WaitCondition],
   );
 
 /** Returns `first` and all workloads that they lead to, directly or indirectly. */
 function closureOf(
-  { workloads }: Snapshot,
+  { workloads }: ProjectSnapshot,
   first: readonly Workload[],
   leadsTo: (workload: Workload, other: Workload) => boolean,
 ): readonly Workload[] {

@@ -4,39 +4,45 @@
  *     inspect new images ─► check all ─► remove what the files no longer have ─► apply networks, volumes and names
  *                        ─► for each service: wait for its dependencies ─► apply its workload ─► wait until it has started
  */
-import { ifAbsent, ifFound, resourceReferences } from "#api/client/index.ts";
+import { ignoreAlreadyExists, ifFound, resourceReferences } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim, Service } from "#api/types/core.v1.ts";
 import { anonymousClaimsOf } from "../convert/anonymous-volumes.ts";
-import { type Conversion, keyOf, objectsOf } from "../convert/convert.ts";
+import { type ConvertedProject, kindNameKey, objectsInApplyOrder } from "../convert/convert.ts";
 import { isProtectedRoute } from "../convert/routes.ts";
 import { defaultClaimSize } from "../convert/storage.ts";
 import type { Workload } from "../convert/workload.ts";
-import { composeAnnotations, serviceOf } from "../names.ts";
+import { composeAnnotations, composeServiceOf } from "../names.ts";
 import { ComposeError } from "../notes.ts";
 import { includeInBackups } from "./backup-rules.ts";
-import { type Condition, isUpToDate, judge, revisionOf, wantedOf } from "./conditions.ts";
+import { type WaitCondition, isUpToDate, evaluateWaitCondition, revisionOf, desiredPodCount } from "./conditions.ts";
 import { closedPortOf } from "./container-state.ts";
 import { inspectImages } from "./images.ts";
 import { applyObject, deleteObject, isClaim, isInUse, isWorkload, listObjects, resourceOf } from "./objects.ts";
-import { Observer, podsOf, type ProjectHandle, type Snapshot, takeSnapshot } from "./observer.ts";
-import { follows, leadersOf, restart, startWorkload } from "./restart.ts";
 import {
-  applyTimeout,
+  ProjectObserver,
+  servicePodsOf,
+  type ProjectHandle,
+  type ProjectSnapshot,
+  takeProjectSnapshot,
+} from "./observer.ts";
+import { restartsWithDependency, restartDependenciesOf, restart, startWorkload } from "./restart.ts";
+import {
+  applyStopTimeout,
   hasExited,
   isServing,
   isStopped,
   mergePatch,
-  type Operation,
+  type ComposeOperation,
   removeWorkload,
-  restartedNow,
-  selectingNodes,
+  rolloutRestartPatch,
+  resumeDaemonSetPatch,
   stopWorkload,
   workloadsOf,
 } from "./workloads.ts";
 
-export interface UpOptions extends Pick<Operation, "timeoutSeconds"> {
+export interface UpOptions extends Pick<ComposeOperation, "timeoutSeconds"> {
   /** The services to start. Dependencies that are not listed are not waited for. */
   readonly services: readonly string[];
   /** Services that get their volumes and files, but no pods, names or ports. */
@@ -54,11 +60,11 @@ export interface UpOptions extends Pick<Operation, "timeoutSeconds"> {
 }
 
 /** Rejects with a ComposeError that has one line per failed service. The other services keep running. */
-export async function up(handle: ProjectHandle, given: Conversion, options: UpOptions): Promise<void> {
+export async function up(handle: ProjectHandle, given: ConvertedProject, options: UpOptions): Promise<void> {
   const { services, prepared = [], timeoutSeconds } = options;
   await ensureNamespace(handle);
-  const [present, before] = await Promise.all([listObjects(handle), takeSnapshot(handle)]);
-  const operation = { handle, observer: new Observer(handle), before, timeoutSeconds };
+  const [present, before] = await Promise.all([listObjects(handle), takeProjectSnapshot(handle)]);
+  const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds };
   const updated = services.filter((name) => !keptWorkloadOf(before, options, name));
   const names = [...updated, ...prepared];
 
@@ -66,8 +72,10 @@ export async function up(handle: ProjectHandle, given: Conversion, options: UpOp
   for (const warning of conversion.warnings) if (!given.warnings.includes(warning)) handle.warn(warning);
 
   const isApplied = (object: KubeObject) =>
-    isClaim(object) || outlastsPods(object) || updated.includes(serviceOf(object)!);
-  const changes = objectsOf(conversion, names).filter((object) => isApplied(object) && !isKeptClaim(object, present));
+    isClaim(object) || outlastsPods(object) || updated.includes(composeServiceOf(object)!);
+  const changes = objectsInApplyOrder(conversion, names).filter(
+    (object) => isApplied(object) && !isKeptClaim(object, present),
+  );
   await check(handle, conversion, { changes, present, names });
 
   const orphans = options.orphans === "remove" ? orphansOf(conversion, present) : [];
@@ -100,12 +108,12 @@ export async function up(handle: ProjectHandle, given: Conversion, options: UpOp
   if (unexpected) throw unexpected;
 
   const followers = before.workloads
-    .filter((each) => follows(each, starter.renewed))
-    .map((each) => serviceOf(each)!)
+    .filter((each) => restartsWithDependency(each, starter.renewed))
+    .map((each) => composeServiceOf(each)!)
     .filter((name) => conversion.services.has(name) && !services.includes(name));
   if (followers.length > 0) await restart(handle, followers, { timeoutSeconds });
 
-  const after = await takeSnapshot(handle, before.silentNodes);
+  const after = await takeProjectSnapshot(handle, before.silentNodes);
   const anonymous = before.workloads.flatMap(anonymousClaimsOf);
   for (const { metadata } of present.filter(
     (each) => isClaim(each) && isInUse(each, before) && !isInUse(each, after),
@@ -124,7 +132,11 @@ export async function up(handle: ProjectHandle, given: Conversion, options: UpOp
 }
 
 /** Converts the project again with its images' volumes, and with new anonymous volumes if they were requested. */
-async function complete(operation: Operation, given: Conversion, options: UpOptions): Promise<Conversion> {
+async function complete(
+  operation: ComposeOperation,
+  given: ConvertedProject,
+  options: UpOptions,
+): Promise<ConvertedProject> {
   const { services, recreated = [], renewsVolumes } = options;
   const imageFacts = await inspectImages(
     operation,
@@ -140,14 +152,14 @@ async function complete(operation: Operation, given: Conversion, options: UpOpti
 }
 
 /** Returns the service's workload if it exists and must not be updated. */
-const keptWorkloadOf = (before: Snapshot, { unchanged = [] }: UpOptions, name: string): Workload | undefined =>
+const keptWorkloadOf = (before: ProjectSnapshot, { unchanged = [] }: UpOptions, name: string): Workload | undefined =>
   unchanged.includes(name) ? workloadsOf(before, [name])[0] : undefined;
 
-type Definitions = Pick<Conversion, "project" | "disabled">;
+type Definitions = Pick<ConvertedProject, "project" | "disabled">;
 
 /** Returns the services of these objects that the files do not define, not even in a profile. */
 export const orphansOf = ({ project, disabled }: Definitions, objects: readonly KubeObject[]): readonly string[] =>
-  [...new Set(objects.flatMap((each) => serviceOf(each) ?? []))].filter(
+  [...new Set(objects.flatMap((each) => composeServiceOf(each) ?? []))].filter(
     (name) => !Object.hasOwn(project.services, name) && !disabled.includes(name),
   );
 
@@ -155,7 +167,7 @@ export const orphansOf = ({ project, disabled }: Definitions, objects: readonly 
 export function warnOfOrphans(
   { warn, project }: ProjectHandle,
   definitions: Definitions,
-  { workloads }: Snapshot,
+  { workloads }: ProjectSnapshot,
 ): void {
   const orphans = orphansOf(definitions, workloads);
   if (orphans.length === 0) return;
@@ -173,20 +185,23 @@ export async function ensureNamespace({ client, namespace: name }: ProjectHandle
     if (isReason(error, "Forbidden")) return;
     throw error;
   }
-  await ifAbsent(client.create(resourceReferences.namespaces, { metadata: { name } }));
+  await ignoreAlreadyExists(client.create(resourceReferences.namespaces, { metadata: { name } }));
 }
 
 /** A claim that the user has expanded must not be reset to the default size. */
 function isKeptClaim(object: KubeObject, present: readonly KubeObject[]): boolean {
   const hasDefaultSize =
     isClaim(object) && (object as PersistentVolumeClaim).spec?.resources?.requests?.["storage"] === defaultClaimSize;
-  return hasDefaultSize && present.some((each) => keyOf(each) === keyOf(object) && !each.metadata.deletionTimestamp);
+  return (
+    hasDefaultSize &&
+    present.some((each) => kindNameKey(each) === kindNameKey(object) && !each.metadata.deletionTimestamp)
+  );
 }
 
 /** Finds every reason why the project cannot be applied, before changing anything. */
 async function check(
   handle: ProjectHandle,
-  { services }: Conversion,
+  { services }: ConvertedProject,
   {
     changes,
     present,
@@ -196,11 +211,11 @@ async function check(
   const { client, namespace } = handle;
   const find = (kind: string, name: string) => ifFound(client.get(resourceOf({ kind }), { namespace, name }));
   const problemOf = async (object: KubeObject): Promise<string | undefined> => {
-    const own = present.find((each) => keyOf(each) === keyOf(object));
+    const own = present.find((each) => kindNameKey(each) === kindNameKey(object));
     if (own?.metadata.deletionTimestamp)
-      return `the ${keyOf(object)} is still being deleted; try again when it is gone`;
+      return `the ${kindNameKey(object)} is still being deleted; try again when it is gone`;
     if (own === undefined && (await find(object.kind!, object.metadata.name!))) {
-      return `the namespace ${namespace} has a ${keyOf(object)} that is not part of this project; choose another name with -p`;
+      return `the namespace ${namespace} has a ${kindNameKey(object)} that is not part of this project; choose another name with -p`;
     }
     // Jobs are immutable and get replaced, so dry-run under another name.
     const tried =
@@ -212,7 +227,7 @@ async function check(
       return undefined;
     } catch (error) {
       if (!isReason(error, "Invalid", "BadRequest", "Forbidden")) throw error;
-      return `${serviceOf(object) ?? keyOf(object)}: ${(error as Error).message}`;
+      return `${composeServiceOf(object) ?? kindNameKey(object)}: ${(error as Error).message}`;
     }
   };
   const externals = names
@@ -228,14 +243,14 @@ async function check(
 
 /** Returns the objects of these services that the files no longer produce, and unused networks. Never returns claims. */
 function staleObjects(
-  conversion: Conversion,
+  conversion: ConvertedProject,
   present: readonly KubeObject[],
   services: readonly string[],
 ): readonly KubeObject[] {
-  const wanted = new Set(objectsOf(conversion).map(keyOf));
+  const wanted = new Set(objectsInApplyOrder(conversion).map(kindNameKey));
   return present.filter((object) => {
-    const service = serviceOf(object);
-    if (isClaim(object) || wanted.has(keyOf(object))) return false;
+    const service = composeServiceOf(object);
+    if (isClaim(object) || wanted.has(kindNameKey(object))) return false;
     return service === undefined ? object.kind === "NetworkPolicy" : services.includes(service);
   });
 }
@@ -245,38 +260,38 @@ function staleObjects(
  * gone.
  */
 const outlastsPods = (object: KubeObject): boolean =>
-  object.kind === "Secret" || object.kind === "ConfigMap" || serviceOf(object) === undefined;
+  object.kind === "Secret" || object.kind === "ConfigMap" || composeServiceOf(object) === undefined;
 
 /** Runs before applying, because other services may take over these ports, hosts and volumes. */
-async function removeEarly(operation: Operation, objects: readonly KubeObject[]): Promise<void> {
+async function removeEarly(operation: ComposeOperation, objects: readonly KubeObject[]): Promise<void> {
   const { handle } = operation;
   const remove = async (object: KubeObject) => {
     if (!isWorkload(object)) return deleteObject(handle, object);
     await removeWorkload(operation, object as Workload);
-    handle.report(serviceOf(object)!, "Removed");
+    handle.report(composeServiceOf(object)!, "Removed");
   };
   await Promise.all(objects.map(remove));
 }
 
 /** Returns new Events in which nodes and controllers report deviations from the Compose file. */
-function newWarnings(before: Snapshot, after: Snapshot): ReadonlySet<string> {
+function newWarnings(before: ProjectSnapshot, after: ProjectSnapshot): ReadonlySet<string> {
   const known = new Set(before.warnings.map(({ metadata }) => metadata.uid));
   const lines = after.warnings.flatMap(({ metadata, reason, involvedObject, message }) => {
     const pod = after.pods.find((each) => each.metadata.uid === involvedObject?.uid);
     if (known.has(metadata.uid)) return [];
     if (involvedObject?.kind === "Ingress" || reason === "SyncLoadBalancerFailed")
       return [`${involvedObject?.name}: ${message}`];
-    return pod && reason === "DiffersFromDocker" ? [`${serviceOf(pod)}: ${message}`] : [];
+    return pod && reason === "DiffersFromDocker" ? [`${composeServiceOf(pod)}: ${message}`] : [];
   });
   return new Set(lines);
 }
 
-interface StarterOptions extends Operation {
-  readonly conversion: Conversion;
+interface StarterOptions extends ComposeOperation {
+  readonly conversion: ConvertedProject;
   readonly options: UpOptions;
 }
 
-const stepLabels: Readonly<Record<Condition, string>> = {
+const stepLabels: Readonly<Record<WaitCondition, string>> = {
   service_started: "Started",
   service_healthy: "Healthy",
   service_completed_successfully: "Exited",
@@ -340,7 +355,7 @@ class Starter {
         try {
           const isNew = await this.#start(other);
           if (condition !== "service_started") await this.#await(other, condition);
-          return isNew && leadersOf(conversion.services.get(name)!.workload).includes(other);
+          return isNew && restartDependenciesOf(conversion.services.get(name)!.workload).includes(other);
         } catch (error) {
           if (required || !(error instanceof ComposeError)) throw error;
           handle.warn(`${name} starts without its optional dependency ${error.message}`);
@@ -350,7 +365,7 @@ class Starter {
     return (await Promise.all(waits)).includes(true);
   }
 
-  #await(name: string, condition: Condition): Promise<void> {
+  #await(name: string, condition: WaitCondition): Promise<void> {
     const isJob = this.#of.conversion.services.get(name)!.workload.kind === "Job";
     const key = `${name} ${isJob ? "Exited" : stepLabels[condition]}`;
     const wait = async () => {
@@ -361,21 +376,22 @@ class Starter {
     return this.#conditions.get(key)!;
   }
 
-  async #judge(name: string, condition: Condition): Promise<void> {
+  async #judge(name: string, condition: WaitCondition): Promise<void> {
     const result = await this.#of.observer.until((snapshot) => {
       this.#explainClosedPort(snapshot, name);
-      const found = judge(snapshot, name, condition);
+      const found = evaluateWaitCondition(snapshot, name, condition);
       if (found !== undefined || condition !== "service_started") return found;
       // During a rolling update, old pods remain until the new ones are healthy.
-      const ofHealth = podsOf(snapshot, name).length > 1 ? judge(snapshot, name, "settled") : undefined;
+      const ofHealth =
+        servicePodsOf(snapshot, name).length > 1 ? evaluateWaitCondition(snapshot, name, "settled") : undefined;
       return ofHealth === "met" ? undefined : ofHealth;
     });
     if (result !== "met") throw new ComposeError(`${name}: ${result.failure}`);
   }
 
   /** The probe for a routed port tolerates many failures, so a wrong port would look like a slow start for minutes. */
-  #explainClosedPort(snapshot: Snapshot, name: string): void {
-    const port = podsOf(snapshot, name)
+  #explainClosedPort(snapshot: ProjectSnapshot, name: string): void {
+    const port = servicePodsOf(snapshot, name)
       .map((pod) => closedPortOf(pod, snapshot.nowMs))
       .find(Boolean);
     if (port === undefined || this.#explained.has(name)) return;
@@ -390,15 +406,15 @@ class Starter {
   /** Exited containers are restarted, as with Docker Compose. */
   async #applyWorkload(workload: Workload, mustRestart: boolean): Promise<"Started" | "Updated" | "Running"> {
     const { handle, before } = this.#of;
-    const old = before.workloads.find((each) => keyOf(each) === keyOf(workload));
+    const old = before.workloads.find((each) => kindNameKey(each) === kindNameKey(workload));
     if (old === undefined) {
       await applyObject(handle, workload);
       return "Started";
     }
     const isChanged = revisionOf(old.spec!.template) !== revisionOf(workload.spec!.template);
-    const pods = podsOf(before, serviceOf(old)!).filter((pod) => isUpToDate(pod, old));
+    const pods = servicePodsOf(before, composeServiceOf(old)!).filter((pod) => isUpToDate(pod, old));
     const exited = pods.filter((pod) => hasExited(before, pod));
-    const isResized = workload.kind !== "DaemonSet" && wantedOf(old) !== wantedOf(workload);
+    const isResized = workload.kind !== "DaemonSet" && desiredPodCount(old) !== desiredPodCount(workload);
     const isReplaced = isChanged || mustRestart;
     const isSame = !isReplaced && !isResized && !isStopped(old) && exited.length === 0 && pods.length > 0;
     if (workload.kind === "Job") {
@@ -406,11 +422,11 @@ class Starter {
       await applyObject(handle, workload);
     } else {
       const isRolled = isReplaced && isServing(before, old);
-      if (isReplaced) await (isRolled ? applyTimeout(this.#of, old) : stopWorkload(this.#of, old));
+      if (isReplaced) await (isRolled ? applyStopTimeout(this.#of, old) : stopWorkload(this.#of, old));
       await applyObject(handle, workload);
       if (workload.kind === "DaemonSet")
-        await mergePatch(handle, old, { spec: { template: { spec: selectingNodes } } });
-      if (isRolled && !isChanged) await mergePatch(handle, old, { spec: { template: restartedNow(handle) } });
+        await mergePatch(handle, old, { spec: { template: { spec: resumeDaemonSetPatch } } });
+      if (isRolled && !isChanged) await mergePatch(handle, old, { spec: { template: rolloutRestartPatch(handle) } });
       if (!isReplaced) await Promise.all(exited.map((pod) => deleteObject(handle, pod)));
     }
     return isChanged ? "Updated" : isSame ? "Running" : "Started";

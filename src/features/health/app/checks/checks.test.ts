@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { checkResultOf } from "#app/checks/check-result.ts";
 import { resolveConfig } from "#app/config/config.ts";
 import { testFolder } from "#test/support/test-folder.ts";
-import { defaultEviction } from "#node/kubelet/eviction/defaults.ts";
-import { judgeDisk } from "./disk.ts";
+import { defaultEvictionPolicy } from "#node/kubelet/eviction/defaults.ts";
+import { evaluateDiskSpace } from "./disk.ts";
 import { checkMachine } from "./index.ts";
 
 const root = testFolder();
@@ -43,6 +43,9 @@ test.each([
 ])("a disk with %j is %s", (facts, status) => {
   const disk = { type: 0xef_53, bsize: 4096, blocks: 10_000_000, bavail: 5_000_000, files: 100, ffree: 50 };
   expect(
-    checkResultOf("disk", judgeDisk("/data", { ...disk, ...facts }, { ...defaultEviction, holdsImages: true })),
+    checkResultOf(
+      "disk",
+      evaluateDiskSpace("/data", { ...disk, ...facts }, { ...defaultEvictionPolicy, holdsImages: true }),
+    ),
   ).toMatchObject({ status });
 });

@@ -2,7 +2,7 @@
 import { existsSync, statfsSync, statSync, type StatsFs } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { type CheckOutcome, ok } from "#app/checks/index.ts";
+import { type CheckOutcome, checkPassed } from "#app/checks/index.ts";
 import { dataPaths } from "#app/config/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { diskWarningOf, type Threshold } from "#node/kubelet/eviction/index.ts";
@@ -19,10 +19,10 @@ const unfitFileSystems: Readonly<Record<number, string>> = {
 
 export function checkDisk(directory: string, thresholds: readonly Threshold[]): CheckOutcome {
   const holdsImages = statSync(nearest(directory)).dev === statSync(nearest(dataPaths(directory).runtime)).dev;
-  return judgeDisk(directory, statfsSync(nearest(directory)), { thresholds, holdsImages });
+  return evaluateDiskSpace(directory, statfsSync(nearest(directory)), { thresholds, holdsImages });
 }
 
-export function judgeDisk(
+export function evaluateDiskSpace(
   directory: string,
   facts: Pick<StatsFs, "type" | "bsize" | "blocks" | "bavail" | "files" | "ffree">,
   { thresholds, holdsImages }: { readonly thresholds: readonly Threshold[]; readonly holdsImages: boolean },
@@ -42,7 +42,9 @@ export function judgeDisk(
   const warning = diskWarningOf(thresholds, { supplies, hasDedicatedImageFs: false }, directory);
   if (warning) return warning;
   const unfit = unfitFileSystems[type];
-  return unfit === undefined ? ok(space) : { code: "FileSystemUnsuitable", detail: `${directory} is on ${unfit}` };
+  return unfit === undefined
+    ? checkPassed(space)
+    : { code: "FileSystemUnsuitable", detail: `${directory} is on ${unfit}` };
 }
 
 const writesMax = 20;
@@ -51,7 +53,7 @@ const measureMs = 500;
 const slowMs = 25;
 
 /** Measures fsync latency by appending small records, as the store's log does. */
-export async function checkSync(directory: string): Promise<CheckOutcome> {
+export async function checkFsyncLatency(directory: string): Promise<CheckOutcome> {
   const path = join(nearest(directory), `.kubun-check-${crypto.randomUUID()}`);
   const timesMs: number[] = [];
   try {
@@ -76,7 +78,7 @@ export async function checkSync(directory: string): Promise<CheckOutcome> {
   const medianMs = timesMs[timesMs.length >> 1]!;
   const message = `median fsync latency is ${medianMs.toFixed(1)} ms (slowest of ${timesMs.length}: ${timesMs.at(-1)!.toFixed(1)} ms)`;
   return medianMs <= slowMs
-    ? ok(message)
+    ? checkPassed(message)
     : {
         code: "DiskSlow",
         detail: message,

@@ -1,13 +1,13 @@
 /** Verifies the image layers of the running node. */
-import { type CheckOutcome, orElse, skipped } from "#app/checks/index.ts";
-import { askAgent } from "#app/index.ts";
+import { type CheckOutcome, outcomesOrPassed, checkSkipped } from "#app/checks/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 
 const namesMax = 5;
 
 /** Reads files for at most `timeMsMax`, or without a limit by default. Rejects if the agent does not respond. */
 export async function checkImages(dataDirectory: string, timeMsMax?: number): Promise<readonly CheckOutcome[]> {
   const agent = { dataDirectory, ...(timeMsMax && { signal: AbortSignal.timeout(2 * timeMsMax) }) };
-  const { images, damaged, unread, runningDamaged } = await askAgent(agent, "verifyImages", {
+  const { images, damaged, unread, runningDamaged } = await callAdminSocket(agent, "verifyImages", {
     timeMsMax,
   });
   const outcomes = damaged.map((name): CheckOutcome => ({
@@ -25,12 +25,12 @@ export async function checkImages(dataDirectory: string, timeMsMax?: number): Pr
   }
   if (unread.length > 0) {
     outcomes.push(
-      skipped(
+      checkSkipped(
         `${unread.length} of ${images} images were not read in time; run "agent check --images" on this node to read them all`,
       ),
     );
   }
-  return orElse(outcomes, `${images} ${images === 1 ? "image matches its" : "images match their"} checksums`);
+  return outcomesOrPassed(outcomes, `${images} ${images === 1 ? "image matches its" : "images match their"} checksums`);
 }
 
 const listOf = (names: readonly string[]): string =>

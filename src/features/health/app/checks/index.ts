@@ -4,10 +4,17 @@
  */
 import { request } from "node:https";
 import type { Node } from "#api/types/core.v1.ts";
-import { type CheckOutcome, type CheckResult, checkResultOf, ok, runChecks, skipped } from "#app/checks/index.ts";
+import {
+  type CheckOutcome,
+  type CheckResult,
+  checkResultOf,
+  checkPassed,
+  runChecks,
+  checkSkipped,
+} from "#app/checks/index.ts";
 import { dataPaths, type NodeConfig, peerAddress } from "#app/config/index.ts";
 import { type NodeFile, readNodeFile } from "#app/config/io.ts";
-import { askAgent } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { neighborsOf } from "#node/network/index.ts";
 import { checkImages } from "./images.ts";
 import { machineChecks } from "./machine.ts";
@@ -23,7 +30,7 @@ export async function checkMachine(given: NodeConfig, peer?: string): Promise<re
   const file = readNodeFile(dataPaths(dataDirectory).node);
   const join = peer === undefined ? undefined : { peer: peerAddress(peer, "--join"), token: "" };
   const config = { ...given, ...file?.cluster.settings, ...(join && { join }) };
-  const status = file && askAgent({ dataDirectory, signal: AbortSignal.timeout(5000) }, "status");
+  const status = file && callAdminSocket({ dataDirectory, signal: AbortSignal.timeout(5000) }, "status");
   const node = (await status?.then(() => "running" as const).catch(() => "stopped" as const)) ?? "new";
   const servers = join ? [{ ...join.peer, name: join.peer.address, purpose: "API server" }] : apiServersOf(file);
   const checks = {
@@ -60,11 +67,11 @@ function compareClock({ address, port }: { readonly address: string; readonly po
     const sent = request({ ...options, agent: false }, (response) => {
       const differenceMs = Math.abs(Date.now() - Date.parse(response.resume().headers.date ?? ""));
       const message = `the clocks on this machine and ${address} differ by ${Math.floor(differenceMs / 1000)} s`;
-      if (Number.isNaN(differenceMs)) resolve(skipped(`${address} did not report its time`));
+      if (Number.isNaN(differenceMs)) resolve(checkSkipped(`${address} did not report its time`));
       else
         resolve(
-          differenceMs < clockDifferenceMsMax
-            ? ok(message)
+          differenceMs < nodeClockSkewMsMax
+            ? checkPassed(message)
             : { code: "ClockWrong", detail: message, remedy: "Enable NTP on both machines." },
         );
     });
@@ -123,4 +130,4 @@ export async function checkRunningNode(of: {
 }
 
 /** With a larger clock difference, nodes reject each other's new certificates and tokens. */
-export const clockDifferenceMsMax = 60_000;
+export const nodeClockSkewMsMax = 60_000;

@@ -3,40 +3,47 @@ import { Resolver } from "node:dns/promises";
 import { existsSync, readFileSync } from "node:fs";
 import { release, totalmem } from "node:os";
 import { join } from "node:path";
-import { type Check, type CheckOutcome, findFirewallCommand, ok, orElse, skipped } from "#app/checks/index.ts";
+import {
+  type Check,
+  type CheckOutcome,
+  findFirewallCommand,
+  checkPassed,
+  outcomesOrPassed,
+  checkSkipped,
+} from "#app/checks/index.ts";
 import { bindAddress, clusterFamilies, containerdSocket, dataPaths, type NodeConfig } from "#app/config/index.ts";
 import { findDetachedProcesses } from "#app/config/io.ts";
 import {
   checkPort,
   findListener,
-  findRangeClashes,
+  findCidrConflicts,
   type PortCheck,
-  portsOf,
+  requiredPortsOf,
   usesDataplane,
 } from "#app/preflight/index.ts";
-import { installAdvice } from "#features/backup/restic/index.ts";
+import { resticInstallHint } from "#features/backup/restic/index.ts";
 import { findRestic } from "#features/backup/restic/io.ts";
 import { errorMessage, lookupTable } from "#lib/base/index.ts";
 import { isClockSynchronized } from "#lib/linux/io.ts";
 import { probeNftables } from "#node/proxy/io.ts";
-import { detectAppArmor, detectCgroups, findMissing, readHostFacts } from "#node/runtime/io.ts";
-import { checkDisk, checkSync } from "./disk.ts";
+import { detectAppArmor, detectCgroups, findUnmetRequirements, readHostFacts } from "#node/runtime/io.ts";
+import { checkDisk, checkFsyncLatency } from "./disk.ts";
 import { checkImages } from "./images.ts";
 
-export interface Machine {
+export interface MachineCheckContext {
   readonly config: NodeConfig;
   /** `new` means that no node has ever started here, so it owns no address or port yet. */
   readonly node: "new" | "stopped" | "running";
 }
 
-export const machineChecks = lookupTable<Check<Machine>>({
+export const machineChecks = lookupTable<Check<MachineCheckContext>>({
   runtime: checkRuntime,
   cgroups: checkControlGroups,
   apparmor: checkAppArmor,
   nftables: checkPacketFilter,
   memory: checkMemory,
   disk: ({ config }) => checkDisk(config.dataDirectory, config.kubelet.eviction.thresholds),
-  fsync: ({ config }) => (config.role === "worker" || config.datastore ? [] : checkSync(config.dataDirectory)),
+  fsync: ({ config }) => (config.role === "worker" || config.datastore ? [] : checkFsyncLatency(config.dataDirectory)),
   clock: checkClock,
   ports: checkPorts,
   firewall: checkFirewall,
@@ -52,18 +59,18 @@ const imageCheckMsMax = 5_000;
 function checkImagesBriefly({
   config,
   node,
-}: Machine): Promise<readonly CheckOutcome[]> | CheckOutcome | CheckOutcome[] {
+}: MachineCheckContext): Promise<readonly CheckOutcome[]> | CheckOutcome | CheckOutcome[] {
   if (config.runtime !== "embedded" || node === "new" || !existsSync(dataPaths(config.dataDirectory).runtime))
     return [];
-  if (node === "stopped") return skipped("the agent must be running to verify images");
+  if (node === "stopped") return checkSkipped("the agent must be running to verify images");
   return checkImages(config.dataDirectory, imageCheckMsMax);
 }
 
-function checkRuntime({ config }: Machine): CheckOutcome | CheckOutcome[] {
+function checkRuntime({ config }: MachineCheckContext): CheckOutcome | CheckOutcome[] {
   if (config.runtime === "simulated") return [];
   if (config.runtime === "embedded") {
-    const missing = findMissing(readHostFacts(detectCgroups() !== undefined));
-    if (missing.length === 0) return ok(`Linux ${release()} has namespaces and overlayfs`);
+    const missing = findUnmetRequirements(readHostFacts(detectCgroups() !== undefined));
+    if (missing.length === 0) return checkPassed(`Linux ${release()} has namespaces and overlayfs`);
     return {
       code: "RuntimeUnavailable",
       detail: `containers cannot run: ${missing.join("; ")}`,
@@ -72,11 +79,11 @@ function checkRuntime({ config }: Machine): CheckOutcome | CheckOutcome[] {
   }
   if (config.runtime === "docker" && process.env["DOCKER_HOST"]) return [];
   const socket = config.runtime === "cri" ? (config.criSocket ?? containerdSocket) : "/var/run/docker.sock";
-  if (existsSync(socket)) return ok(`${socket} exists`);
+  if (existsSync(socket)) return checkPassed(`${socket} exists`);
   return { code: "RuntimeUnavailable", detail: `${socket} does not exist` };
 }
 
-function checkControlGroups({ config }: Machine): CheckOutcome | CheckOutcome[] {
+function checkControlGroups({ config }: MachineCheckContext): CheckOutcome | CheckOutcome[] {
   const layout = config.runtime === "embedded" ? detectCgroups() : undefined;
   if (layout === undefined) return [];
   const { version, mounts } = layout;
@@ -85,7 +92,7 @@ function checkControlGroups({ config }: Machine): CheckOutcome | CheckOutcome[] 
       ? Object.keys(mounts)
       : readFileSync(join(mounts["unified"]!, "cgroup.controllers"), "utf8").split(/\s+/);
   const missing = ["cpu", "memory", "pids"].filter((name) => !offered.includes(name));
-  if (missing.length === 0) return ok(`version ${version}, with limits for cpu, memory and pids`);
+  if (missing.length === 0) return checkPassed(`version ${version}, with limits for cpu, memory and pids`);
   const parameters = missing.map((name) => `cgroup_enable=${name}`).join(" ");
   return {
     code: "CgroupControllerMissing",
@@ -94,28 +101,28 @@ function checkControlGroups({ config }: Machine): CheckOutcome | CheckOutcome[] 
   };
 }
 
-function checkAppArmor({ config }: Machine): CheckOutcome | CheckOutcome[] {
+function checkAppArmor({ config }: MachineCheckContext): CheckOutcome | CheckOutcome[] {
   const support = config.runtime === "embedded" ? detectAppArmor() : "unavailable";
   if (support === "unavailable") return [];
-  if (support === "available") return ok("containers run with a default profile");
+  if (support === "available") return checkPassed("containers run with a default profile");
   return {
     code: "AppArmorUnavailable",
     detail: "the kernel has AppArmor, but containers run unconfined because apparmor_parser is missing",
   };
 }
 
-function checkPacketFilter({ config }: Machine): CheckOutcome | CheckOutcome[] {
+function checkPacketFilter({ config }: MachineCheckContext): CheckOutcome | CheckOutcome[] {
   if (!usesDataplane(config) || process.getuid?.() !== 0) return [];
   const unsupportedReason = clusterFamilies(config)
     .map(probeNftables)
     .find((each) => each !== undefined);
-  if (unsupportedReason === undefined) return ok("the kernel can forward Services");
+  if (unsupportedReason === undefined) return checkPassed("the kernel can forward Services");
   return { code: "NftablesUnavailable", detail: unsupportedReason };
 }
 
 function checkMemory(): CheckOutcome {
   const mebibytes = Math.round(totalmem() / 2 ** 20);
-  if (mebibytes >= 450) return ok(`${mebibytes} MiB`);
+  if (mebibytes >= 450) return checkPassed(`${mebibytes} MiB`);
   return { code: "MemoryTooSmall", detail: `${mebibytes} MiB leaves little memory for pods` };
 }
 
@@ -129,11 +136,11 @@ function checkClock(): CheckOutcome {
       detail: `the clock shows ${new Date().toISOString()}, so other machines' certificates are not valid yet`,
     };
   return isClockSynchronized()
-    ? ok("synchronized")
+    ? checkPassed("synchronized")
     : { code: "ClockNotSynchronized", detail: "the clock is not synchronized with a time server" };
 }
 
-function checkPorts({ config, node }: Machine): readonly CheckOutcome[] {
+function checkPorts({ config, node }: MachineCheckContext): readonly CheckOutcome[] {
   if (node === "running") return [];
   const address = bindAddress(config);
   // A stopped node's proxy keeps running for a while, and the next start takes over its ports.
@@ -155,26 +162,26 @@ function checkPorts({ config, node }: Machine): readonly CheckOutcome[] {
         return [{ code, detail, remedy }];
       }
     };
-  const own = portsOf(config);
+  const own = requiredPortsOf(config);
   // A node works without Ingresses.
   const taken = [...own.flatMap(attempt("PortUnavailable")), ...web.flatMap(attempt("IngressPortUnavailable"))];
-  return orElse(taken, `${[...new Set([...own, ...web].map(({ port }) => port))].join(", ")} are free`);
+  return outcomesOrPassed(taken, `${[...new Set([...own, ...web].map(({ port }) => port))].join(", ")} are free`);
 }
 
 /** kubun cannot tell which ports an administrator has already opened, so only a new node gets a warning. */
-async function checkFirewall({ config, node }: Machine): Promise<CheckOutcome | CheckOutcome[]> {
+async function checkFirewall({ config, node }: MachineCheckContext): Promise<CheckOutcome | CheckOutcome[]> {
   if (config.runtime === "simulated" || process.getuid?.() !== 0) return [];
   const opening = await findFirewallCommand(config);
   if (opening === undefined) return [];
   const message = `${opening.firewalls} controls which ports other machines can reach`;
   const remedy = `To open the cluster ports to this network and the Ingress ports to everyone, run: ${opening.command}`;
-  return node === "new" ? { code: "FirewallActive", detail: message, remedy } : ok(`${message}. ${remedy}`);
+  return node === "new" ? { code: "FirewallActive", detail: message, remedy } : checkPassed(`${message}. ${remedy}`);
 }
 
 /** Skipped for a joining node, which gets its ranges from the cluster. */
-function checkAddresses({ config, node }: Machine): readonly CheckOutcome[] {
+function checkAddresses({ config, node }: MachineCheckContext): readonly CheckOutcome[] {
   if (node !== "new" || config.join || !usesDataplane(config)) return [];
-  const clashes = findRangeClashes(config).map(
+  const clashes = findCidrConflicts(config).map(
     ({ message, flag }) =>
       ({
         code: "AddressRangeInUse",
@@ -182,7 +189,7 @@ function checkAddresses({ config, node }: Machine): readonly CheckOutcome[] {
         remedy: `Choose another range with ${flag}, or remove the cluster that left this address behind.`,
       }) as const,
   );
-  return orElse(clashes, `no device has an address in ${config.podCidr} or ${config.serviceCidr}`);
+  return outcomesOrPassed(clashes, `no device has an address in ${config.podCidr} or ${config.serviceCidr}`);
 }
 
 /** Tries twice, for one second each. Returns the addresses, or the error code. */
@@ -195,22 +202,22 @@ async function lookUp(name: string): Promise<readonly string[] | string> {
     .finally(() => clearTimeout(limit));
 }
 
-async function checkNames({ config }: Machine): Promise<CheckOutcome | CheckOutcome[]> {
+async function checkNames({ config }: MachineCheckContext): Promise<CheckOutcome | CheckOutcome[]> {
   if (config.runtime === "simulated") return [];
   const registry = "registry-1.docker.io";
   const answer = await lookUp(registry);
-  if (typeof answer !== "string") return ok(`${registry} resolves`);
+  if (typeof answer !== "string") return checkPassed(`${registry} resolves`);
   return { code: "RegistryNotResolved", detail: `the name servers cannot resolve ${registry} (${answer})` };
 }
 
-function checkRestic({ config }: Machine): CheckOutcome | CheckOutcome[] {
+function checkRestic({ config }: MachineCheckContext): CheckOutcome | CheckOutcome[] {
   if (config.runtime === "simulated") return [];
   const program = findRestic();
   return program
-    ? ok(`${program} can make backups`)
+    ? checkPassed(`${program} can make backups`)
     : {
         code: "ResticMissing",
         detail: 'it is not installed, and "agent backup" needs it',
-        remedy: `${installAdvice}.`,
+        remedy: `${resticInstallHint}.`,
       };
 }

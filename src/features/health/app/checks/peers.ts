@@ -1,8 +1,8 @@
 /** Checks that this node can connect to the other nodes. */
-import { kubeletOf } from "#api/index.ts";
+import { kubeletEndpointOf } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { type CheckOutcome, orElse, tryConnect } from "#app/checks/index.ts";
-import type { Route } from "#cluster/reverse-tunnel/index.ts";
+import { type CheckOutcome, outcomesOrPassed, tryConnect } from "#app/checks/index.ts";
+import type { DialRoute } from "#cluster/reverse-tunnel/index.ts";
 import { joinHostPort } from "#lib/base/index.ts";
 
 export interface Endpoint {
@@ -12,13 +12,13 @@ export interface Endpoint {
   readonly port: number;
   readonly purpose: string;
   /** The route to use instead, for a node at another site. */
-  readonly via?: Route | undefined;
+  readonly via?: DialRoute | undefined;
 }
 
 const answerWithinMs = 2_500;
 
 export function kubeletEndpointsOf(node: Node): readonly Endpoint[] {
-  const kubelet = kubeletOf(node);
+  const kubelet = kubeletEndpointOf(node);
   return kubelet ? [{ name: kubelet.nodeName, address: kubelet.address, port: kubelet.port, purpose: "kubelet" }] : [];
 }
 
@@ -47,7 +47,7 @@ export async function checkEndpoints(endpoints: readonly Endpoint[]): Promise<re
     },
   );
   const ports = [...new Set(endpoints.map(({ port }) => port))].join(", ");
-  return orElse(
+  return outcomesOrPassed(
     (await Promise.all(outcomes)).flat(),
     `reaches ${nodeCount(new Set(endpoints.map(({ name }) => name)).size)} at ${ports}`,
   );

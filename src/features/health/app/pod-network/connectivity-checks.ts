@@ -6,28 +6,28 @@ import { findCondition, internalAddressOf, isConditionTrue } from "#api/index.ts
 import { componentConditionOf, isRemote, probeComponent } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { type CheckResult, checkResultOf, ok } from "#app/checks/index.ts";
-import { type Addresses, type DataPaths, hasDns, type NodeConfig } from "#app/config/index.ts";
-import { isClosed, type PeerRoutes } from "#app/subprocesses/kubelet/index.ts";
+import { type CheckResult, checkResultOf, checkPassed } from "#app/checks/index.ts";
+import { type NodeAddressPlan, type DataPaths, hasDns, type NodeConfig } from "#app/config/index.ts";
+import { isPeerPathBlocked, type PeerRoutes } from "#app/subprocesses/kubelet/index.ts";
 import { probeHost } from "#features/ingress/api/routing/index.ts";
-import { type IngressPort, proofFor, readIngressState } from "#features/ingress/app/state-socket.ts";
-import { addressAt, cidrsOf, familyOf, formatCidr, joinHostPort } from "#lib/base/index.ts";
+import { type IngressPort, probeProofFor, readIngressState } from "#features/ingress/app/state-socket.ts";
+import { addressAt, cidrsOf, ipFamilyOf, formatCidr, joinHostPort } from "#lib/base/index.ts";
 import { encodeQuery, recordTypes, responseCodeOf, responseCodes } from "#node/dns/index.ts";
 import { echoAddressOf, overlayPort } from "#node/network/index.ts";
-import { findOpening, type NodePodNetwork, type PodProbe } from "#node/network/io.ts";
+import { findBlockingFirewalls, type NodePodNetwork, type PodProbe } from "#node/network/io.ts";
 
-export interface Round {
+export interface ConnectivityRound {
   readonly probe: PodProbe;
   readonly network: NodePodNetwork;
   readonly routes: Pick<PeerRoutes, "pathTo">;
   readonly config: NodeConfig;
   readonly paths: DataPaths;
-  readonly addresses: Addresses;
+  readonly addresses: NodeAddressPlan;
   readonly peers: readonly Peer[];
   /** Also check HTTPS, egress, and node ports towards the peers. */
   readonly isThorough: boolean;
   /** Earlier outcomes to reuse for checks over a metered link, which do not run in every round. */
-  readonly earlier: readonly Outcome[];
+  readonly earlier: readonly ConnectivityResult[];
 }
 
 export interface Peer {
@@ -43,7 +43,7 @@ interface ProbeFailure extends ComponentProblem {
   readonly isExplained?: true;
 }
 
-export interface Outcome {
+export interface ConnectivityResult {
   /** The name under which `agent check` shows the outcome. */
   readonly check: "pod-network" | "cluster-dns" | "services" | "ingress";
   readonly checkId: string;
@@ -55,7 +55,7 @@ export interface Outcome {
  * Skips nodes that are down, which are reported separately, and nodes without the probe's condition, which cannot be
  * probed yet.
  */
-export function asPeer(node: Node): readonly Peer[] {
+export function toProbePeer(node: Node): readonly Peer[] {
   const { metadata, spec, status } = node;
   const hasProbe = findCondition(status?.conditions, componentConditionOf(probeComponent)) !== undefined;
   const address = internalAddressOf(node);
@@ -68,16 +68,20 @@ export function asPeer(node: Node): readonly Peer[] {
  * Runs all checks. If pods on this node cannot reach each other, the remaining checks are skipped, because they would
  * fail for the same reason.
  */
-export async function runConnectivityChecks(round: Round): Promise<readonly Outcome[]> {
+export async function runConnectivityChecks(round: ConnectivityRound): Promise<readonly ConnectivityResult[]> {
   const { config, network, peers } = round;
-  const outcomeOf = async (check: Outcome["check"], checkId: string, failure: Promise<ProbeFailure | undefined>) => ({
+  const outcomeOf = async (
+    check: ConnectivityResult["check"],
+    checkId: string,
+    failure: Promise<ProbeFailure | undefined>,
+  ) => ({
     check,
     checkId,
     failure: await failure,
   });
   const overLink = (
     isMetered: boolean,
-    check: Outcome["check"],
+    check: ConnectivityResult["check"],
     checkId: string,
     attempt: () => Promise<ProbeFailure | undefined>,
   ) =>
@@ -106,12 +110,12 @@ export async function runConnectivityChecks(round: Round): Promise<readonly Outc
 }
 
 export function asCheckResults(
-  outcomes: readonly Outcome[],
+  outcomes: readonly ConnectivityResult[],
   { config, packetBytes }: { readonly config: NodeConfig; readonly packetBytes: number },
 ): readonly CheckResult[] {
   const peerCount = outcomes.filter(({ checkId }) => checkId.startsWith("node/")).length;
   const nodes = peerCount === 1 ? "1 node" : `${peerCount} nodes`;
-  const whenOpen: Readonly<Record<Outcome["check"], string>> = {
+  const whenOpen: Readonly<Record<ConnectivityResult["check"], string>> = {
     "pod-network":
       peerCount === 0
         ? "pods reach each other"
@@ -122,7 +126,9 @@ export function asCheckResults(
   };
   return [...Map.groupBy(outcomes, ({ check }) => check)].flatMap(([check, all]) => {
     const outcomes = all.flatMap(({ failure }) => (failure ? [failure] : []));
-    return (outcomes.length > 0 ? outcomes : [ok(whenOpen[check])]).map((outcome) => checkResultOf(check, outcome));
+    return (outcomes.length > 0 ? outcomes : [checkPassed(whenOpen[check])]).map((outcome) =>
+      checkResultOf(check, outcome),
+    );
   });
 }
 
@@ -130,14 +136,14 @@ const code = "PodNetworkBroken";
 const listingAdvice = '"nft list ruleset" and "iptables-legacy-save" show the rules';
 const firewallAdvice = `Remove the firewall rule on this machine that blocks them; ${listingAdvice}.`;
 
-async function tryPod(round: Round, echoAddress: string): Promise<ProbeFailure | undefined> {
+async function tryPod(round: ConnectivityRound, echoAddress: string): Promise<ProbeFailure | undefined> {
   if (await round.probe.reachesEcho(echoAddress, "small")) return undefined;
-  const detail = `Pods on this node cannot reach each other at ${familyOf(echoAddress)} addresses.`;
+  const detail = `Pods on this node cannot reach each other at ${ipFamilyOf(echoAddress)} addresses.`;
   return { code, detail, remedy: explainDetour(round, echoAddress) ?? firewallAdvice };
 }
 
 /** Kubelet probes, the HTTP proxy and webhook calls all use this path. */
-async function tryFromHost({ probe, network }: Round): Promise<ProbeFailure | undefined> {
+async function tryFromHost({ probe, network }: ConnectivityRound): Promise<ProbeFailure | undefined> {
   if (await probe.reachesEchoFrom(network.gateways[0]!, network.echoAddresses[0]!)) return undefined;
   return { code, detail: "This machine and its own pods cannot exchange packets.", remedy: firewallAdvice };
 }
@@ -145,7 +151,7 @@ async function tryFromHost({ probe, network }: Round): Promise<ProbeFailure | un
 /** The kernel forwards a packet as it is sent, so a short wait is enough. */
 const forwardingMs = 100;
 
-async function tryEgress({ probe, network }: Round): Promise<ProbeFailure | undefined> {
+async function tryEgress({ probe, network }: ConnectivityRound): Promise<ProbeFailure | undefined> {
   const blocked = await network.findBlockedEgress(async (address) => {
     await probe.call({ address, port: 443 }, undefined, forwardingMs);
   });
@@ -160,10 +166,10 @@ async function tryEgress({ probe, network }: Round): Promise<ProbeFailure | unde
  * Detects a full-tunnel VPN, such as Tailscale with an exit node, whose routing table takes precedence over the main
  * one.
  */
-function explainDetour({ network, config }: Round, address: string): string | undefined {
+function explainDetour({ network, config }: ConnectivityRound, address: string): string | undefined {
   const device = network.detourOf(address);
   if (device === undefined) return undefined;
-  const family = familyOf(address);
+  const family = ipFamilyOf(address);
   const range = formatCidr(cidrsOf(config.podCidr).find((each) => each.family === family)!);
   const command = `ip ${family === "IPv6" ? "-6 " : ""}rule add to ${range} lookup main priority 100`;
   return `Another program's routing rule sends their packets to ${device}. After each boot of ${config.nodeName}, run: ${command}`;
@@ -171,7 +177,7 @@ function explainDetour({ network, config }: Round, address: string): string | un
 
 const nameOfApi = ({ clusterDomain }: NodeConfig): string => `kubernetes.default.svc.${clusterDomain}`;
 
-async function tryDns({ probe, config }: Round): Promise<ProbeFailure | undefined> {
+async function tryDns({ probe, config }: ConnectivityRound): Promise<ProbeFailure | undefined> {
   const { dnsAddress: address } = config;
   const name = nameOfApi(config);
   const answer = await probe.ask({ address, port: 53 }, encodeQuery({ id: 1, name, type: recordTypes.A }));
@@ -186,7 +192,7 @@ async function tryDns({ probe, config }: Round): Promise<ProbeFailure | undefine
   };
 }
 
-async function tryApiService({ probe, config }: Round): Promise<ProbeFailure | undefined> {
+async function tryApiService({ probe, config }: ConnectivityRound): Promise<ProbeFailure | undefined> {
   const address = addressAt(cidrsOf(config.serviceCidr)[0]!, 1);
   if ((await probe.call({ address, port: 443 })) !== undefined) return undefined;
   return {
@@ -197,7 +203,7 @@ async function tryApiService({ probe, config }: Round): Promise<ProbeFailure | u
 }
 
 async function tryIngress(
-  { probe, network, addresses, config }: Round,
+  { probe, network, addresses, config }: ConnectivityRound,
   { port, isSecure }: IngressPort,
   secret: string,
 ): Promise<ProbeFailure | undefined> {
@@ -205,7 +211,7 @@ async function tryIngress(
   if (addresses.advertise !== addresses.node && config.bind !== undefined) return undefined;
   const address = addresses.advertise;
   const answer = await probe.call({ address, port, isSecure }, `GET / HTTP/1.1\r\nHost: ${probeHost}\r\n\r\n`);
-  if (network.proberAddresses.some((prober) => answer?.includes(proofFor({ secret, client: prober }))))
+  if (network.proberAddresses.some((prober) => answer?.includes(probeProofFor({ secret, client: prober }))))
     return undefined;
   if (network.hasHostPort(port)) {
     return {
@@ -225,9 +231,9 @@ async function tryIngress(
   };
 }
 
-async function tryPeer(round: Round, peer: Peer): Promise<ProbeFailure | undefined> {
+async function tryPeer(round: ConnectivityRound, peer: Peer): Promise<ProbeFailure | undefined> {
   const path = round.routes.pathTo(peer.name);
-  if (path && isClosed(path)) {
+  if (path && isPeerPathBlocked(path)) {
     return {
       code,
       detail: unreachable(peer),
@@ -241,10 +247,14 @@ async function tryPeer(round: Round, peer: Peer): Promise<ProbeFailure | undefin
 
 const unreachable = ({ name }: Peer): string => `Pods on this node cannot reach pods on node ${name}.`;
 
-const routeTo = ({ routes }: Round, { name }: Peer, echoAddress: string) =>
-  routes.pathTo(name)?.routes.find(({ podCidr }) => familyOf(podCidr) === familyOf(echoAddress));
+const routeTo = ({ routes }: ConnectivityRound, { name }: Peer, echoAddress: string) =>
+  routes.pathTo(name)?.routes.find(({ podCidr }) => ipFamilyOf(podCidr) === ipFamilyOf(echoAddress));
 
-async function tryPodsOfPeer(round: Round, peer: Peer, echoAddress: string): Promise<ProbeFailure | undefined> {
+async function tryPodsOfPeer(
+  round: ConnectivityRound,
+  peer: Peer,
+  echoAddress: string,
+): Promise<ProbeFailure | undefined> {
   const { probe } = round;
   const route = routeTo(round, peer, echoAddress);
   const isPlain = route?.encapsulation === "routes" && round.routes.pathTo(peer.name)?.relay === undefined;
@@ -269,7 +279,7 @@ async function tryPodsOfPeer(round: Round, peer: Peer, echoAddress: string): Pro
 }
 
 async function explainLoss(
-  { routes, config, addresses }: Round,
+  { routes, config, addresses }: ConnectivityRound,
   { name, address }: Peer,
   isPlain: boolean,
 ): Promise<string> {
@@ -290,7 +300,7 @@ async function explainLoss(
   }
   const ports = [{ protocol: "udp", number: overlayPort }] as const;
   const from = path?.routes[0]?.address ?? address;
-  const opening = await findOpening({ family: familyOf(from), ports, from });
+  const opening = await findBlockingFirewalls({ family: ipFamilyOf(from), ports, from });
   const command = opening ? ` On ${config.nodeName}, run: ${opening.command}` : "";
   return `Both machines must accept port ${overlayPort}/udp from each other.${command}`;
 }
@@ -301,12 +311,12 @@ async function explainLoss(
  * that address.
  */
 async function tryNodePorts(
-  { probe, addresses }: Round,
+  { probe, addresses }: ConnectivityRound,
   { name }: Peer,
   echoAddress: string,
 ): Promise<ProbeFailure | undefined> {
   const source = addresses.node;
-  if (familyOf(source) !== familyOf(echoAddress)) return undefined;
+  if (ipFamilyOf(source) !== ipFamilyOf(echoAddress)) return undefined;
   if (await probe.reachesEchoFrom(source, echoAddress)) return undefined;
   const trust = `firewall-cmd --zone=trusted --add-source=${source}`;
   return {

@@ -2,12 +2,18 @@
 import { probeComponent } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { CheckResult } from "#app/checks/index.ts";
-import { defineComponent, started, whileRunning } from "#app/components/index.ts";
+import { defineComponent, startedComponent, whileRunning } from "#app/components/index.ts";
 import { hasBuiltInNetwork } from "#app/config/index.ts";
 import { allNodes, containerRuntime, kubeletSetup, peerRoutes } from "#app/subprocesses/kubelet/index.ts";
 import { equalJson, errorMessage, repeat } from "#lib/base/index.ts";
 import { countFailures, neighborsOf, persistentFailures } from "#node/network/index.ts";
-import { asCheckResults, asPeer, type Outcome, type Peer, runConnectivityChecks } from "./connectivity-checks.ts";
+import {
+  asCheckResults,
+  toProbePeer,
+  type ConnectivityResult,
+  type Peer,
+  runConnectivityChecks,
+} from "./connectivity-checks.ts";
 
 const roundMs = 4_000;
 /** Peers probed per round, and by `agent check`. */
@@ -22,7 +28,7 @@ interface Effort {
   /** Whether the last round had a failure. */
   readonly isSuspect: boolean;
   readonly isThorough: boolean;
-  readonly earlier: readonly Outcome[];
+  readonly earlier: readonly ConnectivityResult[];
 }
 
 export const podNetworkProbe = defineComponent({
@@ -38,9 +44,15 @@ export const podNetworkProbe = defineComponent({
     // Nodes change often, but their peer information rarely does. Caching it saves listing all nodes in every round.
     let neighbors: readonly Peer[] | undefined;
     const unsubscribe = nodes!.subscribe((change) => {
-      if (change.type !== "updated" || !equalJson(asPeer(change.old), asPeer(change.object))) neighbors = undefined;
+      if (change.type !== "updated" || !equalJson(toProbePeer(change.old), toProbePeer(change.object)))
+        neighbors = undefined;
     });
-    const runChecks = async ({ peerCount, isSuspect, isThorough, earlier }: Effort): Promise<readonly Outcome[]> => {
+    const runChecks = async ({
+      peerCount,
+      isSuspect,
+      isThorough,
+      earlier,
+    }: Effort): Promise<readonly ConnectivityResult[]> => {
       try {
         await probe.prepare({ isSuspect });
       } catch (error) {
@@ -48,7 +60,7 @@ export const podNetworkProbe = defineComponent({
         const failure = { code: "PodNetworkBroken", detail, remedy: errorMessage(error) } as const;
         return [{ check: "pod-network", checkId: "wiring", failure }];
       }
-      neighbors ??= neighborsOf(config.nodeName, [...nodes!.list()].flatMap(asPeer), neighborsMax.check);
+      neighbors ??= neighborsOf(config.nodeName, [...nodes!.list()].flatMap(toProbePeer), neighborsMax.check);
       return runConnectivityChecks({
         probe,
         network,
@@ -64,7 +76,7 @@ export const podNetworkProbe = defineComponent({
 
     let counts: ReadonlyMap<string, number> = new Map();
     let rounds = 0;
-    let outcomes: readonly Outcome[] = [];
+    let outcomes: readonly ConnectivityResult[] = [];
     let broken: readonly ComponentProblem[] = [];
     // The first round is delayed, so the probe does not slow down node startup.
     const cancel = repeat(world.clock, roundMs, async () => {
@@ -94,7 +106,7 @@ export const podNetworkProbe = defineComponent({
       const mtus = (neighbors ?? []).map(({ name }) => routes.pathTo(name)?.routes[0]?.mtu ?? Infinity);
       return asCheckResults(last, { config, packetBytes: Math.min(probe.packetBytes, ...mtus) });
     };
-    return started({ broken: () => broken, check }, () => {
+    return startedComponent({ broken: () => broken, check }, () => {
       cancel();
       unsubscribe();
       probe[Symbol.dispose]();

@@ -1,7 +1,7 @@
 /** Rules for the store, nodes, certificates, scheduled snapshots and extension API servers. */
 import { findCondition, isConditionTrue } from "#api/index.ts";
-import { awaitedAs, isShutDown, keepsPods, rebootMsMax } from "#api/kubun/index.ts";
-import { type CoreState, described, type LocalState, type RuleContext } from "#api/problems/index.ts";
+import { reconnectRoleOf, isShutDown, keepsPods, rebootMsMax } from "#api/kubun/index.ts";
+import { type CoreState, withDescribeCommand, type LocalState, type RuleContext } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 
@@ -49,9 +49,9 @@ export function* nodeProblems({ nodes = [], pods = [] }: CoreState, context: Rul
   for (const { spec } of pods) podCounts.set(spec?.nodeName, (podCounts.get(spec?.nodeName) ?? 0) + 1);
   for (const each of nodes) {
     const { metadata, status } = each;
-    const node = described("Node", metadata);
+    const node = withDescribeCommand("Node", metadata);
     const ready = findCondition(status?.conditions, "Ready");
-    const awaited = awaitedAs(each);
+    const awaited = reconnectRoleOf(each);
     if (awaited !== undefined) {
       const code =
         awaited === "worker" ? "NodeNotReconnected" : awaited === "taken" ? "NodeInOldCluster" : "NodeMustRejoin";
@@ -94,13 +94,13 @@ export function* snapshotProblems({ snapshotSchedule }: CoreState): Iterable<Hea
   }
 }
 
-export function* extensionProblems({ apiServices = [] }: CoreState, context: RuleContext): Iterable<HealthFinding> {
+export function* apiServiceProblems({ apiServices = [] }: CoreState, context: RuleContext): Iterable<HealthFinding> {
   for (const { metadata, spec, status } of apiServices) {
     if (!spec?.service || isConditionTrue(status?.conditions, "Available")) continue;
     const available = findCondition(status?.conditions, "Available");
     const since = available?.lastTransitionTime ?? metadata.creationTimestamp;
     if (!context.isOverdue(since)) continue;
-    const extension = described("APIService", metadata);
+    const extension = withDescribeCommand("APIService", metadata);
     yield { code: "ExtensionUnavailable", ...extension, since, detail: available?.message };
   }
 }

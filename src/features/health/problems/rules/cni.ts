@@ -2,11 +2,11 @@
 import {
   bandwidthAnnotations,
   cniPluginsOf,
-  foreignRequests,
+  thirdPartyKeys,
   networkStatusAnnotation,
   parseBandwidth,
 } from "#api/kubun/index.ts";
-import { type CoreState, described, type RuleContext } from "#api/problems/index.ts";
+import { type CoreState, withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 
@@ -20,7 +20,7 @@ export function* podAnnotationProblems(
     const { annotations } = metadata;
     const installed = annotations && status?.phase === "Running" && pluginsByNode.get(spec?.nodeName);
     if (!installed || spec?.hostNetwork) continue;
-    for (const { annotation, plugins } of foreignRequests.needsPlugin) {
+    for (const { annotation, plugins } of thirdPartyKeys.needsPlugin) {
       if (!annotations[annotation]) continue;
       const isBandwidth = annotation === bandwidthAnnotations.ingress || annotation === bandwidthAnnotations.egress;
       // A new pod that starts before Multus runs without its networks even though the node has Multus.
@@ -32,21 +32,26 @@ export function* podAnnotationProblems(
       // One pod stands for all replicas of its workload.
       reported.add(key);
       const code = isInvalid ? "PodBandwidthInvalid" : "PodAnnotationIgnored";
-      yield { code, ...described("Pod", metadata), part: annotation, parameters: { annotation, plugin: plugins[0] } };
+      yield {
+        code,
+        ...withDescribeCommand("Pod", metadata),
+        part: annotation,
+        parameters: { annotation, plugin: plugins[0] },
+      };
     }
   }
 }
 
 export function* networkPolicyProblems({ networkPolicies = [], nodes = [], pods }: CoreState): Iterable<HealthFinding> {
   if (networkPolicies.length === 0 || pods === undefined) return;
-  const { plugins: enforcers } = foreignRequests.policyEnforcers;
+  const { plugins: enforcers } = thirdPartyKeys.policyEnforcers;
   const unprotected = nodes.filter((node) => !enforcers.some((each) => cniPluginsOf(node).includes(each)));
   const withEnforcer = new Set(
     unprotected.length === 0 ? [] : pods.filter(isEnforcer).map(({ spec }) => spec?.nodeName),
   );
   for (const node of unprotected.filter(({ metadata }) => !withEnforcer.has(metadata.name))) {
     const parameters = { plugins: cniPluginsOf(node).join(", ") };
-    yield { code: "NetworkPolicyIgnored", ...described("Node", node.metadata), parameters };
+    yield { code: "NetworkPolicyIgnored", ...withDescribeCommand("Node", node.metadata), parameters };
   }
 }
 
@@ -54,4 +59,4 @@ export function* networkPolicyProblems({ networkPolicies = [], nodes = [], pods 
 const isEnforcer = ({ metadata: { labels = {} }, spec, status }: Pod): boolean =>
   spec?.hostNetwork === true &&
   status?.phase === "Running" &&
-  foreignRequests.policyEnforcers.pods.some((name) => labels["k8s-app"] === name || labels["app"] === name);
+  thirdPartyKeys.policyEnforcers.pods.some((name) => labels["k8s-app"] === name || labels["app"] === name);

@@ -13,13 +13,13 @@ import {
   type VolumeLookup,
 } from "#api/index.ts";
 import { isShutDown, keepsPods } from "#api/kubun/index.ts";
-import { type CoreState, objectOf, type RuleContext } from "#api/problems/index.ts";
+import { type CoreState, problemObjectOf, type RuleContext } from "#api/problems/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 import { workloadOf } from "./workloads.ts";
 
 /** A pod that cannot be replaced, or cannot start, until `node` is marked out of service. */
-export interface Wait {
+export interface BlockedPod {
   readonly pod: Pod;
   readonly node: Node;
   /** A volume that is not safe to use on another node, even after fencing has killed the pod (see `isFenceable`). */
@@ -27,7 +27,7 @@ export interface Wait {
 }
 
 export function* deadNodeProblems(state: CoreState, context: RuleContext): Iterable<HealthFinding> {
-  for (const { pod, node, unfenceable } of findWaits(state, context)) {
+  for (const { pod, node, unfenceable } of findBlockedPods(state, context)) {
     const name = node.metadata.name!;
     const fileSystem = unfenceable?.spec?.csi?.fsType;
     yield {
@@ -42,7 +42,7 @@ export function* deadNodeProblems(state: CoreState, context: RuleContext): Itera
   }
   for (const node of state.nodes ?? []) {
     if (!isReleased(node) || !isConditionTrue(node.status?.conditions, "Ready")) continue;
-    const object = objectOf("Node", node.metadata);
+    const object = problemObjectOf("Node", node.metadata);
     yield { code: "NodeOutOfService", object, command: `agent taint node ${object.name} ${outOfServiceTaint}-` };
   }
 }
@@ -51,14 +51,14 @@ export function* deadNodeProblems(state: CoreState, context: RuleContext): Itera
  * Returns the pods on unreachable nodes that block their own replacements, and the pods on other nodes that wait for
  * volumes held by an unreachable node.
  */
-export function findWaits(state: CoreState, context: RuleContext): readonly Wait[] {
+export function findBlockedPods(state: CoreState, context: RuleContext): readonly BlockedPod[] {
   const { nodes = [], pods = [] } = state;
   const unreachable = new Map(nodes.filter(canBeReleased).map((node) => [node.metadata.name, node]));
   if (unreachable.size === 0) return [];
   const storage = lookupOf(state);
-  const waits: Wait[] = [];
+  const waits: BlockedPod[] = [];
   /** Maps each volume to the unreachable node that may still be writing to it. */
-  const holders = new Map<PersistentVolume, Omit<Wait, "pod">>();
+  const holders = new Map<PersistentVolume, Omit<BlockedPod, "pod">>();
   for (const volume of state.persistentVolumes ?? []) {
     const node = unreachable.values().find((each) => isAttachedTo(each, volume));
     if (node) holders.set(volume, { node });

@@ -8,7 +8,7 @@ import {
   loadedAtAnnotation,
 } from "#api/bundled/index.ts";
 import { findCondition, isConditionTrue } from "#api/index.ts";
-import { described, objectOf, type RuleContext } from "#api/problems/index.ts";
+import { withDescribeCommand, problemObjectOf, type RuleContext } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Restore } from "#features/backup/api/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
@@ -28,7 +28,8 @@ export const imageRestoreOf = ({ restores = [] }: BackupState): Restore | undefi
 export function* imageProblems(state: BackupState, context: RuleContext): Iterable<HealthFinding> {
   const { clusterImages = [], nodes } = state;
   const restore = imageRestoreOf(state);
-  if (restore) return yield { code: "ImagesRestoring", ...described("Restore", restore.metadata, "kubun.dev") };
+  if (restore)
+    return yield { code: "ImagesRestoring", ...withDescribeCommand("Restore", restore.metadata, "kubun.dev") };
   if (nodes === undefined) return;
   const newest = (times: readonly (string | undefined)[]) =>
     times.filter((time) => time !== undefined).sort((a, b) => context.ageMs(a) - context.ageMs(b))[0];
@@ -40,7 +41,7 @@ export function* imageProblems(state: BackupState, context: RuleContext): Iterab
     if (metadata.deletionTimestamp || reachable.length > 1 || (nodes.length === 1 && holders.length === 1)) continue;
     const loadedAt = metadata.annotations?.[loadedAtAnnotation] ?? metadata.creationTimestamp;
     const since = newest([loadedAt, ...holders.map(readinessChangeOf)]);
-    const object = objectOf("ClusterImage", metadata);
+    const object = problemObjectOf("ClusterImage", metadata);
     if (reachable.length === 0) {
       // Nodes report a new image shortly after its ClusterImage is created, so allow time for that. A node that lost
       // the image reports a failure instead.

@@ -1,7 +1,7 @@
 /** Rules for Services. A Service whose pods are unready is not reported, because the pod problem covers it. */
 import { backendsOf } from "#api/index.ts";
-import { metricsRequestOf, uncheckedServerPathsOf } from "#api/kubun/index.ts";
-import { type CoreState, described, type RuleContext } from "#api/problems/index.ts";
+import { scrapeTargetOf, uncheckedServerPathsOf } from "#api/kubun/index.ts";
+import { type CoreState, withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
@@ -28,7 +28,7 @@ export function* serviceProblems(state: CoreState, context: RuleContext): Iterab
     const balancer = status?.conditions?.find(({ type }) => type === "kubun.dev/LoadBalancer");
     const isDue = context.isOverdue(since) || balancer?.reason === "PortInUse";
     if (metadata.deletionTimestamp || spec.type === "ExternalName" || !isDue) continue;
-    const common = described("Service", metadata);
+    const common = withDescribeCommand("Service", metadata);
     if (spec.type === "LoadBalancer" && !status?.loadBalancer?.ingress?.length) {
       const detail = balancer?.message ?? context.warningOf(metadata)?.message;
       yield { code: "ServiceWithoutAddress", ...common, since, detail };
@@ -37,7 +37,7 @@ export function* serviceProblems(state: CoreState, context: RuleContext): Iterab
     if (balancer?.reason === "Impaired") yield { code: "LoadBalancerImpaired", ...common, detail: balancer.message };
     const pairs = Object.entries(spec.selector ?? {});
     // The endpoints of a component metrics Service are nodes, not pods.
-    if (pods === undefined || pairs.length === 0 || metricsRequestOf(service)) continue;
+    if (pods === undefined || pairs.length === 0 || scrapeTargetOf(service)) continue;
     const selected = selectPods(metadata.namespace, pairs);
     if (selected.length === 0 && selectWorkloads(metadata.namespace, pairs).length === 0) {
       const selector = pairs.map((pair) => pair.join("=")).join(",");

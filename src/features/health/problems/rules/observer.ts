@@ -4,7 +4,7 @@
 import type { LocalState } from "#api/problems/index.ts";
 import type { HealthFinding } from "../definitions.ts";
 
-export function* observerProblems({ localNode, apiFailure, unread = [] }: LocalState): Iterable<HealthFinding> {
+export function* localAgentProblems({ localNode, apiFailure, unread = [] }: LocalState): Iterable<HealthFinding> {
   if (localNode?.agentFailure)
     yield { code: "AgentDown", object: { kind: "Node", name: localNode.name }, ...localNode.agentFailure };
   const common = { object: { kind: "Cluster", name: "API" }, node: localNode?.name };

@@ -6,19 +6,25 @@ import {
   containerOptionsOf,
   controllerOf,
   findCondition,
-  imageInspected,
+  imageInspectedReason,
   isConditionTrue,
   pinnedByAnnotation,
-  staysDown,
+  preventsRestart,
   usesVolume,
 } from "#api/index.ts";
 import { shutdownReason } from "#api/kubun/index.ts";
-import { commandFor, lastSeen, objectOf, type ProblemObject, type RuleContext } from "#api/problems/index.ts";
+import {
+  agentCommandFor,
+  eventLastSeen,
+  problemObjectOf,
+  type ProblemObject,
+  type RuleContext,
+} from "#api/problems/index.ts";
 import type { ContainerStatus, Node, Pod } from "#api/types/core.v1.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import { unavailableVolumes } from "#features/volumes/problems/rules.ts";
 import type { HealthFinding } from "../definitions.ts";
-import { findWaits } from "./dead-nodes.ts";
+import { findBlockedPods } from "./dead-nodes.ts";
 import { imageRestoreOf } from "./images.ts";
 import { deletionMsMax } from "./storage.ts";
 import { workloadOf } from "./workloads.ts";
@@ -42,7 +48,7 @@ const loopRestarts = 3;
 export function* podProblems(state: BackupState, context: RuleContext): Iterable<HealthFinding> {
   const { pods = [], nodes = [] } = state;
   const unavailable = unavailableVolumes(state, context);
-  const waitingForNodes = new Set(findWaits(state, context).map(({ pod }) => pod));
+  const waitingForNodes = new Set(findBlockedPods(state, context).map(({ pod }) => pod));
   const downNodes = new Set(
     nodes.filter(({ status }) => !isConditionTrue(status?.conditions, "Ready")).map(({ metadata }) => metadata.name),
   );
@@ -88,7 +94,7 @@ export function* podProblems(state: BackupState, context: RuleContext): Iterable
       severity: serving.has(keyOf(object)) ? "warning" : undefined,
       object,
       pods: { count: members.length, names: members.slice(0, namesMax).map(({ name }) => name) },
-      command: commandFor(object, next),
+      command: agentCommandFor(object, next),
     };
   }
 }
@@ -102,7 +108,7 @@ function pinsOf({ deployments = [], statefulSets = [], jobs = [] }: BackupState)
   for (const [kind, workloads] of Object.entries(kinds)) {
     for (const { metadata } of workloads) {
       const reason = metadata.annotations?.[pinnedByAnnotation];
-      if (reason) pins.set(keyOf(objectOf(kind, metadata)), reason);
+      if (reason) pins.set(keyOf(problemObjectOf(kind, metadata)), reason);
     }
   }
   return pins;
@@ -143,7 +149,7 @@ function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
       next: `plan pod/${metadata.name}`,
     };
   }
-  if (status?.containerStatuses?.[0]?.state?.waiting?.reason === imageInspected) return undefined;
+  if (status?.containerStatuses?.[0]?.state?.waiting?.reason === imageInspectedReason) return undefined;
   if (isKeptDown(pod))
     return status!.containerStatuses!.some(({ state }) => state?.terminated?.exitCode) ? failureOf(pod) : undefined;
   for (const container of [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]) {
@@ -207,7 +213,7 @@ const mountFailureMsMax = 180_000;
 function staleVolumeCause(pod: Pod, context: RuleContext): Cause | undefined {
   const failure = context.warningsOf(pod.metadata).find(({ reason }) => reason === "FailedMount");
   if (failure === undefined) return undefined;
-  const ageMs = context.ageMs(lastSeen(failure));
+  const ageMs = context.ageMs(eventLastSeen(failure));
   const readyForMs = context.ageMs(findCondition(pod.status?.conditions, "Ready")?.lastTransitionTime);
   if (ageMs > mountFailureMsMax || ageMs >= readyForMs || !context.isOverdue(failure.firstTimestamp)) return undefined;
   return { code: "PodVolumeStale", since: failure.firstTimestamp, detail: failure.message };
@@ -244,7 +250,7 @@ function isKeptDown(pod: Pod): boolean {
   const { containerStatuses = [] } = pod.status ?? {};
   const isDown = ({ name, state, restartCount: restarts }: ContainerStatus) => {
     const { exitCode, reason } = state?.terminated ?? {};
-    return exitCode !== undefined && staysDown(containerOptionsOf(pod, name), { exitCode, reason, restarts });
+    return exitCode !== undefined && preventsRestart(containerOptionsOf(pod, name), { exitCode, reason, restarts });
   };
   return containerStatuses.length > 0 && containerStatuses.every(isDown);
 }
@@ -329,7 +335,7 @@ function backOffsSince({ metadata }: Pod, container: string, context: RuleContex
     .filter(
       ({ reason, involvedObject }) => reason === "BackOff" && involvedObject?.fieldPath?.endsWith(`{${container}}`),
     )
-    .filter((event) => context.ageMs(lastSeen(event)) < backOffMsMax + recentMs)
+    .filter((event) => context.ageMs(eventLastSeen(event)) < backOffMsMax + recentMs)
     .map(({ firstTimestamp, eventTime }) => firstTimestamp ?? eventTime);
 }
 

@@ -1,6 +1,6 @@
 /** Rules for PersistentVolumeClaims, released volumes and objects that are stuck terminating. */
-import { isLocalVolume, type KubeObject, localNodeOf } from "#api/index.ts";
-import { type CoreState, described, type RuleContext } from "#api/problems/index.ts";
+import { isLocalVolume, type KubeObject, localVolumeNodeOf } from "#api/index.ts";
+import { type CoreState, withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
 import type { Namespace } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 
@@ -18,7 +18,7 @@ export function* claimProblems(
   context: RuleContext,
 ): Iterable<HealthFinding> {
   for (const { metadata, spec, status } of persistentVolumeClaims) {
-    const claim = described("PersistentVolumeClaim", metadata);
+    const claim = withDescribeCommand("PersistentVolumeClaim", metadata);
     if (status?.phase === "Lost") {
       yield { code: "ClaimLost", ...claim, parameters: { volume: spec?.volumeName ?? "" } };
     }
@@ -44,8 +44,14 @@ export function* releasedVolumeProblems(
     // Events for cluster-scoped objects are in `default`.
     const event = context.warningOf({ ...metadata, namespace: "default" });
     if (event?.reason !== "VolumeFailedDelete" || !context.isOverdue(since)) continue;
-    const node = isLocalVolume(volume) ? localNodeOf(volume) : undefined;
-    yield { code: "VolumeNotDeleted", ...described("PersistentVolume", metadata), node, since, detail: event.message };
+    const node = isLocalVolume(volume) ? localVolumeNodeOf(volume) : undefined;
+    yield {
+      code: "VolumeNotDeleted",
+      ...withDescribeCommand("PersistentVolume", metadata),
+      node,
+      since,
+      detail: event.message,
+    };
   }
 }
 
@@ -71,7 +77,7 @@ export function* deletionProblems(state: CoreState, context: RuleContext): Itera
       const blockers = (status?.conditions ?? []).filter((each) => each.status === "True");
       yield {
         code: "StuckTerminating",
-        ...described(kind, object.metadata),
+        ...withDescribeCommand(kind, object.metadata),
         since,
         parameters: { finalizers: [...finalizers, ...(spec?.finalizers ?? [])].join(", ") },
         detail: blockers.map(({ message }) => message).join("; ") || undefined,

@@ -1,6 +1,6 @@
 /** Admission webhooks that cannot be called, and so block requests. Webhooks with a URL are not checked. */
 import { findCondition, isConditionTrue } from "#api/index.ts";
-import { type CoreState, objectOf, type RuleContext } from "#api/problems/index.ts";
+import { type CoreState, problemObjectOf, type RuleContext } from "#api/problems/index.ts";
 import type { HealthFinding } from "../definitions.ts";
 
 export function* webhookProblems(state: CoreState, context: RuleContext): Iterable<HealthFinding> {
@@ -18,7 +18,7 @@ export function* webhookProblems(state: CoreState, context: RuleContext): Iterab
       if (blocking === undefined) continue;
       const { namespace, name } = blocking.clientConfig.service!;
       const parameters = { webhook: blocking.name, service: `${namespace}/${name}`, resource: kind.toLowerCase() };
-      yield { code: "WebhookUnavailable", object: objectOf(kind, metadata), parameters };
+      yield { code: "WebhookUnavailable", object: problemObjectOf(kind, metadata), parameters };
     }
   }
 }

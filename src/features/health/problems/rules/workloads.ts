@@ -1,10 +1,10 @@
 /** Rules for workload problems that are not visible in their pods. */
 import { controllerOf, findCondition } from "#api/index.ts";
 import {
-  commandFor,
+  agentCommandFor,
   type CoreState,
-  described,
-  objectOf,
+  withDescribeCommand,
+  problemObjectOf,
   type ProblemObject,
   type RuleContext,
 } from "#api/problems/index.ts";
@@ -17,14 +17,14 @@ import type { HealthFinding } from "../definitions.ts";
  * A Deployment reports rejected pods in a condition. The other workload kinds report them only in an Event, which
  * remains after the cause is fixed.
  */
-export function* creationProblems(state: CoreState, context: RuleContext): Iterable<HealthFinding> {
+export function* podCreationProblems(state: CoreState, context: RuleContext): Iterable<HealthFinding> {
   const { deployments = [], statefulSets = [], daemonSets = [], jobs = [] } = state;
   for (const { metadata, status } of deployments) {
     const failure = findCondition(status?.conditions, "ReplicaFailure");
     if (failure?.status !== "True") continue;
     const { lastTransitionTime: since, message: detail } = failure;
     const severity = status?.availableReplicas ? "warning" : "critical";
-    yield { code: "PodsNotCreated", severity, ...described("Deployment", metadata), since, detail };
+    yield { code: "PodsNotCreated", severity, ...withDescribeCommand("Deployment", metadata), since, detail };
   }
   const refused = (kind: string, metadata: ObjectMeta, present: number, wanted: number): HealthFinding[] => {
     const event = context.warningOf(metadata);
@@ -32,7 +32,7 @@ export function* creationProblems(state: CoreState, context: RuleContext): Itera
     const since = event.firstTimestamp ?? event.eventTime;
     const detail = event.message;
     const severity = present > 0 ? "warning" : "critical";
-    return [{ code: "PodsNotCreated", severity, ...described(kind, metadata), since, detail }];
+    return [{ code: "PodsNotCreated", severity, ...withDescribeCommand(kind, metadata), since, detail }];
   };
   for (const { metadata, spec, status } of statefulSets) {
     yield* refused("StatefulSet", metadata, status?.replicas ?? 0, spec?.replicas ?? 1);
@@ -49,7 +49,7 @@ export function* rolloutProblems({ deployments = [] }: CoreState): Iterable<Heal
   for (const { metadata, spec, status } of deployments) {
     const progress = findCondition(status?.conditions, "Progressing");
     if (progress?.reason !== "ProgressDeadlineExceeded") continue;
-    const object = objectOf("Deployment", metadata);
+    const object = problemObjectOf("Deployment", metadata);
     const available = status?.availableReplicas ?? 0;
     yield {
       code: "RolloutStuck",
@@ -57,7 +57,7 @@ export function* rolloutProblems({ deployments = [] }: CoreState): Iterable<Heal
       object,
       since: progress.lastTransitionTime,
       parameters: { updated: status?.updatedReplicas ?? 0, desired: spec?.replicas ?? 1, available },
-      command: commandFor(object, `rollout undo deployment/${object.name}`),
+      command: agentCommandFor(object, `rollout undo deployment/${object.name}`),
     };
   }
 }
@@ -74,10 +74,10 @@ export function* jobProblems({ jobs = [] }: CoreState, context: RuleContext): It
   for (const job of latest.values()) {
     const { type, lastTransitionTime: since, message: detail } = endOf(job)!;
     if (type !== "Failed") continue;
-    const own = objectOf("Job", job.metadata);
+    const own = problemObjectOf("Job", job.metadata);
     const cronJob = cronJobOf(job);
     const object = cronJob === undefined ? own : { ...own, kind: "CronJob", name: cronJob };
-    const command = commandFor(own, `logs job/${own.name}`);
+    const command = agentCommandFor(own, `logs job/${own.name}`);
     yield { code: "JobFailed", object, since, detail, parameters: { job: own.name }, command };
   }
 }
@@ -87,7 +87,7 @@ export function* blockedCronJobProblems({ jobs = [] }: CoreState, context: RuleC
   for (const job of jobs) {
     const owner = controllerOf(job);
     if (owner?.kind !== "CronJob" || endOf(job) || job.metadata.deletionTimestamp) continue;
-    const own = objectOf("Job", job.metadata);
+    const own = problemObjectOf("Job", job.metadata);
     const warnings = context.warningsOf({ namespace: own.namespace, uid: owner.uid });
     if (!warnings.some(({ reason, message }) => reason === "JobStuck" && message?.endsWith(` ${own.name}`))) continue;
     yield {
@@ -95,7 +95,7 @@ export function* blockedCronJobProblems({ jobs = [] }: CoreState, context: RuleC
       object: { ...own, kind: "CronJob", name: owner.name ?? "" },
       since: job.status?.startTime,
       parameters: { job: own.name },
-      command: commandFor(own, `delete job/${own.name}`),
+      command: agentCommandFor(own, `delete job/${own.name}`),
     };
   }
 }
@@ -114,9 +114,9 @@ export function workloadOf(pod: Pod): ProblemObject {
   const { metadata } = pod;
   const { kind, name = "" } = controllerOf(pod) ?? {};
   // The owner of a static pod is its node.
-  if (kind === undefined || kind === "Node") return objectOf("Pod", metadata);
+  if (kind === undefined || kind === "Node") return problemObjectOf("Pod", metadata);
   const suffix = `-${metadata.labels?.["pod-template-hash"]}`;
   return kind === "ReplicaSet" && name.endsWith(suffix)
-    ? { ...objectOf("Deployment", metadata), name: name.slice(0, -suffix.length) }
-    : { ...objectOf(kind, metadata), name };
+    ? { ...problemObjectOf("Deployment", metadata), name: name.slice(0, -suffix.length) }
+    : { ...problemObjectOf(kind, metadata), name };
 }

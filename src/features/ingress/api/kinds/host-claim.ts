@@ -1,5 +1,11 @@
 /** The HostClaim kind, which records the namespace that owns a host name, for both Ingresses and Gateways. */
-import { defineOwnKind, described, listOf, object, text } from "#api/bundled/index.ts";
+import {
+  defineBundledKind,
+  describedString,
+  arrayProperty,
+  objectProperty,
+  stringProperty,
+} from "#api/bundled/index.ts";
 import type { KubeObject } from "#api/index.ts";
 
 /** See the schema below for field descriptions. */
@@ -11,7 +17,7 @@ export interface HostClaim extends KubeObject {
 /** Marks claims that the cluster created and will delete. All other claims were created by administrators. */
 export const automaticClaimLabel = "kubun.dev/auto-created";
 
-export const { reference: hostClaims, definition: hostClaimDefinition } = defineOwnKind<HostClaim>({
+export const { reference: hostClaims, definition: hostClaimDefinition } = defineBundledKind<HostClaim>({
   kind: "HostClaim",
   plural: "hostclaims",
   namespaced: false,
@@ -24,21 +30,21 @@ export const { reference: hostClaims, definition: hostClaimDefinition } = define
     { name: "Shared", type: "string", jsonPath: ".spec.sharedWith" },
     { name: "Unused", type: "date", jsonPath: ".status.unusedSinceTime" },
   ],
-  spec: object(
+  spec: objectProperty(
     {
       host: {
-        ...described("A lowercase host name, such as shop.example.com or *.example.com."),
+        ...describedString("A lowercase host name, such as shop.example.com or *.example.com."),
         pattern: "^(\\*\\.)?[a-z0-9]([-.a-z0-9]*[a-z0-9])?$",
         maxLength: 253,
       },
-      namespace: described("The namespace whose Ingresses and routes serve the host."),
+      namespace: describedString("The namespace whose Ingresses and routes serve the host."),
       sharedWith: {
-        ...listOf(text),
+        ...arrayProperty(stringProperty),
         description: 'Other namespaces that may serve the host. "*" allows all.',
         maxItems: 1_000,
       },
     },
     ["host", "namespace"],
   ),
-  status: object({ unusedSinceTime: described("The time since which no object has used the host.") }),
+  status: objectProperty({ unusedSinceTime: describedString("The time since which no object has used the host.") }),
 });

@@ -2,7 +2,13 @@
  * The RouteReport kind, which reports how the HTTP proxy handles an Ingress, a Gateway or a route. It exists because an
  * Ingress has no status conditions.
  */
-import { defineOwnKind, described, listOf, object, text } from "#api/bundled/index.ts";
+import {
+  defineBundledKind,
+  describedString,
+  arrayProperty,
+  objectProperty,
+  stringProperty,
+} from "#api/bundled/index.ts";
 import type { KubeObject } from "#api/index.ts";
 
 /** See the schema below for field descriptions. */
@@ -32,7 +38,7 @@ export interface AnnotationVerdict {
   readonly message?: string | undefined;
 }
 
-export const { reference: routeReports, definition: routeReportDefinition } = defineOwnKind<RouteReport>({
+export const { reference: routeReports, definition: routeReportDefinition } = defineBundledKind<RouteReport>({
   kind: "RouteReport",
   plural: "routereports",
   namespaced: true,
@@ -42,20 +48,25 @@ export const { reference: routeReports, definition: routeReportDefinition } = de
     { name: "Object", type: "string", jsonPath: ".spec.name" },
     { name: "Problem", type: "string", jsonPath: ".spec.problems[0].message" },
   ],
-  spec: object(
+  spec: objectProperty(
     {
-      kind: text,
-      name: text,
+      kind: stringProperty,
+      name: stringProperty,
       problems: {
-        ...listOf(object({ reason: text, message: text, subject: text, startTime: text }, ["reason", "message"])),
+        ...arrayProperty(
+          objectProperty(
+            { reason: stringProperty, message: stringProperty, subject: stringProperty, startTime: stringProperty },
+            ["reason", "message"],
+          ),
+        ),
         description: "Problems that prevent requests from being served.",
       },
       annotations: {
-        ...listOf(
-          object({ name: text, outcome: described("honored, ignored or refused."), message: text }, [
-            "name",
-            "outcome",
-          ]),
+        ...arrayProperty(
+          objectProperty(
+            { name: stringProperty, outcome: describedString("honored, ignored or refused."), message: stringProperty },
+            ["name", "outcome"],
+          ),
         ),
         description: "The outcome of each annotation that targets an HTTP proxy.",
       },

@@ -2,11 +2,11 @@
 import type { Ingress } from "#api/types/networking.v1.ts";
 
 /** Name suffix of the Secrets that hold automatically issued certificates. */
-export const automaticSuffix = "-kubun-tls";
+export const autoTlsSecretSuffix = "-kubun-tls";
 
 /** Returns the Secret name for a host that has no user-provided certificate. */
 export const secretForHost = (host: string): string =>
-  `${host.startsWith("*.") ? `${host.slice(2)}-wildcard` : host}${automaticSuffix}`;
+  `${host.startsWith("*.") ? `${host.slice(2)}-wildcard` : host}${autoTlsSecretSuffix}`;
 
 export interface SecretForHosts {
   readonly hosts: readonly string[];
@@ -16,7 +16,7 @@ export interface SecretForHosts {
 }
 
 /** `moreHosts` are treated like the hosts in the rules. */
-export function secretsOf({ spec }: Ingress, moreHosts: readonly string[]): readonly SecretForHosts[] {
+export function tlsSecretsOf({ spec }: Ingress, moreHosts: readonly string[]): readonly SecretForHosts[] {
   const hostsOfRules = [...new Set([...(spec?.rules ?? []).map(({ host = "" }) => host.toLowerCase()), ...moreHosts])];
   const named = (spec?.tls ?? []).map(({ hosts, secretName }) => ({
     hosts: hosts?.length ? hosts.map((host) => host.toLowerCase()) : hostsOfRules,

@@ -33,12 +33,13 @@ export class HostOwners {
   readonly #trusted = new Map<string, Set<string>>();
 
   constructor(claims: Iterable<HostClaim>, uses: readonly HostUse[]) {
-    const byRank = (a: HostClaim, b: HostClaim) => Number(isAutomatic(a)) - Number(isAutomatic(b)) || byAge(a, b);
+    const byRank = (a: HostClaim, b: HostClaim) =>
+      Number(isAutoCreatedClaim(a)) - Number(isAutoCreatedClaim(b)) || byAge(a, b);
     for (const claim of claims) {
       const { host, namespace, sharedWith = [] } = claim.spec;
       const other = this.#owners.get(host)?.claim;
       if (other && byRank(other, claim) < 0) continue;
-      this.#owners.set(host, { host, namespace, sharedWith, claim, isReserved: !isAutomatic(claim) });
+      this.#owners.set(host, { host, namespace, sharedWith, claim, isReserved: !isAutoCreatedClaim(claim) });
     }
     const order = ({ since, namespace }: HostUse): string => `${since} ${namespace}`;
     const unowned = uses.filter(({ host }) => host !== "" && !this.#owners.has(host));
@@ -101,17 +102,18 @@ export class HostOwners {
 
   /** Returns the owners of the wildcards that cover the host, nearest first. */
   #above(host: string): readonly HostOwner[] {
-    return domainsOf(host).flatMap((domain) => this.#owners.get(`*${domain}`) ?? []);
+    return parentDomainsOf(host).flatMap((domain) => this.#owners.get(`*${domain}`) ?? []);
   }
 }
 
-export const isAutomatic = ({ metadata }: HostClaim): boolean => metadata.labels?.[automaticClaimLabel] !== undefined;
+export const isAutoCreatedClaim = ({ metadata }: HostClaim): boolean =>
+  metadata.labels?.[automaticClaimLabel] !== undefined;
 
 const admits = ({ namespace: owner, sharedWith }: HostOwner, namespace: string): boolean =>
   owner === namespace || sharedWith.includes(namespace) || sharedWith.includes("*");
 
 /** Turns `a.b.c` into `.b.c` and `.c`. */
-export function domainsOf(host: string): readonly string[] {
+export function parentDomainsOf(host: string): readonly string[] {
   const domains: string[] = [];
   for (let dot = host.indexOf("."); dot >= 0; dot = host.indexOf(".", dot + 1)) domains.push(host.slice(dot));
   return domains;
@@ -120,5 +122,5 @@ export function domainsOf(host: string): readonly string[] {
 /** Turns `a.example.com` into `*.example.com`. */
 export const wildcardOf = (host: string): string => `*${host.slice(Math.max(host.indexOf("."), 0))}`;
 
-export const conflictMessage = (host: string, { namespace }: HostOwner): string =>
+export const hostConflictMessage = (host: string, { namespace }: HostOwner): string =>
   `the host ${host} belongs to the namespace ${namespace}`;

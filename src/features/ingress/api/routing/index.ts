@@ -4,62 +4,62 @@ export { nginxPrefix, routeAnnotations } from "./annotations/tables.ts";
 export {
   type PlannedCondition,
   plannedCondition,
-  gatewayController,
+  gatewayControllerName,
   type GatewayFacts,
   type GatewayObjects,
-  isPresentOnlyIfTrue,
-  isProblem,
-  isReferenceOf,
+  isNegativePolarity,
+  isProblemCondition,
+  isReferencedByGateway,
   isServedGateway,
   referencesOfGateway,
   referencesOfPolicy,
-  routesOf,
+  gatewayRoutesOf,
 } from "./gateway/facts.ts";
 export { type HostUseFacts, hostUsesOfRoutes } from "./gateway/host-uses.ts";
 export type { GatewayPlan } from "./gateway/plan.ts";
 export {
   addressRequestsOf,
-  ownEndpoints,
-  ownService,
-  ownServiceOf,
-  type ServiceRequest,
+  gatewayEndpointSlice,
+  newGatewayService,
+  findGatewayService,
+  type GatewayServiceRequest,
 } from "./gateway/own-address.ts";
 export {
-  conflictMessage,
-  domainsOf,
+  hostConflictMessage,
+  parentDomainsOf,
   type HostOwner,
   HostOwners,
   type HostUse,
-  isAutomatic,
+  isAutoCreatedClaim,
   wildcardOf,
 } from "./hosts.ts";
 export { keyOfOwner } from "./ingress/plan.ts";
 export { hostUsesOf, referencesOfIngress } from "./ingress/rules.ts";
-export { TooMuchWorkError } from "./pattern.ts";
+export { MatchBudgetError } from "./pattern.ts";
 export { IncrementalPlanner, planRouting, type RoutingPlan } from "./plan.ts";
 export { probeHost } from "./probe-host.ts";
 export {
-  type Data,
-  dataOf,
+  type DecodedData,
+  decodedDataOf,
   nameOfReference,
-  problemOfData,
-  referencesOf,
+  validateReferencedData,
+  routeDataReferencesOf,
   schemeOfHash,
-  usersOf,
+  basicAuthUsersOf,
 } from "./references.ts";
 export type * from "./route.ts";
 export {
   challengeAnnotation,
-  classNameOf,
-  ingressController,
-  isServed,
+  ingressClassNameOf,
+  ingressControllerName,
+  isServedIngress,
   type ProxySettings,
-  readSettings,
+  readProxySettings,
   servedIngresses,
-  settingsOf,
+  proxySettingsOf,
   thumbprintAnnotation,
 } from "./settings.ts";
 export { type RoutingInformers, RoutingSource } from "./source.ts";
 export { type RoutedRequest, RouteTable } from "./table.ts";
-export { expandTemplate, type Template, type Variable } from "./template.ts";
+export { expandTemplate, type NginxTemplate, type NginxVariable } from "./template.ts";
 export { memoizeByObject } from "./reuse.ts";

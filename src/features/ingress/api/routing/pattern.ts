@@ -2,7 +2,7 @@
  * Regular expressions in routes, in RE2 syntax. Matching time is proportional to text length × expression size. Both
  * are limited, because all tenants share the proxy. Pure.
  */
-import { Budget, patternCost, PatternError, Regex } from "#api/cel/index.ts";
+import { CostBudget, patternCost, PatternError, Regex } from "#api/cel/index.ts";
 
 /** Allows about 500 instructions; `[0-9a-f]{32}` has 32. */
 const costMax = 5_000;
@@ -12,19 +12,19 @@ const costOfObjectMax = 50_000;
 const workMax = 200_000;
 
 /** The request is too long for the expressions that it must be matched against. */
-export class TooMuchWorkError extends Error {
-  override readonly name = "TooMuchWorkError";
+export class MatchBudgetError extends Error {
+  override readonly name = "MatchBudgetError";
 }
 
 /** Matching work done so far for one request. */
-export interface Work {
+export interface MatchCost {
   done: number;
 }
 
 /** What an expression must match: the `whole` text, its `start` (case-insensitively), or any `part`. */
-export type Extent = "whole" | "start" | "part";
+export type MatchAnchoring = "whole" | "start" | "part";
 
-export class Pattern {
+export class RouteRegex {
   /** Compilation cost, which also approximates memory use. */
   readonly cost: number;
   readonly #regex: Regex;
@@ -36,24 +36,24 @@ export class Pattern {
   readonly #isLiteral: boolean;
 
   /** Throws PatternError. */
-  constructor(text: string, extent: Extent = "whole") {
+  constructor(text: string, extent: MatchAnchoring = "whole") {
     this.cost = patternCost(text);
     if (this.cost > costMax) throw new PatternError(`the regular expression is too large: ${text}`);
     // Compile the text without the wrapper first, because `a)|(b` would become valid inside parentheses.
     void new Regex(text);
     // Use (?s), so that a client cannot bypass `.*` with a line break in the path.
     this.#regex = new Regex({ whole: `(?s)^(?:${text})$`, start: `(?is)^${text}`, part: text }[extent]);
-    this.#start = extent === "part" ? "" : literalStartOf(text).toLowerCase();
+    this.#start = extent === "part" ? "" : literalPrefixOf(text).toLowerCase();
     this.#isLiteral = extent === "start" && this.#start.length === text.length;
   }
 
-  /** Throws TooMuchWorkError. */
-  matches(text: string, work: Work): boolean {
+  /** Throws MatchBudgetError. */
+  matches(text: string, work: MatchCost): boolean {
     if (text.slice(0, this.#start.length).toLowerCase() !== this.#start) return false;
     if (this.#isLiteral) return true;
     work.done += this.#regex.size * text.length;
-    if (work.done > workMax) throw new TooMuchWorkError();
-    return this.#regex.test(text, new Budget(Infinity));
+    if (work.done > workMax) throw new MatchBudgetError();
+    return this.#regex.test(text, new CostBudget(Infinity));
   }
 
   /** Returns the match followed by its capture groups. Call it only after `matches` succeeds, which bounds the work. */
@@ -63,7 +63,7 @@ export class Pattern {
 }
 
 /** Returns the literal prefix of every match. The expression does not have to be valid. */
-export function literalStartOf(text: string): string {
+export function literalPrefixOf(text: string): string {
   if (hasAlternativeAtTop(text)) return "";
   const [start = ""] = /^[\w/~:@!&',;=%-]*/.exec(text) ?? [];
   return /^[?*{]/.test(text.slice(start.length)) ? start.slice(0, -1) : start;
@@ -84,10 +84,10 @@ function hasAlternativeAtTop(text: string): boolean {
  * Returns a compiler for one object's expressions. The compiler throws PatternError if an expression is invalid or if
  * the total cost is too high.
  */
-export function patternCompiler(): (text: string, extent?: Extent) => Pattern {
+export function patternCompiler(): (text: string, extent?: MatchAnchoring) => RouteRegex {
   let cost = 0;
   return (text, extent) => {
-    const pattern = cost > costOfObjectMax ? undefined : new Pattern(text, extent);
+    const pattern = cost > costOfObjectMax ? undefined : new RouteRegex(text, extent);
     cost += pattern?.cost ?? 0;
     if (pattern === undefined || cost > costOfObjectMax)
       throw new PatternError("so many regular expressions in one object");

@@ -8,7 +8,7 @@ import { type GatewayPlan, GatewayPlanner } from "./gateway/plan.ts";
 import { HostOwners, type HostUse } from "./hosts.ts";
 import { planIngresses } from "./ingress/plan.ts";
 import { hostUsesOf } from "./ingress/rules.ts";
-import { areIdentical, Lookups } from "./reuse.ts";
+import { areIdentical, RecordedLookups } from "./reuse.ts";
 import type { DataReference, Routes } from "./route.ts";
 
 export interface RoutingPlan {
@@ -69,10 +69,10 @@ const objectsOf = (facts: GatewayFacts): readonly unknown[] => [
 ];
 
 class FactLookups {
-  readonly #services = new Lookups<string, Service | undefined>();
-  readonly #portUsers = new Lookups<number, string | undefined>();
-  readonly #sharedPorts = new Lookups<number, boolean>();
-  readonly #dataProblems = new Lookups<DataReference, string | undefined>();
+  readonly #services = new RecordedLookups<string, Service | undefined>();
+  readonly #portUsers = new RecordedLookups<number, string | undefined>();
+  readonly #sharedPorts = new RecordedLookups<number, boolean>();
+  readonly #dataProblems = new RecordedLookups<DataReference, string | undefined>();
 
   record(facts: GatewayFacts): GatewayFacts {
     return {

@@ -3,9 +3,9 @@ import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
 import type { BackendTls, DataReference, Route } from "./route.ts";
 
 /** The decoded entries of a Secret or a ConfigMap. */
-export type Data = Readonly<Record<string, string>>;
+export type DecodedData = Readonly<Record<string, string>>;
 
-export function dataOf(kind: DataReference["kind"], { data = {} }: Secret | ConfigMap): Data {
+export function decodedDataOf(kind: DataReference["kind"], { data = {} }: Secret | ConfigMap): DecodedData {
   if (kind === "ConfigMap") return data;
   const decode = (text: string): string => new TextDecoder().decode(Uint8Array.fromBase64(text));
   return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, decode(value)]));
@@ -16,7 +16,11 @@ export const nameOfReference = ({ kind, namespace, name }: Omit<DataReference, "
   `${kind} ${namespace}/${name}`;
 
 /** Returns a route's references. The route is not served while any of them is missing or invalid. */
-export function referencesOf({ filters = {}, backends, canary }: Pick<Route, "filters" | "backends" | "canary">) {
+export function routeDataReferencesOf({
+  filters = {},
+  backends,
+  canary,
+}: Pick<Route, "filters" | "backends" | "canary">) {
   const { clientCertificates, access, responseHeadersFrom, mirrors = [] } = filters;
   const all = [...backends, ...mirrors, ...(canary ? [canary.backend] : [])];
   return [
@@ -32,7 +36,7 @@ export const referencesOfTls = ({ authorities = [], clientCertificate }: Backend
   clientCertificate ? [...authorities, clientCertificate] : authorities;
 
 /** Returns why the data is invalid for this use, or undefined. Keys and certificates are not parsed. */
-export function problemOfData(use: DataReference["use"], data: Data | undefined): string | undefined {
+export function validateReferencedData(use: DataReference["use"], data: DecodedData | undefined): string | undefined {
   if (data === undefined) return "it does not exist";
   switch (use) {
     case "certificate":
@@ -45,7 +49,7 @@ export function problemOfData(use: DataReference["use"], data: Data | undefined)
     }
     case "userFile":
     case "userMap": {
-      const users = usersOf(use, data);
+      const users = basicAuthUsersOf(use, data);
       if (users.size === 0)
         return use === "userFile" ? 'it has no entry "auth" with lines like USER:HASH' : "it is empty";
       const [name] = users.entries().find(([, hash]) => schemeOfHash(hash) === undefined) ?? [];
@@ -60,7 +64,7 @@ export function problemOfData(use: DataReference["use"], data: Data | undefined)
 const isHeader = (name: string, value: string): boolean => /^[\w-]+$/.test(name) && /^[\t -~]*$/.test(value);
 
 /** Returns each user's password hash. A `userFile` is in Apache's htpasswd format. */
-export function usersOf(use: DataReference["use"], data: Data): ReadonlyMap<string, string> {
+export function basicAuthUsersOf(use: DataReference["use"], data: DecodedData): ReadonlyMap<string, string> {
   if (use === "userMap") return new Map(Object.entries(data).map(([name, hash]) => [name, hash.trim()]));
   const lines = (data["auth"] ?? "").split("\n").map((line) => line.trim().split(":"));
   // If a user appears more than once, the first line wins.

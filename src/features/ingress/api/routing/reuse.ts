@@ -4,7 +4,7 @@ export const areIdentical = (a: readonly unknown[], b: readonly unknown[]): bool
   a.length === b.length && a.every((each, index) => each === b[index]);
 
 /** The answers that a computation received from a lookup function. */
-export class Lookups<Key, Value> {
+export class RecordedLookups<Key, Value> {
   readonly #answers = new Map<Key, Value>();
 
   /** Returns a function that calls `lookUp` and records the answer. */

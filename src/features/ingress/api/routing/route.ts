@@ -1,8 +1,8 @@
 /** The common route model. Ingress annotations and Gateway API filters and policies are all translated into it. */
 import type { Cidr, Rate } from "#lib/base/index.ts";
 import type { SecretForHosts } from "./certificates.ts";
-import type { Pattern } from "./pattern.ts";
-import type { Template } from "./template.ts";
+import type { RouteRegex } from "./pattern.ts";
+import type { NginxTemplate } from "./template.ts";
 
 /** What the HTTP proxy does with a matching request, regardless of which kind of object defined it. */
 export interface Route {
@@ -45,14 +45,14 @@ export type PathMatch =
    * A `pattern` takes precedence over all prefixes. A `startPattern` is ranked among the prefixes by length, as in
    * ingress-nginx.
    */
-  | { readonly type: "pattern" | "startPattern"; readonly value: string; readonly pattern: Pattern };
+  | { readonly type: "pattern" | "startPattern"; readonly value: string; readonly pattern: RouteRegex };
 
 /** A header, with a lowercase name, or a query parameter. */
 export interface ValueMatch {
   readonly name: string;
   readonly value: string;
   /** Set if `value` is a regular expression. */
-  readonly pattern?: Pattern;
+  readonly pattern?: RouteRegex;
 }
 
 export interface RouteBackend {
@@ -91,7 +91,8 @@ export interface Canary {
   readonly backend: WeightedBackend;
   /** Without `value` or `pattern`, the header values `always` and `never` decide, as they do for the cookie. */
   readonly header?:
-    { readonly name: string; readonly value?: string | undefined; readonly pattern?: Pattern | undefined } | undefined;
+    | { readonly name: string; readonly value?: string | undefined; readonly pattern?: RouteRegex | undefined }
+    | undefined;
   readonly cookie?: string | undefined;
   /** Share of the requests, from 0 to 1. */
   readonly fraction: number;
@@ -108,7 +109,7 @@ export interface RouteFilters {
   /** Responds with a redirect instead of forwarding the request. */
   readonly redirect?: Redirect | undefined;
   readonly limits?: RequestLimits | undefined;
-  readonly access?: Access | undefined;
+  readonly access?: AccessPolicy | undefined;
   readonly rewrite?: { readonly host?: string | undefined; readonly path?: PathChange | undefined } | undefined;
   /** Adds ingress-nginx's extra request headers, and drops headers with an underscore in their name. */
   readonly hasNginxHeaders?: boolean | undefined;
@@ -117,8 +118,8 @@ export interface RouteFilters {
   readonly mirrors?: readonly Mirror[] | undefined;
   readonly affinity?: CookieAffinity | undefined;
   /** Requests with the same expanded key go to the same endpoint. */
-  readonly hashKey?: Template | undefined;
-  readonly timeouts?: Timeouts | undefined;
+  readonly hashKey?: NginxTemplate | undefined;
+  readonly timeouts?: RouteTimeouts | undefined;
   readonly responseHeaders?: HeaderChange | undefined;
   /** ConfigMap whose entries are added as response headers. */
   readonly responseHeadersFrom?: DataReference | undefined;
@@ -146,7 +147,7 @@ export interface ClientCertificates {
    */
   readonly mode: "required" | "handshake" | "optional" | "unverified";
   /** Must match part of the subject, formatted as in RFC 4514. */
-  readonly subject?: Pattern | undefined;
+  readonly subject?: RouteRegex | undefined;
   /** Rejected clients are redirected to this URL. */
   readonly errorPage?: string | undefined;
   /** Sends the whole certificate to the backend, in addition to its subject and issuer. */
@@ -177,7 +178,7 @@ export interface RequestLimits {
   readonly exempt?: readonly Cidr[] | undefined;
 }
 
-export interface Access {
+export interface AccessPolicy {
   readonly deny?: readonly Cidr[] | undefined;
   readonly allow?: readonly Cidr[] | undefined;
   readonly basicAuth?: { readonly users: DataReference; readonly realm: string } | undefined;
@@ -190,12 +191,12 @@ export interface Access {
  * Delegates authentication to another service through a subrequest: 2xx allows the request, and 401 or 403 denies it.
  */
 export interface ForwardAuth {
-  readonly url: Template;
+  readonly url: NginxTemplate;
   readonly method: string;
   /** The client is redirected to this URL after a 401. */
-  readonly signIn?: Template | undefined;
+  readonly signIn?: NginxTemplate | undefined;
   /** Sent to the auth service as X-Auth-Request-Redirect. */
-  readonly returnTo: Template;
+  readonly returnTo: NginxTemplate;
   /** ConfigMap whose entries are added as headers to the auth subrequest. */
   readonly requestHeadersFrom?: DataReference | undefined;
   /**
@@ -217,7 +218,7 @@ export interface CookieAffinity {
   readonly isSecure?: boolean | undefined;
 }
 
-export interface Timeouts {
+export interface RouteTimeouts {
   readonly connectMs?: number | undefined;
   /** Measured from the last byte of the request to the response headers. */
   readonly responseMs?: number | undefined;
@@ -230,9 +231,9 @@ export interface Timeouts {
 /** Each pair holds a string that the backend sends, and its replacement for the client. */
 export interface ResponseReplacements {
   /** Applies to the start of Location and of the URL in Refresh. */
-  readonly location?: readonly [string, Template] | undefined;
-  readonly cookieDomain?: readonly [string, Template] | undefined;
-  readonly cookiePath?: readonly [string, Template] | undefined;
+  readonly location?: readonly [string, NginxTemplate] | undefined;
+  readonly cookieDomain?: readonly [string, NginxTemplate] | undefined;
+  readonly cookiePath?: readonly [string, NginxTemplate] | undefined;
 }
 
 /** Header names are lowercase. */
@@ -246,13 +247,13 @@ export type PathChange =
   /** `prefix` replaces the part of the path that the route matched. */
   | { readonly type: "full" | "prefix"; readonly value: string }
   /** The template can use the route's capture groups, and can include a query. */
-  | { readonly type: "template"; readonly template: Template };
+  | { readonly type: "template"; readonly template: NginxTemplate };
 
 /** Omitted fields keep the request's values. */
 export interface Redirect {
   readonly status: number;
   /** Overrides all of the following fields. */
-  readonly location?: Template | undefined;
+  readonly location?: NginxTemplate | undefined;
   readonly scheme?: string | undefined;
   readonly host?: string | undefined;
   readonly port?: number | undefined;

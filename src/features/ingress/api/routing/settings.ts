@@ -1,5 +1,5 @@
 /** Cluster-wide HTTP proxy settings, which are annotations on the IngressClass `kubun`. Pure. */
-import { ownClassName } from "#api/kubun/index.ts";
+import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import type { Cidr } from "#lib/base/index.ts";
 import type { AnnotationVerdict } from "../kinds/route-report.ts";
@@ -8,7 +8,7 @@ import { classAnnotations } from "./annotations/tables.ts";
 import * as values from "./annotations/values.ts";
 
 /** `spec.controller` of the IngressClasses that kubun serves. */
-export const ingressController = "kubun.dev/ingress";
+export const ingressControllerName = "kubun.dev/ingress";
 /** IngressClass annotation with the ACME account thumbprint, which nodes need to answer challenges. */
 export const thumbprintAnnotation = "kubun.dev/acme-thumbprint";
 /** IngressClass annotation with `HOST=TOKEN`, set while an ACME server validates a host with TLS-ALPN-01. */
@@ -31,20 +31,20 @@ export interface ProxySettings {
   readonly verdicts: readonly AnnotationVerdict[];
 }
 
-export interface Classes {
+export interface IngressClassLister {
   get(name: string): IngressClass | undefined;
 }
 
 const known = new WeakMap<IngressClass, ProxySettings>();
 const noClass: IngressClass = { metadata: {} };
 
-export function settingsOf(classes: Classes): ProxySettings {
-  const own = classes.get(ownClassName) ?? noClass;
-  if (!known.has(own)) known.set(own, readSettings(own));
+export function proxySettingsOf(classes: IngressClassLister): ProxySettings {
+  const own = classes.get(builtInIngressClassName) ?? noClass;
+  if (!known.has(own)) known.set(own, readProxySettings(own));
   return known.get(own)!;
 }
 
-export function readSettings({ metadata }: IngressClass): ProxySettings {
+export function readProxySettings({ metadata }: IngressClass): ProxySettings {
   const given = new AnnotationReader(metadata, classAnnotations);
   for (const name of ["acme-email", "acme-server", "acme-thumbprint", "acme-tls-challenge"] as const) {
     given.own(name, values.text);
@@ -62,19 +62,25 @@ export function readSettings({ metadata }: IngressClass): ProxySettings {
 }
 
 /** Falls back to the legacy class annotation. */
-export const classNameOf = ({ metadata, spec }: Ingress): string | undefined =>
+export const ingressClassNameOf = ({ metadata, spec }: Ingress): string | undefined =>
   spec?.ingressClassName ?? metadata.annotations?.["kubernetes.io/ingress.class"];
 
-export function isServed(ingress: Ingress, classes: Classes): boolean {
-  const name = classNameOf(ingress);
+export function isServedIngress(ingress: Ingress, classes: IngressClassLister): boolean {
+  const name = ingressClassNameOf(ingress);
   if (name === undefined) return false;
-  return classes.get(name)?.spec?.controller === ingressController || settingsOf(classes).otherClasses.includes(name);
+  return (
+    classes.get(name)?.spec?.controller === ingressControllerName ||
+    proxySettingsOf(classes).otherClasses.includes(name)
+  );
 }
 
-export function servedIngresses(ingresses: { list(): Iterable<Ingress> }, classes: Classes): readonly Ingress[] {
+export function servedIngresses(
+  ingresses: { list(): Iterable<Ingress> },
+  classes: IngressClassLister,
+): readonly Ingress[] {
   const byClass = new Map<string | undefined, boolean>();
   return [...ingresses.list()].filter((each) => {
-    const name = classNameOf(each);
-    return byClass.get(name) ?? byClass.getOrInsert(name, isServed(each, classes));
+    const name = ingressClassNameOf(each);
+    return byClass.get(name) ?? byClass.getOrInsert(name, isServedIngress(each, classes));
   });
 }

@@ -4,7 +4,7 @@ import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import type { HostClaim } from "../kinds/host-claim.ts";
-import { ingressController } from "./settings.ts";
+import { ingressControllerName } from "./settings.ts";
 import { RoutingSource } from "./source.ts";
 
 function createSource() {
@@ -19,7 +19,7 @@ function createSource() {
 /** Returns how many calls a thousand changes cause by 179 ms and by 180 ms after a plan that took 20 ms. */
 async function callsAfterPlanOf(hosts: number): Promise<readonly number[]> {
   const { world, ingresses, classes, source } = createSource();
-  classes.put({ metadata: { name: "kubun" }, spec: { controller: ingressController } });
+  classes.put({ metadata: { name: "kubun" }, spec: { controller: ingressControllerName } });
   const backend = { service: { name: "web", port: { number: 80 } } };
   const http = { paths: [{ path: "/", pathType: "Prefix" as const, backend }] };
   const rules = Array.from({ length: hosts }, (_, index) => ({ host: `h${index}.test`, http }));

@@ -8,7 +8,7 @@ import type { GatewayInformers } from "../gateway-informers.ts";
 import type { HostClaim } from "../kinds/host-claim.ts";
 import type { GatewayFacts } from "./gateway/facts.ts";
 import { IncrementalPlanner, type RoutingPlan } from "./plan.ts";
-import { servedIngresses, settingsOf } from "./settings.ts";
+import { servedIngresses, proxySettingsOf } from "./settings.ts";
 
 export interface RoutingInformers {
   readonly ingresses: Informer<Ingress>;
@@ -23,13 +23,14 @@ export interface RoutingInformers {
  * Throttles replanning. A plan covers all objects, and thousands of objects may change one by one, so changes are
  * batched after a large plan.
  */
-export interface Pace {
+export interface ReplanThrottle {
   readonly clock: Clock;
   /** Maximum share of time spent on planning while changes keep arriving. */
   readonly share: number;
 }
 
-export interface PlanOptions extends Pick<GatewayFacts, "userOfPort">, Partial<Pick<GatewayFacts, "problemOfData">> {
+export interface RoutingPlanOptions
+  extends Pick<GatewayFacts, "userOfPort">, Partial<Pick<GatewayFacts, "problemOfData">> {
   /** The nodes' HTTP and HTTPS ports. */
   readonly ports: readonly number[];
 }
@@ -48,12 +49,12 @@ export class RoutingSource {
   /** Keys of the Services looked up since the last plan started. Changes to other Services are ignored. */
   readonly #usedServices = new Set<string>();
 
-  readonly #pace: Pace;
+  readonly #pace: ReplanThrottle;
   readonly #planner: IncrementalPlanner;
   #restsUntilMs = 0;
   #isLarge = false;
 
-  constructor(informers: RoutingInformers, pace: Pace, planner = new IncrementalPlanner()) {
+  constructor(informers: RoutingInformers, pace: ReplanThrottle, planner = new IncrementalPlanner()) {
     this.#pace = pace;
     this.#planner = planner;
     const { ingresses, classes, services, claims } = informers;
@@ -94,12 +95,12 @@ export class RoutingSource {
   }
 
   /** If `problemOfData` is absent, all Secrets and ConfigMaps are considered valid. */
-  plan({ ports, userOfPort, problemOfData = () => undefined }: PlanOptions): RoutingPlan {
+  plan({ ports, userOfPort, problemOfData = () => undefined }: RoutingPlanOptions): RoutingPlan {
     const beganMs = this.#pace.clock.monotonicMs();
     this.#usedServices.clear();
     const objects = this.informers.gateways?.objects;
     const services = { get: (key: string) => this.findService(key) };
-    const { gatewayPorts } = settingsOf(this.informers.classes);
+    const { gatewayPorts } = proxySettingsOf(this.informers.classes);
     const isSharedPort = (port: number) => ports.includes(port) || gatewayPorts.includes(port);
     const userOfLowPort = (port: number) =>
       port >= 1024 || [80, 443, ...gatewayPorts].includes(port)

@@ -1,6 +1,6 @@
 /** Matches requests to routes. Pure. */
-import { domainsOf, type HostOwners, wildcardOf } from "./hosts.ts";
-import type { Work } from "./pattern.ts";
+import { parentDomainsOf, type HostOwners, wildcardOf } from "./hosts.ts";
+import type { MatchCost } from "./pattern.ts";
 import type { PathMatch, Route, ValueMatch } from "./route.ts";
 
 export interface RoutedRequest {
@@ -32,7 +32,7 @@ export class RouteTable {
     for (const each of this.#hosts.values()) each.sort(byPrecedence);
   }
 
-  /** Throws TooMuchWorkError. */
+  /** Throws MatchBudgetError. */
   find(request: RoutedRequest): Route | undefined {
     const work = { done: 0 };
     const { host } = request;
@@ -61,7 +61,7 @@ export class RouteTable {
   #others(host: string): readonly (readonly Route[])[] {
     const owners = this.#owners;
     const ownerName = owners?.ownerOf(host)?.host;
-    return [wildcardOf(host), ...domainsOf(host).map((domain) => `**${domain}`), ""].map((name) => {
+    return [wildcardOf(host), ...parentDomainsOf(host).map((domain) => `**${domain}`), ""].map((name) => {
       const routes = this.#hosts.get(name) ?? none;
       // The routes for the name that the owner claimed were already checked when the route table was planned.
       if (ownerName === undefined || name.replace("**", "*") === ownerName) return routes;
@@ -95,7 +95,7 @@ function rankOf({ type, value }: PathMatch): number {
 
 const ranks = { exact: 0, pattern: 1, prefix: 2, start: 2, startPattern: 2, suffix: 3 };
 
-function matches({ path, method, headers, query }: Route, request: RoutedRequest, work: Work): boolean {
+function matches({ path, method, headers, query }: Route, request: RoutedRequest, work: MatchCost): boolean {
   return (
     (method === undefined || method === request.method) &&
     matchesPath(path, request.path, work) &&
@@ -104,11 +104,11 @@ function matches({ path, method, headers, query }: Route, request: RoutedRequest
   );
 }
 
-function matchesValue({ value, pattern }: ValueMatch, found: string | undefined, work: Work): boolean {
+function matchesValue({ value, pattern }: ValueMatch, found: string | undefined, work: MatchCost): boolean {
   return found !== undefined && (pattern === undefined ? found === value : pattern.matches(found, work));
 }
 
-function matchesPath(match: PathMatch, path: string, work: Work): boolean {
+function matchesPath(match: PathMatch, path: string, work: MatchCost): boolean {
   const { type, value } = match;
   if (type === "pattern" || type === "startPattern") return match.pattern.matches(path, work);
   if (type === "start") return path.startsWith(value);
@@ -127,7 +127,7 @@ function valueOf(headers: RoutedRequest["headers"], wanted: string): string | un
 }
 
 /** If a parameter is repeated, its first value is used. */
-function matchesQuery(wanted: readonly ValueMatch[], target: string, work: Work): boolean {
+function matchesQuery(wanted: readonly ValueMatch[], target: string, work: MatchCost): boolean {
   const start = target.indexOf("?");
   const parameters = new URLSearchParams(start < 0 ? "" : target.slice(start));
   return wanted.every((each) => matchesValue(each, parameters.get(each.name) ?? undefined, work));

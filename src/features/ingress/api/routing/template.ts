@@ -1,8 +1,8 @@
 /** Templates with nginx-style variables, such as `https://$host$request_uri`. Only variables are expanded. Pure. */
 
-export type Template = readonly (string | Variable)[];
+export type NginxTemplate = readonly (string | NginxVariable)[];
 
-export type Variable =
+export type NginxVariable =
   | { readonly type: "request"; readonly name: RequestVariable }
   /** Header names are lowercase. */
   | { readonly type: "header" | "cookie" | "parameter"; readonly name: string }
@@ -32,7 +32,7 @@ export type RequestVariable = (typeof requestVariables)[keyof typeof requestVari
 const prefixes = { http_: "header", cookie_: "cookie", arg_: "parameter" } as const;
 
 /** Returns undefined if the text contains an unknown variable, or a character that is not allowed in a header. */
-export function parseTemplate(text: string): Template | undefined {
+export function parseTemplate(text: string): NginxTemplate | undefined {
   if (!/^[ -~]*$/.test(text)) return undefined;
   // The parts at odd indexes are variables.
   const parts = text
@@ -41,7 +41,7 @@ export function parseTemplate(text: string): Template | undefined {
   return parts.every((part) => part !== undefined) ? parts.filter((part) => part !== "") : undefined;
 }
 
-function variableOf(name: string): Variable | undefined {
+function variableOf(name: string): NginxVariable | undefined {
   if (/^\d$/.test(name)) return { type: "group", index: Number(name) };
   if (Object.hasOwn(requestVariables, name)) {
     return { type: "request", name: requestVariables[name as keyof typeof requestVariables] };
@@ -53,7 +53,10 @@ function variableOf(name: string): Variable | undefined {
 }
 
 /** `valueOf` also receives the text expanded so far, as `before`. */
-export function expandTemplate(template: Template, valueOf: (variable: Variable, before: string) => string): string {
+export function expandTemplate(
+  template: NginxTemplate,
+  valueOf: (variable: NginxVariable, before: string) => string,
+): string {
   let text = "";
   for (const part of template) text += typeof part === "string" ? part : valueOf(part, text);
   return text;

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { listenHttp, loadTlsContext } from "#lib/http/io.ts";
 import { createChallengeCertificate } from "#lib/pki/index.ts";
-import { isAnswered } from "./challenge-check.ts";
+import { isChallengeServed } from "./challenge-check.ts";
 
 const hostname = "127.0.0.1";
 const right = { host: "a.test", token: "token", thumbprint: "print" };
@@ -10,7 +10,7 @@ const right = { host: "a.test", token: "token", thumbprint: "print" };
 const answersAt = (port: number, type: "http-01" | "tls-alpn-01") =>
   Promise.all(
     [{}, { host: "b.test" }, { token: "other" }, { thumbprint: "other" }].map((change) =>
-      isAnswered({ httpPort: port, httpsPort: port }, hostname, { type, ...right, ...change }),
+      isChallengeServed({ httpPort: port, httpsPort: port }, hostname, { type, ...right, ...change }),
     ),
   );
 

@@ -14,7 +14,11 @@ const answerMsMax = 2_000;
 const responseBytesMax = 4_096;
 
 /** Never rejects. */
-export async function isAnswered(ports: IngressPorts, address: string, probe: ChallengeRequest): Promise<boolean> {
+export async function isChallengeServed(
+  ports: IngressPorts,
+  address: string,
+  probe: ChallengeRequest,
+): Promise<boolean> {
   const { type, host, token, thumbprint } = probe;
   const proof = `${token}.${thumbprint}`;
   const signal = AbortSignal.timeout(answerMsMax);

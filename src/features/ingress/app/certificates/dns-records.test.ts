@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 import { readDnsZones } from "./acme-dns-file.ts";
-import { publishRecords, zoneOf } from "./dns-records.ts";
+import { publishTxtRecords, findDnsZone } from "./dns-records.ts";
 
 const world = createSystemWorld({ level: "error" });
 const recordOf = (value: string) => ({ name: "_acme-challenge.a.example.com", value });
@@ -40,7 +40,7 @@ function startProvider() {
 test("Cloudflare gets the record, and deletes it by its id", async () => {
   await using provider = startProvider();
   const zones = zonesWith({ cloudflare: { url: provider.url, tokenFile: "token" } });
-  await (await publishRecords(world, zones, [recordOf("v")]))[Symbol.asyncDispose]();
+  await (await publishTxtRecords(world, zones, [recordOf("v")]))[Symbol.asyncDispose]();
   expect(provider.calls).toEqual([
     "GET /zones?name=example.com",
     String.raw`POST /zones/z1/dns_records {"type":"TXT","name":"_acme-challenge.a.example.com","content":"\"v\"","ttl":60}`,
@@ -51,7 +51,7 @@ test("Cloudflare gets the record, and deletes it by its id", async () => {
 test("if a webhook rejects a record, the earlier ones are deleted and the error contains no secret", async () => {
   await using provider = startProvider();
   const zones = zonesWith({ webhook: { url: `${provider.url}/key/`, tokenFile: "token" } });
-  await expect(publishRecords(world, zones, [recordOf("v"), recordOf("bad")])).rejects.toThrow(
+  await expect(publishTxtRecords(world, zones, [recordOf("v"), recordOf("bad")])).rejects.toThrow(
     /^failed to create the record \S+ with webhook: 127\.0\.0\.1:\d+ returned 403: no$/,
   );
   const body = '{"fqdn":"_acme-challenge.a.example.com.","value":"v"}';
@@ -61,11 +61,11 @@ test("if a webhook rejects a record, the earlier ones are deleted and the error 
 test("a command gets the name and the value as arguments", async () => {
   const log = join(testFolder(), "calls");
   const zones = zonesWith({ command: ["sh", "-c", `echo "$@" >> ${log}`, "hook"] });
-  await (await publishRecords(world, zones, [recordOf("v")]))[Symbol.asyncDispose]();
+  await (await publishTxtRecords(world, zones, [recordOf("v")]))[Symbol.asyncDispose]();
   expect(readFileSync(log, "utf8")).toBe(
     ["present", "cleanup"].map((verb) => `${verb} ${recordOf("").name}. v\n`).join(""),
   );
-  await expect(publishRecords(world, zonesWith({ command: ["false"] }), [recordOf("v")])).rejects.toThrow(
+  await expect(publishTxtRecords(world, zonesWith({ command: ["false"] }), [recordOf("v")])).rejects.toThrow(
     "false exited with code 1",
   );
 });
@@ -73,7 +73,7 @@ test("a command gets the name and the value as arguments", async () => {
 test("a name belongs to the longest zone that ends at one of its labels", () => {
   const zones = zonesWith({ command: ["a"] }, { name: "Home.Example.com.", command: ["b"] });
   const names = ["*.home.example.com", "example.com", "notexample.com"];
-  expect(names.map((name) => zoneOf(zones, name)?.name)).toEqual(["home.example.com", "example.com", undefined]);
+  expect(names.map((name) => findDnsZone(zones, name)?.name)).toEqual(["home.example.com", "example.com", undefined]);
 });
 
 test.each([

@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { errorMessage, sleep, type World } from "#lib/base/index.ts";
 import { proxyOptionFor, runProgram } from "#lib/base/io.ts";
 import type { TxtRecord } from "../../acme/index.ts";
-import { encodeTxtUpdate, updateErrorOf, sized } from "../../acme/io.ts";
+import { encodeTxtUpdate, dnsUpdateErrorOf, lengthPrefixed } from "../../acme/io.ts";
 import type { DnsProvider, DnsZone } from "./acme-dns-file.ts";
 
 type Provider<Type> = Extract<DnsProvider, { type: Type }>;
@@ -14,21 +14,21 @@ const stepMsMax = 60_000;
 const detailLengthMax = 300;
 
 /** `name` is a host, a wildcard or a record name. */
-export const zoneOf = (zones: readonly DnsZone[], name: string): DnsZone | undefined =>
+export const findDnsZone = (zones: readonly DnsZone[], name: string): DnsZone | undefined =>
   zones.find((zone) => `.${name}`.endsWith(`.${zone.name}`));
 
 /**
  * Creates the records and waits for them to propagate. Disposing the result deletes the records. Every record must be
  * in one of `zones`.
  */
-export async function publishRecords(
+export async function publishTxtRecords(
   world: World,
   zones: readonly DnsZone[],
   records: readonly TxtRecord[],
 ): Promise<AsyncDisposable> {
   await using stack = new AsyncDisposableStack();
   for (const record of records) {
-    const zone = zoneOf(zones, record.name)!;
+    const zone = findDnsZone(zones, record.name)!;
     const remove = await addRecord(world, zone, record).catch((error: unknown) => {
       throw new Error(`failed to create the record ${record.name} with ${zone.provider.type}: ${errorMessage(error)}`, {
         cause: error,
@@ -41,7 +41,7 @@ export async function publishRecords(
       );
     });
   }
-  await sleep(world.clock, Math.max(0, ...records.map(({ name }) => zoneOf(zones, name)!.waitMs)));
+  await sleep(world.clock, Math.max(0, ...records.map(({ name }) => findDnsZone(zones, name)!.waitMs)));
   return stack.move();
 }
 
@@ -71,13 +71,13 @@ function update(
 ): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const message = encodeTxtUpdate({ ...change, key, id: Math.floor(random.float() * 65_536), nowMs: clock.now() });
-  const socket = connect({ host, port, timeout: stepMsMax }, () => socket.write(sized(message)));
+  const socket = connect({ host, port, timeout: stepMsMax }, () => socket.write(lengthPrefixed(message)));
   let received = Buffer.alloc(0);
   socket.on("data", (bytes: Buffer) => {
     received = Buffer.concat([received, bytes]);
     // The response code is in the 12-byte header, which follows a 2-byte length.
     if (received.length < 14) return;
-    const refusal = updateErrorOf(received.subarray(2));
+    const refusal = dnsUpdateErrorOf(received.subarray(2));
     if (refusal === undefined) resolve();
     else reject(new Error(`the name server ${host} rejected the update: ${refusal}`));
   });

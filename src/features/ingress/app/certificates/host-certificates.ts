@@ -11,15 +11,15 @@ import type {
   IssuedCertificate,
 } from "../../controllers/ingress/host-certificates.ts";
 import type { DnsZone } from "./acme-dns-file.ts";
-import { type IngressPorts, isAnswered } from "./challenge-check.ts";
-import { publishRecords, zoneOf } from "./dns-records.ts";
+import { type IngressPorts, isChallengeServed } from "./challenge-check.ts";
+import { publishTxtRecords, findDnsZone } from "./dns-records.ts";
 
 const caValidDays = 3_650;
 /** Browsers reject certificates that are valid for more than 398 days. */
 const certificateDays = 365;
 const requestMsMax = 30_000;
 
-export interface OwnNode extends IngressPorts {
+export interface LocalIngressNode extends IngressPorts {
   readonly name: string;
   /**
    * Address for clients on this machine. If `--bind` is a loopback address, the ports are not open on the InternalIP.
@@ -27,7 +27,11 @@ export interface OwnNode extends IngressPorts {
   readonly address: string;
 }
 
-export function hostCertificateIssuer(world: World, own: OwnNode, zones: readonly DnsZone[]): HostCertificateIssuer {
+export function hostCertificateIssuer(
+  world: World,
+  own: LocalIngressNode,
+  zones: readonly DnsZone[],
+): HostCertificateIssuer {
   const { clock } = world;
   return {
     createCa: () => createIngressCa(clock),
@@ -58,16 +62,16 @@ export function hostCertificateIssuer(world: World, own: OwnNode, zones: readonl
       }
     },
     dnsBlockerOf(host, namespace) {
-      const zone = zoneOf(zones, host);
+      const zone = findDnsZone(zones, host);
       if (zone === undefined)
         return `it needs DNS-01, and no zone in --acme-dns-config on the server ${own.name} covers ${host}`;
       if (!host.startsWith("*") || zone.wildcardsFor.includes(namespace)) return undefined;
       return `wildcardsFor of the zone ${zone.name} in --acme-dns-config does not include the namespace ${namespace}`;
     },
-    publish: (records) => publishRecords(world, zones, records),
+    publish: (records) => publishTxtRecords(world, zones, records),
     createAccount: async () => JSON.stringify(await createAccountKey()),
     thumbprint: (account) => thumbprintOf(accountOf(account)),
-    isAnswered: ({ name, address }, probe) => isAnswered(own, name === own.name ? own.address : address, probe),
+    isAnswered: ({ name, address }, probe) => isChallengeServed(own, name === own.name ? own.address : address, probe),
     async order(acme, account, hosts, challenge) {
       const client = createAcmeClient(clock, acme, account);
       const { key, request } = await createSigningRequest(hosts);

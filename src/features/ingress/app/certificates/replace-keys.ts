@@ -4,7 +4,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
-import { ownClassName } from "#api/kubun/index.ts";
+import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { type Clock, errorMessage } from "#lib/base/index.ts";
 import { crossSign } from "#lib/pki/index.ts";
@@ -12,13 +12,13 @@ import {
   accountSecretName,
   caSecretName,
   crossCertificateKey,
-  encode,
-  ownNamespace as namespace,
-  pairOf,
+  encodeSecretData,
+  ingressSecretNamespace as namespace,
+  certificatePairOf,
   readExternalAccount,
-  textsOf,
+  tlsSecretDataOf,
 } from "../../controllers/ingress/certificate-secrets.ts";
-import { acmeSettings, annotations } from "../../controllers/ingress/host-certificates.ts";
+import { acmeSettings, certificateAnnotations } from "../../controllers/ingress/host-certificates.ts";
 import { createAcmeClient, createIngressCa } from "./host-certificates.ts";
 
 const { secrets, ingressClasses } = resourceReferences;
@@ -26,20 +26,23 @@ const merge = { type: "merge" } as const;
 
 /** Reports whether these functions replace the Secret's keys. */
 export const isIngressSecret = ({ metadata }: Secret): boolean =>
-  metadata.annotations?.[annotations.issuer] !== undefined ||
+  metadata.annotations?.[certificateAnnotations.issuer] !== undefined ||
   (metadata.namespace === namespace && [caSecretName, accountSecretName].includes(metadata.name!));
 
 /** The old CA signs the new one, so that its clients keep working. Returns false if there is no Ingress CA. */
 export async function replaceIngressCa(client: Client, clock: Clock, rotationId: string): Promise<boolean> {
   const secret = await ifFound(client.get(secrets, { namespace, name: caSecretName }));
   if (secret === undefined) return false;
-  if (secret.metadata.annotations?.[annotations.rotation] === rotationId) return true;
-  const { cert: certificate, key } = pairOf(secret);
+  if (secret.metadata.annotations?.[certificateAnnotations.rotation] === rotationId) return true;
+  const { cert: certificate, key } = certificatePairOf(secret);
   const next = await createIngressCa(clock, rotationId);
-  const data = encode({ ...textsOf(next), [crossCertificateKey]: await crossSign({ certificate, key }, next.cert) });
+  const data = encodeSecretData({
+    ...tlsSecretDataOf(next),
+    [crossCertificateKey]: await crossSign({ certificate, key }, next.cert),
+  });
   const metadata = {
     ...secret.metadata,
-    annotations: { ...secret.metadata.annotations, [annotations.rotation]: rotationId },
+    annotations: { ...secret.metadata.annotations, [certificateAnnotations.rotation]: rotationId },
   };
   await client.update(secrets, { ...secret, metadata, data });
   return true;
@@ -48,12 +51,12 @@ export async function replaceIngressCa(client: Client, clock: Clock, rotationId:
 /** Makes every certificate that kubun has issued due for renewal, which replaces its key. */
 export async function expireHostCertificates(client: Client, rotationId: string): Promise<void> {
   for (const { metadata, data } of await listHostCertificates(client)) {
-    if (metadata.annotations![annotations.rotation] === rotationId) continue;
+    if (metadata.annotations![certificateAnnotations.rotation] === rotationId) continue;
     const marks = {
-      [annotations.rotation]: rotationId,
-      [annotations.renewAt]: expired,
+      [certificateAnnotations.rotation]: rotationId,
+      [certificateAnnotations.renewAt]: expired,
       ...(isFromAcme({ metadata }) && {
-        [annotations.replacedCertificate]: data?.["tls.crt"]?.slice(0, chainBytesMax),
+        [certificateAnnotations.replacedCertificate]: data?.["tls.crt"]?.slice(0, chainBytesMax),
       }),
     };
     const name = { namespace: metadata.namespace, name: metadata.name! };
@@ -68,13 +71,14 @@ const chainBytesMax = 16 * 1024;
 export const findExpiredCertificates = async (client: Client): Promise<readonly Secret[]> =>
   (await listHostCertificates(client)).filter(isExpired);
 
-const isExpired = ({ metadata }: Secret): boolean => metadata.annotations![annotations.renewAt] === expired;
+const isExpired = ({ metadata }: Secret): boolean => metadata.annotations![certificateAnnotations.renewAt] === expired;
 
-export const isFromAcme = ({ metadata }: Secret): boolean => metadata.annotations![annotations.issuer] === "acme";
+export const isFromAcme = ({ metadata }: Secret): boolean =>
+  metadata.annotations![certificateAnnotations.issuer] === "acme";
 
 async function listHostCertificates(client: Client): Promise<readonly Secret[]> {
   const { items } = await client.list(secrets, { fieldSelector: "type=kubernetes.io/tls" });
-  return items.filter(({ metadata }) => metadata.annotations?.[annotations.issuer] !== undefined);
+  return items.filter(({ metadata }) => metadata.annotations?.[certificateAnnotations.issuer] !== undefined);
 }
 
 /**
@@ -86,7 +90,9 @@ async function listHostCertificates(client: Client): Promise<readonly Secret[]> 
 export async function retireAcmeAccount(client: Client, clock: Clock): Promise<readonly string[]> {
   const account = await ifFound(client.get(secrets, { namespace, name: accountSecretName }));
   if (account === undefined) return [];
-  const acme = acmeSettings((await ifFound(client.get(ingressClasses, { name: ownClassName })))?.metadata ?? {});
+  const acme = acmeSettings(
+    (await ifFound(client.get(ingressClasses, { name: builtInIngressClassName })))?.metadata ?? {},
+  );
   const refusals = acme ? [] : ["deactivate the ACME account: ACME is turned off, so its server is unknown"];
   const attempt = (what: string, request: Promise<void>): Promise<unknown> =>
     request.catch((error: unknown) => refusals.push(`${what}: ${errorMessage(error)}`));
@@ -99,18 +105,23 @@ export async function retireAcmeAccount(client: Client, clock: Clock): Promise<r
     const inUse = new Set(all.map(({ data }) => leafOf(data?.["tls.crt"])?.serialNumber));
     for (const secret of all) {
       const name = { namespace: secret.metadata.namespace, name: secret.metadata.name! };
-      const replaced = leafOf(secret.metadata.annotations![annotations.replacedCertificate]);
+      const replaced = leafOf(secret.metadata.annotations![certificateAnnotations.replacedCertificate]);
       if (replaced === undefined || inUse.has(replaced.serialNumber)) continue;
       await attempt(`revoke the old certificate of ${name.namespace}/${name.name}`, server.revoke(replaced.raw));
       await ifFound(
-        client.patch(secrets, name, { metadata: { annotations: { [annotations.replacedCertificate]: null } } }, merge),
+        client.patch(
+          secrets,
+          name,
+          { metadata: { annotations: { [certificateAnnotations.replacedCertificate]: null } } },
+          merge,
+        ),
       );
     }
     await attempt("deactivate the ACME account", server.deactivate());
   }
   // Nodes answer every HTTP-01 challenge for the key with this thumbprint, also at another ACME server.
-  const patch = { metadata: { annotations: { [annotations.thumbprint]: null } } };
-  await ifFound(client.patch(ingressClasses, { name: ownClassName }, patch, merge));
+  const patch = { metadata: { annotations: { [certificateAnnotations.thumbprint]: null } } };
+  await ifFound(client.patch(ingressClasses, { name: builtInIngressClassName }, patch, merge));
   await ifFound(client.delete(secrets, { namespace, name: accountSecretName }));
   return refusals;
 }

@@ -1,16 +1,16 @@
 /** Writes addresses and conditions to the status of Gateways and their routes. */
 import { type ResourceReference, resourceReferences } from "#api/client/index.ts";
 import { addressPools, formatTime, isReason } from "#api/index.ts";
-import { gatewayGroup, ownClassName } from "#api/kubun/index.ts";
+import { gatewayGroup, builtInIngressClassName } from "#api/kubun/index.ts";
 import {
-  addressesOf,
-  catchUpMs,
-  concernsAddresses,
+  preferredNodeAddresses,
+  staleCacheRequeueMs,
+  affectsLoadBalancers,
   type ControllerDescriptor,
   createIfAbsent,
   eventPermission,
-  isEligible,
-  keepPlaceholders,
+  isLoadBalancerNode,
+  ensurePlaceholderCrds,
   placeholderPermission,
   watchChanges,
   writeAll,
@@ -24,7 +24,7 @@ import {
   type GatewayRoute,
 } from "../../api/kinds/gateway-api.ts";
 import {
-  gatewayController as controllerName,
+  gatewayControllerName as controllerName,
   type GatewayPlan,
   isServedGateway,
   referencesOfGateway,
@@ -32,9 +32,9 @@ import {
 } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";
 import { ReferenceChecks, referencePermission } from "../reference-checks.ts";
-import { followRouting } from "../routing.ts";
-import { OwnAddresses } from "./own-addresses.ts";
-import { newProblems, statusOfClass, statusOfGateway, statusOfPolicy, statusOfRoute } from "./status.ts";
+import { watchRouting } from "../routing.ts";
+import { GatewayServices } from "./own-addresses.ts";
+import { newConditionProblems, statusOfClass, statusOfGateway, statusOfPolicy, statusOfRoute } from "./status.ts";
 
 const resources = resourceReferences;
 /** The only queue key. Ports and hosts are shared, so all Gateways are planned together. */
@@ -70,11 +70,11 @@ export const gatewayController: ControllerDescriptor<RoutingOptions> = {
   setUp(context) {
     const { client, informers, recorder, world } = context;
     const { ingress } = context.options;
-    const { source, gateways, services, watch: routing } = followRouting(context, [all], { withStatus: true });
+    const { source, gateways, services, watch: routing } = watchRouting(context, [all], { withStatus: true });
     const nodes = informers.informer(resources.nodes);
     const pools = informers.informer(addressPools);
     const slices = informers.informer(resources.endpointSlices);
-    const addresses = new OwnAddresses({ client, pools, services, slices });
+    const addresses = new GatewayServices({ client, pools, services, slices });
     const checks = new ReferenceChecks(context, all);
     /** The planner returns the same object for a route until the route or its conditions change. */
     const reportedRoutes = new WeakSet<GatewayPlan["routes"][number]>();
@@ -83,7 +83,7 @@ export const gatewayController: ControllerDescriptor<RoutingOptions> = {
 
     async function createClass(): Promise<void> {
       await createIfAbsent(client, gatewayResources.classes, {
-        metadata: { name: ownClassName },
+        metadata: { name: builtInIngressClassName },
         spec: { controllerName },
       });
       hasClass = true;
@@ -96,7 +96,7 @@ export const gatewayController: ControllerDescriptor<RoutingOptions> = {
       next: T,
     ) {
       if ((await writeStatus(client, resource, before, next.status)) === undefined) return;
-      for (const problem of newProblems(before, next)) recorder.event(before, { type: "Warning", ...problem });
+      for (const problem of newConditionProblems(before, next)) recorder.event(before, { type: "Warning", ...problem });
     }
 
     const hasAny = (): boolean => gateways.objects !== undefined;
@@ -106,12 +106,12 @@ export const gatewayController: ControllerDescriptor<RoutingOptions> = {
         ...checks.watches,
         watchChanges(nodes, (change, enqueue) => {
           if (!hasAny()) return;
-          if (concernsAddresses(change)) enqueue(all);
+          if (affectsLoadBalancers(change)) enqueue(all);
         }),
       ],
       async reconcile() {
         if (ingress === undefined) return undefined;
-        if (!hasDefinitions) await keepPlaceholders(client, gatewayDefinitions(), world.log);
+        if (!hasDefinitions) await ensurePlaceholderCrds(client, gatewayDefinitions(), world.log);
         hasDefinitions = true;
         if (!hasClass) {
           try {
@@ -128,17 +128,17 @@ export const gatewayController: ControllerDescriptor<RoutingOptions> = {
         );
         const objects = gateways.objects;
         if (objects === undefined) return undefined;
-        const eligible = [...nodes.list()].filter(isEligible);
+        const eligible = [...nodes.list()].filter(isLoadBalancerNode);
         const own = [...objects.gateways.list()].filter((each) => isServedGateway(each, objects.classes));
         await checks.update([
           ...own.flatMap(referencesOfGateway),
           ...[...objects.tlsPolicies.list()].flatMap(referencesOfPolicy),
         ]);
         const kept = await Promise.all(own.map((each) => addresses.keep(each, eligible)));
-        if (kept.includes(false)) return { requeueAfterMs: catchUpMs };
+        if (kept.includes(false)) return { requeueAfterMs: staleCacheRequeueMs };
         const plan = source.plan({ ...ingress, problemOfData: checks.problemOf }).gateways;
         if (plan === undefined) return undefined;
-        const shared = addressesOf(eligible);
+        const shared = preferredNodeAddresses(eligible);
         // Skip Gateways that appeared since `own` was listed, because they may still get a dedicated address.
         const judged = plan.gateways.filter(({ gateway }) => own.includes(gateway));
         const balancers = await Promise.all(
@@ -149,7 +149,7 @@ export const gatewayController: ControllerDescriptor<RoutingOptions> = {
             return "refused";
           }),
         );
-        if (balancers.includes(false)) return { requeueAfterMs: catchUpMs };
+        if (balancers.includes(false)) return { requeueAfterMs: staleCacheRequeueMs };
         await writeAll(judged, (each) => {
           const next = statusOfGateway(each, { now, addresses: addresses.of(each.gateway) ?? shared });
           return report(gatewayResources.gateways, each.gateway, next);

@@ -1,34 +1,34 @@
 /**
  * Manages the LoadBalancer Services of Gateways, which provide an address from an AddressPool or ports on the nodes.
  */
-import { type Client, ifAbsent, type Informer, resourceReferences } from "#api/client/index.ts";
+import { type Client, ignoreAlreadyExists, type Informer, resourceReferences } from "#api/client/index.ts";
 import { type AddressPool, isControlledBy, isReason } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { deleteObject, unlessChanged } from "#control/controllers/public.ts";
+import { deleteObject, ignoreConflictOrNotFound } from "#control/controllers/public.ts";
 import { equalJson, errorMessage } from "#lib/base/index.ts";
 import type { Gateway } from "../../api/kinds/gateway-api.ts";
 import {
   addressRequestsOf,
-  ownEndpoints,
-  ownService,
-  ownServiceOf,
-  type ServiceRequest,
+  gatewayEndpointSlice,
+  newGatewayService,
+  findGatewayService,
+  type GatewayServiceRequest,
 } from "../../api/routing/index.ts";
 
 const resources = resourceReferences;
 
-export interface OwnAddressesOptions {
+export interface GatewayServicesOptions {
   readonly client: Client;
   readonly pools: Informer<AddressPool>;
   readonly services: Informer<Service>;
   readonly slices: Informer<EndpointSlice>;
 }
 
-export class OwnAddresses {
-  readonly #options: OwnAddressesOptions;
+export class GatewayServices {
+  readonly #options: GatewayServicesOptions;
 
-  constructor(options: OwnAddressesOptions) {
+  constructor(options: GatewayServicesOptions) {
     this.#options = options;
   }
 
@@ -41,7 +41,7 @@ export class OwnAddresses {
     // A Gateway's address must not change, unless the Gateway asks for a particular one.
     const isShared = (gateway.status?.addresses ?? []).length > 0 || [...pools.list()].length === 0;
     const isRequested = Object.keys(addressRequestsOf(gateway)).length > 0;
-    if (isShared && !isRequested && ownServiceOf(gateway, services) === undefined) return true;
+    if (isShared && !isRequested && findGatewayService(gateway, services) === undefined) return true;
     const ports = gateway.spec.listeners.map(({ port }) => port);
     return (await orRefusal(this.#keepService(gateway, { purpose: "address", ports }, nodes))) !== false;
   }
@@ -55,42 +55,42 @@ export class OwnAddresses {
   async keepPorts(gateway: Gateway, ports: readonly number[], nodes: readonly Node[]): Promise<boolean | string> {
     if (ports.length > 0) return orRefusal(this.#keepService(gateway, { purpose: "ports", ports }, nodes));
     const { client, services } = this.#options;
-    const unused = ownServiceOf(gateway, services, "ports");
+    const unused = findGatewayService(gateway, services, "ports");
     if (unused !== undefined) await deleteObject(client, resources.services, unused);
     return true;
   }
 
-  async #keepService(gateway: Gateway, request: ServiceRequest, nodes: readonly Node[]): Promise<boolean> {
+  async #keepService(gateway: Gateway, request: GatewayServiceRequest, nodes: readonly Node[]): Promise<boolean> {
     const { client, services, slices } = this.#options;
     if (gateway.metadata.deletionTimestamp !== undefined) return true;
-    const before = ownServiceOf(gateway, services, request.purpose);
-    const wanted = ownService(gateway, before, request);
+    const before = findGatewayService(gateway, services, request.purpose);
+    const wanted = newGatewayService(gateway, before, request);
     if (before === undefined) {
       const isTaken = services.get(`${wanted.metadata.namespace}/${wanted.metadata.name}`) !== undefined;
       if (isTaken) return true;
-      await ifAbsent(client.create(resources.services, wanted));
+      await ignoreAlreadyExists(client.create(resources.services, wanted));
       return false;
     }
     const essentialsOf = ({ metadata, spec }: Service) => [spec!.ports, metadata.annotations ?? {}];
     if (!equalJson(essentialsOf(before), essentialsOf(wanted))) {
-      await unlessChanged(client.update(resources.services, wanted));
+      await ignoreConflictOrNotFound(client.update(resources.services, wanted));
       return false;
     }
-    const slice = ownEndpoints(before, nodes);
+    const slice = gatewayEndpointSlice(before, nodes);
     const old = slices.get(`${slice.metadata.namespace}/${slice.metadata.name}`);
-    if (old === undefined) await ifAbsent(client.create(resources.endpointSlices, slice));
+    if (old === undefined) await ignoreAlreadyExists(client.create(resources.endpointSlices, slice));
     else if (
       isControlledBy(old, before) &&
       !equalJson([old.endpoints ?? [], old.ports], [slice.endpoints, slice.ports])
     ) {
-      await unlessChanged(client.update(resources.endpointSlices, { ...slice, metadata: old.metadata }));
+      await ignoreConflictOrNotFound(client.update(resources.endpointSlices, { ...slice, metadata: old.metadata }));
     }
     return true;
   }
 
   /** Returns the Gateway's dedicated addresses, or undefined if it uses the node addresses. */
   of(gateway: Gateway): readonly string[] | undefined {
-    const service = ownServiceOf(gateway, this.#options.services);
+    const service = findGatewayService(gateway, this.#options.services);
     return service && (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip ? [ip] : []));
   }
 }

@@ -13,13 +13,13 @@ import type {
 import {
   type PlannedCondition,
   plannedCondition,
-  gatewayController,
+  gatewayControllerName,
   type GatewayPlan,
-  isPresentOnlyIfTrue,
-  isProblem,
+  isNegativePolarity,
+  isProblemCondition,
 } from "../../api/routing/index.ts";
 
-export interface StatusContext {
+export interface GatewayStatusContext {
   /** RFC 3339. */
   readonly now: string;
   /** The Gateway's dedicated addresses, or else the node addresses. */
@@ -70,7 +70,10 @@ export function statusOfClass(object: GatewayClass, now: string): GatewayClass {
   return { ...object, status: { ...object.status, conditions, supportedFeatures: features } };
 }
 
-export function statusOfGateway(planned: GatewayPlan["gateways"][number], { now, addresses }: StatusContext): Gateway {
+export function statusOfGateway(
+  planned: GatewayPlan["gateways"][number],
+  { now, addresses }: GatewayStatusContext,
+): Gateway {
   const { gateway, plannedConditions, listeners } = planned;
   const { status, spec } = gateway;
   const wanted = (spec.addresses ?? []).flatMap(({ value }) => (value === undefined ? [] : [value]));
@@ -107,7 +110,7 @@ export function statusOfRoute(planned: GatewayPlan["routes"][number], now: strin
     const old = before.find((each) => isOwn(each) && equalJson(each.parentRef, parentRef));
     return {
       parentRef,
-      controllerName: gatewayController,
+      controllerName: gatewayControllerName,
       conditions: merge(old?.conditions, plannedConditions, route, now),
     };
   });
@@ -126,7 +129,7 @@ export function statusOfPolicy(
     const old = before.find((each) => isOwn(each) && equalJson(each.ancestorRef, ancestorRef));
     return {
       ancestorRef,
-      controllerName: gatewayController,
+      controllerName: gatewayControllerName,
       conditions: merge(old?.conditions, plannedConditions, policy, now),
     };
   });
@@ -135,17 +138,17 @@ export function statusOfPolicy(
 }
 
 const isOwn = ({ controllerName }: Pick<RouteParentStatus, "controllerName">): boolean =>
-  controllerName === gatewayController;
+  controllerName === gatewayControllerName;
 
 /** Returns the problems in the status of `next` that were not in `before`. */
-export function newProblems<T extends Gateway | GatewayRoute | BackendTlsPolicy>(
+export function newConditionProblems<T extends Gateway | GatewayRoute | BackendTlsPolicy>(
   before: T,
   next: T,
 ): readonly Problem[] {
-  const known = problemsOf(before);
+  const known = conditionProblemsOf(before);
   // Every listener behind a load balancer starts as Pending, which is not worth reporting. If the Gateway's Service is
   // rejected, a separate Event reports the rejection.
-  return [...problemsOf(next)].flatMap(([key, problem]) =>
+  return [...conditionProblemsOf(next)].flatMap(([key, problem]) =>
     known.has(key) || problem.reason === "Pending" ? [] : [problem],
   );
 }
@@ -153,14 +156,16 @@ export function newProblems<T extends Gateway | GatewayRoute | BackendTlsPolicy>
 type Problem = Pick<Condition, "reason" | "message">;
 
 /** Skips conditions without a message, which are only consequences of other conditions. */
-export function problemsOf({ status = {} }: Gateway | GatewayRoute | BackendTlsPolicy): ReadonlyMap<string, Problem> {
+export function conditionProblemsOf({
+  status = {},
+}: Gateway | GatewayRoute | BackendTlsPolicy): ReadonlyMap<string, Problem> {
   const { conditions = [], listeners = [] } = status as NonNullable<Gateway["status"]>;
   const { parents = [], ancestors = [] } = status as Partial<
     NonNullable<GatewayRoute["status"] & BackendTlsPolicy["status"]>
   >;
   const of = (found: readonly Condition[], prefix = "") =>
     found
-      .filter((each) => each.message && isProblem(each))
+      .filter((each) => each.message && isProblemCondition(each))
       .map(({ reason, message }) => [prefix + message, { reason, message: prefix + message }] as const);
   return new Map([
     ...of(conditions),
@@ -176,7 +181,7 @@ function merge(
   now: string,
 ): readonly Condition[] {
   let conditions: readonly Condition[] = before.filter(
-    ({ type }) => !isPresentOnlyIfTrue(type) || plannedConditions.some((each) => each.type === type),
+    ({ type }) => !isNegativePolarity(type) || plannedConditions.some((each) => each.type === type),
   );
   for (const each of plannedConditions) {
     conditions = setCondition(conditions, { ...each, observedGeneration, lastTransitionTime: now }, now);

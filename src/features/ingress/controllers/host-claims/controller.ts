@@ -1,19 +1,19 @@
 /** Records each host's owner in a HostClaim, so that a later edit to an older object cannot steal the host. */
-import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import {
-  catchUpMs,
+  staleCacheRequeueMs,
   type ControllerDescriptor,
   deleteObject,
-  unlessChanged,
+  ignoreConflictOrNotFound,
   watch,
   watchChanges,
   writeAll,
 } from "#control/controllers/public.ts";
 import { hostClaims } from "../../api/kinds/host-claim.ts";
 import type { RoutingOptions } from "../options.ts";
-import { followRouting } from "../routing.ts";
-import { planClaims } from "./plan.ts";
+import { watchRouting } from "../routing.ts";
+import { planHostClaims } from "./plan.ts";
 
 const all = "all";
 
@@ -26,9 +26,9 @@ export const hostClaimController: ControllerDescriptor<RoutingOptions> = {
   ],
   setUp(context) {
     const { client, informers, world, options } = context;
-    const { source, claims, gateways, gatewaysKnown, watch: routing } = followRouting(context, [all]);
+    const { source, claims, gateways, gatewaysKnown, watch: routing } = watchRouting(context, [all]);
     const namespaces = informers.informer<KubeObject>(resourceReferences.namespaces, { metadataOnly: true });
-    const written = createOwnWrites(claims);
+    const written = createWriteTracker(claims);
     const hasWork = (): boolean =>
       source.served.length > 0 || gateways.objects !== undefined || [...claims.list()].length > 0;
     /** Namespaces that the informer has not seen yet, although their Ingresses have arrived. */
@@ -45,15 +45,17 @@ export const hostClaimController: ControllerDescriptor<RoutingOptions> = {
         await gatewaysKnown();
         // If the informer cache does not yet contain this controller's own writes, the controller could give one host
         // to two namespaces.
-        if (!written.isCaughtUp(all)) return { requeueAfterMs: catchUpMs };
+        if (!written.isCaughtUp(all)) return { requeueAfterMs: staleCacheRequeueMs };
         const plan = source.plan(options.ingress);
         awaited = new Set([...plan.owners.list()].flatMap(({ claim, namespace }) => (claim ? [] : [namespace])));
         const facts = { ...plan, claims: [...claims.list()], namespaceOf: (name: string) => namespaces.get(name) };
-        const { create, update, remove, nextEndMs } = planClaims({ ...facts, nowMs: world.clock.now() });
+        const { create, update, remove, nextEndMs } = planHostClaims({ ...facts, nowMs: world.clock.now() });
         await writeAll(create, async (claim) =>
           written.wrote(all, (await client.create(hostClaims, claim)).metadata.resourceVersion),
         );
-        await writeAll(update, (claim) => unlessChanged(client.update(hostClaims, claim, { subresource: "status" })));
+        await writeAll(update, (claim) =>
+          ignoreConflictOrNotFound(client.update(hostClaims, claim, { subresource: "status" })),
+        );
         await writeAll(remove, (claim) => deleteObject(client, hostClaims, claim));
         return nextEndMs === Infinity ? undefined : { requeueAfterMs: nextEndMs };
       },

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { formatTime } from "#api/index.ts";
 import type { HostClaim } from "../../api/kinds/host-claim.ts";
 import { HostOwners, type HostUse } from "../../api/routing/index.ts";
-import { planClaims, unusedMsMax } from "./plan.ts";
+import { planHostClaims, hostClaimUnusedMsMax } from "./plan.ts";
 
 const use = (host: string, namespace: string, sinceMs = 0): HostUse => ({
   host,
@@ -15,7 +15,7 @@ const use = (host: string, namespace: string, sinceMs = 0): HostUse => ({
 function reconcile(claims: readonly HostClaim[], uses: readonly HostUse[], nowMs = 0): readonly HostClaim[] {
   const namespaceOf = (name: string) => (name === "gone" ? undefined : { metadata: { name, uid: name } });
   const owners = new HostOwners(claims, uses);
-  const { create, update, remove } = planClaims({ owners, uses, claims, namespaceOf, nowMs });
+  const { create, update, remove } = planHostClaims({ owners, uses, claims, namespaceOf, nowMs });
   const kept = claims.filter((claim) => !remove.includes(claim));
   return [...kept.map((claim) => update.find(({ metadata }) => metadata === claim.metadata) ?? claim), ...create];
 }
@@ -32,7 +32,7 @@ test("no order of changes in another namespace takes a host that is in use", () 
   const victim = use("shop.example.com", "shop", 5_000);
   const hosts = fc.constantFrom("shop.example.com", "*.example.com", "*.com", "*.shop.example.com", "");
   const rivals = fc.array(fc.tuple(hosts, fc.nat(9)).map(([host, second]) => use(host, "evil", second * 1_000)));
-  const property = fc.property(fc.array(fc.tuple(rivals, fc.nat(3 * unusedMsMax))), (rounds) => {
+  const property = fc.property(fc.array(fc.tuple(rivals, fc.nat(3 * hostClaimUnusedMsMax))), (rounds) => {
     let claims = reconcile([], [victim]);
     let nowMs = 0;
     for (const [others, passedMs] of rounds) {
@@ -47,16 +47,16 @@ test("no order of changes in another namespace takes a host that is in use", () 
 test("a claim outlives its Ingress for a day, while another namespace waits for the host", () => {
   const rival = [use("a.test", "other")];
   const unused = reconcile(reconcile([], [use("a.test", "shop")]), rival, 1_000);
-  expect(ownersIn(reconcile(unused, rival, unusedMsMax))).toEqual(["a.test shop"]);
+  expect(ownersIn(reconcile(unused, rival, hostClaimUnusedMsMax))).toEqual(["a.test shop"]);
   expect(reconcile(unused, [use("a.test", "shop")], 2_000)[0]!.status).toEqual({});
-  expect(ownersIn(reconcile(reconcile(unused, rival, unusedMsMax + 1_000), rival))).toEqual(["a.test other"]);
+  expect(ownersIn(reconcile(reconcile(unused, rival, hostClaimUnusedMsMax + 1_000), rival))).toEqual(["a.test other"]);
 });
 
 test("an administrator's claim replaces an automatic one, never expires, and reserves a wildcard's subdomains", () => {
   const reserve = (host: string): HostClaim => ({ metadata: { name: "admin" }, spec: { host, namespace: "admin" } });
   const uses = [use("a.test", "shop")];
   expect(ownersIn(reconcile([...reconcile([], uses), reserve("a.test")], uses))).toEqual(["a.test admin"]);
-  expect(ownersIn(reconcile([reserve("*.test")], uses, 9 * unusedMsMax))).toEqual(["*.test admin"]);
+  expect(ownersIn(reconcile([reserve("*.test")], uses, 9 * hostClaimUnusedMsMax))).toEqual(["*.test admin"]);
 });
 
 test("a namespace keeps at most 100 claims that it does not use, and all names are valid and distinct", () => {

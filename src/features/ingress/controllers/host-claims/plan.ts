@@ -4,20 +4,20 @@
  */
 import { fnv1a32, formatTime, type KubeObject } from "#api/index.ts";
 import { automaticClaimLabel, type HostClaim } from "../../api/kinds/host-claim.ts";
-import { type HostOwner, isAutomatic, type RoutingPlan } from "../../api/routing/index.ts";
+import { type HostOwner, isAutoCreatedClaim, type RoutingPlan } from "../../api/routing/index.ts";
 
-export const unusedMsMax = 24 * 3_600_000;
+export const hostClaimUnusedMsMax = 24 * 3_600_000;
 /** A tenant that keeps switching to new hosts retains only its most recent unused claims. */
 const unusedOfNamespaceMax = 100;
 const nameLengthMax = 253;
 
-export interface ClaimFacts extends Pick<RoutingPlan, "owners" | "uses"> {
+export interface HostClaimInput extends Pick<RoutingPlan, "owners" | "uses"> {
   readonly claims: readonly HostClaim[];
   readonly namespaceOf: (name: string) => KubeObject | undefined;
   readonly nowMs: number;
 }
 
-export interface ClaimChanges {
+export interface HostClaimChanges {
   readonly create: readonly HostClaim[];
   /** Claims whose status changed. */
   readonly update: readonly HostClaim[];
@@ -26,7 +26,7 @@ export interface ClaimChanges {
   readonly nextEndMs: number;
 }
 
-export function planClaims({ owners, uses, claims, namespaceOf, nowMs }: ClaimFacts): ClaimChanges {
+export function planHostClaims({ owners, uses, claims, namespaceOf, nowMs }: HostClaimInput): HostClaimChanges {
   const used = new Set(uses.flatMap(({ host, namespace }) => (owners.rivalOf(host, namespace) ? [] : [host])));
   const names = new Set(claims.map(({ metadata }) => metadata.name!));
   const create = [...owners.list()].flatMap((owner) => {
@@ -34,10 +34,10 @@ export function planClaims({ owners, uses, claims, namespaceOf, nowMs }: ClaimFa
     const isLiving = namespace !== undefined && namespace.metadata.deletionTimestamp === undefined;
     return owner.claim === undefined && isLiving ? [claimOf(owner, namespace, names)] : [];
   });
-  const automatic = claims.filter(isAutomatic);
+  const automatic = claims.filter(isAutoCreatedClaim);
   const unusedSinceTime = ({ spec, status }: HostClaim) =>
     used.has(spec.host) ? undefined : (status?.unusedSinceTime ?? formatTime(nowMs));
-  const leftMs = (claim: HostClaim): number => Date.parse(unusedSinceTime(claim)!) + unusedMsMax - nowMs;
+  const leftMs = (claim: HostClaim): number => Date.parse(unusedSinceTime(claim)!) + hostClaimUnusedMsMax - nowMs;
   const unused = automatic
     .filter((claim) => unusedSinceTime(claim) !== undefined)
     .toSorted((a, b) => leftMs(b) - leftMs(a));

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { untilAnswered } from "./acme-order.ts";
+import { awaitChallengeSelfCheck } from "./acme-order.ts";
 
 test.each([
   ["at once if all nodes answer", { a: 0, b: 0 }, 0],
@@ -13,7 +13,7 @@ test.each([
   const issuer = { isAnswered: async ({ name }: { readonly name: string }) => elapsedMs() >= answersFromMs[name]! };
   const nodes = ["a", "b"].map((name) => ({ name, address: "10.0.0.1" }));
   const probe = { type: "http-01", host: "a.test", token: "t", thumbprint: "p" } as const;
-  const endedMs = untilAnswered(world, { issuer, nodes }, probe).then(elapsedMs);
+  const endedMs = awaitChallengeSelfCheck(world, { issuer, nodes }, probe).then(elapsedMs);
   await world.advance(0);
   await world.advance(20_000);
   expect(await endedMs).toBe(expectedMs);

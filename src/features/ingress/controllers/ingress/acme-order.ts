@@ -3,15 +3,15 @@
  * `kubun`.
  */
 import { resourceReferences } from "#api/client/index.ts";
-import { ownClassName } from "#api/kubun/index.ts";
+import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { ControllerContext } from "#control/controllers/public.ts";
 import { sleep, type World } from "#lib/base/index.ts";
-import type { Challenge } from "../../acme/index.ts";
-import { accountSecretName, keepSecret, readExternalAccount } from "./certificate-secrets.ts";
+import type { AcmeChallenge } from "../../acme/index.ts";
+import { accountSecretName, getOrCreateSecret, readExternalAccount } from "./certificate-secrets.ts";
 import {
   type AcmeSettings,
-  annotations,
-  type AskedNode,
+  certificateAnnotations,
+  type ChallengeNode,
   type ChallengeRequest,
   type HostCertificateIssuer,
   type IssuedCertificate,
@@ -21,19 +21,19 @@ import {
 const spreadMsMax = 10_000;
 const askAgainMs = 200;
 
-export interface Order {
+export interface AcmeOrder {
   readonly issuer: HostCertificateIssuer;
   readonly acme: AcmeSettings;
   readonly hosts: readonly string[];
-  readonly challenge: Challenge["type"];
+  readonly challenge: AcmeChallenge["type"];
   /** Nodes that the ACME server may contact. */
-  readonly nodes: readonly AskedNode[];
+  readonly nodes: readonly ChallengeNode[];
 }
 
 /** Rejects with the ACME server's error. Orders must not overlap. */
 export async function orderCertificate(
   { client, world }: Pick<ControllerContext, "client" | "world">,
-  order: Order,
+  order: AcmeOrder,
 ): Promise<IssuedCertificate> {
   const { issuer, hosts, challenge } = order;
   const acme = { ...order.acme, externalAccount: await readExternalAccount(client) };
@@ -41,30 +41,32 @@ export async function orderCertificate(
   const annotate = (name: string, value: string | null) =>
     client.patch(
       ingressClasses,
-      { name: ownClassName },
+      { name: builtInIngressClassName },
       { metadata: { annotations: { [name]: value } } },
       { type: "merge" },
     );
-  const { data } = await keepSecret(client, accountSecretName, async () => ({ key: await issuer.createAccount() }));
+  const { data } = await getOrCreateSecret(client, accountSecretName, async () => ({
+    key: await issuer.createAccount(),
+  }));
   const account = atob(data!["key"]!);
   if (challenge === "dns-01") return issuer.order(acme, account, hosts, { type: challenge, publish: issuer.publish });
   const thumbprint = await issuer.thumbprint(account);
-  if (thumbprint !== acme.thumbprint) await annotate(annotations.thumbprint, thumbprint);
+  if (thumbprint !== acme.thumbprint) await annotate(certificateAnnotations.thumbprint, thumbprint);
   if (challenge === "http-01") {
     // A node that answers the challenge for one host and token can answer for all hosts and tokens.
-    await untilAnswered(world, order, { type: challenge, host: hosts[0]!, token: "self-check", thumbprint });
+    await awaitChallengeSelfCheck(world, order, { type: challenge, host: hosts[0]!, token: "self-check", thumbprint });
     return issuer.order(acme, account, hosts, { type: challenge });
   }
   const prepare = async (host: string, token: string): Promise<void> => {
-    await annotate(annotations.challenge, `${host}=${token}`);
-    await untilAnswered(world, order, { type: challenge, host, token, thumbprint });
+    await annotate(certificateAnnotations.challenge, `${host}=${token}`);
+    await awaitChallengeSelfCheck(world, order, { type: challenge, host, token, thumbprint });
   };
   try {
     return await issuer.order(acme, account, hosts, { type: challenge, prepare });
   } finally {
     // Do not throw, or a certificate that was already issued would be lost. The next order overwrites a leftover
     // annotation.
-    await annotate(annotations.challenge, null).catch(() => undefined);
+    await annotate(certificateAnnotations.challenge, null).catch(() => undefined);
   }
 }
 
@@ -73,9 +75,9 @@ export async function orderCertificate(
  * validations. The order proceeds even if some nodes never pass, because a firewall may block this server, or the host
  * may not resolve to those nodes.
  */
-export async function untilAnswered(
+export async function awaitChallengeSelfCheck(
   { clock, log }: Pick<World, "clock" | "log">,
-  { issuer, nodes }: { readonly issuer: Pick<HostCertificateIssuer, "isAnswered"> } & Pick<Order, "nodes">,
+  { issuer, nodes }: { readonly issuer: Pick<HostCertificateIssuer, "isAnswered"> } & Pick<AcmeOrder, "nodes">,
   probe: ChallengeRequest,
 ): Promise<void> {
   const endMs = clock.monotonicMs() + spreadMsMax;

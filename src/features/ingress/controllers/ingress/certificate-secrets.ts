@@ -1,11 +1,11 @@
 /** The certificate controller's Secrets: host certificates, the ingress CA and the ACME account. */
-import { type Client, ifAbsent, resourceReferences } from "#api/client/index.ts";
+import { type Client, ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import { formatTime, type KubeObject } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
-import { ifFound, unlessChanged } from "#control/controllers/public.ts";
+import { ifFound, ignoreConflictOrNotFound } from "#control/controllers/public.ts";
 import type { RouteCertificate } from "../../api/routing/index.ts";
 import {
-  annotations,
+  certificateAnnotations,
   type CertificatePair,
   type IssuedCertificate,
   type Issuer,
@@ -14,7 +14,7 @@ import {
 import type { ExternalAccount } from "../../acme/index.ts";
 
 const { secrets } = resourceReferences;
-export const ownNamespace = "kube-system";
+export const ingressSecretNamespace = "kube-system";
 export const caSecretName = "kubun-ingress-ca";
 export const accountSecretName = "kubun-acme-account";
 /** In the CA's Secret after a credential rotation: the CA's certificate, signed by its predecessor. */
@@ -22,32 +22,33 @@ export const crossCertificateKey = "cross.crt";
 
 type Texts = Readonly<Record<string, string>>;
 
-export const pairOf = ({ data = {} }: Pick<Secret, "data">): CertificatePair => ({
+export const certificatePairOf = ({ data = {} }: Pick<Secret, "data">): CertificatePair => ({
   cert: atob(data["tls.crt"] ?? ""),
   key: atob(data["tls.key"] ?? ""),
 });
 
-export const textsOf = ({ cert, key }: CertificatePair): Texts => ({ "tls.crt": cert, "tls.key": key });
+export const tlsSecretDataOf = ({ cert, key }: CertificatePair): Texts => ({ "tls.crt": cert, "tls.key": key });
 
-export const encode = (texts: Texts): Texts =>
+export const encodeSecretData = (texts: Texts): Texts =>
   Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, btoa(text)]));
 
-/** Reads or creates a Secret in `ownNamespace`. If two leaders race, both use the first Secret created. */
-export async function keepSecret(client: Client, name: string, make: () => Promise<Texts>): Promise<Secret> {
-  const where = { namespace: ownNamespace, name };
+/** Reads or creates a Secret in `ingressSecretNamespace`. If two leaders race, both use the first Secret created. */
+export async function getOrCreateSecret(client: Client, name: string, make: () => Promise<Texts>): Promise<Secret> {
+  const where = { namespace: ingressSecretNamespace, name };
   const found = await ifFound(client.get(secrets, where));
   if (found !== undefined) return found;
-  const fresh = { metadata: where, type: "Opaque", data: encode(await make()) };
-  return (await ifAbsent(client.create(secrets, fresh))) ?? client.get(secrets, where);
+  const fresh = { metadata: where, type: "Opaque", data: encodeSecretData(await make()) };
+  return (await ignoreAlreadyExists(client.create(secrets, fresh))) ?? client.get(secrets, where);
 }
 
 /** Returns undefined if the user has not created this Secret. Throws if it is incomplete. */
 export async function readExternalAccount(client: Client): Promise<ExternalAccount | undefined> {
   const name = "kubun-acme-external-account";
-  const secret = await ifFound(client.get(secrets, { namespace: ownNamespace, name }));
+  const secret = await ifFound(client.get(secrets, { namespace: ingressSecretNamespace, name }));
   if (secret === undefined) return undefined;
   const { keyID, hmacKey } = secret.data ?? {};
-  if (!keyID || !hmacKey) throw new Error(`the Secret ${ownNamespace}/${name} needs the keys keyID and hmacKey`);
+  if (!keyID || !hmacKey)
+    throw new Error(`the Secret ${ingressSecretNamespace}/${name} needs the keys keyID and hmacKey`);
   return { keyId: atob(keyID).trim(), hmacKey: atob(hmacKey).trim() };
 }
 
@@ -65,12 +66,12 @@ export async function writeCertificate(client: Client, given: NewCertificate): P
   const { certificate, owner, issuer, issued, nowMs } = given;
   const { namespace, secret: name, hosts, isImplicit } = certificate;
   const marks = {
-    [annotations.issuer]: issuer,
-    [annotations.hosts]: hosts.join(","),
-    [annotations.notAfter]: formatTime(issued.notAfterMs),
-    [annotations.renewAt]: formatTime(renewalTimeMs(issued.notAfterMs, nowMs)),
+    [certificateAnnotations.issuer]: issuer,
+    [certificateAnnotations.hosts]: hosts.join(","),
+    [certificateAnnotations.notAfter]: formatTime(issued.notAfterMs),
+    [certificateAnnotations.renewAt]: formatTime(renewalTimeMs(issued.notAfterMs, nowMs)),
   };
-  const data = encode(textsOf(issued));
+  const data = encodeSecretData(tlsSecretDataOf(issued));
   const found = await ifFound(client.get(secrets, { namespace, name }));
   if (found === undefined) {
     const { apiVersion = "", kind = "", metadata: of } = owner;
@@ -78,7 +79,7 @@ export async function writeCertificate(client: Client, given: NewCertificate): P
     const metadata = { namespace, name, annotations: marks, ownerReferences };
     return client.create(secrets, { metadata, type: "kubernetes.io/tls", data });
   }
-  if (found.metadata.annotations?.[annotations.issuer] === undefined) return undefined;
+  if (found.metadata.annotations?.[certificateAnnotations.issuer] === undefined) return undefined;
   const metadata = { ...found.metadata, annotations: { ...found.metadata.annotations, ...marks } };
-  return unlessChanged(client.update(secrets, { ...found, metadata, data }));
+  return ignoreConflictOrNotFound(client.update(secrets, { ...found, metadata, data }));
 }

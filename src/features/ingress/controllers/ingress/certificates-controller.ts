@@ -3,44 +3,44 @@
  * server if the IngressClass `kubun` has an email address. The leader stores the certificates in Secrets, which all
  * nodes read.
  */
-import { createOwnWrites, type ReconcileResult, resourceReferences } from "#api/client/index.ts";
+import { createWriteTracker, type ReconcileResult, resourceReferences } from "#api/client/index.ts";
 import { keyOf, type KubeObject, nodeAddressOf } from "#api/index.ts";
-import { ownClassName } from "#api/kubun/index.ts";
+import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import {
-  catchUpMs,
+  staleCacheRequeueMs,
   type ControllerContext,
   type ControllerDescriptor,
   eventPermission,
   ifFound,
-  isEligible,
+  isLoadBalancerNode,
   watch,
 } from "#control/controllers/public.ts";
 import { backoffMs, errorMessage } from "#lib/base/index.ts";
 import { keyOfOwner, type RouteCertificate } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";
-import { followRouting } from "../routing.ts";
+import { watchRouting } from "../routing.ts";
 import { orderCertificate } from "./acme-order.ts";
 import {
   caSecretName,
   crossCertificateKey,
-  keepSecret,
-  ownNamespace,
-  pairOf,
-  textsOf,
+  getOrCreateSecret,
+  ingressSecretNamespace,
+  certificatePairOf,
+  tlsSecretDataOf,
   writeCertificate,
 } from "./certificate-secrets.ts";
 import {
   type AcmeSettings,
   acmeSettings,
-  annotations,
-  type AskedNode,
+  certificateAnnotations,
+  type ChallengeNode,
   challengesFor,
   type HostCertificateIssuer,
   type IssuedCertificate,
   type Issuer,
   isWildcard,
-  type Need,
+  type NeededCertificate,
   neededCertificates,
 } from "./host-certificates.ts";
 import { AcmeError } from "../../acme/protocol.ts";
@@ -92,10 +92,10 @@ class Certificates {
 
   constructor(context: ControllerContext<RoutingOptions>) {
     this.#context = context;
-    this.#routing = followRouting(context, issuers);
+    this.#routing = watchRouting(context, issuers);
     this.#nodes = context.informers.informer(resourceReferences.nodes);
     this.#secrets = context.informers.informer(resourceReferences.secrets, { metadataOnly: true });
-    this.#written = createOwnWrites(this.#secrets);
+    this.#written = createWriteTracker(this.#secrets);
     // Reissue deleted certificates, and revalidate user-provided certificates when they change.
     this.watches = [
       this.#routing.watch,
@@ -111,8 +111,8 @@ class Certificates {
     if (source.served.length === 0 && gateways.objects === undefined) return undefined;
     await this.#routing.gatewaysKnown();
     // Avoid duplicate orders: ACME servers issue only a few certificates per week for the same hosts.
-    if (!this.#written.isCaughtUp(all)) return { requeueAfterMs: catchUpMs };
-    const acme = acmeSettings(classes.get(ownClassName)?.metadata ?? {});
+    if (!this.#written.isCaughtUp(all)) return { requeueAfterMs: staleCacheRequeueMs };
+    const acme = acmeSettings(classes.get(builtInIngressClassName)?.metadata ?? {});
     if (issuer === "acme" && acme === undefined) return undefined;
     const { certificates, needed } = this.#plan(issuer, acme);
     const due = needed.filter(({ certificate }) => this.#waitMs(issuer, certificate) <= 0);
@@ -121,7 +121,7 @@ class Certificates {
       for (const each of certificates) await this.#check(by, each);
     } else if (due.length > 0) await this.#order(by, acme!, due[0]!);
     const isWaiting = certificates.some((each) => !each.isImplicit && !this.#secrets.get(secretKey(each)));
-    const waitsMs = needed.map(({ certificate }) => Math.max(catchUpMs, this.#waitMs(issuer, certificate)));
+    const waitsMs = needed.map(({ certificate }) => Math.max(staleCacheRequeueMs, this.#waitMs(issuer, certificate)));
     return { requeueAfterMs: Math.min(isWaiting ? soonMs : periodMs, ...waitsMs) };
   }
 
@@ -160,33 +160,35 @@ class Certificates {
     return (this.#failures[issuer].get(secretKey(certificate))?.retryAtMs ?? 0) - this.#context.world.clock.now();
   }
 
-  #sign(by: HostCertificateIssuer, need: Need): Promise<void> {
+  #sign(by: HostCertificateIssuer, need: NeededCertificate): Promise<void> {
     const sign = async (): Promise<IssuedCertificate> => {
-      const authority = await keepSecret(this.#context.client, caSecretName, () => by.createCa().then(textsOf));
+      const authority = await getOrCreateSecret(this.#context.client, caSecretName, () =>
+        by.createCa().then(tlsSecretDataOf),
+      );
       const cross = authority.data?.[crossCertificateKey];
-      const pair = pairOf(authority);
+      const pair = certificatePairOf(authority);
       // The cross-certificate has the same subject and key, and takes the CA's place in the chain.
       return by.sign(cross ? { ...pair, cert: atob(cross) } : pair, need.certificate.hosts);
     };
-    const remark = `; to trust it, give clients tls.crt from the Secret ${caSecretName} in ${ownNamespace}`;
+    const remark = `; to trust it, give clients tls.crt from the Secret ${caSecretName} in ${ingressSecretNamespace}`;
     return this.#issue(need, { issuer: "cluster", signer: "the cluster", remark, sign });
   }
 
-  #order(by: HostCertificateIssuer, acme: AcmeSettings, need: Need): Promise<void> {
+  #order(by: HostCertificateIssuer, acme: AcmeSettings, need: NeededCertificate): Promise<void> {
     const { certificate } = need;
     const failures = this.#failures.acme.get(secretKey(certificate))?.count ?? 0;
     const { hosts, ownerNamespace } = certificate;
     const hasZones = hosts.every((host) => by.dnsBlockerOf(host, ownerNamespace) === undefined);
     const challenges = challengesFor({ hasZones, hasWildcard: hosts.some(isWildcard) });
     const challenge = challenges[failures % challenges.length]!;
-    const nodes = [...this.#nodes.list()].filter(isEligible).slice(0, askedNodesMax).flatMap(askedNode);
+    const nodes = [...this.#nodes.list()].filter(isLoadBalancerNode).slice(0, askedNodesMax).flatMap(askedNode);
     const sign = () => orderCertificate(this.#context, { issuer: by, acme, hosts, challenge, nodes });
     const signer = URL.parse(acme.server)?.host ?? acme.server;
     return this.#issue(need, { issuer: "acme", signer, remark: ` (${challenge})`, sign });
   }
 
   /** A failure, such as an exceeded quota, affects only this certificate. */
-  async #issue({ certificate, blocker }: Need, { issuer, signer, remark, sign }: Signing): Promise<void> {
+  async #issue({ certificate, blocker }: NeededCertificate, { issuer, signer, remark, sign }: Signing): Promise<void> {
     const { client, recorder, world } = this.#context;
     const owner = this.#ownerOf(certificate);
     const key = secretKey(certificate);
@@ -223,11 +225,12 @@ class Certificates {
     const metadata = this.#secrets.get(key)?.metadata;
     const owner = this.#ownerOf(certificate);
     if (metadata === undefined || owner === undefined || isImplicit) return;
-    if (metadata.annotations?.[annotations.issuer] || this.#checked.get(key) === metadata.resourceVersion) return;
+    if (metadata.annotations?.[certificateAnnotations.issuer] || this.#checked.get(key) === metadata.resourceVersion)
+      return;
     const found = await ifFound(client.get(resourceReferences.secrets, { namespace, name }));
     if (found === undefined) return;
     this.#checked.set(key, metadata.resourceVersion);
-    const problem = by.problemOf(pairOf(found), hosts);
+    const problem = by.problemOf(certificatePairOf(found), hosts);
     if (problem === undefined) {
       // Clears an earlier warning in `agent status`.
       return recorder.event(owner, {
@@ -241,7 +244,7 @@ class Certificates {
 }
 
 /** Uses the InternalIP, because external addresses are often unreachable from inside the cluster. */
-function askedNode(node: Node): readonly AskedNode[] {
+function askedNode(node: Node): readonly ChallengeNode[] {
   const address = nodeAddressOf(node, "InternalIP", "IPv4") ?? nodeAddressOf(node, "InternalIP", "IPv6");
   return address === undefined ? [] : [{ name: node.metadata.name!, address }];
 }

@@ -1,22 +1,22 @@
 /** Writes addresses to the status of each Ingress, and records Events for missing Services. */
-import { ifAbsent, resourceReferences } from "#api/client/index.ts";
+import { ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import { keyOf } from "#api/index.ts";
-import { ownClassName } from "#api/kubun/index.ts";
+import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import {
-  addressesOf,
-  concernsAddresses,
+  preferredNodeAddresses,
+  affectsLoadBalancers,
   type ControllerDescriptor,
   eventPermission,
-  isEligible,
-  unlessChanged,
+  isLoadBalancerNode,
+  ignoreConflictOrNotFound,
   watchChanges,
 } from "#control/controllers/public.ts";
 import { equalJson } from "#lib/base/index.ts";
-import { ingressController as controllerName } from "../../api/routing/index.ts";
+import { ingressControllerName as controllerName } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";
-import { followRouting } from "../routing.ts";
-import { findProblems } from "./problems.ts";
+import { watchRouting } from "../routing.ts";
+import { findBackendProblems } from "./problems.ts";
 
 const resources = resourceReferences;
 /** The only queue key. Hosts and paths are shared, so all Ingresses are planned together. */
@@ -32,28 +32,28 @@ export const ingressController: ControllerDescriptor<RoutingOptions> = {
   ],
   setUp(context) {
     const { client, informers, recorder, options } = context;
-    const { source, classes, watch } = followRouting(context, [all], { withStatus: true });
+    const { source, classes, watch } = watchRouting(context, [all], { withStatus: true });
     const nodes = informers.informer(resources.nodes);
     /** Each problem is reported once while it lasts. */
     let reported: ReadonlySet<string> = new Set();
 
     async function createClass(): Promise<void> {
-      if (classes.get(ownClassName) !== undefined) return;
-      await ifAbsent(client.create(resources.ingressClasses, ownClass()));
+      if (classes.get(builtInIngressClassName) !== undefined) return;
+      await ignoreAlreadyExists(client.create(resources.ingressClasses, ownClass()));
     }
 
     async function writeStatus(ingress: Ingress, ips: readonly string[]): Promise<void> {
       const loadBalancer = ips.length === 0 ? {} : { ingress: ips.map((ip) => ({ ip })) };
       if (equalJson(ingress.status?.loadBalancer ?? {}, loadBalancer)) return;
       const next = { ...ingress, status: { loadBalancer } };
-      await unlessChanged(client.update(resources.ingresses, next, { subresource: "status" }));
+      await ignoreConflictOrNotFound(client.update(resources.ingresses, next, { subresource: "status" }));
     }
 
     return {
       watches: [
         watch,
         watchChanges(nodes, (change, enqueue) => {
-          if (concernsAddresses(change)) enqueue(all);
+          if (affectsLoadBalancers(change)) enqueue(all);
         }),
       ],
       async reconcile() {
@@ -61,14 +61,14 @@ export const ingressController: ControllerDescriptor<RoutingOptions> = {
         await createClass();
         const found = source.served;
         if (found.length === 0) return undefined;
-        const problems = findProblems(source.plan(options.ingress).ingresses, (key) => source.findService(key));
+        const problems = findBackendProblems(source.plan(options.ingress).ingresses, (key) => source.findService(key));
         const byKey = new Map(found.map((each) => [keyOf(each), each]));
         for (const { key, reason, message } of problems) {
           if (reported.has(`${key} ${message}`)) continue;
           recorder.event(byKey.get(key)!, { type: "Warning", reason, message });
         }
         reported = new Set(problems.map(({ key, message }) => `${key} ${message}`));
-        const ips = addressesOf([...nodes.list()].filter(isEligible));
+        const ips = preferredNodeAddresses([...nodes.list()].filter(isLoadBalancerNode));
         await Promise.all(found.map((each) => writeStatus(each, ips)));
         return undefined;
       },
@@ -81,7 +81,7 @@ function ownClass(): IngressClass {
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "IngressClass",
-    metadata: { name: ownClassName, annotations: { "ingressclass.kubernetes.io/is-default-class": "true" } },
+    metadata: { name: builtInIngressClassName, annotations: { "ingressclass.kubernetes.io/is-default-class": "true" } },
     spec: { controller: controllerName },
   };
 }

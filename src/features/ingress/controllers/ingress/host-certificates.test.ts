@@ -3,9 +3,9 @@ import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import { HostOwners, type RouteCertificate } from "../../api/routing/index.ts";
 import {
   acmeSettings,
-  annotations,
-  type CertificateFacts,
-  letsEncrypt,
+  certificateAnnotations,
+  type HostCertificateInput,
+  letsEncryptDirectoryUrl,
   neededCertificates,
   renewalTimeMs,
 } from "./host-certificates.ts";
@@ -28,10 +28,14 @@ const implicit = (host: string): RouteCertificate => ({
   isImplicit: true,
 });
 const madeBy = (issuer: string, notAfter: string, ...hosts: string[]): ObjectMeta => ({
-  annotations: { [annotations.issuer]: issuer, [annotations.notAfter]: notAfter, [annotations.hosts]: hosts.join() },
+  annotations: {
+    [certificateAnnotations.issuer]: issuer,
+    [certificateAnnotations.notAfter]: notAfter,
+    [certificateAnnotations.hosts]: hosts.join(),
+  },
 });
 
-function needs(certificates: RouteCertificate[], secret?: ObjectMeta, facts: Partial<CertificateFacts> = {}) {
+function needs(certificates: RouteCertificate[], secret?: ObjectMeta, facts: Partial<HostCertificateInput> = {}) {
   const ingress: ObjectMeta = { creationTimestamp: "2026-05-31T00:00:00Z" };
   const all = {
     certificates,
@@ -67,7 +71,7 @@ describe("a certificate is issued", () => {
     const dayMs = 86_400_000;
     const { annotations: marks } = madeBy("acme", "2026-06-07T00:00:00Z", "a.test");
     const renewAt = new Date(renewalTimeMs(nowMs + 6 * dayMs, nowMs)).toISOString();
-    const secret = { annotations: { ...marks, [annotations.renewAt]: renewAt } };
+    const secret = { annotations: { ...marks, [certificateAnnotations.renewAt]: renewAt } };
     const after = (days: number) => needs([implicit("a.test")], secret, { hasAcme: true, nowMs: nowMs + days * dayMs });
     expect([after(0), after(3.9), after(4)]).toEqual([[], [], ["a.test acme"]]);
   });
@@ -110,5 +114,8 @@ describe("no certificate is issued", () => {
 
 test("an email address enables Let's Encrypt", () => {
   expect(acmeSettings({})).toBeUndefined();
-  expect(acmeSettings({ annotations: { [annotations.email]: "a@b" } })).toEqual({ email: "a@b", server: letsEncrypt });
+  expect(acmeSettings({ annotations: { [certificateAnnotations.email]: "a@b" } })).toEqual({
+    email: "a@b",
+    server: letsEncryptDirectoryUrl,
+  });
 });

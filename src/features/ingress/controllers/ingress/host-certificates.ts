@@ -1,6 +1,6 @@
 /** Determines which host certificates are missing or due for renewal. Pure. */
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
-import type { Challenge, ExternalAccount, TxtRecord } from "../../acme/index.ts";
+import type { AcmeChallenge, ExternalAccount, TxtRecord } from "../../acme/index.ts";
 import {
   challengeAnnotation,
   type HostOwners,
@@ -27,24 +27,24 @@ export interface HostCertificateIssuer {
   /** Returns the account key's thumbprint, which nodes need to answer challenges. It is not secret. */
   thumbprint(account: string): Promise<string>;
   /** Returns true if the node would pass validation now. Never rejects, and takes at most two seconds. */
-  isAnswered(node: AskedNode, probe: ChallengeRequest): Promise<boolean>;
+  isAnswered(node: ChallengeNode, probe: ChallengeRequest): Promise<boolean>;
   /** Rejects with the ACME server's error. */
   order(
     acme: AcmeSettings,
     account: string,
     hosts: readonly string[],
-    challenge: Challenge,
+    challenge: AcmeChallenge,
   ): Promise<IssuedCertificate>;
 }
 
-export interface AskedNode {
+export interface ChallengeNode {
   readonly name: string;
   readonly address: string;
 }
 
 /** A challenge request as the ACME server will send it, and the thumbprint that the response must contain. */
 export interface ChallengeRequest {
-  readonly type: Exclude<Challenge["type"], "dns-01">;
+  readonly type: Exclude<AcmeChallenge["type"], "dns-01">;
   readonly host: string;
   readonly token: string;
   readonly thumbprint: string;
@@ -69,8 +69,8 @@ export interface AcmeSettings {
   readonly thumbprint?: string | undefined;
 }
 
-export const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory";
-export const annotations = {
+export const letsEncryptDirectoryUrl = "https://acme-v02.api.letsencrypt.org/directory";
+export const certificateAnnotations = {
   /** Setting this annotation on the IngressClass `kubun` enables ACME. */
   email: "kubun.dev/acme-email",
   server: "kubun.dev/acme-server",
@@ -91,13 +91,17 @@ export type Issuer = "cluster" | "acme";
 
 /** Returns undefined if ACME is disabled. */
 export function acmeSettings({ annotations: given = {} }: ObjectMeta): AcmeSettings | undefined {
-  const email = given[annotations.email];
+  const email = given[certificateAnnotations.email];
   return email === undefined
     ? undefined
-    : { email, server: given[annotations.server] ?? letsEncrypt, thumbprint: given[annotations.thumbprint] };
+    : {
+        email,
+        server: given[certificateAnnotations.server] ?? letsEncryptDirectoryUrl,
+        thumbprint: given[certificateAnnotations.thumbprint],
+      };
 }
 
-export interface CertificateFacts {
+export interface HostCertificateInput {
   readonly certificates: readonly RouteCertificate[];
   /** Returns the metadata of the Secret `namespace/name`. */
   readonly secret: (key: string) => ObjectMeta | undefined;
@@ -109,7 +113,7 @@ export interface CertificateFacts {
   readonly nowMs: number;
 }
 
-export interface Need {
+export interface NeededCertificate {
   readonly certificate: RouteCertificate;
   readonly issuer: Issuer;
   /** If set, the certificate must not be issued, and this reason is reported to its owner. */
@@ -138,7 +142,7 @@ export const isWildcard = (host: string): boolean => host.startsWith("*");
 export function challengesFor({
   hasZones,
   hasWildcard,
-}: Readonly<Record<"hasZones" | "hasWildcard", boolean>>): readonly Challenge["type"][] {
+}: Readonly<Record<"hasZones" | "hasWildcard", boolean>>): readonly AcmeChallenge["type"][] {
   if (hasWildcard) return ["dns-01"];
   return hasZones ? ["dns-01", "http-01", "dns-01", "tls-alpn-01"] : ["http-01", "tls-alpn-01"];
 }
@@ -147,7 +151,7 @@ export function challengesFor({
  * `facts.certificates` excludes the Secrets that Gateway listeners reference. The Gateway API requires that such a
  * Secret be reported as missing, so it must not be created automatically.
  */
-export function neededCertificates(facts: CertificateFacts): readonly Need[] {
+export function neededCertificates(facts: HostCertificateInput): readonly NeededCertificate[] {
   const { certificates, hasAcme, owners, dnsBlockerOf } = facts;
   const named = Map.groupBy(
     certificates
@@ -160,7 +164,7 @@ export function neededCertificates(facts: CertificateFacts): readonly Need[] {
       named.get(name)?.some(({ ownerNamespace }) => owners.mayServe(host, ownerNamespace)),
     );
   const seen = new Set<string>();
-  return certificates.flatMap((certificate): readonly Need[] => {
+  return certificates.flatMap((certificate): readonly NeededCertificate[] => {
     const { hosts, isImplicit, isOfGateway, namespace, ownerNamespace, secret } = certificate;
     const key = `${namespace}/${secret}`;
     if (seen.has(key) || hosts.includes("") || (isImplicit && !isOfGateway && hosts.every(isCovered))) return [];
@@ -181,14 +185,14 @@ export function neededCertificates(facts: CertificateFacts): readonly Need[] {
 function wildcardBlockerOf(
   host: string,
   namespace: string,
-  { owners, hasAcme, dnsBlockerOf }: CertificateFacts,
+  { owners, hasAcme, dnsBlockerOf }: HostCertificateInput,
 ): string | undefined {
   const rival = owners.rivalOf(host, namespace) ?? owners.rivalBelow(host, namespace);
   if (rival === undefined || (hasAcme && dnsBlockerOf(host, namespace) === undefined)) return undefined;
   return `it would be valid for ${rival.host} in the namespace ${rival.namespace}; an administrator can allow this with a HostClaim for ${host}`;
 }
 
-function isNeeded(certificate: RouteCertificate, issuer: Issuer, facts: CertificateFacts): boolean {
+function isNeeded(certificate: RouteCertificate, issuer: Issuer, facts: HostCertificateInput): boolean {
   const { hosts, isImplicit, namespace, secret } = certificate;
   const { nowMs } = facts;
   const metadata = facts.secret(`${namespace}/${secret}`);
@@ -201,9 +205,10 @@ function isNeeded(certificate: RouteCertificate, issuer: Issuer, facts: Certific
     return Date.parse(owner.creationTimestamp ?? "") + graceMs <= nowMs;
   }
   const made = metadata.annotations ?? {};
-  if (made[annotations.issuer] === undefined) return false;
-  const isComplete = hosts.every((host) => made[annotations.hosts]?.split(",").includes(host));
+  if (made[certificateAnnotations.issuer] === undefined) return false;
+  const isComplete = hosts.every((host) => made[certificateAnnotations.hosts]?.split(",").includes(host));
   const renewAtMs =
-    Date.parse(made[annotations.renewAt] ?? "") || Date.parse(made[annotations.notAfter] ?? "") - renewBeforeMs;
-  return !isComplete || made[annotations.issuer] !== issuer || !(renewAtMs > nowMs);
+    Date.parse(made[certificateAnnotations.renewAt] ?? "") ||
+    Date.parse(made[certificateAnnotations.notAfter] ?? "") - renewBeforeMs;
+  return !isComplete || made[certificateAnnotations.issuer] !== issuer || !(renewAtMs > nowMs);
 }

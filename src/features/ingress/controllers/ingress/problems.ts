@@ -2,7 +2,7 @@
 import type { Service } from "#api/types/core.v1.ts";
 import { keyOfOwner, type RouteBackend, type Routes } from "../../api/routing/index.ts";
 
-export interface Problem {
+export interface BackendProblem {
   /** The Ingress's `namespace/name`. */
   readonly key: string;
   readonly reason: "ServiceNotFound" | "PortNotFound";
@@ -12,7 +12,7 @@ export interface Problem {
 /** Looks up a Service by `namespace/name`. */
 export type FindService = (key: string) => Service | undefined;
 
-export function findProblems({ routes }: Routes, find: FindService): readonly Problem[] {
+export function findBackendProblems({ routes }: Routes, find: FindService): readonly BackendProblem[] {
   return routes.flatMap(({ owner, backends }) =>
     backends.flatMap((backend) => {
       const problem = problemOf(backend, find);
@@ -21,7 +21,7 @@ export function findProblems({ routes }: Routes, find: FindService): readonly Pr
   );
 }
 
-function problemOf(backend: RouteBackend, find: FindService): Omit<Problem, "key"> | undefined {
+function problemOf(backend: RouteBackend, find: FindService): Omit<BackendProblem, "key"> | undefined {
   const { namespace, service: name, port } = backend;
   const service = find(`${namespace}/${name}`);
   if (service === undefined) return { reason: "ServiceNotFound", message: `there is no Service ${name}` };

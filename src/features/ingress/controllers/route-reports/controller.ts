@@ -2,31 +2,31 @@
  * Maintains a RouteReport for each Ingress, Gateway and route that has problems or proxy annotations, and records
  * Events for new warnings.
  */
-import { createOwnWrites } from "#api/client/index.ts";
+import { createWriteTracker } from "#api/client/index.ts";
 import { formatTime, isReason, keyOf, semanticallyEqual } from "#api/index.ts";
 import {
-  catchUpMs,
+  staleCacheRequeueMs,
   type ControllerDescriptor,
   deleteObject,
   eventPermission,
-  unlessChanged,
+  ignoreConflictOrNotFound,
   watch,
   writeAll,
 } from "#control/controllers/public.ts";
 import { type RouteReport, routeReports } from "../../api/kinds/route-report.ts";
-import { isServed, routesOf } from "../../api/routing/index.ts";
+import { isServedIngress, gatewayRoutesOf } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";
 import { ReferenceChecks, referencePermission } from "../reference-checks.ts";
-import { followRouting } from "../routing.ts";
+import { watchRouting } from "../routing.ts";
 import {
-  foreignClassMs,
+  foreignClassGraceMs,
   hasProxyAnnotations,
-  neededData,
+  requiredDataReferences,
   newWarnings,
-  planReports,
+  planRouteReports,
   reportNameOf,
-  reportOf,
-  type Subject,
+  routeReportOf,
+  type RouteReportSubject,
 } from "./plan.ts";
 
 const all = "all";
@@ -41,16 +41,16 @@ export const routeReportController: ControllerDescriptor<RoutingOptions> = {
   ],
   setUp(context) {
     const { client, informers, recorder, world, options } = context;
-    const routing = followRouting(context, [all], { withStatus: true });
+    const routing = watchRouting(context, [all], { withStatus: true });
     const { source, classes, services, gateways } = routing;
     const reports = informers.informer(routeReports, { isOptional: true });
-    const written = createOwnWrites(reports);
+    const written = createWriteTracker(reports);
     const checks = new ReferenceChecks(context, all);
 
-    async function write(subject: Subject, before: RouteReport | undefined): Promise<void> {
-      const next = reportOf(subject, before, formatTime(world.clock.now()));
+    async function write(subject: RouteReportSubject, before: RouteReport | undefined): Promise<void> {
+      const next = routeReportOf(subject, before, formatTime(world.clock.now()));
       if (semanticallyEqual(next, before)) return;
-      const saved = await unlessChanged(
+      const saved = await ignoreConflictOrNotFound(
         before ? client.update(routeReports, next) : client.create(routeReports, next),
       ).catch(
         // The namespace is being deleted.
@@ -75,17 +75,17 @@ export const routeReportController: ControllerDescriptor<RoutingOptions> = {
           [routing.ingresses, reports].every((each) => [...each.list()].length === 0) && !gateways.objects;
         if (ingress === undefined || isEmpty) return undefined;
         await routing.gatewaysKnown();
-        if (!written.isCaughtUp(all)) return { requeueAfterMs: catchUpMs };
+        if (!written.isCaughtUp(all)) return { requeueAfterMs: staleCacheRequeueMs };
         const routes = gateways.objects
-          ? routesOf(gateways.objects).filter(({ route }) => hasProxyAnnotations(route))
+          ? gatewayRoutesOf(gateways.objects).filter(({ route }) => hasProxyAnnotations(route))
           : [];
         await checks.update([
-          ...source.served.flatMap((each) => neededData(each, "Ingress")),
-          ...routes.flatMap(({ kind, route }) => neededData(route, kind)),
+          ...source.served.flatMap((each) => requiredDataReferences(each, "Ingress")),
+          ...routes.flatMap(({ kind, route }) => requiredDataReferences(route, kind)),
         ]);
         const ingresses = [...routing.ingresses.list()];
         const nowMs = world.clock.now();
-        const subjects = planReports({
+        const subjects = planRouteReports({
           ingresses,
           classes,
           services,
@@ -104,8 +104,8 @@ export const routeReportController: ControllerDescriptor<RoutingOptions> = {
         );
         await writeAll([...wanted], ([key, subject]) => write(subject, reports.get(key)));
         const waitsMs = ingresses
-          .filter((each) => !isServed(each, classes))
-          .map(({ metadata }) => Date.parse(metadata.creationTimestamp ?? "") + foreignClassMs - nowMs)
+          .filter((each) => !isServedIngress(each, classes))
+          .map(({ metadata }) => Date.parse(metadata.creationTimestamp ?? "") + foreignClassGraceMs - nowMs)
           .filter((ms) => ms > 0);
         return waitsMs.length === 0 ? undefined : { requeueAfterMs: waitsMs.reduce((a, b) => Math.min(a, b)) };
       },

@@ -8,22 +8,22 @@ import type { ReportedProblem, RouteReport } from "../../api/kinds/route-report.
 import {
   annotationsOfIngress,
   annotationsOfRoute,
-  classNameOf,
+  ingressClassNameOf,
   type DataReference,
   type GatewayObjects,
-  isServed,
+  isServedIngress,
   isServedGateway,
   memoizeByObject,
   nameOfReference,
-  ownServiceOf,
-  referencesOf,
+  findGatewayService,
+  routeDataReferencesOf,
   referencesOfIngress,
   type RoutingPlan,
   verdictMessage,
 } from "../../api/routing/index.ts";
-import { problemsOf } from "../gateway/status.ts";
+import { conditionProblemsOf } from "../gateway/status.ts";
 
-export interface ReportFacts {
+export interface RouteReportInput {
   readonly ingresses: readonly Ingress[];
   readonly classes: { get(name: string): IngressClass | undefined };
   readonly gateways: GatewayObjects | undefined;
@@ -35,7 +35,7 @@ export interface ReportFacts {
   readonly nowMs: number;
 }
 
-export interface Subject {
+export interface RouteReportSubject {
   readonly object: KubeObject;
   readonly apiVersion: string;
   /** The problems have no `startTime` yet. */
@@ -43,19 +43,19 @@ export interface Subject {
 }
 
 /** Time allowed for another controller to assign an address to an Ingress in its class. */
-export const foreignClassMs = 60_000;
+export const foreignClassGraceMs = 60_000;
 /** These limits bound a report's size, however many rules and annotations its object has. */
 const entriesMax = 50;
 const textLengthMax = 500;
 
 /** Returns the Secrets and ConfigMaps without which a route returns 503. */
-export function neededData(object: KubeObject, kind: string): readonly DataReference[] {
-  if (kind !== "Ingress") return referencesOf({ filters: annotationsOfRoute(object).filters, backends: [] });
+export function requiredDataReferences(object: KubeObject, kind: string): readonly DataReference[] {
+  if (kind !== "Ingress") return routeDataReferencesOf({ filters: annotationsOfRoute(object).filters, backends: [] });
   return referencesOfIngress(object as Ingress).filter(({ use }) => use !== "certificate");
 }
 
 /** Returns the objects that need a report. */
-export function planReports(facts: ReportFacts): readonly Subject[] {
+export function planRouteReports(facts: RouteReportInput): readonly RouteReportSubject[] {
   const takers = takersOfPorts(facts.services.list());
   return [...ofIngresses(facts, takers), ...ofGateways(facts, takers)]
     .filter(({ spec }) => spec.problems?.length || spec.annotations?.length)
@@ -75,12 +75,12 @@ export function planReports(facts: ReportFacts): readonly Subject[] {
     }));
 }
 
-function ofIngresses(facts: ReportFacts, takers: ReadonlyMap<number, string>): readonly Subject[] {
+function ofIngresses(facts: RouteReportInput, takers: ReadonlyMap<number, string>): readonly RouteReportSubject[] {
   const ofRules = Map.groupBy(facts.plan.ingresses.problems, ({ key }) => key);
   return facts.ingresses.map((ingress) => {
     const common = { kind: "Ingress", name: ingress.metadata.name! };
     const subject = { object: ingress, apiVersion: "networking.k8s.io/v1" };
-    if (!isServed(ingress, facts.classes))
+    if (!isServedIngress(ingress, facts.classes))
       return { ...subject, spec: { ...common, problems: problemsOfClass(ingress, facts) } };
     const problems = [
       ...problemsOfAnnotations(ingress, "Ingress", facts),
@@ -91,16 +91,16 @@ function ofIngresses(facts: ReportFacts, takers: ReadonlyMap<number, string>): r
   });
 }
 
-function ofGateways(facts: ReportFacts, takers: ReadonlyMap<number, string>): readonly Subject[] {
+function ofGateways(facts: RouteReportInput, takers: ReadonlyMap<number, string>): readonly RouteReportSubject[] {
   const { gateways: objects, plan, services } = facts;
   if (objects === undefined) return [];
-  const subject = (kind: string, object: KubeObject, more: Partial<RouteReport["spec"]>): Subject => ({
+  const subject = (kind: string, object: KubeObject, more: Partial<RouteReport["spec"]>): RouteReportSubject => ({
     object,
     apiVersion: `${gatewayGroup}/v1`,
     spec: { kind, name: object.metadata.name!, ...more },
   });
   const sharedPortsOf = (gateway: Gateway) => {
-    if (ownServiceOf(gateway, services)) return [];
+    if (findGatewayService(gateway, services)) return [];
     const balanced = plan.gateways?.gateways.find((each) => each.gateway === gateway)?.balancedPorts ?? [];
     return gateway.spec.listeners.map(({ port }) => port).filter((port) => !balanced.includes(port));
   };
@@ -109,20 +109,20 @@ function ofGateways(facts: ReportFacts, takers: ReadonlyMap<number, string>): re
       .filter((each) => isServedGateway(each, objects.classes))
       .map((each) =>
         subject("Gateway", each, {
-          problems: [...problemsOf(each).values(), ...problemsOfPorts(sharedPortsOf(each), takers)],
+          problems: [...conditionProblemsOf(each).values(), ...problemsOfPorts(sharedPortsOf(each), takers)],
         }),
       ),
     ...(plan.gateways?.routes ?? [])
       .filter(({ route, parents }) => parents.length > 0 && mayNeedReport(route))
       .map(({ kind, route }) => {
         const own = problemsOfAnnotations(route, kind, facts);
-        const others = [...problemsOf(route).values()].filter(
+        const others = [...conditionProblemsOf(route).values()].filter(
           ({ message }) => !own.some((each) => message.endsWith(each.message)),
         );
         return subject(kind, route, { problems: [...own, ...others], annotations: annotationsOfRoute(route).verdicts });
       }),
     ...[...objects.tlsPolicies.list()].map((each) =>
-      subject("BackendTLSPolicy", each, { problems: [...problemsOf(each).values()] }),
+      subject("BackendTLSPolicy", each, { problems: [...conditionProblemsOf(each).values()] }),
     ),
   ];
 }
@@ -130,16 +130,18 @@ function ofGateways(facts: ReportFacts, takers: ReadonlyMap<number, string>): re
 export const hasProxyAnnotations = (route: GatewayRoute): boolean => annotationsOfRoute(route).verdicts.length > 0;
 
 const mayNeedReport = memoizeByObject(
-  (route: GatewayRoute) => hasProxyAnnotations(route) || problemsOf(route).size > 0,
+  (route: GatewayRoute) => hasProxyAnnotations(route) || conditionProblemsOf(route).size > 0,
 );
 
 function problemsOfAnnotations(
   object: KubeObject,
   kind: string,
-  { problemOfData }: ReportFacts,
+  { problemOfData }: RouteReportInput,
 ): readonly ReportedProblem[] {
   const { verdicts } = kind === "Ingress" ? annotationsOfIngress(object as Ingress) : annotationsOfRoute(object);
-  const unusable = new Map(neededData(object, kind).map((each) => [nameOfReference(each), problemOfData(each)]));
+  const unusable = new Map(
+    requiredDataReferences(object, kind).map((each) => [nameOfReference(each), problemOfData(each)]),
+  );
   return [
     ...verdicts
       .filter(({ outcome }) => outcome === "refused")
@@ -156,9 +158,9 @@ function problemsOfAnnotations(
   ];
 }
 
-function problemsOfClass(ingress: Ingress, { classes, nowMs }: ReportFacts): readonly ReportedProblem[] {
+function problemsOfClass(ingress: Ingress, { classes, nowMs }: RouteReportInput): readonly ReportedProblem[] {
   if (ingress.status?.loadBalancer?.ingress?.length) return [];
-  const subject = classNameOf(ingress);
+  const subject = ingressClassNameOf(ingress);
   if (subject === undefined)
     return [
       { reason: "ClassMissing", message: "it specifies no class, and there was no default class when it was created" },
@@ -166,7 +168,7 @@ function problemsOfClass(ingress: Ingress, { classes, nowMs }: ReportFacts): rea
   const controller = classes.get(subject)?.spec?.controller;
   if (controller === undefined)
     return [{ reason: "ClassUnserved", subject, message: `there is no IngressClass ${subject}` }];
-  if (Date.parse(ingress.metadata.creationTimestamp ?? "") + foreignClassMs > nowMs) return [];
+  if (Date.parse(ingress.metadata.creationTimestamp ?? "") + foreignClassGraceMs > nowMs) return [];
   return [
     {
       reason: "ClassUnserved",
@@ -206,8 +208,8 @@ export function reportNameOf({ kind, name }: RouteReport["spec"]): string {
 }
 
 /** Problems that were already in `before` keep their `startTime`. */
-export function reportOf(
-  { object, apiVersion, spec }: Subject,
+export function routeReportOf(
+  { object, apiVersion, spec }: RouteReportSubject,
   before: RouteReport | undefined,
   now: string,
 ): RouteReport {

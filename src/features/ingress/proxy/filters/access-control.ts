@@ -3,23 +3,23 @@
  */
 import type { Clock } from "#lib/base/index.ts";
 import type { Header, ResponseHead } from "#lib/http/index.ts";
-import type { Access, ForwardAuth } from "../../api/routing/index.ts";
-import { failure, type LocalReply, redirectTo, withHeaders } from "../local-replies.ts";
-import { isIn } from "../request/forwarded.ts";
-import { expand, headerOf, type ProxyRequest } from "../request/request.ts";
+import type { AccessPolicy, ForwardAuth } from "../../api/routing/index.ts";
+import { errorReply, type LocalReply, redirectTo, withHeaders } from "../local-replies.ts";
+import { isInCidrs } from "../request/forwarded.ts";
+import { expandRequestTemplate, headerOf, type ProxyRequest } from "../request/request.ts";
 import { withoutHeaders } from "./filters.ts";
-import { type PasswordHashes, Passwords, type PasswordCheckResult } from "./passwords.ts";
+import { type PasswordHashes, PasswordVerifier, type PasswordCheckResult } from "./passwords.ts";
 import type { ReferencedData } from "./referenced-data.ts";
 
 /** An allowed request, with the headers to add for the backend and the cookies to send to the client. */
-export interface Admission {
+export interface AccessAllowed {
   readonly headers: readonly Header[];
   readonly cookies: readonly Header[];
 }
 
-export type Decision = Admission | LocalReply;
+export type RouteAccessDecision = AccessAllowed | LocalReply;
 
-export interface AccessOptions {
+export interface AccessControlOptions {
   readonly clock: Clock;
   readonly hashes: PasswordHashes;
   readonly data: Pick<ReferencedData, "users">;
@@ -29,29 +29,33 @@ export interface AccessOptions {
   readonly ask: (request: ProxyRequest, auth: ForwardAuth, signal: AbortSignal) => Promise<ResponseHead | undefined>;
 }
 
-const admitted: Admission = { headers: [], cookies: [] };
+const admitted: AccessAllowed = { headers: [], cookies: [] };
 
-export const isRefusal = (decision: Decision): decision is LocalReply => "status" in decision;
+export const isAccessDenied = (decision: RouteAccessDecision): decision is LocalReply => "status" in decision;
 
 export class AccessControl {
-  readonly #options: AccessOptions;
-  readonly #passwords: Passwords;
+  readonly #options: AccessControlOptions;
+  readonly #passwords: PasswordVerifier;
 
-  constructor(options: AccessOptions) {
+  constructor(options: AccessControlOptions) {
     this.#options = options;
-    this.#passwords = new Passwords(options.clock, options.hashes);
+    this.#passwords = new PasswordVerifier(options.clock, options.hashes);
   }
 
   /**
    * Runs the checks in nginx's order. `signal` is called only for an auth subrequest. A returned promise never rejects.
    */
-  decide(request: ProxyRequest, access: Access, signal: () => AbortSignal): Decision | Promise<Decision> {
+  decide(
+    request: ProxyRequest,
+    access: AccessPolicy,
+    signal: () => AbortSignal,
+  ): RouteAccessDecision | Promise<RouteAccessDecision> {
     const { basicAuth, forwardAuth, satisfiesAny = false } = access;
-    const isFinal = (decision: Decision | undefined): decision is Decision =>
-      decision !== undefined && isRefusal(decision) !== satisfiesAny;
+    const isFinal = (decision: RouteAccessDecision | undefined): decision is RouteAccessDecision =>
+      decision !== undefined && isAccessDenied(decision) !== satisfiesAny;
     const byAddress = checkAddress(request, access);
     if (isFinal(byAddress) || (!basicAuth && !forwardAuth)) return byAddress ?? admitted;
-    const goOn = (byPassword: Decision | undefined): Decision | Promise<Decision> =>
+    const goOn = (byPassword: RouteAccessDecision | undefined): RouteAccessDecision | Promise<RouteAccessDecision> =>
       isFinal(byPassword) || !forwardAuth ? byPassword! : this.#ask(request, forwardAuth, signal(), byPassword);
     const byPassword = basicAuth && this.#checkPassword(request, basicAuth);
     return byPassword instanceof Promise ? byPassword.then(goOn) : goOn(byPassword);
@@ -59,12 +63,12 @@ export class AccessControl {
 
   #checkPassword(
     { head, client }: ProxyRequest,
-    { users, realm }: NonNullable<Access["basicAuth"]>,
-  ): Decision | Promise<Decision> {
-    const decisionOf = (verdict: PasswordCheckResult): Decision => {
+    { users, realm }: NonNullable<AccessPolicy["basicAuth"]>,
+  ): RouteAccessDecision | Promise<RouteAccessDecision> {
+    const decisionOf = (verdict: PasswordCheckResult): RouteAccessDecision => {
       if (verdict === "right") return admitted;
-      if (verdict === "busy") return failure(head, 503, "Too many passwords are waiting to be checked.");
-      return withHeaders(failure(head, 401, "This page requires a password."), [
+      if (verdict === "busy") return errorReply(head, 503, "Too many passwords are waiting to be checked.");
+      return withHeaders(errorReply(head, 401, "This page requires a password."), [
         ["www-authenticate", `Basic realm="${realm}"`],
       ]);
     };
@@ -80,22 +84,25 @@ export class AccessControl {
     request: ProxyRequest,
     auth: ForwardAuth,
     signal: AbortSignal,
-    byPassword: Decision | undefined,
-  ): Promise<Decision> {
+    byPassword: RouteAccessDecision | undefined,
+  ): Promise<RouteAccessDecision> {
     const { head } = request;
     const answer = await this.#options.ask(request, auth, signal);
-    if (answer === undefined) return failure(head, 503, "The authentication service is not responding.");
+    if (answer === undefined) return errorReply(head, 503, "The authentication service is not responding.");
     const named = (...names: readonly string[]) => answer.headers.filter(([name]) => names.includes(name));
     const cookies = named("set-cookie");
     if (answer.status >= 200 && answer.status < 300) return { headers: named(...auth.responseHeaders), cookies };
     if (answer.status === 401 && auth.signIn)
-      return withHeaders(redirectTo(302, expand(auth.signIn, request)), named("www-authenticate", "set-cookie"));
+      return withHeaders(
+        redirectTo(302, expandRequestTemplate(auth.signIn, request)),
+        named("www-authenticate", "set-cookie"),
+      );
     if (answer.status !== 401 && answer.status !== 403) {
-      return failure(head, 500, `The authentication service returned status ${answer.status}.`);
+      return errorReply(head, 500, `The authentication service returned status ${answer.status}.`);
     }
     // A password would allow the request, so make the browser prompt for a password.
-    if (byPassword && isRefusal(byPassword)) return byPassword;
-    const refusal = failure(head, answer.status, "The authentication service denied this request.");
+    if (byPassword && isAccessDenied(byPassword)) return byPassword;
+    const refusal = errorReply(head, answer.status, "The authentication service denied this request.");
     return withHeaders(refusal, [
       ...(answer.status === 401 ? named("www-authenticate") : []),
       ...(auth.alwaysSetsCookies ? cookies : []),
@@ -104,9 +111,12 @@ export class AccessControl {
 }
 
 /** Returns undefined if the address is not denied and there is no allow list. */
-function checkAddress({ head, client: { address } }: ProxyRequest, { allow, deny = [] }: Access): Decision | undefined {
-  if (isIn(deny, address) || (allow && !isIn(allow, address)))
-    return failure(head, 403, `The address ${address} is not allowed.`);
+function checkAddress(
+  { head, client: { address } }: ProxyRequest,
+  { allow, deny = [] }: AccessPolicy,
+): RouteAccessDecision | undefined {
+  if (isInCidrs(deny, address) || (allow && !isInCidrs(allow, address)))
+    return errorReply(head, 403, `The address ${address} is not allowed.`);
   return allow && admitted;
 }
 
@@ -114,10 +124,10 @@ function checkAddress({ head, client: { address } }: ProxyRequest, { allow, deny
  * Returns the headers for the backend. The basic auth credentials are removed. Headers that the backend expects from
  * the auth service never come from the client, even if another check allowed the request.
  */
-export function headersAfter(
+export function headersAfterAuth(
   headers: readonly Header[],
-  { basicAuth, forwardAuth }: Access,
-  admission: Admission,
+  { basicAuth, forwardAuth }: AccessPolicy,
+  admission: AccessAllowed,
 ): readonly Header[] {
   if (!basicAuth && !forwardAuth) return headers;
   const names = [...(basicAuth ? ["authorization"] : []), ...(forwardAuth?.responseHeaders ?? [])];

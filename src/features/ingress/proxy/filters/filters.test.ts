@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { mulberry32 } from "#lib/base/index.ts";
 import type { PathChange, Route } from "../../api/routing/index.ts";
-import { parseTarget } from "../request/request-target.ts";
-import { changeHeaders, chooseBackend, redirect, rewrite } from "./filters.ts";
+import { parseRequestTarget } from "../request/request-target.ts";
+import { changeHeaders, chooseBackend, redirectReply, rewriteRequest } from "./filters.ts";
 
 const route = (path: string, change?: PathChange): Route => ({
   owner: "",
@@ -18,7 +18,7 @@ const request = (target: string, to: Route) => ({
   client: { address: "192.0.2.1", port: 8080, isSecure: false },
   route: to,
   host: "a.test",
-  ...parseTarget(target)!,
+  ...parseRequestTarget(target)!,
 });
 
 test("the matched part of a path is replaced by whole segments", () => {
@@ -33,19 +33,19 @@ test("the matched part of a path is replaced by whole segments", () => {
     ["/a//b", "/", "/x", "/x/a/b"],
   ];
   for (const [target, prefix, value, expected] of cases) {
-    const { target: changed } = rewrite(request(target, route(prefix, { type: "prefix", value })))!;
+    const { target: changed } = rewriteRequest(request(target, route(prefix, { type: "prefix", value })))!;
     expect([target, prefix, value, changed]).toEqual([target, prefix, value, expected]);
   }
 });
 
 test("a rewritten path keeps its escapes and cannot leave the new prefix", () => {
   const toX = route("/foo", { type: "prefix", value: "/x" });
-  expect(rewrite(request("/%66oo/a%3Fb%23%25?q", toX))?.target).toBe("/x/a%3Fb%23%25?q");
-  expect(rewrite(request("/foo/..%2ffoo/b", toX))?.target).toBe("/x/b");
+  expect(rewriteRequest(request("/%66oo/a%3Fb%23%25?q", toX))?.target).toBe("/x/a%3Fb%23%25?q");
+  expect(rewriteRequest(request("/foo/..%2ffoo/b", toX))?.target).toBe("/x/b");
 });
 
 test("a redirect includes a port only if it is not the default", () => {
-  const to = (change: object) => redirect(request("/p?q", route("/p")), { status: 302, ...change }).headers[0]![1];
+  const to = (change: object) => redirectReply(request("/p?q", route("/p")), { status: 302, ...change }).headers[0]![1];
   expect([
     to({ host: "b.test" }),
     to({ scheme: "https" }),

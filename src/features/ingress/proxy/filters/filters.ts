@@ -2,9 +2,9 @@
 import type { Header, RequestHead } from "#lib/http/index.ts";
 import type { HeaderChange, PathChange, Redirect, WeightedBackend } from "../../api/routing/index.ts";
 import { type LocalReply, redirectTo } from "../local-replies.ts";
-import { withDashes } from "../request/forwarded.ts";
-import { encodePath, hasDotElement, hostOf } from "../request/request-target.ts";
-import { expand, type ProxyRequest, schemeOf } from "../request/request.ts";
+import { normalizeHeaderName } from "../request/forwarded.ts";
+import { encodePath, hasDotSegment, hostOfAuthority } from "../request/request-target.ts";
+import { expandRequestTemplate, type ProxyRequest, schemeOf } from "../request/request.ts";
 
 /** Picks a backend by weight, or returns undefined if all weights are zero. `random` returns a number from 0 to 1. */
 export function chooseBackend(backends: readonly WeightedBackend[], random: () => number): WeightedBackend | undefined {
@@ -37,8 +37,8 @@ export function changeHeaders(headers: readonly Header[], change: HeaderChange |
 
 /** Also removes alternative spellings that a backend may treat as the same header. */
 export function withoutHeaders(headers: readonly Header[], names: readonly string[]): readonly Header[] {
-  const removed = new Set(names.filter((name) => !ofMessage.has(name)).map(withDashes));
-  return headers.filter(([name]) => !removed.has(withDashes(name)));
+  const removed = new Set(names.filter((name) => !ofMessage.has(name)).map(normalizeHeaderName));
+  return headers.filter(([name]) => !removed.has(normalizeHeaderName(name)));
 }
 
 const isSafe = (name: string, value: string): boolean =>
@@ -48,7 +48,7 @@ const isSafe = (name: string, value: string): boolean =>
  * Returns the request head for the backend, or undefined if the new path contains `..`, as `/files/$1` can for
  * `/static../x`.
  */
-export function rewrite(request: ProxyRequest): RequestHead | undefined {
+export function rewriteRequest(request: ProxyRequest): RequestHead | undefined {
   const { head, route } = request;
   const change = route.filters?.rewrite;
   if (change === undefined) return head;
@@ -56,15 +56,16 @@ export function rewrite(request: ProxyRequest): RequestHead | undefined {
   // Path parameters such as `;jsessionid=1` survive parsing only if they do not affect routing. Keep them unescaped.
   const hasParameters = /^[^?]*;/.test(head.target) && !/%3b/i.test(head.target);
   const path = `/${hasParameters ? escaped.replaceAll("%3B", ";") : escaped}`;
-  const hasDots = hasDotElement(path.replace(/%2e/gi, ".").replace(/;[^/]*/g, ""));
+  const hasDots = hasDotSegment(path.replace(/%2e/gi, ".").replace(/;[^/]*/g, ""));
   if (change.path && change.path.type !== "full" && hasDots) return undefined;
   return { ...head, authority: change.host ?? head.authority, target: path + query };
 }
 
-export function redirect(request: ProxyRequest, to: Redirect): LocalReply {
+export function redirectReply(request: ProxyRequest, to: Redirect): LocalReply {
   const { head, client } = request;
   const origin = `${schemeOf(client)}://${head.authority}`;
-  if (to.location) return redirectTo(to.status, expand(to.location, request).replace(/^\//, `${origin}/`));
+  if (to.location)
+    return redirectTo(to.status, expandRequestTemplate(to.location, request).replace(/^\//, `${origin}/`));
   const target = changeTarget(request, to.path);
   if (to.path?.type === "template") return redirectTo(to.status, target);
   const scheme = to.scheme ?? schemeOf(client);
@@ -72,7 +73,7 @@ export function redirect(request: ProxyRequest, to: Redirect): LocalReply {
   const port = to.port ?? (to.scheme === undefined ? client.port : usual);
   return redirectTo(
     to.status,
-    `${scheme}://${to.host ?? hostOf(head.authority)}${port === usual ? "" : `:${port}`}${target}`,
+    `${scheme}://${to.host ?? hostOfAuthority(head.authority)}${port === usual ? "" : `:${port}`}${target}`,
   );
 }
 
@@ -80,7 +81,7 @@ function changeTarget(request: ProxyRequest, change: PathChange | undefined): st
   const { head, route, path, query } = request;
   if (change === undefined) return head.target;
   if (change.type === "template") {
-    const target = expand(change.template, request);
+    const target = expandRequestTemplate(change.template, request);
     // As in nginx, the request's query is appended to the template's query, unless the template ends with a question
     // mark.
     if (target.endsWith("?")) return target.slice(0, -1);

@@ -11,13 +11,13 @@
  */
 import type { Informer } from "#api/client/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
-import { EgressRefusal, errorMessage, isIp, type World } from "#lib/base/index.ts";
+import { EgressDeniedError, errorMessage, isIp, type World } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
-import type { BodyEvents, Header, RequestHead, ResponseHead, Server, ServerStream } from "#lib/http/index.ts";
-import { type ClusterFacts, EgressGuard, missingConsent } from "#node/egress/index.ts";
+import type { BodyEvents, Header, RequestHead, ResponseHead, UpstreamServer, ServerStream } from "#lib/http/index.ts";
+import { type EgressGuardOptions, EgressGuard, serviceDenialReason } from "#node/egress/index.ts";
 import type { ForwardAuth, RouteBackend } from "../../api/routing/index.ts";
 import type { Upstream } from "../exchange.ts";
-import { expand, type ProxyRequest, schemeOf } from "../request/request.ts";
+import { expandRequestTemplate, type ProxyRequest, schemeOf } from "../request/request.ts";
 import type { RecentFailures } from "../telemetry/recent-failures.ts";
 import { changeHeaders, withoutHeaders } from "./filters.ts";
 import type { ReferencedData } from "./referenced-data.ts";
@@ -27,7 +27,7 @@ export interface ForwardAuthOptions {
   readonly upstream: Pick<Upstream, "request">;
   readonly data: Pick<ReferencedData, "headers">;
   readonly failures: RecentFailures;
-  readonly egress: Omit<ClusterFacts, "clock" | "services">;
+  readonly egress: Omit<EgressGuardOptions, "clock" | "services">;
   readonly clusterDomain: string;
   readonly services: Pick<Informer<Service>, "get" | "list">;
   readonly toService: (subrequest: ProxyRequest, backend: RouteBackend, stream: ServerStream) => BodyEvents;
@@ -40,7 +40,7 @@ const addressAgeMs = 30_000;
 /** A longer response body is not drained, so its connection is closed instead of reused. */
 const bodyBytesMax = 64 * 1024;
 
-export class AuthServices {
+export class ForwardAuthClient {
   readonly #options: ForwardAuthOptions;
   readonly #egress: EgressGuard;
 
@@ -92,7 +92,7 @@ export class AuthServices {
   async #send(request: ProxyRequest, auth: ForwardAuth, answer: SubrequestResponse): Promise<void> {
     const { upstream, clusterDomain, toService, toRoute } = this.#options;
     if (request.isSubrequest) throw new Error("its own route requires authentication");
-    const url = new URL(expand(auth.url, request));
+    const url = new URL(expandRequestTemplate(auth.url, request));
     const head = this.#subrequestOf(request, auth, url);
     const host = url.hostname.replace(/^\[|\]$|\.$/g, "");
     const isSecure = url.protocol === "https:";
@@ -118,7 +118,7 @@ export class AuthServices {
   #checkConsent(asking: string, { namespace, service: name }: Pick<RouteBackend, "namespace" | "service">): void {
     const { services, egress } = this.#options;
     const service = services.get(`${namespace}/${name}`) ?? { metadata: { namespace, name } };
-    const refusal = missingConsent(service, asking, egress.hasNetworkPolicies(namespace));
+    const refusal = serviceDenialReason(service, asking, egress.hasNetworkPolicies(namespace));
     if (refusal !== undefined) throw new Error(refusal);
   }
 
@@ -129,7 +129,7 @@ export class AuthServices {
       "x-original-url": `${schemeOf(client)}://${head.authority}${head.target}`,
       "x-original-uri": head.target,
       "x-original-method": head.method,
-      "x-auth-request-redirect": expand(auth.returnTo, request),
+      "x-auth-request-redirect": expandRequestTemplate(auth.returnTo, request),
       "x-sent-from": "nginx-ingress-controller",
     });
     const own = withoutHeaders(
@@ -143,7 +143,7 @@ export class AuthServices {
 }
 
 function addRemedy(error: unknown): never {
-  if (!(error instanceof EgressRefusal)) throw error;
+  if (!(error instanceof EgressDeniedError)) throw error;
   throw new Error(`${error.message}; use a Service as NAME.NAMESPACE.svc instead`);
 }
 
@@ -170,7 +170,7 @@ class SubrequestResponse implements ServerStream {
     this.#cancel = (reason) => events.onAborted(reason);
   }
 
-  request(upstream: Pick<Upstream, "request">, server: Server, head: RequestHead): void {
+  request(upstream: Pick<Upstream, "request">, server: UpstreamServer, head: RequestHead): void {
     if (this.#isOver) return;
     const writer = upstream.request(server, head, {
       onResponse: (response) => this.respond(response),

@@ -18,7 +18,7 @@ const waitingMax = { ofClient: 8, inAll: 256 };
 /** Some hashes take quadratic time in the password length. */
 const credentialsLengthMax = 400;
 
-export class Passwords {
+export class PasswordVerifier {
   readonly #clock: Clock;
   readonly #hashes: PasswordHashes;
   /** `#right` and `#checking` are keyed by a digest of the stored hash and the credentials. */

@@ -8,12 +8,12 @@ import type { World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { TlsContext, TlsMaterial } from "#lib/http/index.ts";
 import {
-  type Data,
-  dataOf,
+  type DecodedData,
+  decodedDataOf,
   type DataReference,
   nameOfReference,
-  problemOfData,
-  usersOf,
+  validateReferencedData,
+  basicAuthUsersOf,
   type ValueMatch,
 } from "../../api/routing/index.ts";
 
@@ -23,7 +23,7 @@ export type WatchData = (
   onChange: (object: Secret | ConfigMap | undefined) => void,
 ) => { readonly synced: Promise<void>; stop(): void };
 
-export const watchWith =
+export const createDataWatcher =
   (world: World, client: Client): WatchData =>
   ({ kind, namespace, name }, onChange) => {
     const resource = kind === "Secret" ? resourceReferences.secrets : resourceReferences.configMaps;
@@ -48,7 +48,7 @@ export interface ReferencedDataOptions {
 interface Version {
   /** Unique across all objects and all versions of their data. */
   readonly id: number;
-  readonly data: Data;
+  readonly data: DecodedData;
   readonly problems: Map<DataReference["use"], string | undefined>;
   readonly users: Map<DataReference["use"], ReadonlyMap<string, string>>;
 }
@@ -90,7 +90,7 @@ export class ReferencedData {
       const followed: Followed = {};
       this.#followed.set(name, followed);
       followed.watch = this.#options.watch(reference, (object) => {
-        const data = object && dataOf(reference.kind, object);
+        const data = object && decodedDataOf(reference.kind, object);
         if (JSON.stringify(data) === JSON.stringify(followed.version?.data)) return;
         followed.version = data && { id: ++this.#lastId, data, problems: new Map(), users: new Map() };
       });
@@ -111,14 +111,15 @@ export class ReferencedData {
     const version = this.#versionOf(reference);
     if (version === undefined) return false;
     const { use } = reference;
-    if (!version.problems.has(use)) version.problems.set(use, problemOfData(use, version.data));
+    if (!version.problems.has(use)) version.problems.set(use, validateReferencedData(use, version.data));
     return version.problems.get(use) === undefined;
   }
 
   users(reference: DataReference): ReadonlyMap<string, string> {
     const version = this.#versionOf(reference);
     if (version === undefined) return new Map();
-    if (!version.users.has(reference.use)) version.users.set(reference.use, usersOf(reference.use, version.data));
+    if (!version.users.has(reference.use))
+      version.users.set(reference.use, basicAuthUsersOf(reference.use, version.data));
     return version.users.get(reference.use)!;
   }
 

@@ -4,31 +4,37 @@ import type { BodyEvents, GzipEncoder, ServerStream } from "#lib/http/index.ts";
 import {
   type DataReference,
   type ProxySettings,
-  referencesOf,
+  routeDataReferencesOf,
   type Route,
-  TooMuchWorkError,
+  MatchBudgetError,
 } from "../../api/routing/index.ts";
-import { checkCertificate } from "../listener/client-certificates.ts";
+import { checkClientCertificate } from "../listener/client-certificates.ts";
 import {
-  failure,
+  errorReply,
   type LocalReply,
   redirectTo,
   redirectToTls,
   sendLocalReply,
-  tooLarge,
-  tooLong,
+  bodyTooLargeMessage,
+  matchTooLongMessage,
 } from "../local-replies.ts";
 import { headerOf, type ProxyRequest, schemeOf } from "../request/request.ts";
 import type { Downstream, Forwarder } from "../upstream/forwarder.ts";
 import { WaitingRequest } from "../upstream/waiting-request.ts";
-import { AccessControl, type AccessOptions, type Decision, headersAfter, isRefusal } from "./access-control.ts";
+import {
+  AccessControl,
+  type AccessControlOptions,
+  type RouteAccessDecision,
+  headersAfterAuth,
+  isAccessDenied,
+} from "./access-control.ts";
 import { isPreflight } from "./cors.ts";
-import { redirect } from "./filters.ts";
+import { redirectReply } from "./filters.ts";
 import type { ReferencedData } from "./referenced-data.ts";
 import { RequestLimiter } from "./request-limits.ts";
 import { FilteredStream } from "./response-filters.ts";
 
-export interface RequestFiltersOptions extends Pick<AccessOptions, "ask" | "hashes"> {
+export interface RequestFiltersOptions extends Pick<AccessControlOptions, "ask" | "hashes"> {
   readonly createGzipEncoder: () => GzipEncoder;
   readonly clock: Clock;
   readonly data: ReferencedData;
@@ -86,22 +92,22 @@ export class RequestFilters {
    * Event.
    */
   #refusalOf({ route, head, client }: ProxyRequest): LocalReply | undefined {
-    if (!this.#references.has(route)) this.#references.set(route, referencesOf(route));
+    if (!this.#references.has(route)) this.#references.set(route, routeDataReferencesOf(route));
     if (route.isRefused || !this.#references.get(route)!.every((each) => this.#options.data.isUsable(each))) {
-      return failure(head, 503, notServed);
+      return errorReply(head, 503, notServed);
     }
     if (route.needsTls && !client.isSecure) return redirectToTls(head);
     const isMisdirected = (route.isPassthrough ?? false) !== (head.method === "CONNECT");
-    return isMisdirected ? failure(head, 421, "This host requires a separate TLS connection.") : undefined;
+    return isMisdirected ? errorReply(head, 421, "This host requires a separate TLS connection.") : undefined;
   }
 
   #checkCertificate(request: ProxyRequest): ProxyRequest | LocalReply {
     const wanted = request.route.filters?.clientCertificates;
     if (wanted === undefined) return request;
     const { data, clock } = this.#options;
-    if (data.tlsContext(undefined, wanted.authorities) === undefined) return failure(request.head, 503, notServed);
+    if (data.tlsContext(undefined, wanted.authorities) === undefined) return errorReply(request.head, 503, notServed);
     const authority = data.identityOf(wanted.authorities);
-    const result = checkCertificate(request, wanted, { authority, nowMs: clock.now() });
+    const result = checkClientCertificate(request, wanted, { authority, nowMs: clock.now() });
     return "status" in result
       ? result
       : { ...request, head: { ...request.head, headers: [...request.head.headers, ...result] } };
@@ -112,7 +118,7 @@ export class RequestFilters {
     const limits = request.route.filters?.limits;
     const admission = limits === undefined || request.isSubrequest || this.#limiter.admit(request, limits);
     if (typeof admission === "function") record.onFinish = admission;
-    return admission ? undefined : failure(request.head, 503, "This address has sent too many requests.");
+    return admission ? undefined : errorReply(request.head, 503, "This address has sent too many requests.");
   }
 
   #checkAccess(request: ProxyRequest, downstream: Downstream): BodyEvents {
@@ -120,10 +126,10 @@ export class RequestFilters {
     const access = request.route.filters?.access;
     if (access === undefined) return forwarder.dispatch(request, downstream);
     const { stream } = downstream;
-    const proceed = (decision: Decision): BodyEvents => {
-      if (isRefusal(decision)) return sendLocalReply(stream, decision);
+    const proceed = (decision: RouteAccessDecision): BodyEvents => {
+      if (isAccessDenied(decision)) return sendLocalReply(stream, decision);
       if (stream instanceof FilteredStream) stream.cookies = decision.cookies;
-      const headers = headersAfter(request.head.headers, access, decision);
+      const headers = headersAfterAuth(request.head.headers, access, decision);
       return forwarder.dispatch(
         headers === request.head.headers ? request : { ...request, head: { ...request.head, headers } },
         downstream,
@@ -143,7 +149,7 @@ function answering({ head }: ProxyRequest, stream: ServerStream, handle: () => B
   try {
     return handle();
   } catch (error) {
-    if (error instanceof TooMuchWorkError) return sendLocalReply(stream, failure(head, 400, tooLong));
+    if (error instanceof MatchBudgetError) return sendLocalReply(stream, errorReply(head, 400, matchTooLongMessage));
     throw error;
   }
 }
@@ -152,10 +158,10 @@ function localReplyOf(request: ProxyRequest): LocalReply | undefined {
   const { head, client, path } = request;
   const { bodyBytesMax, cors, appRoot, redirect: to } = request.route.filters ?? {};
   if (bodyBytesMax !== undefined && Number(headerOf(head.headers, "content-length") ?? 0) > bodyBytesMax) {
-    return failure(head, 413, tooLarge(bodyBytesMax));
+    return errorReply(head, 413, bodyTooLargeMessage(bodyBytesMax));
   }
   if (appRoot !== undefined && path === "/")
     return redirectTo(302, `${schemeOf(client)}://${head.authority}${appRoot}`);
   if (cors && isPreflight(cors, head)) return { status: 204, headers: [], body: "" };
-  return to && redirect(request, to);
+  return to && redirectReply(request, to);
 }

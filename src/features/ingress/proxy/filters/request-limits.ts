@@ -1,8 +1,8 @@
 /** Per-client rate and concurrency limits for routes. */
-import { type Clock, Counts, networkOfClient, TokenBucket } from "#lib/base/index.ts";
+import { type Clock, PerClientCounter, networkOfClient, TokenBucket } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { RequestLimits } from "../../api/routing/index.ts";
-import { isIn } from "../request/forwarded.ts";
+import { isInCidrs } from "../request/forwarded.ts";
 import type { ProxyRequest } from "../request/request.ts";
 
 interface Buckets {
@@ -20,7 +20,7 @@ export class RequestLimiter {
     ageMs: 10 * 60_000,
     bytesOf: ({ all }) => 100 * (1 + all.length),
   });
-  readonly #running = new Counts();
+  readonly #running = new PerClientCounter();
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
@@ -31,7 +31,7 @@ export class RequestLimiter {
    * ends.
    */
   admit({ route, client }: ProxyRequest, { rates, runningMax, exempt = [] }: RequestLimits): boolean | (() => void) {
-    if (isIn(exempt, client.address)) return true;
+    if (isInCidrs(exempt, client.address)) return true;
     const key = `${route.owner} ${networkOfClient(client.address)}`;
     if (rates.length > 0 && !this.#take(key, rates)) return false;
     if (runningMax === undefined) return true;

@@ -1,7 +1,7 @@
 /** Applies a route's response filters, to backend responses and local replies alike. */
 import type { GzipEncoder, Header, InterimHead, ResponseHead, ServerStream } from "#lib/http/index.ts";
-import type { ResponseReplacements, Template, ValueMatch } from "../../api/routing/index.ts";
-import { expand, headerOf, type ProxyRequest } from "../request/request.ts";
+import type { ResponseReplacements, NginxTemplate, ValueMatch } from "../../api/routing/index.ts";
+import { expandRequestTemplate, headerOf, type ProxyRequest } from "../request/request.ts";
 import { corsHeaders } from "./cors.ts";
 import { changeHeaders } from "./filters.ts";
 
@@ -82,14 +82,14 @@ function replace(
   request: ProxyRequest,
 ): Header {
   const [name, value] = header;
-  const atStart = (text: string, pair: readonly [string, Template] | undefined): string =>
-    pair && text.startsWith(pair[0]) ? expand(pair[1], request) + text.slice(pair[0].length) : text;
+  const atStart = (text: string, pair: readonly [string, NginxTemplate] | undefined): string =>
+    pair && text.startsWith(pair[0]) ? expandRequestTemplate(pair[1], request) + text.slice(pair[0].length) : text;
   if (name === "location") return [name, atStart(value, location)];
   if (name === "refresh") return [name, value.replace(/(?<=url=).*/i, (url) => atStart(url, location))];
   if (name !== "set-cookie") return header;
   const bare = (domain: string): string => domain.replace(/^\./, "").toLowerCase();
   const inDomain = (domain: string): string =>
-    cookieDomain && bare(domain) === bare(cookieDomain[0]) ? expand(cookieDomain[1], request) : domain;
+    cookieDomain && bare(domain) === bare(cookieDomain[0]) ? expandRequestTemplate(cookieDomain[1], request) : domain;
   const changed = value
     .replace(/(; *domain=)([^;]*)/i, (_, key: string, domain: string) => key + inDomain(domain))
     .replace(/(; *path=)([^;]*)/i, (_, key: string, path: string) => key + atStart(path, cookiePath));

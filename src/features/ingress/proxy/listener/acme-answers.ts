@@ -3,7 +3,7 @@
  * `kubun`.
  */
 import type { Informer } from "#api/client/index.ts";
-import { ownClassName } from "#api/kubun/index.ts";
+import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { IngressClass } from "#api/types/networking.v1.ts";
 import type { Logger } from "#lib/base/index.ts";
 import { challengePath } from "../../acme/protocol.ts";
@@ -36,7 +36,7 @@ export function followTlsChallenge<Context>(
   const { log, classes, certify } = options;
   let current: { readonly text: string; readonly host: string; context?: Context } | undefined;
   classes.subscribe(() => {
-    const text = classes.get(ownClassName)?.metadata.annotations?.[challengeAnnotation] ?? "";
+    const text = classes.get(builtInIngressClassName)?.metadata.annotations?.[challengeAnnotation] ?? "";
     if (text === current?.text) return;
     const [host = "", token] = text.split("=");
     const proof = token && keyAuthorization(token, classes);
@@ -52,6 +52,6 @@ export function followTlsChallenge<Context>(
 }
 
 function keyAuthorization(token: string, classes: Classes): string | undefined {
-  const thumbprint = classes.get(ownClassName)?.metadata.annotations?.[thumbprintAnnotation];
+  const thumbprint = classes.get(builtInIngressClassName)?.metadata.annotations?.[thumbprintAnnotation];
   return thumbprint && `${token}.${thumbprint}`;
 }

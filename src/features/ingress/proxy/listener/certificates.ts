@@ -1,7 +1,7 @@
 /** Selects the certificate Secrets for an SNI name on one port. Pure. */
 import {
   type DataReference,
-  domainsOf,
+  parentDomainsOf,
   type HostOwners,
   type RouteCertificate,
   wildcardOf,
@@ -32,7 +32,7 @@ export class CertificateTable {
       (this.#byHost.get(name) ?? []).filter(fits);
     const isNamed = ({ isImplicit }: RouteCertificate): boolean => !isImplicit;
     const isAutomatic = at(host).some(({ isImplicit, isOfGateway }) => isImplicit && !isOfGateway);
-    const wildcards = domainsOf(host).map((domain) => `*${domain}`);
+    const wildcards = parentDomainsOf(host).map((domain) => `*${domain}`);
     const all = [
       ...at(host, (each) => isNamed(each) && !each.isOfGateway),
       // Prefer a user-provided wildcard over an Ingress's automatic certificate.

@@ -2,11 +2,11 @@
  * X-Forwarded-* and related headers, which describe the original client to the backend. Only trusted proxies may
  * influence these headers. Pure.
  */
-import { canonicalIp, type Cidr, cidrContains, parseIp, splitHostPort, withoutMapping } from "#lib/base/index.ts";
+import { canonicalIp, type Cidr, cidrContains, parseIp, splitHostPort, unmapIpv4 } from "#lib/base/index.ts";
 import type { Header, RequestHead } from "#lib/http/index.ts";
-import { type Client, headerOf, schemeOf } from "./request.ts";
+import { type DownstreamClient, headerOf, schemeOf } from "./request.ts";
 
-export function isIn(networks: readonly Cidr[], address: string): boolean {
+export function isInCidrs(networks: readonly Cidr[], address: string): boolean {
   const ip = networks.length === 0 ? undefined : parseIp(address);
   return ip !== undefined && networks.some((network) => cidrContains(network, ip));
 }
@@ -16,14 +16,18 @@ export function isIn(networks: readonly Cidr[], address: string): boolean {
  * proxy. Returns undefined for a malformed header rather than falling back to the proxy's address, which might be on an
  * allow list.
  */
-export function clientBehind(peer: Client, { headers }: RequestHead, trusted: readonly Cidr[]): Client | undefined {
+export function forwardedClientOf(
+  peer: DownstreamClient,
+  { headers }: RequestHead,
+  trusted: readonly Cidr[],
+): DownstreamClient | undefined {
   const hops = headers.flatMap(([name, value]) => (name === "x-forwarded-for" ? value.split(",") : []));
   let { address } = peer;
-  while (hops.length > 0 && isIn(trusted, address)) {
+  while (hops.length > 0 && isInCidrs(trusted, address)) {
     const hop = hops.pop()!.trim();
     const next = canonicalIp(hop) ?? canonicalIp(splitHostPort(hop).host);
     if (next === undefined) return undefined;
-    address = withoutMapping(next);
+    address = unmapIpv4(next);
   }
   const said = (name: string) => headerOf(headers, name)?.split(",", 1)[0]!.trim().toLowerCase();
   const scheme = said("x-forwarded-proto");
@@ -34,7 +38,7 @@ export function clientBehind(peer: Client, { headers }: RequestHead, trusted: re
 }
 
 /** CGI and its descendants treat `X_Real_IP`, `X.Real.IP` and `X-Real-IP` as the same header. */
-export const withDashes = (name: string): string => (/[_.]/.test(name) ? name.replace(/[_.]/g, "-") : name);
+export const normalizeHeaderName = (name: string): string => (/[_.]/.test(name) ? name.replace(/[_.]/g, "-") : name);
 
 /** Headers that the proxy sets itself or that no request needs. `Proxy` would become HTTP_PROXY (CVE-2016-5385). */
 const neverFromPeer =
@@ -44,7 +48,7 @@ const framing = /^(content-length|transfer-encoding)$/;
 /** From an early WebSocket draft. With these, Netty and older gunicorn read eight bytes of the next request as a body. */
 const impliesBody = /^sec-websocket-key[12]$/;
 
-export interface Cleaning {
+export interface HeaderSanitizeOptions {
   readonly isFromTrustedProxy: boolean;
   /** Drops all headers with an underscore or a dot in their name, as nginx does. */
   readonly isStrict: boolean;
@@ -53,11 +57,11 @@ export interface Cleaning {
 /** Drops client-supplied headers that backends would trust as coming from the proxy, and adds the real values. */
 export function forwardedHeaders(
   head: RequestHead,
-  client: Client,
-  { isFromTrustedProxy, isStrict }: Cleaning,
+  client: DownstreamClient,
+  { isFromTrustedProxy, isStrict }: HeaderSanitizeOptions,
 ): Header[] {
   const headers = head.headers.filter(([given]) => {
-    const name = withDashes(given);
+    const name = normalizeHeaderName(given);
     if (name !== given && (isStrict || framing.test(name) || onlyFromProxy.test(name))) return false;
     return !neverFromPeer.test(name) && !impliesBody.test(name) && (isFromTrustedProxy || !onlyFromProxy.test(name));
   });
@@ -74,7 +78,7 @@ export function forwardedHeaders(
 }
 
 /** Returns the additional headers that ingress-nginx sends. `received` is the head as sent by the client. */
-export function nginxHeaders(received: RequestHead, client: Client, newId: () => string): readonly Header[] {
+export function nginxHeaders(received: RequestHead, client: DownstreamClient, newId: () => string): readonly Header[] {
   const former = headerOf(received.headers, "x-forwarded-for");
   return [
     ["x-forwarded-scheme", schemeOf(client)],

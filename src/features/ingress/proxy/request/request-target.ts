@@ -6,7 +6,7 @@
 /**
  * Removes the port and a trailing dot: `a.example.com.:8080` becomes `a.example.com`, and `[::1]:80` becomes `[::1]`.
  */
-export function hostOf(authority: string): string {
+export function hostOfAuthority(authority: string): string {
   const end = authority.indexOf(":", authority.lastIndexOf("]") + 1);
   const host = end < 0 ? authority : authority.slice(0, end);
   return host.endsWith(".") ? host.slice(0, -1) : host;
@@ -26,7 +26,7 @@ const unusual = /[%;#\\]|\/[./]/;
 const none: readonly string[] = [];
 
 /** Returns undefined if the target is invalid or escapes the root. */
-export function parseTarget(target: string): RequestTarget | undefined {
+export function parseRequestTarget(target: string): RequestTarget | undefined {
   const mark = target.indexOf("?");
   const raw = mark < 0 ? target : target.slice(0, mark);
   const query = mark < 0 ? "" : target.slice(mark);
@@ -35,18 +35,18 @@ export function parseTarget(target: string): RequestTarget | undefined {
   if (decoded === undefined || raw.includes("#")) return undefined;
   const path = resolve(decoded);
   // Some servers treat a backslash as a slash, even when it is escaped.
-  if (path === undefined || hasDotElement(path.replaceAll("\\", "/"))) return undefined;
+  if (path === undefined || hasDotSegment(path.replaceAll("\\", "/"))) return undefined;
   // Servlet containers drop parameters such as `;jsessionid=1`, and treat `..;` as `..`.
   const withoutParameters = (text: string): string => text.replace(/;[^/]*/g, "");
   // URL parsers read `//a/b` as the host `a`, and a backslash as a slash.
-  if (hasDotElement(withoutParameters(decoded)) || raw.startsWith("//") || raw.includes("\\")) {
+  if (hasDotSegment(withoutParameters(decoded)) || raw.startsWith("//") || raw.includes("\\")) {
     return { path, query, target: encodePath(path) + query, otherReadings: none };
   }
   const readings = new Set([raw, decoded, resolve(decodePath(withoutParameters(raw)) ?? "") ?? ""]);
   return { path, query, target, otherReadings: [...readings].filter((each) => each !== path) };
 }
 
-export const hasDotElement = (path: string): boolean => /\/\.\.?(\/|$)/.test(path);
+export const hasDotSegment = (path: string): boolean => /\/\.\.?(\/|$)/.test(path);
 
 /** Merges slashes, and then resolves `.` and `..`, as nginx does. */
 function resolve(path: string): string | undefined {
@@ -76,7 +76,7 @@ function decodePath(raw: string): string | undefined {
 export const encodePath = (path: string): string => path.replace(/[^\w.~!$&'()*+,=:@/-]/gu, encodeCharacter);
 
 /** Percent-encodes a query parameter value. */
-export const encodeValue = (text: string): string => text.replace(/[^\w.~-]/gu, encodeCharacter);
+export const encodeQueryValue = (text: string): string => text.replace(/[^\w.~-]/gu, encodeCharacter);
 
 function encodeCharacter(character: string): string {
   const code = character.codePointAt(0)!;

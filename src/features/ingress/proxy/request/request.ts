@@ -1,9 +1,9 @@
 /** A routed request, and the accessors that filters use. Pure. */
 import type { Header, HttpClient, RequestHead } from "#lib/http/index.ts";
-import { expandTemplate, type Route, type Template, type Variable } from "../../api/routing/index.ts";
-import { encodePath, encodeValue } from "./request-target.ts";
+import { expandTemplate, type Route, type NginxTemplate, type NginxVariable } from "../../api/routing/index.ts";
+import { encodePath, encodeQueryValue } from "./request-target.ts";
 
-export interface Client extends HttpClient {
+export interface DownstreamClient extends HttpClient {
   /** The port that the client connected to. */
   readonly port: number;
   /** The port that the node listens on. Defaults to `port`. */
@@ -14,7 +14,7 @@ export interface ProxyRequest {
   /** The head to forward: with the backend's target, and without headers that the client may not set. */
   readonly head: RequestHead;
   /** Behind a trusted proxy, the original client. */
-  readonly client: Client;
+  readonly client: DownstreamClient;
   readonly route: Route;
   /** `host`, `path` and `query` are normalized by `request-target.ts`. */
   readonly host: string;
@@ -38,21 +38,21 @@ export function cookieOf({ headers }: RequestHead, wanted: string): string | und
     ?.slice(wanted.length + 1);
 }
 
-export const schemeOf = ({ isSecure }: Client): string => (isSecure ? "https" : "http");
+export const schemeOf = ({ isSecure }: DownstreamClient): string => (isSecure ? "https" : "http");
 
 /** Expands a template. Client input is escaped, so the result is safe as a URL or a header value. */
-export function expand(template: Template, request: ProxyRequest): string {
+export function expandRequestTemplate(template: NginxTemplate, request: ProxyRequest): string {
   let groups: readonly string[] | undefined;
   return expandTemplate(template, (variable, before) => {
-    if (variable.type !== "group") return valueOf(variable, request).replace(/[^!-~]/g, encodeValue);
+    if (variable.type !== "group") return valueOf(variable, request).replace(/[^!-~]/g, encodeQueryValue);
     const { path: match } = request.route;
     groups ??= "pattern" in match ? match.pattern.groups(request.path) : [];
     const group = groups[variable.index] ?? "";
-    return before.includes("?") ? group.split("/").map(encodeValue).join("/") : encodePath(group);
+    return before.includes("?") ? group.split("/").map(encodeQueryValue).join("/") : encodePath(group);
   });
 }
 
-function valueOf(variable: Exclude<Variable, { type: "group" }>, request: ProxyRequest): string {
+function valueOf(variable: Exclude<NginxVariable, { type: "group" }>, request: ProxyRequest): string {
   const { head, client, host, path, query } = request;
   if (variable.type === "header") return headerOf(head.headers, variable.name) ?? "";
   if (variable.type === "cookie") return cookieOf(head, variable.name) ?? "";
@@ -69,7 +69,7 @@ function valueOf(variable: Exclude<Variable, { type: "group" }>, request: ProxyR
     case "authority":
       return head.authority;
     case "escapedTarget":
-      return encodeValue(head.target);
+      return encodeQueryValue(head.target);
     case "host":
       return host;
     case "method":

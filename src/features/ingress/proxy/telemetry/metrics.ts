@@ -1,5 +1,11 @@
 /** Request metrics per Ingress or route. No label comes from the client, so clients cannot inflate cardinality. */
-import { type Family, formatFamily, formatHistograms, formatLabels, Histogram } from "#lib/metrics/index.ts";
+import {
+  type MetricFamily,
+  formatMetricFamily,
+  formatHistograms,
+  formatLabels,
+  Histogram,
+} from "#lib/metrics/index.ts";
 import type { ClientLimits } from "#lib/http/index.ts";
 import type { RequestRecord } from "./recorded-stream.ts";
 
@@ -46,22 +52,25 @@ export class IngressMetrics {
       [...byStatus].map(([status, value]) => ({ labels: `${labels},code="${status}"`, value })),
     );
     return [
-      formatFamily(family("kubun_ingress_requests_total", "counter", "Requests by response code"), requests),
+      formatMetricFamily(family("kubun_ingress_requests_total", "counter", "Requests by response code"), requests),
       formatHistograms(
         family("kubun_ingress_request_duration_seconds", "histogram", "Time until the end of the response"),
         all.map(({ labels, durations }) => ({ labels, histogram: durations })),
       ),
-      formatFamily(
+      formatMetricFamily(
         family("kubun_ingress_received_bytes_total", "counter", "Request body bytes received"),
         each("receivedBytes"),
       ),
-      formatFamily(family("kubun_ingress_sent_bytes_total", "counter", "Response body bytes sent"), each("sentBytes")),
-      formatFamily(family("kubun_ingress_connections", "gauge", "Open client connections"), one(connections)),
-      formatFamily(
+      formatMetricFamily(
+        family("kubun_ingress_sent_bytes_total", "counter", "Response body bytes sent"),
+        each("sentBytes"),
+      ),
+      formatMetricFamily(family("kubun_ingress_connections", "gauge", "Open client connections"), one(connections)),
+      formatMetricFamily(
         family("kubun_ingress_connection_memory_bytes", "gauge", "Memory held by client connections"),
         one(heldBytes),
       ),
-      formatFamily(
+      formatMetricFamily(
         family("kubun_ingress_shed_connections_total", "counter", "Connections closed because a limit was exceeded"),
         one(terminated),
       ),
@@ -69,4 +78,4 @@ export class IngressMetrics {
   }
 }
 
-const family = (name: string, type: Family["type"], help: string): Family => ({ name, type, help });
+const family = (name: string, type: MetricFamily["type"], help: string): MetricFamily => ({ name, type, help });

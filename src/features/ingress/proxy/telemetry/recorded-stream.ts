@@ -22,7 +22,7 @@ export interface RequestRecord {
   readonly durationMs: number;
 }
 
-export interface Recording {
+export interface RecordedStreamOptions {
   readonly clock: Pick<Clock, "monotonicMs">;
   /** Called once, when the request ends. */
   readonly onRecord: (record: RequestRecord) => void;
@@ -44,11 +44,11 @@ export class RecordedStream implements ServerStream, BodyEvents, RequestRecord {
   /** Must be set before the first event. */
   handler!: BodyEvents;
   readonly #stream: ServerStream;
-  readonly #recording: Recording;
+  readonly #recording: RecordedStreamOptions;
   readonly #startMs: number;
   #isOver = false;
 
-  constructor(head: RequestHead, clientAddress: string, stream: ServerStream, recording: Recording) {
+  constructor(head: RequestHead, clientAddress: string, stream: ServerStream, recording: RecordedStreamOptions) {
     this.head = head;
     this.clientAddress = clientAddress;
     this.#stream = stream;

@@ -3,9 +3,9 @@ import type { Header, RequestHead } from "#lib/http/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
 import type { Canary, CookieAffinity } from "../../api/routing/index.ts";
 import { cookieOf, headerOf, type ProxyRequest } from "../request/request.ts";
-import { hash } from "./load-balancer.ts";
+import { mixedFnv1a } from "./load-balancer.ts";
 
-/** `random` returns a number from 0 to 1. Throws TooMuchWorkError. */
+/** `random` returns a number from 0 to 1. Throws MatchBudgetError. */
 export function wantsCanary({ header, cookie, fraction }: Canary, head: RequestHead, random: () => number): boolean {
   const wishOf = (value: string | undefined) => (value === "always" ? true : value === "never" ? false : undefined);
   const value = header && headerOf(head.headers, header.name);
@@ -22,7 +22,7 @@ export function wantsCanary({ header, cookie, fraction }: Canary, head: RequestH
 
 /** Deterministic, so all nodes use the same value for an endpoint without sharing state. */
 const cookieValueOf = ({ address, port }: Backend): string =>
-  [`${address}:${port}`, `${port}:${address}`].map((text) => hash(text).toString(16).padStart(8, "0")).join("");
+  [`${address}:${port}`, `${port}:${address}`].map((text) => mixedFnv1a(text).toString(16).padStart(8, "0")).join("");
 
 export function endpointOfCookie(
   endpoints: readonly Backend[],
@@ -34,7 +34,7 @@ export function endpointOfCookie(
 }
 
 /** Returns the Set-Cookie header that pins the client to `endpoint`, unless it is already pinned there. */
-export function cookieFor(
+export function affinityCookieFor(
   endpoint: Backend,
   affinity: CookieAffinity,
   request: ProxyRequest,

@@ -3,7 +3,7 @@ import type { Informer } from "#api/client/index.ts";
 import { keyOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { type Backend, endpointsOfPort, portOf, serviceOf } from "#node/proxy/index.ts";
+import { type Backend, endpointsOfPort, findServicePort, serviceKeysOfSlice } from "#node/proxy/index.ts";
 import type { RouteBackend } from "../../api/routing/index.ts";
 
 export interface Endpoints {
@@ -36,7 +36,7 @@ export class ServiceEndpoints {
 
   constructor(sources: EndpointSources) {
     this.#sources = sources;
-    sources.endpointSlices.addIndex(serviceIndex, serviceOf);
+    sources.endpointSlices.addIndex(serviceIndex, serviceKeysOfSlice);
   }
 
   /** Calls `onChange` with the key of each Service that changes. Returns unsubscribe functions. */
@@ -47,7 +47,7 @@ export class ServiceEndpoints {
     };
     return [
       this.#sources.services.subscribe(({ object }) => changed([keyOf(object)])),
-      this.#sources.endpointSlices.subscribe(({ object }) => changed(serviceOf(object))),
+      this.#sources.endpointSlices.subscribe(({ object }) => changed(serviceKeysOfSlice(object))),
     ];
   }
 
@@ -71,7 +71,7 @@ export class ServiceEndpoints {
       service: key,
       all,
       ejected: kept.size > 0 ? without(new Set()).filter(({ address }) => !kept.has(address)) : [],
-      isHttp2: http2Protocols.has(portOf(service, backend.port)?.appProtocol ?? ""),
+      isHttp2: http2Protocols.has(findServicePort(service, backend.port)?.appProtocol ?? ""),
       hasAffinity: service?.spec?.sessionAffinity === "ClientIP",
     };
     this.#known.set(backend, endpoints);

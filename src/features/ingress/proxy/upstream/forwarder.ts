@@ -1,22 +1,22 @@
 /** Forwards a request to an endpoint after it has passed its route's filters. */
 import { keyOf } from "#api/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
-import type { BodyEvents, BodyWriter, RequestHead, Server, ServerStream } from "#lib/http/index.ts";
+import type { BodyEvents, BodyWriter, RequestHead, UpstreamServer, ServerStream } from "#lib/http/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
 import type { Mirror, RouteBackend, WeightedBackend } from "../../api/routing/index.ts";
-import { Exchange, RetryBudget, type Upstream } from "../exchange.ts";
-import { changeHeaders, chooseBackend, rewrite } from "../filters/filters.ts";
+import { ProxyExchange, RetryBudget, type Upstream } from "../exchange.ts";
+import { changeHeaders, chooseBackend, rewriteRequest } from "../filters/filters.ts";
 import type { ReferencedData } from "../filters/referenced-data.ts";
-import { failure, sendLocalReply } from "../local-replies.ts";
-import { expand, type ProxyRequest } from "../request/request.ts";
+import { errorReply, sendLocalReply } from "../local-replies.ts";
+import { expandRequestTemplate, type ProxyRequest } from "../request/request.ts";
 import type { MeasuredServices } from "../telemetry/measured-services.ts";
 import type { RecentFailures } from "../telemetry/recent-failures.ts";
 import type { RecordedStream } from "../telemetry/recorded-stream.ts";
-import { cookieFor, endpointOfCookie, wantsCanary } from "./affinity.ts";
+import { affinityCookieFor, endpointOfCookie, wantsCanary } from "./affinity.ts";
 import { type EndpointSources, ServiceEndpoints } from "./endpoints.ts";
 import { HeldRequests } from "./held-requests.ts";
-import { chooseEndpoint, chooseForClient, fractionOf } from "./load-balancer.ts";
-import { startCopy, withCopies } from "./mirror.ts";
+import { chooseEndpoint, chooseEndpointByHash, hashToFraction } from "./load-balancer.ts";
+import { startMirrorRequest, teeToMirrors } from "./mirror.ts";
 import { UpstreamHosts } from "./upstream-hosts.ts";
 
 export interface ForwarderOptions extends EndpointSources {
@@ -52,7 +52,7 @@ export class Forwarder {
   readonly #retryBudget = new RetryBudget();
   readonly #copies = { running: 0 };
   /** The exchanges with endpoints on other nodes. */
-  readonly #remote = new Map<Exchange, RouteBackend>();
+  readonly #remote = new Map<ProxyExchange, RouteBackend>();
   #unsubscribe: readonly (() => void)[] = [];
   #cancelCheck: Cancel | undefined;
 
@@ -88,18 +88,18 @@ export class Forwarder {
   }
 
   /**
-   * Picks the Service and forwards the request, holding it while the Service scales from zero. Throws TooMuchWorkError.
+   * Picks the Service and forwards the request, holding it while the Service scales from zero. Throws MatchBudgetError.
    */
   dispatch(request: ProxyRequest, downstream: Downstream): BodyEvents {
     const { measured } = this.#options;
     const { stream, record } = downstream;
     const backend = this.#chooseBackend(request);
     if (backend === undefined || backend.isInvalid) {
-      return sendLocalReply(stream, failure(request.head, 500, "The route has no valid backend."));
+      return sendLocalReply(stream, errorReply(request.head, 500, "The route has no valid backend."));
     }
-    const head = rewrite(request);
+    const head = rewriteRequest(request);
     if (head === undefined)
-      return sendLocalReply(stream, failure(request.head, 400, "The rewritten path would escape its directory."));
+      return sendLocalReply(stream, errorReply(request.head, 400, "The rewritten path would escape its directory."));
     const resume = (): BodyEvents => this.#forward(request, { head, backend }, downstream);
     const { service } = this.#endpoints.of(backend);
     if (request.isSubrequest || !measured?.begin(service)) return resume();
@@ -137,7 +137,7 @@ export class Forwarder {
     const { timeouts, affinity, bodyBytesMax = Infinity } = filters;
     const server = this.#serverOf(backend, request);
     if (server === undefined)
-      return sendLocalReply(stream, failure(request.head, 503, "The route's TLS settings are invalid."));
+      return sendLocalReply(stream, errorReply(request.head, 503, "The route's TLS settings are invalid."));
     const common = filters.requestHeaders
       ? { ...rewritten, headers: changeHeaders(rewritten.headers, filters.requestHeaders) }
       : rewritten;
@@ -145,7 +145,7 @@ export class Forwarder {
       ? { ...common, headers: changeHeaders(common.headers, backend.requestHeaders) }
       : common;
     const subject = (): string => `The Service ${backend.namespace}/${backend.service} of the ${owner}`;
-    const exchange = new Exchange(head, stream, {
+    const exchange = new ProxyExchange(head, stream, {
       world,
       upstream,
       server,
@@ -175,20 +175,22 @@ export class Forwarder {
       filterResponseHeaders: (headers) => {
         if (!failures.isEmpty) failures.end(subject());
         const changed = changeHeaders(changeHeaders(headers, backend.responseHeaders), filters.responseHeaders);
-        return affinity ? [...changed, ...cookieFor(record.endpoint!, affinity, request, world.clock.now())] : changed;
+        return affinity
+          ? [...changed, ...affinityCookieFor(record.endpoint!, affinity, request, world.clock.now())]
+          : changed;
       },
       onAttemptEnd: (endpoint, ended) => {
         if (!endpoint.local) this.#remote.delete(ended);
         this.#hosts.endRequest(endpoint);
       },
-      sendLocalReply: (status, message) => void sendLocalReply(stream, failure(request.head, status, message)),
+      sendLocalReply: (status, message) => void sendLocalReply(stream, errorReply(request.head, status, message)),
     });
     const copies = filters.mirrors ? this.#mirror(filters.mirrors, request, common) : [];
-    return copies.length === 0 ? exchange : withCopies(exchange, copies);
+    return copies.length === 0 ? exchange : teeToMirrors(exchange, copies);
   }
 
   /** Returns the connection settings for the endpoints, or undefined if a required certificate is invalid. */
-  #serverOf(backend: RouteBackend, { route }: ProxyRequest): Omit<Server, "address" | "port"> | undefined {
+  #serverOf(backend: RouteBackend, { route }: ProxyRequest): Omit<UpstreamServer, "address" | "port"> | undefined {
     const connectTimeoutMs = route.filters?.timeouts?.connectMs;
     if (route.isPassthrough) return { protocol: "tcp", connectTimeoutMs };
     const protocol = backend.isHttp2 || this.#endpoints.of(backend).isHttp2 ? "h2" : "http/1.1";
@@ -210,7 +212,7 @@ export class Forwarder {
       return (
         (endpoint &&
           server &&
-          startCopy(head, { world, upstream, server: { ...endpoint, ...server }, count: this.#copies })) ??
+          startMirrorRequest(head, { world, upstream, server: { ...endpoint, ...server }, count: this.#copies })) ??
         []
       );
     });
@@ -225,10 +227,10 @@ export class Forwarder {
     const usable = this.#hosts.preferHealthy(others);
     const bound = affinity && endpointOfCookie(usable, affinity, request.head);
     if (bound) return bound;
-    const key = hashKey ? expand(hashKey, request) : hasAffinity ? request.client.address : undefined;
-    const draw = (): number => (key === undefined ? world.random.float() : fractionOf(key));
+    const key = hashKey ? expandRequestTemplate(hashKey, request) : hasAffinity ? request.client.address : undefined;
+    const draw = (): number => (key === undefined ? world.random.float() : hashToFraction(key));
     const candidates = measured?.ofOneVersion(service, usable, draw) ?? usable;
-    if (key !== undefined) return chooseForClient(candidates, key);
+    if (key !== undefined) return chooseEndpointByHash(candidates, key);
     const load = (each: Backend): number => this.#hosts.activeRequestsOf(each);
     return chooseEndpoint(candidates, { load, random: () => world.random.float() });
   }

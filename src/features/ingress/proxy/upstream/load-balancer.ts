@@ -1,7 +1,7 @@
 /** Load balancing algorithms that pick the endpoint for a request. */
 import type { Backend } from "#node/proxy/index.ts";
 
-export interface ChoiceOptions {
+export interface LeastRequestOptions {
   /** Returns an endpoint's number of active requests. */
   readonly load: (endpoint: Backend) => number;
   /** Returns a number from 0 to 1. */
@@ -9,7 +9,10 @@ export interface ChoiceOptions {
 }
 
 /** Returns the less loaded of two random endpoints, as Envoy's least-request balancer does. */
-export function chooseEndpoint(endpoints: readonly Backend[], { load, random }: ChoiceOptions): Backend | undefined {
+export function chooseEndpoint(
+  endpoints: readonly Backend[],
+  { load, random }: LeastRequestOptions,
+): Backend | undefined {
   const { length } = endpoints;
   if (length < 2) return endpoints[0];
   const first = Math.floor(random() * length);
@@ -24,11 +27,11 @@ export function chooseEndpoint(endpoints: readonly Backend[], { load, random }: 
  * for the client wins. Adding or removing an endpoint therefore moves only that endpoint's clients, and all nodes make
  * the same choice.
  */
-export function chooseForClient(endpoints: readonly Backend[], client: string): Backend | undefined {
+export function chooseEndpointByHash(endpoints: readonly Backend[], client: string): Backend | undefined {
   let best: Backend | undefined;
   let bestRank = -1;
   for (const endpoint of endpoints) {
-    const rank = hash(`${client} ${endpoint.address}:${endpoint.port}`);
+    const rank = mixedFnv1a(`${client} ${endpoint.address}:${endpoint.port}`);
     if (rank > bestRank) {
       best = endpoint;
       bestRank = rank;
@@ -38,10 +41,10 @@ export function chooseForClient(endpoints: readonly Backend[], client: string): 
 }
 
 /** Maps a client to a stable number from 0 to 1. */
-export const fractionOf = (client: string): number => hash(client) / 2 ** 32;
+export const hashToFraction = (client: string): number => mixedFnv1a(client) / 2 ** 32;
 
 /** FNV-1a with a final mixing step. */
-export function hash(text: string): number {
+export function mixedFnv1a(text: string): number {
   let value = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) value = Math.imul(value ^ text.charCodeAt(at), 0x01000193);
   value = Math.imul(value ^ (value >>> 15), 0x2c1b3c6d);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { systemClock } from "#lib/base/io.ts";
 import type { BodyEvents, ResponseEvents } from "#lib/http/index.ts";
-import { startCopy, withCopies } from "./mirror.ts";
+import { startMirrorRequest, teeToMirrors } from "./mirror.ts";
 
 /** Records its calls. `isFull` becomes true after `capacity` writes. */
 function recorder(capacity = Infinity) {
@@ -28,7 +28,7 @@ test("mirrors receive the body, and a slow one does not block the exchange", () 
   const exchange = recorder();
   const copy = recorder();
   const slow = recorder(1);
-  const body = withCopies(exchange.events, [copy.writer, slow.writer]);
+  const body = teeToMirrors(exchange.events, [copy.writer, slow.writer]);
   for (const text of ["a", "b", "c"]) body.onData(new TextEncoder().encode(text));
   body.onEnd([]);
   expect([exchange.calls, copy.calls, slow.calls]).toEqual([
@@ -57,7 +57,7 @@ test("a mirrored request without a response is aborted", () => {
       },
     };
     const world = { clock: { ...systemClock, after } };
-    startCopy(head, { world, upstream, server: { address: "a", port: 1 }, count: { running: 0 } });
+    startMirrorRequest(head, { world, upstream, server: { address: "a", port: 1 }, count: { running: 0 } });
     return { calls, events: events!, wait: () => atLimit?.() };
   };
   const answered = start();

@@ -1,6 +1,6 @@
 /** Request mirroring: sends copies of requests to another Service without affecting the client. */
 import type { World } from "#lib/base/index.ts";
-import type { BodyEvents, BodyWriter, Header, RequestHead, Server } from "#lib/http/index.ts";
+import type { BodyEvents, BodyWriter, Header, RequestHead, UpstreamServer } from "#lib/http/index.ts";
 import type { Upstream } from "../exchange.ts";
 
 /** Timeout for a mirrored request. */
@@ -10,16 +10,19 @@ const copyMsMax = 60_000;
  */
 const runningMax = 1_000;
 
-export interface CopyOptions {
+export interface MirrorRequestOptions {
   readonly world: Pick<World, "clock">;
   readonly upstream: Pick<Upstream, "request">;
-  readonly server: Server;
+  readonly server: UpstreamServer;
   /** Shared by all copies in a proxy. */
   readonly count: { running: number };
 }
 
 /** Sends the request head, and discards the response. Returns undefined if too many copies are running. */
-export function startCopy(head: RequestHead, { world, upstream, server, count }: CopyOptions): BodyWriter | undefined {
+export function startMirrorRequest(
+  head: RequestHead,
+  { world, upstream, server, count }: MirrorRequestOptions,
+): BodyWriter | undefined {
   if (count.running >= runningMax) return undefined;
   count.running++;
   let isRunning = true;
@@ -52,7 +55,7 @@ export function startCopy(head: RequestHead, { world, upstream, server, count }:
 }
 
 /** Tees the request body to the exchange and the copies. A copy that cannot keep up is aborted. */
-export function withCopies(exchange: BodyEvents, writers: readonly BodyWriter[]): BodyEvents {
+export function teeToMirrors(exchange: BodyEvents, writers: readonly BodyWriter[]): BodyEvents {
   let copies = writers;
   return {
     onData(bytes) {

@@ -1,7 +1,7 @@
 /** Subvolumes, snapshots and qgroups (linux/btrfs.h). */
 import { statfsSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path/posix";
-import { controlDirectory, withDirectory } from "./directory-calls.ts";
+import { ioctlDirectory, withDirectoryFd } from "./directory-calls.ts";
 
 const magic = 0x9123683e;
 /** Inode number of every subvolume's root directory. */
@@ -14,17 +14,17 @@ export const isBtrfs = (path: string): boolean => statfsSync(path).type >>> 0 ==
 export const isSubvolume = (path: string): boolean => isBtrfs(path) && statSync(path).ino === rootInode;
 
 export function createSubvolume(path: string): void {
-  controlDirectory(dirname(path), requests.create, volumeArguments(path, 0));
+  ioctlDirectory(dirname(path), requests.create, volumeArguments(path, 0));
 }
 
 /** The snapshot is atomic, and is on disk when the function returns. */
 export function snapshot(from: string, to: string): void {
-  withDirectory(from, (source) => controlDirectory(dirname(to), requests.snapshot, volumeArguments(to, source)));
+  withDirectoryFd(from, (source) => ioctlDirectory(dirname(to), requests.snapshot, volumeArguments(to, source)));
 }
 
 /** Returns false if the files must be removed one by one, as when a container has created a nested subvolume. */
 export function destroySubvolume(path: string): boolean {
-  if (controlDirectory(dirname(path), requests.destroy, volumeArguments(path, 0), ["ENOTEMPTY", "EPERM"])) return true;
+  if (ioctlDirectory(dirname(path), requests.destroy, volumeArguments(path, 0), ["ENOTEMPTY", "EPERM"])) return true;
   // Lift the quota, because even deleting a file needs space.
   limitSubvolume(path, -1);
   return false;
@@ -34,7 +34,7 @@ export function destroySubvolume(path: string): boolean {
 export function limitSubvolume(path: string, sizeBytes: number): string | undefined {
   // struct btrfs_ioctl_qgroup_limit_args. qgroup 0 means the subvolume's own.
   const limit = BigInt64Array.of(0n, limitReferenced, BigInt(sizeBytes), 0n, 0n, 0n);
-  const isSet = controlDirectory(path, requests.limit, new Uint8Array(limit.buffer), ["ENOTCONN", "EPERM"]);
+  const isSet = ioctlDirectory(path, requests.limit, new Uint8Array(limit.buffer), ["ENOTCONN", "EPERM"]);
   return isSet ? undefined : 'quotas are off; run "btrfs quota enable" for the file system of the data directory';
 }
 

@@ -3,7 +3,7 @@ import { closeSync, constants, openSync } from "node:fs";
 import { Arena, SystemCallError, trySystemCall } from "#lib/linux/io.ts";
 import { errnoName } from "#lib/linux/index.ts";
 
-export function withDirectory<T>(path: string, use: (fd: number) => T): T {
+export function withDirectoryFd<T>(path: string, use: (fd: number) => T): T {
   const fd = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY);
   try {
     return use(fd);
@@ -13,14 +13,14 @@ export function withDirectory<T>(path: string, use: (fd: number) => T): T {
 }
 
 /** Calls ioctl(2). Returns false if it fails with one of the `tolerated` errors. */
-export function controlDirectory(
+export function ioctlDirectory(
   path: string,
   request: number,
   data: Uint8Array,
   tolerated: readonly string[] = [],
 ): boolean {
   const arena = new Arena();
-  const result = withDirectory(path, (fd) => trySystemCall("ioctl", fd, request, arena.bytes(data)));
+  const result = withDirectoryFd(path, (fd) => trySystemCall("ioctl", fd, request, arena.bytes(data)));
   arena.release();
   if (result >= 0 || tolerated.includes(errnoName(-result))) return result >= 0;
   throw new SystemCallError(`ioctl ${request.toString(16)} on ${path}`, -result);

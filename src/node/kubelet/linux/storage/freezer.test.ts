@@ -6,7 +6,7 @@ import { mount, unmountTree } from "#lib/linux/io.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { testFolder } from "#test/support/test-folder.ts";
-import { InconsistentCopyError, type Writers } from "../../storage/storage-host.ts";
+import { InconsistentCopyError, type VolumeWriters } from "../../storage/storage-host.ts";
 import { createStorageHost } from "./storage-host.ts";
 
 const storage = createStorageHost([process.execPath, resolve(import.meta.dir, "../../../../../cmd/agent/main.ts")]);
@@ -36,7 +36,10 @@ async function startWriter(method: "write" | "mmap", { isInPod = true, isOnTmpfs
   if (isInPod) fs.writeFileSync(join(group, "cgroup.procs"), String(writer.pid));
   await writer.stdout.getReader().read();
   let copies = 0;
-  const copy = async (more: Partial<Writers> = {}, watch: Partial<Parameters<typeof storage.copyLocal>[1]> = {}) => {
+  const copy = async (
+    more: Partial<VolumeWriters> = {},
+    watch: Partial<Parameters<typeof storage.copyLocal>[1]> = {},
+  ) => {
     const to = join(directory, `copy-${copies++}`);
     const writers = { podUids: [uid], freezeMsMax: 60_000, ...more };
     const { signal } = new AbortController();

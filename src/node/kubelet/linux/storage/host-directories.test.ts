@@ -4,26 +4,26 @@ import { join } from "node:path";
 import { mount, unmountTree } from "#lib/linux/io.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { testFolder } from "#test/support/test-folder.ts";
-import type { HostFill } from "../../storage/storage-host.ts";
-import { beginHostFill, discardHostFill, endHostFill } from "./host-directories.ts";
-import { copyLocal } from "./local-disk.ts";
+import type { HostPathRestoreRequest } from "../../storage/storage-host.ts";
+import { beginHostPathRestore, discardHostPathRestore, commitHostPathRestore } from "./host-directories.ts";
+import { copyLocalVolumes } from "./local-disk.ts";
 import { tracePath } from "./symlinks.ts";
-import { updateContent } from "./tree/content.ts";
-import { prepareHostPath, resolveBelow, setGroup } from "./volume-files.ts";
+import { syncFileContent } from "./tree/content.ts";
+import { prepareHostPath, resolveBeneath, setVolumeOwnership } from "./volume-files.ts";
 
 const writeRows = (directory: string) => fs.writeFileSync(join(directory, "rows"), "saved");
 const rowsIn = (directory: string) => fs.readFileSync(join(directory, "rows"), "utf8");
 
 /** `unpack` stands in for restic. */
-async function restore(path: string, more: Partial<HostFill> = {}, unpack = writeRows) {
+async function restore(path: string, more: Partial<HostPathRestoreRequest> = {}, unpack = writeRows) {
   const fill = { path, inner: "volume", isFile: false, sizeBytes: 1, mountPoints: [], reserved: [], ...more };
-  const start = await beginHostFill(fill, []);
+  const start = await beginHostPathRestore(fill, []);
   if (start.state !== "staged") return start.state;
   try {
     unpack(join(start.stage, "volume"));
-    return endHostFill(fill, start.stage);
+    return commitHostPathRestore(fill, start.stage);
   } finally {
-    discardHostFill(start.stage);
+    discardHostPathRestore(start.stage);
   }
 }
 
@@ -101,7 +101,7 @@ test.skipIf(cannotRun(noRoot))("a file is copied from another file system", asyn
     const copy = join(testFolder(), "rows");
     const source = fs.openSync(join(disk, "rows"), "r");
     const target = fs.openSync(copy, "w+");
-    updateContent({ source, target, size: content.length }, () => undefined);
+    syncFileContent({ source, target, size: content.length }, () => undefined);
     for (const fd of [source, target]) fs.closeSync(fd);
     expect(fs.readFileSync(copy).equals(content)).toBe(true);
   } finally {
@@ -111,7 +111,7 @@ test.skipIf(cannotRun(noRoot))("a file is copied from another file system", asyn
 
 describe.skipIf(cannotRun(noRoot))("a resolved host path", () => {
   const copy = (from: string, isFile: boolean) =>
-    copyLocal(
+    copyLocalVolumes(
       {
         folders: [
           { from, to: join(testFolder(), "copy"), sizeBytes: 0, mayBeMissing: false, isResolved: true, isFile },
@@ -124,8 +124,8 @@ describe.skipIf(cannotRun(noRoot))("a resolved host path", () => {
   test.each<[string, (path: string) => Promise<unknown>]>([
     ["a new directory", (path) => prepareHostPath(`${path}/a/b`, "DirectoryOrCreate", true)],
     ["a new file", (path) => prepareHostPath(`${path}/a`, "FileOrCreate", true)],
-    ["a subPath", (path) => resolveBelow(path, "rows", true)],
-    ["fsGroup", (path) => setGroup(path, 4000, undefined, true)],
+    ["a subPath", (path) => resolveBeneath(path, "rows", true)],
+    ["fsGroup", (path) => setVolumeOwnership(path, 4000, undefined, true)],
     ["a backup", (path) => copy(path, false)],
     ["a file backup", (path) => copy(`${path}/rows`, true)],
   ])("follows no symlink that appears after the check: %s", async (_, use) => {

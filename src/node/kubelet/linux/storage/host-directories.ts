@@ -10,13 +10,18 @@ import { type DiskReserve, errorMessage, isWithin } from "#lib/base/index.ts";
 import { renameDurablySync, syncDirectorySync } from "#lib/base/io.ts";
 import { O } from "#lib/linux/index.ts";
 import { mountPointsBelow, removeTreeSync, syncFileSystem } from "#lib/linux/io.ts";
-import { holdsNoData, innerStageName, savedFileName } from "../../storage/host-path-layout.ts";
-import type { HostFill, HostFillEnd, HostFillStart, HostPathQuery } from "../../storage/storage-host.ts";
+import { holdsNoData, restoreStagingName, savedFileName } from "../../storage/host-path-layout.ts";
+import type {
+  HostPathRestoreRequest,
+  HostPathRestoreResult,
+  HostPathRestoreStart,
+  HostPathQuery,
+} from "../../storage/storage-host.ts";
 import { isHostDevice } from "./devices.ts";
-import { withDirectory } from "./directory-calls.ts";
-import { guardDisk } from "./local-disk.ts";
-import { pin, pinOrCreate, tracePath } from "./symlinks.ts";
-import { readAttributes, writeAttributes } from "./tree/attributes.ts";
+import { withDirectoryFd } from "./directory-calls.ts";
+import { createDiskSpaceCheck } from "./local-disk.ts";
+import { pinPath, pinOrCreate, tracePath } from "./symlinks.ts";
+import { readXattrs, writeXattrs } from "./tree/attributes.ts";
 
 /** Name that the unpacked directory gets once it is complete and checked. */
 const completeName = "complete";
@@ -44,11 +49,14 @@ export function inspectHostPaths({ paths, reserved }: HostPathQuery): readonly P
   });
 }
 
-export async function beginHostFill(fill: HostFill, reserves: readonly DiskReserve[]): Promise<HostFillStart> {
+export async function beginHostPathRestore(
+  fill: HostPathRestoreRequest,
+  reserves: readonly DiskReserve[],
+): Promise<HostPathRestoreStart> {
   const { path, inner, sizeBytes, asideSuffix, reserved } = fill;
   if (path !== normalizeHostPath(path) || isSystemPath(path) || reserved.some((each) => pathsOverlap(path, each)))
     throw new Error(`${path} belongs to the system or to kubun, and cannot be restored`);
-  if (fs.existsSync(join(path, innerStageName, completeName)) && (await isMountPoint(path))) {
+  if (fs.existsSync(join(path, restoreStagingName, completeName)) && (await isMountPoint(path))) {
     moveUp(realPathOf(path));
     return { state: "restored" };
   }
@@ -61,9 +69,11 @@ export async function beginHostFill(fill: HostFill, reserves: readonly DiskReser
       `${path} is a mount point, so its files cannot be set aside; stop its pods and empty it, or pass --path`,
     );
   }
-  const stage = isInPlace ? join(real, innerStageName) : join(dirname(real), `.${basename(real)}${innerStageName}`);
+  const stage = isInPlace
+    ? join(real, restoreStagingName)
+    : join(dirname(real), `.${basename(real)}${restoreStagingName}`);
   if (fs.existsSync(dirname(stage))) removeStage(stage);
-  guardDisk(stage, reserves, `the disk of ${path} has too little free space`)(sizeBytes);
+  createDiskSpaceCheck(stage, reserves, `the disk of ${path} has too little free space`)(sizeBytes);
   for (const directory of [stage, join(stage, inner)]) {
     using parent = pinOrCreate(dirname(directory));
     // Keep other users of the host away from the files until they are checked.
@@ -76,11 +86,11 @@ export async function beginHostFill(fill: HostFill, reserves: readonly DiskReser
  * Moves the unpacked files into place. Returns "kept" if files have appeared at the path in the meantime and the
  * restore is not allowed to set them aside. A refusal describes the source, without a subject: "holds no file".
  */
-export function endHostFill(fill: HostFill, stagePath: string): HostFillEnd {
+export function commitHostPathRestore(fill: HostPathRestoreRequest, stagePath: string): HostPathRestoreResult {
   const { path, inner, isFile, asideSuffix } = fill;
   const real = realPathOf(path);
-  using stage = pin(stagePath);
-  using unpacked = pin(join(stagePath, inner));
+  using stage = pinPath(stagePath);
+  using unpacked = pinPath(join(stagePath, inner));
   const source = isFile ? join(unpacked.path, savedFileName) : join(stage.path, inner);
   // The content comes from a node that may be compromised. A symlink here could point pods at any host path.
   const info = fs.lstatSync(source);
@@ -93,7 +103,7 @@ export function endHostFill(fill: HostFill, stagePath: string): HostFillEnd {
     };
   }
   removePrivileges(unpacked.path);
-  withDirectory(stage.path, syncFileSystem);
+  withDirectoryFd(stage.path, syncFileSystem);
 
   if (isWithin(stagePath, real)) {
     if (!isVacant(real)) return "kept";
@@ -101,7 +111,7 @@ export function endHostFill(fill: HostFill, stagePath: string): HostFillEnd {
     moveUp(real);
     return "restored";
   }
-  using parent = pin(dirname(real));
+  using parent = pinPath(dirname(real));
   const target = join(parent.path, basename(real));
   const isOccupied = !isVacant(target);
   if (isOccupied && asideSuffix === undefined) return "kept";
@@ -114,12 +124,12 @@ export function endHostFill(fill: HostFill, stagePath: string): HostFillEnd {
 }
 
 /** Removes a staged restore, unless part of it has already been moved into place. */
-export function discardHostFill(stage: string): void {
+export function discardHostPathRestore(stage: string): void {
   if (!fs.existsSync(join(stage, completeName))) removeStage(stage);
 }
 
 function removeStage(stage: string): void {
-  using parent = pin(dirname(stage));
+  using parent = pinPath(dirname(stage));
   removeTreeSync(join(parent.path, basename(stage)));
   syncDirectorySync(parent.path);
 }
@@ -129,14 +139,14 @@ const isMountPoint = async (path: string): Promise<boolean> => (await mountPoint
 function isVacant(path: string): boolean {
   const info = fs.statSync(path, { throwIfNoEntry: false });
   if (info === undefined) return true;
-  return info.isDirectory() && holdsNoData(fs.readdirSync(path).filter((name) => name !== innerStageName));
+  return info.isDirectory() && holdsNoData(fs.readdirSync(path).filter((name) => name !== restoreStagingName));
 }
 
 /** Moves the staged entries up into `realPath`. Safe to repeat after a crash. */
 function moveUp(realPath: string): void {
-  const stage = join(realPath, innerStageName);
-  using target = pin(realPath);
-  using complete = pin(join(stage, completeName));
+  const stage = join(realPath, restoreStagingName);
+  using target = pinPath(realPath);
+  using complete = pinPath(join(stage, completeName));
   const { uid, gid, mode } = fs.statSync(complete.path);
   for (const name of fs.readdirSync(complete.path, { encoding: "buffer" })) {
     if (!holdsNoData([name.toString()])) fs.renameSync(below(complete.path, name), below(target.path, name));
@@ -175,9 +185,9 @@ function removePrivileges(directory: string): void {
     else if (isHostDevice(info.mode, info.rdev)) fs.unlinkSync(below(directory, name));
     else if (info.isFile() && (info.mode & 0o111) !== 0) {
       if ((info.mode & setIdBits) !== 0) fs.chmodSync(self, info.mode & 0o1777);
-      const attributes = readAttributes(self);
+      const attributes = readXattrs(self);
       const kept = attributes.filter(([key]) => Buffer.from(key).toString() !== "security.capability");
-      if (kept.length < attributes.length) writeAttributes(below(directory, name), kept);
+      if (kept.length < attributes.length) writeXattrs(below(directory, name), kept);
     }
   }
 }

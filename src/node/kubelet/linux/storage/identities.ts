@@ -5,8 +5,8 @@ import { isWithin } from "#lib/base/index.ts";
 import { type MountEntry, parseMountInfo } from "#lib/linux/index.ts";
 import { locatePaths } from "#lib/linux/io.ts";
 import type { FileId, MountSource, PathFileSystem } from "../../storage/storage-host.ts";
-import { controlDirectory } from "./directory-calls.ts";
-import { list, undefinedIfMissing } from "./volume-files.ts";
+import { ioctlDirectory } from "./directory-calls.ts";
+import { listDirectory, undefinedIfMissing } from "./volume-files.ts";
 
 export async function fileIdOf(path: string): Promise<FileId | undefined> {
   const info = await stat(path, { bigint: true }).catch(undefinedIfMissing);
@@ -34,14 +34,14 @@ const disksByUuid = "/dev/disk/by-uuid";
 async function uuidOf({ point, source }: MountEntry): Promise<string | undefined> {
   const reply = Buffer.alloc(1 + uuidBytes);
   try {
-    controlDirectory(point, FS_IOC_GETFSUUID, reply);
+    ioctlDirectory(point, FS_IOC_GETFSUUID, reply);
   } catch {
     // The kernel or the file system lacks the call, or the mount point is a file.
   }
   if (reply[0] === uuidBytes) return reply.toString("hex", 1).replace(/(.{8})(.{4})(.{4})(.{4})/, "UUID=$1-$2-$3-$4-");
   const resolve = (path: string) => realpath(path).catch(() => path);
   const device = await resolve(source);
-  for (const uuid of await list(disksByUuid)) {
+  for (const uuid of await listDirectory(disksByUuid)) {
     if ((await resolve(join(disksByUuid, uuid))) === device) return `UUID=${uuid}`;
   }
   return undefined;

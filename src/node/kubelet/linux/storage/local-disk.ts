@@ -24,27 +24,27 @@ import * as btrfs from "./btrfs.ts";
 import * as projects from "./project-quotas.ts";
 import { type DiskReserve, joinHostPort, streamOf } from "#lib/base/index.ts";
 import { findDiskShortage, makeDirectorySync, removeDurablySync, renameDurablySync } from "#lib/base/io.ts";
-import { mountPointsBelowSync, refuseMounts, removeTreeSync, syncFileSystem } from "#lib/linux/io.ts";
+import { mountPointsBelowSync, throwIfMounted, removeTreeSync, syncFileSystem } from "#lib/linux/io.ts";
 import { savedFileName } from "../../storage/host-path-layout.ts";
 import { siblingPath } from "../../storage/local-directories.ts";
 import type {
   LocalCopyPaths,
-  LocalFill,
-  LocalReceipt,
-  LocalState,
+  LocalVolumeRestore,
+  VolumeReceiveRequest,
+  LocalVolumeState,
   PointInTimeCopy,
-  Writers,
+  VolumeWriters,
 } from "../../storage/storage-host.ts";
 import { removeHostDevices } from "./devices.ts";
-import { withDirectory } from "./directory-calls.ts";
+import { withDirectoryFd } from "./directory-calls.ts";
 import { freezePods, thawPods } from "./freezer.ts";
 import { pinSources } from "./symlinks.ts";
-import { updateContent } from "./tree/content.ts";
+import { syncFileContent } from "./tree/content.ts";
 
-export function prepareLocal(
+export function prepareLocalVolume(
   path: string,
   { sizeBytes, mayCreate }: { readonly sizeBytes: number; readonly mayCreate: boolean },
-): LocalState | undefined {
+): LocalVolumeState | undefined {
   const isNew = !existsSync(path);
   if (isNew && !mayCreate) return undefined;
   if (isNew) {
@@ -58,7 +58,7 @@ export function prepareLocal(
   return { isNew, ...(unlimited === undefined ? {} : { unlimited }) };
 }
 
-export async function copyLocal(
+export async function copyLocalVolumes(
   { folders, writers }: PointInTimeCopy,
   reserves: readonly DiskReserve[],
   onFreeze: (isFrozen: boolean) => void,
@@ -67,7 +67,7 @@ export async function copyLocal(
   const found = wanted.filter(({ from }) => existsSync(from));
   for (const { from, to, sizeBytes, mayBeMissing } of wanted.filter((each) => !found.includes(each))) {
     if (!mayBeMissing) throw new Error(`the files to be copied are missing on this node (${from})`);
-    prepareLocal(to, { sizeBytes, mayCreate: true });
+    prepareLocalVolume(to, { sizeBytes, mayCreate: true });
   }
   using sources = new DisposableStack();
   const present = pinSources(found, sources);
@@ -85,7 +85,7 @@ export async function copyLocal(
 /** A single subvolume snapshot is atomic, so pods are frozen only when there are several subvolumes. */
 async function snapshotSubvolumes(
   folders: readonly LocalCopyPaths[],
-  { podUids, freezeMsMax }: Writers,
+  { podUids, freezeMsMax }: VolumeWriters,
   onFreeze: (isFrozen: boolean) => void,
 ): Promise<void> {
   const freezer = folders.length > 1 ? await freezePods(podUids, freezeMsMax, onFreeze) : undefined;
@@ -100,7 +100,7 @@ async function snapshotSubvolumes(
 /** The writers are frozen for the whole copy. */
 async function copyFile(
   { from, to }: LocalCopyPaths,
-  { podUids, freezeMsMax }: Writers,
+  { podUids, freezeMsMax }: VolumeWriters,
   reserves: readonly DiskReserve[],
   onFreeze: (isFrozen: boolean) => void,
 ): Promise<void> {
@@ -109,12 +109,12 @@ async function copyFile(
   using files = new DisposableStack();
   const source = files.adopt(openSync(from, constants.O_RDONLY | constants.O_NONBLOCK), closeSync);
   const target = files.adopt(openSync(`${partial}/${savedFileName}`, "wx+", 0o600), closeSync);
-  const onData = guardDisk(partial, reserves, "the disk has too little free space for a copy of the file");
+  const onData = createDiskSpaceCheck(partial, reserves, "the disk has too little free space for a copy of the file");
   const freezer = await freezePods(podUids, freezeMsMax, onFreeze);
   try {
     const info = fstatSync(source);
     if (!info.isFile()) throw new Error(`${from} is no longer a regular file`);
-    updateContent({ source, target, size: info.size }, () => {
+    syncFileContent({ source, target, size: info.size }, () => {
       freezer?.checkTime();
       onData();
     });
@@ -128,7 +128,7 @@ async function copyFile(
 
 async function copyDirectories(
   folders: readonly LocalCopyPaths[],
-  writers: Writers,
+  writers: VolumeWriters,
   reserves: readonly DiskReserve[],
   onFreeze: (isFrozen: boolean) => void,
 ): Promise<void> {
@@ -142,7 +142,7 @@ async function copyDirectories(
     makeEmpty(root, sizeBytes);
     return { from, target: targets.use(new TargetTree({ root, records: siblingPath(to, "records") })) };
   });
-  const onData = guardDisk(
+  const onData = createDiskSpaceCheck(
     dirname(folders[0]!.to),
     reserves,
     "the disk has too little free space for a copy of the volume",
@@ -150,25 +150,25 @@ async function copyDirectories(
   await copyTrees(trees, writers, { onFreeze, onData });
 }
 
-export function beginFill(
-  { path, inner, capacityBytes, sizeBytes }: LocalFill,
+export function beginVolumeRestore(
+  { path, inner, capacityBytes, sizeBytes }: LocalVolumeRestore,
   reserves: readonly DiskReserve[],
 ): string | undefined {
   if (existsSync(path)) return undefined;
   discardPartial(path);
-  guardDisk(dirname(path), reserves, "the node's disk has too little free space")(sizeBytes);
+  createDiskSpaceCheck(dirname(path), reserves, "the node's disk has too little free space")(sizeBytes);
   const partial = siblingPath(path, "partial");
   mkdirSync(partial, { mode: 0o700 });
   makeEmpty(`${partial}/${inner}`, capacityBytes);
   return realpathSync(partial);
 }
 
-export function endFill({ path, inner, capacityBytes }: LocalFill): void {
+export function commitVolumeRestore({ path, inner, capacityBytes }: LocalVolumeRestore): void {
   const filled = `${siblingPath(path, "partial")}/${inner}`;
   // The content comes from another node. A symlink in place of the directory could point pods at any host path.
   if (!lstatSync(filled).isDirectory()) throw new Error("the restored volume is not a directory");
   removeHostDevices(filled);
-  withDirectory(filled, syncFileSystem);
+  withDirectoryFd(filled, syncFileSystem);
   renameDurablySync(filled, path);
   discardPartial(path);
   limit(path, capacityBytes);
@@ -178,7 +178,11 @@ export function endFill({ path, inner, capacityBytes }: LocalFill): void {
 const guardPeriodMs = 5;
 
 /** Returns a function that throws if writing `bytes` more under `path` would bring the node close to eviction. */
-export function guardDisk(path: string, reserves: readonly DiskReserve[], complaint: string): (bytes?: number) => void {
+export function createDiskSpaceCheck(
+  path: string,
+  reserves: readonly DiskReserve[],
+  complaint: string,
+): (bytes?: number) => void {
   let checkedMs = -Infinity;
   return (bytes = 0) => {
     if (bytes === 0 && performance.now() - checkedMs < guardPeriodMs) return;
@@ -191,8 +195,8 @@ export function guardDisk(path: string, reserves: readonly DiskReserve[], compla
 /** Idle timeout for a transfer from another node. */
 const answerMsMax = 120_000;
 
-export async function receiveLocal(
-  { from, to, sizeBytes, isLast, tls }: LocalReceipt,
+export async function receiveLocalVolume(
+  { from, to, sizeBytes, isLast, tls }: VolumeReceiveRequest,
   reserves: readonly DiskReserve[],
 ): Promise<void> {
   if (existsSync(to)) return;
@@ -234,7 +238,7 @@ export async function receiveLocal(
     if (response.status === 200 && response.body) return streamOf(refreshing(response.body));
     throw new Error(`node ${from.nodeName} responded with status ${response.status}`);
   };
-  const onData = guardDisk(partial, reserves, "the new node's disk has too little free space");
+  const onData = createDiskSpaceCheck(partial, reserves, "the new node's disk has too little free space");
   try {
     using target = new TargetTree({ root: partial, records: openRecords });
     const { misses } = await receiveTree(target, { ask, onData, isLive: !isLast });
@@ -255,8 +259,8 @@ export async function receiveLocal(
 }
 
 /** Throws without deleting anything if a file system is mounted in the directory. */
-export function removeLocal(path: string): void {
-  refuseMounts(mountPointsBelowSync(path));
+export function removeLocalVolume(path: string): void {
+  throwIfMounted(mountPointsBelowSync(path));
   const removed = siblingPath(path, "removed");
   remove(removed);
   if (existsSync(path)) renameDurablySync(path, removed);

@@ -9,22 +9,27 @@ import { PR, signals } from "#lib/linux/index.ts";
 import { InconsistentCopyError } from "../../storage/storage-host.ts";
 import { findBrokenMounts } from "./broken-mounts.ts";
 import { growDisk, mountDisk } from "./disks.ts";
-import { beginHostFill, discardHostFill, endHostFill, inspectHostPaths } from "./host-directories.ts";
 import {
-  beginFill,
-  copyLocal,
-  endFill,
-  prepareLocal,
-  receiveLocal,
+  beginHostPathRestore,
+  discardHostPathRestore,
+  commitHostPathRestore,
+  inspectHostPaths,
+} from "./host-directories.ts";
+import {
+  beginVolumeRestore,
+  copyLocalVolumes,
+  commitVolumeRestore,
+  prepareLocalVolume,
+  receiveLocalVolume,
   removeLeftovers,
-  removeLocal,
+  removeLocalVolume,
 } from "./local-disk.ts";
 import { mountNfs } from "./mount-nfs.ts";
 import { pathOperations } from "./path-operations.ts";
-import { fingerprintOf, viewResting } from "./resting-volumes.ts";
+import { directoryFingerprintOf, mountIdleVolumes } from "./resting-volumes.ts";
 import { bindResolved } from "./symlinks.ts";
 
-export const operations = {
+export const storageOperations = {
   ...pathOperations,
   bind: bindResolved,
   mountNfs,
@@ -32,49 +37,53 @@ export const operations = {
   growDisk,
   unmount: unmountTree,
   findBrokenMounts,
-  prepareLocal,
-  copyLocal,
-  viewResting,
-  fingerprintOf,
-  receiveLocal,
-  beginFill,
-  endFill,
+  prepareLocal: prepareLocalVolume,
+  copyLocal: copyLocalVolumes,
+  viewResting: mountIdleVolumes,
+  fingerprintOf: directoryFingerprintOf,
+  receiveLocal: receiveLocalVolume,
+  beginFill: beginVolumeRestore,
+  endFill: commitVolumeRestore,
   inspectHostPaths,
-  beginHostFill,
-  endHostFill,
-  discardHostFill,
-  removeLocal,
+  beginHostFill: beginHostPathRestore,
+  endHostFill: commitHostPathRestore,
+  discardHostFill: discardHostPathRestore,
+  removeLocal: removeLocalVolume,
   removeLeftovers,
 };
 
-export type Operations = typeof operations;
+export type StorageOperations = typeof storageOperations;
 
-export type Report =
+export type StorageOperationReport =
   | { readonly isFrozen: boolean }
   | { readonly result?: unknown }
   | { readonly error: string; readonly isInconsistent: boolean };
 
 /** Only `copyLocal` freezes pods, so only it receives `onFreeze`. */
-export function callOperation(
-  name: keyof Operations,
+export function callStorageOperation(
+  name: keyof StorageOperations,
   parameters: readonly unknown[],
   onFreeze: (isFrozen: boolean) => void,
 ): unknown {
-  const operation = operations[name] as (...of: readonly unknown[]) => unknown;
+  const operation = storageOperations[name] as (...of: readonly unknown[]) => unknown;
   return name === "copyLocal" ? operation(...parameters, onFreeze) : operation(...parameters);
 }
 
-export async function runOperation([name = "", path = ""]: readonly string[]): Promise<void> {
+export async function runStorageOperation([name = "", path = ""]: readonly string[]): Promise<void> {
   // Exit when the kubelet exits. The next kubelet repeats the operation, and must not race with this process.
   processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
   // These operations decode another node's messages, which can expand in memory. If this process kept the agent's OOM
   // score, the kernel would kill pods instead of this process.
   if (name === "receiveLocal" || name === "sendLocal") setOutOfMemoryScore(1000);
   if (name === "sendLocal") return sendLocal(path);
-  const report = (line: Report): void => void writeSync(1, `${JSON.stringify(line)}\n`);
+  const report = (line: StorageOperationReport): void => void writeSync(1, `${JSON.stringify(line)}\n`);
   try {
     const parameters = (await Bun.stdin.json()) as unknown[];
-    report({ result: await callOperation(name as keyof Operations, parameters, (isFrozen) => report({ isFrozen })) });
+    report({
+      result: await callStorageOperation(name as keyof StorageOperations, parameters, (isFrozen) =>
+        report({ isFrozen }),
+      ),
+    });
   } catch (error) {
     report({ error: errorMessage(error), isInconsistent: error instanceof InconsistentCopyError });
   }

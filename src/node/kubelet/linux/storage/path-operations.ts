@@ -5,17 +5,17 @@
 import { readFileSystem } from "../machine-usage.ts";
 import { fileIdOf, fileSystemOf } from "./identities.ts";
 import { tracePath } from "./symlinks.ts";
-import { isBlockDevice, list, prepareHostPath, resolveBelow, setGroup } from "./volume-files.ts";
+import { isBlockDevice, listDirectory, prepareHostPath, resolveBeneath, setVolumeOwnership } from "./volume-files.ts";
 
 export const pathOperations = {
   usage: readFileSystem,
   fileIdOf,
   fileSystemOf,
   isBlockDevice,
-  list,
+  list: listDirectory,
   prepareHostPath,
-  resolveBelow,
-  setGroup,
+  resolveBelow: resolveBeneath,
+  setGroup: setVolumeOwnership,
   tracePath: async (path: string) => tracePath(path),
 };
 

@@ -4,7 +4,7 @@
  */
 import { statSync } from "node:fs";
 import { Arena, SystemCallError, trySystemCall } from "#lib/linux/io.ts";
-import { controlDirectory, withDirectory } from "./directory-calls.ts";
+import { ioctlDirectory, withDirectoryFd } from "./directory-calls.ts";
 
 const commands = { state: 0x5805, get: 0x800007, set: 0x800008 } as const;
 const projectQuota = 2;
@@ -25,7 +25,7 @@ export function assignProject(path: string): void {
   const fields = readAttributes(path);
   fields[0]! |= inheritProject;
   fields[3] = project;
-  controlDirectory(path, attributes.set, new Uint8Array(fields.buffer));
+  ioctlDirectory(path, attributes.set, new Uint8Array(fields.buffer));
 }
 
 /** Sets the size limit, where 0 means none. Returns the reason if the limit cannot be enforced. */
@@ -60,7 +60,7 @@ function isInUse(path: string, project: number): boolean {
 /** Reads a struct fsxattr. The flags are at index 0, and the project ID at index 3. */
 function readAttributes(path: string): Uint32Array {
   const fields = new Uint32Array(7);
-  controlDirectory(path, attributes.get, new Uint8Array(fields.buffer));
+  ioctlDirectory(path, attributes.get, new Uint8Array(fields.buffer));
   return fields;
 }
 
@@ -72,7 +72,7 @@ function controlQuota(
 ): number {
   const arena = new Arena();
   const request = command * 256 + projectQuota;
-  const result = withDirectory(path, (fd) => trySystemCall("quotactl_fd", fd, request, project, arena.bytes(data)));
+  const result = withDirectoryFd(path, (fd) => trySystemCall("quotactl_fd", fd, request, project, arena.bytes(data)));
   arena.release();
   return result;
 }

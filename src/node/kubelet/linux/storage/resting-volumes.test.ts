@@ -5,11 +5,11 @@ import { unmountTree } from "#lib/linux/io.ts";
 import { until } from "#test/support/eventually.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { testFolder } from "#test/support/test-folder.ts";
-import { fingerprintOf, viewResting } from "./resting-volumes.ts";
-import { notesEveryWrite } from "./tree/source-tree.ts";
+import { directoryFingerprintOf, mountIdleVolumes } from "./resting-volumes.ts";
+import { timestampsMmapWrites } from "./tree/source-tree.ts";
 
 const root = testFolder();
-const inexactTimes = notesEveryWrite(root) ? undefined : "the temporary folder is not on ext4, xfs, btrfs or f2fs";
+const inexactTimes = timestampsMmapWrites(root) ? undefined : "the temporary folder is not on ext4, xfs, btrfs or f2fs";
 
 describe.skipIf(cannotRun(noRoot ?? inexactTimes))("a volume at rest", () => {
   afterEach(() => unmountTree(root));
@@ -31,12 +31,12 @@ describe.skipIf(cannotRun(noRoot ?? inexactTimes))("a volume at rest", () => {
 
   test("is exposed read-only, and no symlink leads out of it", async () => {
     const { from, to, changedBeforeMs } = await newVolume();
-    const fingerprint = viewResting({ folders: [{ from, to }], changedBeforeMs });
+    const fingerprint = mountIdleVolumes({ folders: [{ from, to }], changedBeforeMs });
     expect(fs.readFileSync(join(to, "sub/file"), "utf8")).toBe("first");
     expect(fs.readlinkSync(join(to, "out"))).toBe("/etc");
     expect(() => fs.readFileSync(join(to, "out/passwd"))).toThrow("ELOOP");
     expect(() => fs.unlinkSync(join(to, "sub/file"))).toThrow("EROFS");
-    expect(fingerprintOf([from], changedBeforeMs)).toBe(fingerprint!);
+    expect(directoryFingerprintOf([from], changedBeforeMs)).toBe(fingerprint!);
   });
 
   const changes: Record<string, (from: string) => void> = {
@@ -53,10 +53,10 @@ describe.skipIf(cannotRun(noRoot ?? inexactTimes))("a volume at rest", () => {
   };
   test.each(Object.keys(changes))("is no longer at rest after %s", async (name) => {
     const { from, to, changedBeforeMs } = await newVolume();
-    expect(viewResting({ folders: [{ from, to }], changedBeforeMs })).toBeString();
+    expect(mountIdleVolumes({ folders: [{ from, to }], changedBeforeMs })).toBeString();
     changes[name]!(from);
-    expect(fingerprintOf([from], changedBeforeMs)).toBeUndefined();
-    expect(viewResting({ folders: [{ from, to: `${to}2` }], changedBeforeMs })).toBeUndefined();
+    expect(directoryFingerprintOf([from], changedBeforeMs)).toBeUndefined();
+    expect(mountIdleVolumes({ folders: [{ from, to: `${to}2` }], changedBeforeMs })).toBeUndefined();
   });
 
   test("is no longer at rest after a write to a mapped page that was dirty before", async () => {
@@ -64,8 +64,8 @@ describe.skipIf(cannotRun(noRoot ?? inexactTimes))("a volume at rest", () => {
     const mapped = Bun.mmap(join(from, "sub/file"));
     mapped[0] = 1;
     const { changedBeforeMs } = await newVolume();
-    expect(viewResting({ folders: [{ from, to }], changedBeforeMs })).toBeString();
+    expect(mountIdleVolumes({ folders: [{ from, to }], changedBeforeMs })).toBeString();
     mapped[0] = 2;
-    expect(fingerprintOf([from], changedBeforeMs)).toBeUndefined();
+    expect(directoryFingerprintOf([from], changedBeforeMs)).toBeUndefined();
   });
 });

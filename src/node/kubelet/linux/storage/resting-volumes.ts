@@ -6,11 +6,11 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
 import { MOUNT_ATTR, MS } from "#lib/linux/index.ts";
 import { bindWithAttributes, syncFileSystem, SystemCallError } from "#lib/linux/io.ts";
-import type { RestingView } from "../../storage/storage-host.ts";
+import type { IdleVolumeMounts } from "../../storage/storage-host.ts";
 import { isSubvolume } from "./btrfs.ts";
-import { withDirectory } from "./directory-calls.ts";
+import { withDirectoryFd } from "./directory-calls.ts";
 import { pinSources } from "./symlinks.ts";
-import { notesEveryWrite, SourceTree } from "./tree/source-tree.ts";
+import { timestampsMmapWrites, SourceTree } from "./tree/source-tree.ts";
 
 /**
  * Without NOSYMFOLLOW, a container could redirect the reader out of the volume by replacing a directory with a symlink.
@@ -21,16 +21,16 @@ const viewAttributes = {
   isRecursiveReadOnly: true,
 };
 
-export function viewResting({ folders: wanted, changedBeforeMs }: RestingView): string | undefined {
+export function mountIdleVolumes({ folders: wanted, changedBeforeMs }: IdleVolumeMounts): string | undefined {
   if (!wanted.every(({ from }) => existsSync(from))) return undefined;
   using stack = new DisposableStack();
   const folders = pinSources(wanted, stack);
   const sources = folders.map(({ from }) => from);
   // Subvolumes are snapshotted instead, because a snapshot costs nothing and is unaffected by later writes.
-  if (!sources.every((from) => notesEveryWrite(from) && !isSubvolume(from))) return undefined;
+  if (!sources.every((from) => timestampsMmapWrites(from) && !isSubvolume(from))) return undefined;
   // A write through mmap updates the timestamp only if the page was clean, so write back all pages first.
-  for (const from of sources) withDirectory(from, syncFileSystem);
-  const fingerprint = fingerprintOf(sources, changedBeforeMs);
+  for (const from of sources) withDirectoryFd(from, syncFileSystem);
+  const fingerprint = directoryFingerprintOf(sources, changedBeforeMs);
   if (fingerprint === undefined) return undefined;
   try {
     for (const { from, to } of folders) {
@@ -45,7 +45,7 @@ export function viewResting({ folders: wanted, changedBeforeMs }: RestingView): 
   return fingerprint;
 }
 
-export function fingerprintOf(folders: readonly string[], changedBeforeMs: number): string | undefined {
+export function directoryFingerprintOf(folders: readonly string[], changedBeforeMs: number): string | undefined {
   const hash = createHash("sha256");
   for (const folder of folders) {
     if (!existsSync(folder)) return undefined;

@@ -7,7 +7,7 @@ import { testFolder } from "#test/support/test-folder.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import {
   getExtendedAttribute,
-  makeNode,
+  makeDeviceNode,
   mount,
   mountPointsBelow,
   setExtendedAttribute,
@@ -120,7 +120,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
     setExtendedAttribute(join(from, "sub/program"), "trusted.note", Uint8Array.of(1, 2));
     fs.linkSync(join(from, "sub/program"), join(from, "second"));
     fs.symlinkSync("/etc", join(from, "out"));
-    makeNode(join(from, "pipe"), S_IFIFO | 0o600);
+    makeDeviceNode(join(from, "pipe"), S_IFIFO | 0o600);
     const odd = (parent: string) => Buffer.concat([Buffer.from(`${parent}/`), Buffer.of(0xff, 0xfe)]);
     const sparse = fs.openSync(odd(from), "w");
     fs.writeSync(sparse, "end", 2 ** 33);

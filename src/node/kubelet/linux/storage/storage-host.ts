@@ -3,7 +3,7 @@ import { mkdir, readdir, rmdir, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path/posix";
 import { type DiskReserve, isWithin, KeyedLock, linesOf, streamOf } from "#lib/base/index.ts";
 import type { MountEntry } from "#lib/linux/index.ts";
-import { locatePaths, mountPointsBelow, pathsOnRemoteFileSystems, shareMountOf } from "#lib/linux/io.ts";
+import { locatePaths, mountPointsBelow, pathsOnRemoteFileSystems, makeMountShared } from "#lib/linux/io.ts";
 import type { KubeletHost } from "../../host.ts";
 import {
   InconsistentCopyError,
@@ -12,7 +12,7 @@ import {
   UnresponsiveError,
 } from "../../storage/storage-host.ts";
 import { findMountSource } from "./identities.ts";
-import type { Operations, Report } from "./operations.ts";
+import type { StorageOperations, StorageOperationReport } from "./operations.ts";
 import { pathOperations, type PathOperations } from "./path-operations.ts";
 import { bindResolved } from "./symlinks.ts";
 
@@ -24,11 +24,13 @@ interface Limits {
   readonly onFreeze?: (isFrozen: boolean) => void;
 }
 
-type Run = <Name extends keyof Operations>(
+type Run = <Name extends keyof StorageOperations>(
   name: Name,
-  parameters: Name extends "copyLocal" ? [PointInTimeCopy, readonly DiskReserve[]] : Parameters<Operations[Name]>,
+  parameters: Name extends "copyLocal"
+    ? [PointInTimeCopy, readonly DiskReserve[]]
+    : Parameters<StorageOperations[Name]>,
   limits?: Limits,
-) => Promise<Awaited<ReturnType<Operations[Name]>>>;
+) => Promise<Awaited<ReturnType<StorageOperations[Name]>>>;
 
 const mountTimeoutMs = 60_000;
 const answerTimeoutMs = 10_000;
@@ -106,7 +108,7 @@ export function createStorageHost(
         throw error;
       }
     },
-    shareMounts: shareMountOf,
+    shareMounts: makeMountShared,
     async mountNfs(share, target, signal) {
       if (!(await isMounted(target))) await run("mountNfs", [share, target], { timeoutMs: mountTimeoutMs, signal });
     },
@@ -162,9 +164,13 @@ const unless =
     if (!codes.includes(error.code ?? "")) throw error;
   };
 
-async function runHere(name: keyof Operations, parameters: readonly unknown[], limits: Limits = {}): Promise<unknown> {
-  const { callOperation } = await import("./operations.ts");
-  return callOperation(name, parameters, (isFrozen) => limits.onFreeze?.(isFrozen));
+async function runHere(
+  name: keyof StorageOperations,
+  parameters: readonly unknown[],
+  limits: Limits = {},
+): Promise<unknown> {
+  const { callStorageOperation } = await import("./operations.ts");
+  return callStorageOperation(name, parameters, (isFrozen) => limits.onFreeze?.(isFrozen));
 }
 
 async function* sendHere(path: string, request: Uint8Array): AsyncGenerator<Uint8Array> {
@@ -172,10 +178,13 @@ async function* sendHere(path: string, request: Uint8Array): AsyncGenerator<Uint
 }
 
 /** Forwards freeze reports as they arrive, and returns the last report. */
-async function readReports(output: ReadableStream<Uint8Array>, { onFreeze }: Limits): Promise<Report | undefined> {
-  let last: Report | undefined;
+async function readReports(
+  output: ReadableStream<Uint8Array>,
+  { onFreeze }: Limits,
+): Promise<StorageOperationReport | undefined> {
+  let last: StorageOperationReport | undefined;
   for await (const line of linesOf(output, reportLengthMax)) {
-    last = JSON.parse(line) as Report;
+    last = JSON.parse(line) as StorageOperationReport;
     if ("isFrozen" in last) onFreeze?.(last.isFrozen);
   }
   return last;
@@ -188,14 +197,14 @@ function runner(agentCommand: readonly string[]) {
    */
   const stuck = new Set<string>();
   const queues = new KeyedLock();
-  return (name: keyof Operations, parameters: readonly unknown[], limits: Limits = {}): Promise<unknown> => {
+  return (name: keyof StorageOperations, parameters: readonly unknown[], limits: Limits = {}): Promise<unknown> => {
     const input = JSON.stringify(parameters);
     if (limits.mounts === undefined) return spawn(`${name} ${input}`, name, input, limits);
     const devices = [...new Set(limits.mounts.map(({ device }) => device))].join();
     return queues.run(devices, () => spawn(devices, name, input, limits));
   };
 
-  async function spawn(call: string, name: keyof Operations, input: string, limits: Limits): Promise<unknown> {
+  async function spawn(call: string, name: keyof StorageOperations, input: string, limits: Limits): Promise<unknown> {
     const { timeoutMs } = limits;
     const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
     const signal = AbortSignal.any([limits.signal ?? [], timeout ?? []].flat());

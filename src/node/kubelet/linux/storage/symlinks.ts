@@ -50,29 +50,30 @@ export interface PinnedPath extends Disposable {
 }
 
 /** @throws SystemCallError with ELOOP if any part of the path is a symlink */
-export function pin(realPath: string): PinnedPath {
+export function pinPath(realPath: string): PinnedPath {
   const fd = openWithoutSymlinks(realPath);
   return { path: `/proc/self/fd/${fd}`, [Symbol.dispose]: () => closeSync(fd) };
 }
 
 export const pinIfResolved = ({ path, isResolved }: ResolvedPath): PinnedPath =>
-  isResolved ? pin(path) : { path, [Symbol.dispose]() {} };
+  isResolved ? pinPath(path) : { path, [Symbol.dispose]() {} };
 
-/** Like `pin`, but first creates the missing directories, durably. */
+/** Like `pinPath`, but first creates the missing directories, durably. */
 export function pinOrCreate(realPath: string): PinnedPath {
   if (statIfPresent(realPath) === undefined) {
     using parent = pinOrCreate(dirname(realPath));
     mkdirSync(join(parent.path, basename(realPath)), { recursive: true, mode: 0o755 });
     syncDirectorySync(parent.path);
   }
-  return pin(realPath);
+  return pinPath(realPath);
 }
 
 /** Pins the sources of a copy until `stack` is disposed. */
 export const pinSources = <T extends Pick<LocalCopyPaths, "from" | "isResolved">>(
   folders: readonly T[],
   stack: DisposableStack,
-): readonly T[] => folders.map((each) => (each.isResolved ? { ...each, from: stack.use(pin(each.from)).path } : each));
+): readonly T[] =>
+  folders.map((each) => (each.isResolved ? { ...each, from: stack.use(pinPath(each.from)).path } : each));
 
 export function bindResolved(source: ResolvedPath, target: string): void {
   using pinned = pinIfResolved(source);

@@ -28,7 +28,12 @@ function ignoreRefusal(error: NodeJS.ErrnoException): void {
 const nestingMax = 500;
 const groupMode = 0o2770;
 
-export async function setGroup(path: string, gid: number, policy?: string, isResolved = false): Promise<void> {
+export async function setVolumeOwnership(
+  path: string,
+  gid: number,
+  policy?: string,
+  isResolved = false,
+): Promise<void> {
   using root = pinIfResolved({ path, isResolved });
   const top = policy === "OnRootMismatch" ? await stat(root.path) : undefined;
   if (top?.gid === gid && (top.mode & groupMode) === groupMode) return;
@@ -64,7 +69,7 @@ async function setGroupBelow(path: string | Buffer, gid: number, depth = 0): Pro
  * Follows symlinks, but not out of `root`. Symlinks that a container creates after this check are caught at mount time
  * (see `Mount.isResolved`).
  */
-export async function resolveBelow(root: string, relative: string, isResolved = false): Promise<string> {
+export async function resolveBeneath(root: string, relative: string, isResolved = false): Promise<string> {
   const base = isResolved ? root : await realpath(root);
   const inside = (path: string) => path === base || path.startsWith(join(base, "/"));
   let current = base;
@@ -155,7 +160,7 @@ export async function prepareHostPath(path: string, type: string, isResolved = f
   }
 }
 
-export const list = async (path: string): Promise<readonly string[]> =>
+export const listDirectory = async (path: string): Promise<readonly string[]> =>
   (await readdir(path).catch(undefinedIfMissing)) ?? [];
 
 export const isBlockDevice = async (path: string): Promise<boolean> =>

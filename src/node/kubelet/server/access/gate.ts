@@ -7,10 +7,10 @@ import { type CredentialState, lookupTable, OpenStreams, type World } from "#lib
 import type { OpenExchange } from "#lib/http/index.ts";
 import type { CertificateIdentity } from "#lib/pki/index.ts";
 import { RequestError } from "../request-error.ts";
-import type { Access, Reviews, Target, User } from "./reviews.ts";
+import type { AccessDecision, DelegatedAuth, AuthorizationTarget, User } from "./reviews.ts";
 
 /** The identity in a connection's client certificate, or undefined if it has none. */
-export type Peer =
+export type TlsPeerIdentity =
   | { readonly type: "apiServer"; readonly certificate?: PeerCertificate }
   | {
       readonly type: "user";
@@ -31,13 +31,14 @@ interface PeerCertificate extends CertificateIdentity {
 }
 
 export interface Caller {
-  readonly peer: Peer;
+  readonly peer: TlsPeerIdentity;
   /** Undefined for in-process requests. */
   readonly exchange?: OpenExchange | undefined;
 }
 
 /** The `nodes` subresources that RBAC rules refer to. */
-export type Subresource = "configz" | "healthz" | "images" | "log" | "metrics" | "pods" | "proxy" | "stats" | "volumes";
+export type NodeSubresource =
+  "configz" | "healthz" | "images" | "log" | "metrics" | "pods" | "proxy" | "stats" | "volumes";
 
 const verbs = lookupTable<string>({
   DELETE: "delete",
@@ -48,12 +49,12 @@ const verbs = lookupTable<string>({
   PUT: "update",
 });
 
-export interface Gate {
+export interface KubeletAuth {
   /**
    * Rejects with a RequestError unless the client may use one of the subresources. Aborts the exchange if the client
    * loses its credential or that permission later.
    */
-  check(request: Request, caller: Caller, subresources: readonly Subresource[], verb?: string): Promise<void>;
+  check(request: Request, caller: Caller, subresources: readonly NodeSubresource[], verb?: string): Promise<void>;
   /** Rejects with a RequestError unless the bearer token's user may `get` this non-resource URL. */
   checkPath(request: Request, path: string): Promise<void>;
   /** Aborts the open requests that `isQuarantined` now rejects, without waiting for their next review. */
@@ -64,9 +65,13 @@ export interface Gate {
 export type IsQuarantined = (certificate: string | undefined) => boolean;
 
 /** What a quarantined client may still read. None of it can reveal a key. */
-const harmlessSubresources: ReadonlySet<Subresource> = new Set(["healthz", "images", "metrics", "pods", "stats"]);
+const harmlessSubresources: ReadonlySet<NodeSubresource> = new Set(["healthz", "images", "metrics", "pods", "stats"]);
 
-export function createGate(reviews: Reviews, world: World, isQuarantined: IsQuarantined = () => false): Gate {
+export function createKubeletAuth(
+  reviews: DelegatedAuth,
+  world: World,
+  isQuarantined: IsQuarantined = () => false,
+): KubeletAuth {
   const { clock, log } = world;
   // Reviews also reveal that a node's key was revoked. They can be frequent, because the API server's streams need none.
   const streams = new OpenStreams(world, { reviewPeriodMs: 0 });
@@ -121,7 +126,7 @@ export function createGate(reviews: Reviews, world: World, isQuarantined: IsQuar
     return keepsIdentity(user, owner) ? "valid" : "revoked";
   }
 
-  async function userOf(request: Request, peer: Peer): Promise<User> {
+  async function userOf(request: Request, peer: TlsPeerIdentity): Promise<User> {
     if (peer?.type === "user") {
       // Browsers send client certificates automatically, so any web page could use its visitor's certificate.
       if (request.headers.has("origin")) throw new RequestError(403, "Forbidden: web pages have no access");
@@ -145,7 +150,12 @@ export function createGate(reviews: Reviews, world: World, isQuarantined: IsQuar
     return owner;
   }
 
-  async function authorize(user: User, verb: string, targets: readonly Target[], what: string): Promise<void> {
+  async function authorize(
+    user: User,
+    verb: string,
+    targets: readonly AuthorizationTarget[],
+    what: string,
+  ): Promise<void> {
     const details = `(user=${user.username}, verb=${verb}, ${what})`;
     const access = await accessOf(user, verb, targets).catch((error: unknown) => {
       log.warn("failed to authorize a kubelet client", { user: user.username, error });
@@ -156,8 +166,8 @@ export function createGate(reviews: Reviews, world: World, isQuarantined: IsQuar
   }
 
   /** Permission for any one target is enough. */
-  async function accessOf(user: User, verb: string, targets: readonly Target[]): Promise<Access> {
-    let result: Access = "denied";
+  async function accessOf(user: User, verb: string, targets: readonly AuthorizationTarget[]): Promise<AccessDecision> {
+    let result: AccessDecision = "denied";
     for (const target of targets) {
       const access = await reviews.accessOf(user, verb, target);
       if (access === "allowed" || access === "revoked") return access;

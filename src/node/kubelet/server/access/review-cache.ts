@@ -1,4 +1,4 @@
-import { type Clock, within } from "#lib/base/index.ts";
+import { type Clock, raceTimeout } from "#lib/base/index.ts";
 import { Cache, LoadingCache } from "#lib/cache/index.ts";
 
 export interface ReviewCacheOptions<Answer> {
@@ -38,6 +38,6 @@ export class ReviewCache<Answer> {
     const fresh = this.#fresh.get(key, load, freshMs);
     const stale = this.#stale.get(key);
     if (!(fresh instanceof Promise) || stale === undefined || stale.untilMs <= this.#clock.monotonicMs()) return fresh;
-    return within(this.#clock, patienceMs, { result: fresh.catch(() => stale.answer), late: stale.answer });
+    return raceTimeout(this.#clock, patienceMs, { result: fresh.catch(() => stale.answer), late: stale.answer });
   }
 }

@@ -15,18 +15,18 @@ export interface User {
 }
 
 /** What a request needs permission for: a subresource of this Node, or a non-resource URL. */
-export type Target = { readonly subresource: string } | { readonly path: string };
+export type AuthorizationTarget = { readonly subresource: string } | { readonly path: string };
 
-export interface ReviewsOptions {
+export interface DelegatedAuthOptions {
   readonly world: World;
   readonly client: Client;
   readonly nodeName: string;
   readonly revocations?: RevocationList | undefined;
 }
 
-export type TokenOwner = User | "expired" | "revoked";
+export type TokenReviewResult = User | "expired" | "revoked";
 /** `undecided` means that an authorization webhook failed. It rejects a new request, but closes no stream. */
-export type Access = "allowed" | "denied" | "undecided" | "revoked";
+export type AccessDecision = "allowed" | "denied" | "undecided" | "revoked";
 
 /**
  * Upstream's defaults for `cacheTTL`, `cacheAuthorizedTTL` and `cacheUnauthorizedTTL`. An answer that grants access is
@@ -46,14 +46,14 @@ const pendingMax = 256;
 const tokenLengthMax = 16 * 1024;
 
 /** All methods reject when the API server does not answer. */
-export class Reviews {
-  readonly #options: ReviewsOptions;
+export class DelegatedAuth {
+  readonly #options: DelegatedAuthOptions;
   readonly #slots = new Semaphore(concurrentReviewsMax);
   #pending = 0;
-  readonly #users: ReviewCache<TokenOwner>;
-  readonly #decisions: ReviewCache<Access>;
+  readonly #users: ReviewCache<TokenReviewResult>;
+  readonly #decisions: ReviewCache<AccessDecision>;
 
-  constructor(options: ReviewsOptions) {
+  constructor(options: DelegatedAuthOptions) {
     this.#options = options;
     const { clock } = options.world;
     this.#users = new ReviewCache(clock, {
@@ -68,7 +68,7 @@ export class Reviews {
     });
   }
 
-  async ownerOf(token: string): Promise<TokenOwner> {
+  async ownerOf(token: string): Promise<TokenReviewResult> {
     if (token.length > tokenLengthMax) return "revoked";
     const owner = await this.#users.get(token, () => this.#reviewToken(token));
     if (typeof owner !== "object") return owner;
@@ -78,7 +78,7 @@ export class Reviews {
       : owner;
   }
 
-  accessOf(user: User, verb: string, target: Target): Promise<Access> {
+  accessOf(user: User, verb: string, target: AuthorizationTarget): Promise<AccessDecision> {
     return this.#decisions.get(JSON.stringify([user, verb, target]), () => this.#reviewAccess(user, verb, target));
   }
 
@@ -95,7 +95,7 @@ export class Reviews {
     revocations.save();
   }
 
-  async #reviewToken(token: string): Promise<TokenOwner> {
+  async #reviewToken(token: string): Promise<TokenReviewResult> {
     const { status } = await this.#ask<TokenReview>("authentication.k8s.io", "tokenreviews", { token });
     const user = status?.user;
     if (status?.authenticated !== true || !user?.username) {
@@ -107,7 +107,7 @@ export class Reviews {
     return { username, groups, ...(uid ? { uid } : {}), ...(extra ? { extra } : {}) };
   }
 
-  async #reviewAccess({ username, ...rest }: User, verb: string, target: Target): Promise<Access> {
+  async #reviewAccess({ username, ...rest }: User, verb: string, target: AuthorizationTarget): Promise<AccessDecision> {
     const of = { version: "v1", resource: "nodes", name: this.#options.nodeName };
     const attributes =
       "path" in target

@@ -10,7 +10,7 @@
  * checks the attachment, so no volume is detached while it is mounted.
  *
  * As upstream, a terminating pod waits until its volume is unpublished, but does not wait for an unstage that fails.
- * The volume's record is then reassigned to `noPod`.
+ * The volume's record is then reassigned to `noPodUid`.
  *
  * @see k8s.io/kubernetes/pkg/volume/csi
  */
@@ -29,7 +29,7 @@ import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { CSIDriver } from "#api/types/storage.v1.ts";
 import { backoffMs, type Cancel, errorMessage, KeyedLock, sleep, type World } from "#lib/base/index.ts";
-import { type Code, type Init, RpcError } from "#lib/grpc/index.ts";
+import { type GrpcCode, type MessageInit, RpcError } from "#lib/grpc/index.ts";
 import type { KubeletHost } from "../../host.ts";
 import type { PluginCall, PluginMethod } from "../../plugins/plugin-call.ts";
 import { claimNameOf } from "../../pod/pod-spec.ts";
@@ -44,9 +44,9 @@ import {
 } from "../volume-plugin.ts";
 import { readSecret, requestTokens } from "./credentials.ts";
 import type { CsiDrivers } from "./csi-drivers.ts";
-import { entriesOf, nodeCapabilities, nodeService, usageUnits } from "./node-api.ts";
+import { toCsiMapEntries, nodeCapabilities, nodeService, usageUnits } from "./node-api.ts";
 import { type CsiPlan, digestInputOf, planCsiVolume } from "./plan.ts";
-import { noPod, type VolumeRecord, VolumeRecords } from "./volume-records.ts";
+import { noPodUid, type VolumeRecord, VolumeRecords } from "./volume-records.ts";
 
 export interface CsiVolumesOptions {
   readonly world: World;
@@ -72,10 +72,16 @@ const attachmentPoll = { initialMs: 20, maxMs: 1_000, slowMs: 5_000, quickRetrie
  * After these errors, the driver may still be working, or may have succeeded. After any other error, the driver has
  * mounted nothing.
  */
-const uncertainCodes: readonly Code[] = ["Canceled", "DeadlineExceeded", "Unavailable", "ResourceExhausted", "Aborted"];
+const uncertainCodes: readonly GrpcCode[] = [
+  "Canceled",
+  "DeadlineExceeded",
+  "Unavailable",
+  "ResourceExhausted",
+  "Aborted",
+];
 /** The numeric gRPC code, as stored in a VolumeAttachment. */
 const resourceExhausted = 8;
-const infeasibleCodes: readonly Code[] = ["InvalidArgument", "OutOfRange", "NotFound"];
+const infeasibleCodes: readonly GrpcCode[] = ["InvalidArgument", "OutOfRange", "NotFound"];
 
 export class CsiVolumes implements VolumePlugin {
   readonly #options: CsiVolumesOptions;
@@ -87,7 +93,7 @@ export class CsiVolumes implements VolumePlugin {
    * staged, because the host may have rebooted.
    */
   readonly #staged = new Set<string>();
-  /** The last unstage error of each `noPod` record, by staging path. */
+  /** The last unstage error of each `noPodUid` record, by staging path. */
   readonly #unstageFailures = new Map<string, string>();
   #cancelUnstage: Cancel | undefined;
   #isStopped = false;
@@ -117,7 +123,7 @@ export class CsiVolumes implements VolumePlugin {
   }
 
   get problems(): readonly ComponentProblem[] {
-    return this.#recordsOf(noPod).flatMap(({ driverName, specVolID, stagedAt }) => {
+    return this.#recordsOf(noPodUid).flatMap(({ driverName, specVolID, stagedAt }) => {
       const failure = this.#unstageFailures.get(stagedAt);
       if (failure === undefined) return [];
       return {
@@ -134,7 +140,7 @@ export class CsiVolumes implements VolumePlugin {
   }
 
   podUids(): readonly string[] {
-    return this.#records.all.map(({ podUid }) => podUid).filter((uid) => uid !== noPod);
+    return this.#records.all.map(({ podUid }) => podUid).filter((uid) => uid !== noPodUid);
   }
 
   setUp(request: VolumeRequest): Promise<ReadyVolume> | undefined {
@@ -159,9 +165,9 @@ export class CsiVolumes implements VolumePlugin {
   #unstageLater(retries = 0): void {
     const { clock, log, random } = this.#options.world;
     this.#cancelUnstage?.();
-    if (this.#isStopped || this.#recordsOf(noPod).length === 0) return;
+    if (this.#isStopped || this.#recordsOf(noPodUid).length === 0) return;
     this.#cancelUnstage = clock.after(backoffMs(unstageBackoff, retries, random), () => {
-      this.tearDown(noPod).catch((error: unknown) => {
+      this.tearDown(noPodUid).catch((error: unknown) => {
         log.debug("failed to unstage a volume, will retry", { error });
         this.#unstageLater(retries + 1);
       });
@@ -274,7 +280,7 @@ export class CsiVolumes implements VolumePlugin {
   async #stage(plan: CsiPlan, record: VolumeRecord, publishContext: Readonly<Record<string, string>>): Promise<void> {
     const { client, host } = this.#options;
     const { stagingPath, capability } = plan;
-    const secrets = entriesOf(await readSecret(clientForPod(client, record.podUid), plan.stageSecret));
+    const secrets = toCsiMapEntries(await readSecret(clientForPod(client, record.podUid), plan.stageSecret));
     await this.#mount(record, { stagedAt: stagingPath }, async () => {
       await host.storage.makeMountPoint(stagingPath);
       await this.#call(plan.driver, nodeService.stage, {
@@ -282,12 +288,12 @@ export class CsiVolumes implements VolumePlugin {
         stagingPath,
         capability,
         secrets,
-        publishContext: entriesOf(publishContext),
-        volumeContext: entriesOf(plan.attributes),
+        publishContext: toCsiMapEntries(publishContext),
+        volumeContext: toCsiMapEntries(plan.attributes),
       });
     });
     this.#staged.add(stagingPath);
-    const left = this.#recordsOf(noPod).find(({ stagedAt }) => stagedAt === stagingPath);
+    const left = this.#recordsOf(noPodUid).find(({ stagedAt }) => stagedAt === stagingPath);
     if (left) await this.#release(left);
   }
 
@@ -297,11 +303,11 @@ export class CsiVolumes implements VolumePlugin {
     await this.#records.save({ ...this.#records.get(record)!, stagedAt: stagingPath });
     const tokens = await requestTokens(client, pod, object);
     const isSecret = object?.spec.serviceAccountTokenInSecrets === true;
-    const secrets = entriesOf({
+    const secrets = toCsiMapEntries({
       ...(await readSecret(clientForPod(client, record.podUid), plan.publishSecret)),
       ...(isSecret && tokens),
     });
-    const volumeContext = entriesOf({ ...plan.attributes, ...plan.podInfo, ...(!isSecret && tokens) });
+    const volumeContext = toCsiMapEntries({ ...plan.attributes, ...plan.podInfo, ...(!isSecret && tokens) });
     await this.#mount(record, { publishedAt: targetPath }, async () => {
       // The driver creates the target itself.
       await host.storage.makeMountPoint(dirname(targetPath));
@@ -311,7 +317,7 @@ export class CsiVolumes implements VolumePlugin {
         targetPath,
         capability,
         readOnly,
-        publishContext: entriesOf(publishContext),
+        publishContext: toCsiMapEntries(publishContext),
         secrets,
         volumeContext,
       });
@@ -351,12 +357,12 @@ export class CsiVolumes implements VolumePlugin {
     const isLast = this.#records.all.filter(({ stagedAt }) => stagedAt === stagingPath).length === 1;
     if (stagingPath && isLast) await this.#unstageOrPassOn(record);
     await this.#records.remove(record);
-    if (record.podUid === noPod) this.#unstageFailures.delete(stagingPath);
+    if (record.podUid === noPodUid) this.#unstageFailures.delete(stagingPath);
     if (record.attachmentID) this.#options.onInUseChanged();
   }
 
   /**
-   * Unstages the volume, or on failure reassigns its record to `noPod` for retries. Rejects if `noPod` already has a
+   * Unstages the volume, or on failure reassigns its record to `noPodUid` for retries. Rejects if `noPodUid` already has a
    * record with that name.
    */
   async #unstageOrPassOn(record: VolumeRecord): Promise<void> {
@@ -366,8 +372,8 @@ export class CsiVolumes implements VolumePlugin {
       await this.#call(driverName, nodeService.unstage, { volumeId, stagingPath }).catch(unlessVolumeIsGone);
       await this.#removeMountPoint(stagingPath);
     } catch (error) {
-      if (record.podUid === noPod) this.#unstageFailures.set(stagingPath, errorMessage(error));
-      const left = { ...record, podUid: noPod, publishedAt: "" };
+      if (record.podUid === noPodUid) this.#unstageFailures.set(stagingPath, errorMessage(error));
+      const left = { ...record, podUid: noPodUid, publishedAt: "" };
       if (this.#records.get(left)) throw error;
       await this.#records.save(left);
       this.#unstageLater();
@@ -398,7 +404,7 @@ export class CsiVolumes implements VolumePlugin {
 
   async #expand(plan: CsiPlan, { spec }: PersistentVolume, isWithdrawn: boolean): Promise<void> {
     const { volumeHandle: volumeId, targetPath: volumePath, stagingPath, capability } = plan;
-    const secrets = entriesOf(await readSecret(this.#options.client, spec!.csi!.nodeExpandSecretRef));
+    const secrets = toCsiMapEntries(await readSecret(this.#options.client, spec!.csi!.nodeExpandSecretRef));
     const capacityRange = { requiredBytes: storageBytes(spec!.capacity) };
     const request = { volumeId, volumePath, stagingPath, capability, secrets, capacityRange };
     try {
@@ -415,7 +421,7 @@ export class CsiVolumes implements VolumePlugin {
   async #call<Request, Response>(
     driver: string,
     method: PluginMethod<Request, Response>,
-    request: Init<Request>,
+    request: MessageInit<Request>,
   ): Promise<Response> {
     const { endpoint } = await this.#options.drivers.find(driver);
     return this.#options.call(endpoint, method, request).catch((error: unknown) => {

@@ -4,7 +4,7 @@
  */
 import {
   bool,
-  type Init,
+  type MessageInit,
   int,
   list,
   message,
@@ -20,8 +20,9 @@ const Empty = message({});
 const Entry = message({ key: string(1), value: string(2) });
 const map = (number: number) => list(number, () => Entry);
 
-export const entriesOf = (record: Readonly<Record<string, string>> | undefined): readonly MessageOf<typeof Entry>[] =>
-  Object.entries(record ?? {}).map(([key, value]) => ({ key, value }));
+export const toCsiMapEntries = (
+  record: Readonly<Record<string, string>> | undefined,
+): readonly MessageOf<typeof Entry>[] => Object.entries(record ?? {}).map(([key, value]) => ({ key, value }));
 
 export const accessModes = {
   singleNodeWriter: 1,
@@ -42,7 +43,7 @@ const VolumeCapability = message({
   mount: nested(2, () => MountVolume),
   accessMode: nested(3, () => AccessMode),
 });
-export type VolumeCapability = Init<MessageOf<typeof VolumeCapability>>;
+export type VolumeCapability = MessageInit<MessageOf<typeof VolumeCapability>>;
 const capability = (number: number) => nested(number, () => VolumeCapability);
 
 /** Same as upstream. Formatting or checking a large disk is slow. */

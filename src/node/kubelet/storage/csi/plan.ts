@@ -6,7 +6,7 @@ import { specOf } from "../../pod/pod-spec.ts";
 import type { VolumeRequest } from "../volume-plugin.ts";
 import { accessModes, nodeCapabilities, type VolumeCapability } from "./node-api.ts";
 
-export interface CsiFacts extends Omit<VolumeRequest, "signal"> {
+export interface CsiPlanInput extends Omit<VolumeRequest, "signal"> {
   /** Undefined if the driver has no CSIDriver object. */
   readonly object: CSIDriver | undefined;
   /** Values from `nodeCapabilities`. */
@@ -47,7 +47,7 @@ export const csiDirectoryOf = (root: string, podUid: string): string =>
  * Uses upstream's paths, because drivers and backup tools rely on them. Throws if the driver does not support the
  * volume's lifecycle mode.
  */
-export function planCsiVolume(facts: CsiFacts): CsiPlan {
+export function planCsiVolume(facts: CsiPlanInput): CsiPlan {
   const { pod, volume, persistent, object, capabilities, root, digest } = facts;
   const spec = persistent?.spec;
   const source = spec?.csi ?? volume.csi!;
@@ -88,7 +88,7 @@ function checkLifecycle(driver: string, mode: "Persistent" | "Ephemeral", object
   throw new Error(`volume mode "${mode}" not supported by driver ${driver} (${why})`);
 }
 
-function capabilityOf({ pod, volume, persistent, capabilities }: CsiFacts): VolumeCapability {
+function capabilityOf({ pod, volume, persistent, capabilities }: CsiPlanInput): VolumeCapability {
   const {
     accessModes: [mode = "ReadWriteOnce"] = [],
     volumeMode,
@@ -112,7 +112,7 @@ function accessModeOf(mode: PersistentVolumeAccessMode, countsWriters: boolean):
  * Returns whether the kubelet applies `fsGroup`, according to `fsGroupPolicy` (KEP-1682). If the driver accepts the
  * group as a mount option, the driver applies the group instead (KEP-2317).
  */
-function appliesFsGroup({ volume, persistent, object, capabilities }: CsiFacts): boolean {
+function appliesFsGroup({ volume, persistent, object, capabilities }: CsiPlanInput): boolean {
   const policy = object?.spec.fsGroupPolicy;
   if (policy === "None" || capabilities.has(nodeCapabilities.mountGroup)) return false;
   if (policy === "File") return true;

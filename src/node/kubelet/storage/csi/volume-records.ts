@@ -17,7 +17,7 @@ const volumeRecordSchema = v.object({
   /** Name of the VolumeAttachment. Empty if the volume needs none. */
   attachmentID: v.string(),
   volumeLifecycleMode: v.picklist(["Persistent", "Ephemeral"]),
-  /** `noPod` for a volume that no pod uses anymore, but that the driver has not unstaged yet. */
+  /** `noPodUid` for a volume that no pod uses anymore, but that the driver has not unstaged yet. */
   podUid: v.string(),
   /** Empty if the driver has definitely staged nothing. */
   stagedAt: v.string(),
@@ -25,7 +25,7 @@ const volumeRecordSchema = v.object({
 });
 export type VolumeRecord = Infer<typeof volumeRecordSchema>;
 
-export const noPod = "";
+export const noPodUid = "";
 
 export interface VolumeRecordsOptions {
   readonly host: KubeletHost;
@@ -63,14 +63,14 @@ export class VolumeRecords {
 
   async remove(name: RecordName): Promise<void> {
     const { host, root } = this.#options;
-    await host.storage.removeMountPoint(this.#fileOf(name), `${root}/${name.podUid === noPod ? "plugins" : "pods"}`);
+    await host.storage.removeMountPoint(this.#fileOf(name), `${root}/${name.podUid === noPodUid ? "plugins" : "pods"}`);
     this.#records.delete(this.#fileOf(name));
   }
 
   /** Loads the records of the previous run. Ignores the records of another kubelet with the same root. */
   async load(): Promise<void> {
     const { host, root, log, nodeName } = this.#options;
-    for (const podUid of [noPod, ...(await host.list(`${root}/pods`))]) {
+    for (const podUid of [noPodUid, ...(await host.list(`${root}/pods`))]) {
       for (const specVolID of await host.list(this.#directoryOf(podUid))) {
         const file = this.#fileOf({ podUid, specVolID });
         try {
@@ -93,6 +93,6 @@ export class VolumeRecords {
 
   #directoryOf(podUid: string): string {
     const { root } = this.#options;
-    return podUid === noPod ? `${root}/plugins/kubun.dev/unstaging` : csiDirectoryOf(root, podUid);
+    return podUid === noPodUid ? `${root}/plugins/kubun.dev/unstaging` : csiDirectoryOf(root, podUid);
   }
 }

@@ -23,7 +23,7 @@ type FileSystemRecord = v.InferOutput<typeof recordSchema>;
 
 type Dependencies = Pick<KubeletBase, "host" | "nodeName" | "directory">;
 
-export class FileSystems {
+export class FileSystemTracker {
   readonly #of: Dependencies;
   readonly #records: PathRecords<FileSystemRecord>;
 

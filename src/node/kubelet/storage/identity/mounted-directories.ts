@@ -6,7 +6,7 @@ import { relative, resolve } from "node:path/posix";
 import * as v from "valibot";
 import { pathsOverlap } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { isWithin, shellWord } from "#lib/base/index.ts";
+import { isWithin, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { KubeletBase } from "../../base.ts";
 import type { FileId, PathFileSystem } from "../storage-host.ts";
@@ -143,7 +143,7 @@ export class MountedDirectories {
 
   #staleCopyProblem(path: string, { original }: StaleCopy): PathProblem {
     const repair = original
-      ? `run "mv -T ${shellWord(path)} ${shellWord(`${path}_stale`)} && cp -aT ${shellWord(original)} ${shellWord(path)}"`
+      ? `run "mv -T ${shellQuoteIfNeeded(path)} ${shellQuoteIfNeeded(`${path}_stale`)} && cp -aT ${shellQuoteIfNeeded(original)} ${shellQuoteIfNeeded(path)}"`
       : "undo the mount or move that has replaced the directory";
     return {
       code: "VolumeReplaced",

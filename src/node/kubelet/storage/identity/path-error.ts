@@ -1,6 +1,6 @@
 import { hostPathId } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { shellWord } from "#lib/base/index.ts";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 
 export interface PathProblem extends ComponentProblem {
   readonly detail: string;
@@ -18,4 +18,4 @@ export class PathError extends Error {
 }
 
 export const acceptCommand = (nodeName: string, path: string): string =>
-  `agent volume accept ${shellWord(hostPathId(nodeName, path))}`;
+  `agent volume accept ${shellQuoteIfNeeded(hostPathId(nodeName, path))}`;

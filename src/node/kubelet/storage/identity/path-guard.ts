@@ -12,7 +12,7 @@ import type { KubeletBase } from "../../base.ts";
 import { localDirectories } from "../local-directories.ts";
 import { describePods, type MountMonitor } from "../mount-monitor.ts";
 import { type ResolvedPath, UnresponsiveError } from "../storage-host.ts";
-import { FileSystems } from "./file-systems.ts";
+import { FileSystemTracker } from "./file-systems.ts";
 import { type DirectoryMount, type LiveMount, MountedDirectories } from "./mounted-directories.ts";
 import { PathError, type PathProblem } from "./path-error.ts";
 import { UntrustedDirectories } from "./untrusted-directories.ts";
@@ -34,7 +34,7 @@ const recheckMs = 3_000;
 
 export class PathGuard {
   readonly #options: PathGuardOptions;
-  readonly #fileSystems: FileSystems;
+  readonly #fileSystems: FileSystemTracker;
   readonly #directories: MountedDirectories;
   readonly #untrusted: UntrustedDirectories;
   /** Keyed by pod UID. */
@@ -46,7 +46,7 @@ export class PathGuard {
 
   constructor(options: PathGuardOptions) {
     this.#options = options;
-    this.#fileSystems = new FileSystems(options);
+    this.#fileSystems = new FileSystemTracker(options);
     this.#directories = new MountedDirectories(options);
     this.#untrusted = new UntrustedDirectories(options);
   }

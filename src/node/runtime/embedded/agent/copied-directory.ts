@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { readJsonFile } from "#lib/base/io.ts";
-import { isAlive, type ProcessIdentity } from "#lib/linux/io.ts";
+import { isProcessAlive, type ProcessIdentity } from "#lib/linux/io.ts";
 import { pauseRecordPath, sandboxesPath, type ShimConfig, shimConfigPath } from "../records.ts";
 
 /**
@@ -13,7 +13,8 @@ export function explainCopiedDirectory(directory: string): string | undefined {
   const paths = { directory: resolve(directory), runDirectory: "" };
   for (const id of existsSync(sandboxesPath(paths)) ? readdirSync(sandboxesPath(paths)) : []) {
     const origin = readJsonFile<ShimConfig>(shimConfigPath(paths, id))?.directory ?? paths.directory;
-    if (origin === paths.directory || !isAlive(readJsonFile<ProcessIdentity>(pauseRecordPath(paths, id)))) continue;
+    if (origin === paths.directory || !isProcessAlive(readJsonFile<ProcessIdentity>(pauseRecordPath(paths, id))))
+      continue;
     const from = dirname(origin);
     const stop = `run "agent stop --data-dir ${from}"`;
     const remedy = existsSync(origin)

@@ -8,7 +8,7 @@ import { detectCgroups } from "../cgroup.ts";
 import { defaultRunDirectory } from "./embedded-runtime.ts";
 import { StateFiles } from "../files.ts";
 import { Sandbox } from "./sandbox.ts";
-import { retireShim } from "./shim-supervisor.ts";
+import { stopShim } from "./shim-supervisor.ts";
 import {
   type ContainerRecord,
   containerRecordPath,
@@ -58,7 +58,7 @@ export async function destroyEmbeddedRuntime(
   }
   // A non-root user cannot see the run directory, and has not started a shim.
   const hasRun = existsSync(paths.runDirectory);
-  if (hasRun) await retireShim(paths);
+  if (hasRun) await stopShim(paths);
   removeTreeSync(sandboxesPath(paths));
   removeTreeSync(containersPath(paths));
   if (hasRun) {
@@ -75,7 +75,7 @@ export async function releaseEmbeddedRuntime(directory: string): Promise<void> {
     if (polls === 100) throw new Error(`the pod processes ${findResidents().join(", ")} have not exited; kill them`);
     await Bun.sleep(20);
   }
-  await retireShim({ directory: resolve(directory), runDirectory });
+  await stopShim({ directory: resolve(directory), runDirectory });
   await unmountTree(runDirectory);
   removeTreeSync(runDirectory);
 }

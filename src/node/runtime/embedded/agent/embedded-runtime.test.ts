@@ -9,9 +9,9 @@ import {
   collectLog,
   containerConfig,
   containerStatus,
-  Context,
-  finish,
-  followUntil,
+  RuntimeTestContext,
+  collectProcessOutput,
+  followLogUntil,
   type RuntimeHarness,
   until,
   untilExited,
@@ -56,11 +56,11 @@ async function createOwnHarness(options?: EmbeddedHarnessOptions): Promise<Embed
 
 function check(
   title: string,
-  body: (context: Context, embedded: EmbeddedHarness) => Promise<void>,
+  body: (context: RuntimeTestContext, embedded: EmbeddedHarness) => Promise<void>,
   skipReason?: SkipReason,
 ): void {
   test.skipIf(!canRun || cannotRun(skipReason))(title, async () => {
-    const context = new Context(harness!);
+    const context = new RuntimeTestContext(harness!);
     try {
       await body(context, embedded!);
     } finally {
@@ -71,7 +71,7 @@ function check(
 
 async function execText(runtime: Runtime, containerId: string, script: string): Promise<string> {
   const session = await runtime.exec(containerId, { command: ["sh", "-c", script], tty: false, stdin: false });
-  const { stdout, stderr } = await finish(session);
+  const { stdout, stderr } = await collectProcessOutput(session);
   return stdout + stderr;
 }
 
@@ -381,7 +381,7 @@ describe("a sandbox with a user namespace", () => {
         const { containerId } = await run({ command: ["sleep", "1000"], security: { runAsUser: 1000 } }, id);
         const command = ["sh", "-c", "id -u; echo > $(tty) && stat -c %u $(tty)"];
         const session = await runtime.exec(containerId, { command, tty: true, stdin: false });
-        expect((await finish(session)).stdout).toMatch(/^1000\s+1000\s+$/);
+        expect((await collectProcessOutput(session)).stdout).toMatch(/^1000\s+1000\s+$/);
         return firstId(runtime, containerId);
       }),
     );
@@ -542,7 +542,7 @@ describe("recovery", () => {
   test.skipIf(!canRun)("half-made sandboxes and containers are cleaned up by the next start", async () => {
     const own = await createOwnHarness();
     const { directory } = own;
-    const { id } = await new Context({ ...own, image: testImage }).sandbox();
+    const { id } = await new RuntimeTestContext({ ...own, image: testImage }).sandbox();
     const pid = pausePid(id);
     await own.runtime.close();
     const record = join(directory, "sandboxes", id, "sandbox.json");
@@ -559,7 +559,7 @@ describe("recovery", () => {
 
   test.skipIf(!canRun)("a full disk stops no container, and their states stay accurate", async () => {
     const own = await createOwnHarness({ diskBytes: 48 * 1024 * 1024 });
-    const context = new Context({ ...own, image: testImage });
+    const context = new RuntimeTestContext({ ...own, image: testImage });
     const { runtime, directory } = own;
     const ballast = join(directory, "ballast");
     const { id } = await context.sandbox();
@@ -584,7 +584,7 @@ describe("recovery", () => {
     expect(await execText(runtime, talks, "echo here")).toBe("here\n");
     rmSync(ballast);
     await dialogue.writeStdin(new TextEncoder().encode("second\n"));
-    await followUntil(runtime, talks, (log) => log.includes("lines are missing here: the disk was full"));
+    await followLogUntil(runtime, talks, (log) => log.includes("lines are missing here: the disk was full"));
     dialogue.close();
     expect(() => writeFileSync(ballast, new Uint8Array(64 * 1024 * 1024))).toThrow("ENOSPC");
     await runtime.stopSandbox(id);
@@ -596,7 +596,7 @@ describe("recovery", () => {
 
   test.skipIf(!canRun)("destroying leaves no process, mount, cgroup or file", async () => {
     const own = await createOwnHarness();
-    const context = new Context({ ...own, image: testImage });
+    const context = new RuntimeTestContext({ ...own, image: testImage });
     const { containerId } = await context.run({ command: ["sleep", "54321"] });
     await context.run({ command: ["sleep", "54321"] });
     const shared = await context.sandbox({ shareProcessNamespace: true });

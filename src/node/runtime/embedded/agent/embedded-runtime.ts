@@ -19,7 +19,7 @@ import { allPodsCgroupAt } from "../../all-pods-cgroup.ts";
 import { readNodeStats } from "../../node-stats.ts";
 import { logFilesOf, measureLog } from "../../logs/log-files.ts";
 import { readRecord } from "../../read-record.ts";
-import { requireOrdinaryHandler } from "../../runtime-handler.ts";
+import { requireDefaultRuntimeHandler } from "../../runtime-handler.ts";
 import { readCriLog } from "../../logs/read-cri-log.ts";
 import { type EmbeddedImages, EmbeddedImageService, type FoundImage } from "../../images/service.ts";
 import type { Registries } from "../../images/registries.ts";
@@ -47,7 +47,7 @@ import { containerRecordSchema, containerStateSchema, sandboxRecordSchema } from
 import { protectBinary } from "./agent-binary.ts";
 import { explainCopiedDirectory } from "./copied-directory.ts";
 import { detectCgroups } from "../cgroup.ts";
-import { bootTimeMs } from "../shim/fence.ts";
+import { sinceBootMs } from "../shim/fence.ts";
 import { StateFiles, writeJson } from "../files.ts";
 import { checkKernelMountPoints, layersOf, resolveImageMount, volumeMountsOf } from "./image-mounts.ts";
 import { checkDirectory, checkHost, readHostFacts } from "./preflight.ts";
@@ -64,7 +64,7 @@ import {
   containersPath,
   createdState,
   imagesPath,
-  type Paths,
+  type RuntimePaths,
   recordVersion,
   sandboxCgroup,
   sandboxMountsOf,
@@ -122,7 +122,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   readonly images: EmbeddedImageService;
   readonly #world: World;
   readonly #network: PodNetwork;
-  readonly #paths: Paths;
+  readonly #paths: RuntimePaths;
   readonly #options: EmbeddedRuntimeOptions;
   readonly #agentCommand: readonly string[];
   readonly #sandboxes = new Map<string, Sandbox>();
@@ -212,7 +212,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   }
 
   async runSandbox(config: SandboxConfig): Promise<string> {
-    requireOrdinaryHandler(config, this.name);
+    requireDefaultRuntimeHandler(config, this.name);
     const host = this.#started();
     const key = `${config.podUid}/${config.attempt}`;
     return this.#locks.run(key, async () => {
@@ -261,7 +261,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   }
 
   fenceClockMs(): number {
-    return bootTimeMs();
+    return sinceBootMs();
   }
 
   async extendFence(sandboxId: string, untilMs: number): Promise<void> {

@@ -4,7 +4,7 @@ import { LayeredRoot } from "../../images/layered-root.ts";
 import type { FoundImage } from "../../images/service.ts";
 import { type ImageMount, type Mount, RuntimeError } from "../../types.ts";
 import { kernelMountPoints } from "../kernel-mounts.ts";
-import { layersPath, type Paths, type ResolvedImageMount } from "../records.ts";
+import { layersPath, type RuntimePaths, type ResolvedImageMount } from "../records.ts";
 
 /**
  * Returns the layers, topmost first, without duplicates. An overlay cannot contain a layer twice, and the upper copy
@@ -12,11 +12,11 @@ import { layersPath, type Paths, type ResolvedImageMount } from "../records.ts";
  */
 export const layersOf = (image: FoundImage): readonly string[] => [...new Set(image.layers.map(String).toReversed())];
 
-const layeredRootOf = (paths: Paths, layers: readonly string[]) =>
+const layeredRootOf = (paths: RuntimePaths, layers: readonly string[]) =>
   new LayeredRoot(layers.map((layer) => join(layersPath(paths), layer)));
 
 /** Throws `CreateFailed` if the image has a symlink or a file where the runtime mounts /proc, /sys or /dev. */
-export function checkKernelMountPoints(paths: Paths, image: FoundImage): void {
+export function checkKernelMountPoints(paths: RuntimePaths, image: FoundImage): void {
   const root = layeredRootOf(paths, layersOf(image));
   const path = kernelMountPoints.find((each) => root.find(each)?.stats.isDirectory() === false);
   if (path === undefined) return;
@@ -29,7 +29,7 @@ export function checkKernelMountPoints(paths: Paths, image: FoundImage): void {
  * requires these paths not to be on an overlay. Paths at or below a pod mount or a kernel mount are skipped.
  */
 export function volumeMountsOf(
-  paths: Paths,
+  paths: RuntimePaths,
   image: FoundImage,
   { mounted, directory }: { mounted: readonly string[]; directory: string },
 ): readonly Mount[] {
@@ -54,7 +54,11 @@ const volumesMax = 100;
  * Resolves the path of an image volume in `layers`, topmost first. Layers are immutable, so the path does not need to
  * be checked again at mount time.
  */
-export function resolveImageMount(paths: Paths, mount: ImageMount, layers: readonly string[]): ResolvedImageMount {
+export function resolveImageMount(
+  paths: RuntimePaths,
+  mount: ImageMount,
+  layers: readonly string[],
+): ResolvedImageMount {
   const root = layeredRootOf(paths, layers);
   const path = root.resolve(mount.subPath);
   const stats = root.find(path)?.stats;

@@ -33,7 +33,7 @@ export function readHostFacts(hasControlGroups: boolean): HostFacts {
 
 /** Throws `Unsupported` with a list of all unmet requirements. */
 export function checkHost(facts: HostFacts): void {
-  const missing = findMissing(facts);
+  const missing = findUnmetRequirements(facts);
   if (missing.length === 0) return;
   const instead = "or choose another runtime with --runtime docker";
   throw new RuntimeError("Unsupported", `the embedded runtime cannot run here: ${missing.join("; ")}; ${instead}`);
@@ -61,7 +61,7 @@ export function checkDirectory(directory: string): void {
   );
 }
 
-export function findMissing(facts: HostFacts): readonly string[] {
+export function findUnmetRequirements(facts: HostFacts): readonly string[] {
   if (facts.platform !== "linux") return [`it needs Linux, this is ${facts.platform}`];
   const missing: string[] = [];
   if (facts.uid !== 0) missing.push("it needs root: run it with sudo");

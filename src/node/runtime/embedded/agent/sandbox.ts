@@ -2,7 +2,14 @@
 import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { isAlive, type ProcessIdentity, removeTree, removeTreeSync, signalProcess, unmount } from "#lib/linux/io.ts";
+import {
+  isProcessAlive,
+  type ProcessIdentity,
+  removeTree,
+  removeTreeSync,
+  signalProcess,
+  unmount,
+} from "#lib/linux/io.ts";
 import { signals } from "#lib/linux/index.ts";
 import { readJsonFile } from "#lib/base/io.ts";
 import { type CgroupResources, type DnsConfig, RuntimeError, type SandboxStatus } from "../../types.ts";
@@ -27,7 +34,7 @@ import {
   type ContainerState,
   containerStatePath,
   createdState,
-  type Paths,
+  type RuntimePaths,
   pauseRecordPath,
   recordVersion,
   sandboxCgroup,
@@ -40,7 +47,7 @@ import {
   shmPath,
 } from "../records.ts";
 
-export interface SandboxHost extends Paths {
+export interface SandboxHost extends RuntimePaths {
   readonly cgroupRoot: string;
   readonly cgroups: CgroupLayout;
   /** If absent, no shim may be started. */
@@ -310,7 +317,7 @@ export class Sandbox {
   /** Returns the pause process, or undefined if it has exited. */
   #pause(): ProcessIdentity | undefined {
     const identity = readJsonFile<ProcessIdentity>(pauseRecordPath(this.#host, this.id));
-    return isAlive(identity) ? identity : undefined;
+    return isProcessAlive(identity) ? identity : undefined;
   }
 
   #wake(): void {

@@ -1,32 +1,35 @@
 /** The agent's side of the shim's socket. */
 import { type ByteStream, type ExecOptions, type ProcessSession, RuntimeError } from "../../types.ts";
-import { type Connection, connectShim } from "../connection.ts";
+import { type ShimConnection, connectShim } from "../connection.ts";
 import {
   type ControlRequest,
   type ExitEvent,
-  type ShimAnswer,
+  type ShimResponse,
   type ShimRequest,
   type StateEvent,
-  streams,
+  stdioStreamIds,
 } from "../protocol.ts";
 import type { ResolvedUser } from "../users.ts";
 import type { ContainerState } from "../records.ts";
 
 /** The shim exited before it responded. The request may or may not have taken effect. */
-export class ConnectionLost extends RuntimeError {
+export class ShimDisconnectedError extends RuntimeError {
   constructor(cause: unknown) {
     super("NotRunning", "the connection to the shim was lost", cause);
   }
 }
 
 /** Sends a request and waits for the shim to confirm it. Closes the connection on error. */
-export async function ask(connection: Connection, request: ShimRequest | ControlRequest): Promise<void> {
+export async function sendShimRequest(
+  connection: ShimConnection,
+  request: ShimRequest | ControlRequest,
+): Promise<void> {
   connection.sendMessage(request);
-  let answer: ShimAnswer;
+  let answer: ShimResponse;
   try {
-    answer = (await connection.nextMessage()) as ShimAnswer;
+    answer = (await connection.nextMessage()) as ShimResponse;
   } catch (error) {
-    throw new ConnectionLost(error);
+    throw new ShimDisconnectedError(error);
   }
   if (answer.type === "ok") return;
   connection.end();
@@ -55,7 +58,7 @@ export class ShimClient {
       try {
         return (await this.#open(request)).end();
       } catch (error) {
-        if (!(error instanceof ConnectionLost)) throw error;
+        if (!(error instanceof ShimDisconnectedError)) throw error;
       }
     }
   }
@@ -96,21 +99,21 @@ export class ShimClient {
 
   async dial(port: number): Promise<ByteStream> {
     const connection = await this.#open({ type: "dial", port });
-    const incoming = new IncomingStream(connection, streams.stdout);
+    const incoming = new IncomingStream(connection, stdioStreamIds.stdout);
     connection.handle({
       data: (_, bytes) => incoming.push(bytes),
       end: () => incoming.end(),
       close: () => incoming.end(),
     });
     const writable = new WritableStream<Uint8Array>({
-      write: (bytes) => connection.send(streams.stdin, bytes),
-      close: () => connection.sendEnd(streams.stdin),
+      write: (bytes) => connection.send(stdioStreamIds.stdin, bytes),
+      close: () => connection.sendEnd(stdioStreamIds.stdin),
       abort: () => connection.end(),
     });
     return { readable: incoming.readable(() => connection.end()), writable };
   }
 
-  async #connect(): Promise<Connection> {
+  async #connect(): Promise<ShimConnection> {
     for (;;) {
       try {
         return await connectShim(this.#path);
@@ -120,9 +123,9 @@ export class ShimClient {
     }
   }
 
-  async #open(request: ShimRequest): Promise<Connection> {
+  async #open(request: ShimRequest): Promise<ShimConnection> {
     const connection = await this.#connect();
-    await ask(connection, request);
+    await sendShimRequest(connection, request);
     return connection;
   }
 }
@@ -130,9 +133,11 @@ export class ShimClient {
 /** The exit code reported for a process whose shim has exited. */
 const exitCodeLost = 137;
 
-function createSession(connection: Connection, stdin: boolean): ProcessSession {
-  const outputs = [streams.stdout, streams.stderr].map((stream) => new IncomingStream(connection, stream));
-  const output = (stream: number) => (stream === streams.stderr ? outputs[1]! : outputs[0]!);
+function createSession(connection: ShimConnection, stdin: boolean): ProcessSession {
+  const outputs = [stdioStreamIds.stdout, stdioStreamIds.stderr].map(
+    (stream) => new IncomingStream(connection, stream),
+  );
+  const output = (stream: number) => (stream === stdioStreamIds.stderr ? outputs[1]! : outputs[0]!);
   let gone = false;
   const exited = new Promise<number>((resolve) => {
     connection.handle({
@@ -156,12 +161,12 @@ function createSession(connection: Connection, stdin: boolean): ProcessSession {
       if (gone) throw new RuntimeError("NotRunning", "the process is gone");
       if (!stdinOpen) throw new RuntimeError("Unsupported", "stdin is not open");
       // The caller may reuse its buffer immediately.
-      if (bytes.byteLength > 0) await connection.send(streams.stdin, bytes);
+      if (bytes.byteLength > 0) await connection.send(stdioStreamIds.stdin, bytes);
     },
     closeStdin() {
       if (!stdinOpen) return;
       stdinOpen = false;
-      connection.sendEnd(streams.stdin);
+      connection.sendEnd(stdioStreamIds.stdin);
     },
     stdout: outputs[0]!.readable(),
     stderr: outputs[1]!.readable(),
@@ -173,13 +178,13 @@ function createSession(connection: Connection, stdin: boolean): ProcessSession {
 
 /** Acknowledges bytes as the consumer reads them, so that a slow consumer applies backpressure to the process. */
 class IncomingStream {
-  readonly #connection: Connection;
+  readonly #connection: ShimConnection;
   readonly #stream: number;
   readonly #queue: Uint8Array[] = [];
   #ended = false;
   #wake: (() => void) | undefined;
 
-  constructor(connection: Connection, stream: number) {
+  constructor(connection: ShimConnection, stream: number) {
     this.#connection = connection;
     this.#stream = stream;
   }

@@ -6,10 +6,10 @@ import {
   collectLog,
   containerConfig,
   containerStatus,
-  Context,
-  finish,
-  followUntil,
-  rejection,
+  RuntimeTestContext,
+  collectProcessOutput,
+  followLogUntil,
+  expectRuntimeError,
   untilExited,
   startBeforeFence,
 } from "#test/conformance/runtime/contract.ts";
@@ -22,7 +22,7 @@ import {
 import { containersSkipReason } from "#test/conformance/runtime/packages.ts";
 import { until } from "#test/support/eventually.ts";
 import { cannotRun, type SkipReason } from "#test/support/skip.ts";
-import { identifyProcess, isAlive, mount, type ProcessIdentity, signalProcess, unmount } from "#lib/linux/io.ts";
+import { identifyProcess, isProcessAlive, mount, type ProcessIdentity, signalProcess, unmount } from "#lib/linux/io.ts";
 import { signals } from "#lib/linux/index.ts";
 import { readJsonFile } from "#lib/base/io.ts";
 import type { Runtime } from "../../index.ts";
@@ -30,7 +30,7 @@ import {
   type ContainerState,
   containerStatePath,
   monitorRecordPath,
-  type Paths,
+  type RuntimePaths,
   pauseRecordPath,
   shimLogPath,
   shimRecordPath,
@@ -42,7 +42,7 @@ import { ShimSupervisor } from "./shim-supervisor.ts";
 
 const canRun = !cannotRun(containersSkipReason());
 let embedded: EmbeddedHarness;
-let paths: Paths;
+let paths: RuntimePaths;
 
 beforeAll(async () => {
   if (!canRun) return;
@@ -52,9 +52,9 @@ beforeAll(async () => {
 
 afterAll(() => embedded?.dispose());
 
-function check(title: string, body: (context: Context) => Promise<void>, skipReason?: SkipReason): void {
+function check(title: string, body: (context: RuntimeTestContext) => Promise<void>, skipReason?: SkipReason): void {
   test.skipIf(!canRun || cannotRun(skipReason))(title, async () => {
-    const context = new Context({ ...embedded, image: testImage });
+    const context = new RuntimeTestContext({ ...embedded, image: testImage });
     await body(context).finally(() => context.dispose());
     expect(readFileSync(shimLogPath(paths), "utf8")).toBe("");
     await until(() => processesOfPods() === "");
@@ -70,7 +70,7 @@ const processesOfPods = () =>
 
 async function kill(identity: ProcessIdentity | undefined): Promise<void> {
   signalProcess(identity);
-  await until(() => !isAlive(identity));
+  await until(() => !isProcessAlive(identity));
 }
 
 /** Runs `body` while neither an agent nor a shim is running. */
@@ -96,12 +96,12 @@ describe("when the shim is killed", () => {
       const { id, config } = await sandbox(change);
       const script = "echo before; read line; echo $line; echo error >&2; read line; exit 7";
       const { containerId } = await run({ command: ["sh", "-c", script], stdin: true }, id);
-      await followUntil(runtime, containerId, (text) => text.includes("before"));
+      await followLogUntil(runtime, containerId, (text) => text.includes("before"));
       const before = await containerStatus(runtime, containerId);
       await kill(shim());
       await type(runtime, containerId, "after\n");
       const session = await runtime.exec(containerId, { command: ["hostname"], tty: false, stdin: false });
-      expect((await finish(session)).stdout).toBe(`${config.hostname}\n`);
+      expect((await collectProcessOutput(session)).stdout).toBe(`${config.hostname}\n`);
       expect(await containerStatus(runtime, containerId)).toEqual(before);
       await type(runtime, containerId, "end\n");
       expect(await untilExited(runtime, containerId)).toMatchObject({ exitCode: 7, reason: "Error" });
@@ -121,9 +121,9 @@ describe("when the shim is killed", () => {
   check("a stop that is under way still ends the container", async ({ runtime, run }) => {
     const script = "trap 'echo ignored' TERM; echo ready; while :; do sleep 1000 & wait; done";
     const { containerId } = await run({ command: ["sh", "-c", script] });
-    await followUntil(runtime, containerId, (text) => text.includes("ready"));
+    await followLogUntil(runtime, containerId, (text) => text.includes("ready"));
     const stopping = runtime.stopContainer(containerId, 2);
-    await followUntil(runtime, containerId, (text) => text.includes("ignored"));
+    await followLogUntil(runtime, containerId, (text) => text.includes("ignored"));
     await kill(shim());
     await stopping;
     expect((await containerStatus(runtime, containerId)).exitCode).toBe(137);
@@ -172,11 +172,11 @@ describe("without agent and shim", () => {
   check("the last output and the exit of a container are kept", async ({ runtime, run }) => {
     const script = "trap 'echo last words; exit 21' TERM; echo ready; sleep 1000 & wait";
     const { containerId } = await run({ command: ["sh", "-c", script] });
-    await followUntil(runtime, containerId, (text) => text.includes("ready"));
+    await followLogUntil(runtime, containerId, (text) => text.includes("ready"));
     const process = identifyProcess(pidOf(containerId));
     await unattended(runtime, async () => {
       signalProcess(process, signals.SIGTERM);
-      await until(() => !isAlive(process));
+      await until(() => !isProcessAlive(process));
     });
     expect(await untilExited(runtime, containerId)).toMatchObject({ exitCode: 21, reason: "Error" });
     expect(await collectLog(runtime.readLog(containerId, { follow: false }))).toBe("ready\nlast words\n");
@@ -187,7 +187,7 @@ describe("without agent and shim", () => {
     const process = identifyProcess(pidOf(containerId));
     await unattended(runtime, async () => {
       await kill(readJsonFile(pauseRecordPath(paths, id)));
-      await until(() => !isAlive(process));
+      await until(() => !isProcessAlive(process));
     });
     expect(await untilExited(runtime, containerId)).toMatchObject({ exitCode: 255, reason: "Unknown" });
     expect((await runtime.listSandboxes()).map(({ state }) => state)).toEqual(["notReady"]);
@@ -202,7 +202,7 @@ describe("without agent and shim", () => {
       if (!identity) throw new Error("the container has ended already");
       return { containerId: started.containerId, process: identity };
     });
-    await unattended(runtime, () => until(() => !isAlive(process)));
+    await unattended(runtime, () => until(() => !isProcessAlive(process)));
     expect(await untilExited(runtime, containerId)).toMatchObject({ exitCode: 137, reason: "Fenced" });
   });
 });
@@ -223,7 +223,7 @@ describe("one pod does not disturb another", () => {
     const process = identifyProcess(pidOf(containerId));
     await kill(readJsonFile(monitorRecordPath(paths, containerId)));
     expect(await untilExited(runtime, containerId)).toMatchObject({ exitCode: 255, reason: "Unknown" });
-    await until(() => !isAlive(process));
+    await until(() => !isProcessAlive(process));
     expect((await containerStatus(runtime, other.containerId)).state).toBe("running");
   });
 
@@ -247,7 +247,7 @@ describe("one pod does not disturb another", () => {
       try {
         const { id } = await context.sandbox();
         const mounts = [{ hostPath: target, containerPath: "/v", readOnly: false, propagation: "private" as const }];
-        const starting = rejection(context.run({ mounts }, id));
+        const starting = expectRuntimeError(context.run({ mounts }, id));
         expect(await context.output({ command: ["echo", "heard"] })).toBe("heard\n");
         await context.runtime.stopSandbox(id);
         expect((await starting).type).toBe("StartFailed");
@@ -264,7 +264,7 @@ describe("one pod does not disturb another", () => {
     Bun.spawnSync(["mkfifo", join(hostPath, "pts")]);
     const mounts = [{ hostPath, containerPath: "/dev", readOnly: false, propagation: "private" as const }];
     const { containerId } = await run({ command: ["sleep", "1000"], mounts, security: { maskedPaths: [] } });
-    const error = await rejection(runtime.exec(containerId, { command: ["true"], tty: true, stdin: false }));
+    const error = await expectRuntimeError(runtime.exec(containerId, { command: ["true"], tty: true, stdin: false }));
     expect(error.message).toContain("/dev/pts in the container is not devpts");
   });
 
@@ -276,7 +276,7 @@ describe("one pod does not disturb another", () => {
     await session.stdout.getReader().read();
     session.close();
     const hasEnded = "while grep -qs '^State:.[RSD]' /proc/$(cat /tmp/pid)/status; do sleep 0.02; done";
-    expect((await finish(await exec(hasEnded))).exitCode).toBe(0);
+    expect((await collectProcessOutput(await exec(hasEnded))).exitCode).toBe(0);
   });
 
   check("a process that is starting holds no file of another pod", async ({ runtime, run }) => {
@@ -290,7 +290,7 @@ describe("one pod does not disturb another", () => {
 });
 
 describe("the shim is replaced, and containers keep running,", () => {
-  async function expectReplaced({ runtime, run }: Context, replace: (sandboxId: string) => Promise<void>) {
+  async function expectReplaced({ runtime, run }: RuntimeTestContext, replace: (sandboxId: string) => Promise<void>) {
     const { id, containerId } = await run({
       command: ["sh", "-c", "printf half; read line; echo ' line'"],
       stdin: true,
@@ -299,7 +299,7 @@ describe("the shim is replaced, and containers keep running,", () => {
     await replace(id);
     await type(runtime, containerId, "\n");
     expect((await untilExited(runtime, containerId)).exitCode).toBe(0);
-    expect(isAlive(before)).toBe(false);
+    expect(isProcessAlive(before)).toBe(false);
     return containerId;
   }
 
@@ -318,7 +318,7 @@ describe("the shim is replaced, and containers keep running,", () => {
       signalProcess(stopped, signals.SIGSTOP);
       const supervisor = new ShimSupervisor(paths, testAgentCommand);
       await until(() => supervisor.check());
-      await until(() => !isAlive(stopped));
+      await until(() => !isProcessAlive(stopped));
     });
   });
 

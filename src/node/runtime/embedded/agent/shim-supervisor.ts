@@ -2,18 +2,18 @@
 import { closeSync, openSync, readlinkSync, statSync } from "node:fs";
 import {
   identifyProcess,
-  isAlive,
+  isProcessAlive,
   irreversibleRestrictions,
   type ProcessIdentity,
   signalProcess,
 } from "#lib/linux/io.ts";
 import { signals } from "#lib/linux/index.ts";
 import { readJsonFile } from "#lib/base/io.ts";
-import { type ControlRequest, retireSignal } from "../protocol.ts";
-import { controlSocketPath, type Paths, shimLogPath, shimRecordPath } from "../records.ts";
-import { type Connection, connectShim } from "../connection.ts";
+import { type ControlRequest, shimStopSignal } from "../protocol.ts";
+import { controlSocketPath, type RuntimePaths, shimLogPath, shimRecordPath } from "../records.ts";
+import { type ShimConnection, connectShim } from "../connection.ts";
 import { writeJson } from "../files.ts";
-import { ask, ConnectionLost } from "./shim-client.ts";
+import { sendShimRequest, ShimDisconnectedError } from "./shim-client.ts";
 
 interface ShimRecord extends ProcessIdentity {
   /** See `originOf`. */
@@ -28,11 +28,11 @@ const attemptsMax = 5;
 const missedChecksMax = 3;
 
 export class ShimSupervisor {
-  readonly #paths: Paths;
+  readonly #paths: RuntimePaths;
   readonly #agentCommand: readonly string[];
   #missedChecks = 0;
 
-  constructor(paths: Paths, agentCommand: readonly string[]) {
+  constructor(paths: RuntimePaths, agentCommand: readonly string[]) {
     this.#paths = paths;
     this.#agentCommand = agentCommand;
   }
@@ -43,10 +43,10 @@ export class ShimSupervisor {
       const connection = await this.#connect();
       if (!connection) continue;
       try {
-        await ask(connection, request);
+        await sendShimRequest(connection, request);
         return connection.end();
       } catch (error) {
-        if (!(error instanceof ConnectionLost)) throw error;
+        if (!(error instanceof ShimDisconnectedError)) throw error;
       }
     }
     throw new Error(`the shim keeps exiting; see ${shimLogPath(this.#paths)}`);
@@ -55,7 +55,7 @@ export class ShimSupervisor {
   /** Stops a shim that this agent could not have started. The next request starts a new one. */
   async retireForeign(): Promise<void> {
     const record = readJsonFile<ShimRecord>(shimRecordPath(this.#paths));
-    if (record?.origin !== originOf(this.#agentCommand)) await retireShim(this.#paths);
+    if (record?.origin !== originOf(this.#agentCommand)) await stopShim(this.#paths);
   }
 
   /**
@@ -63,7 +63,7 @@ export class ShimSupervisor {
    */
   check(): boolean {
     const record = readJsonFile<ShimRecord>(shimRecordPath(this.#paths));
-    if (!isAlive(record)) {
+    if (!isProcessAlive(record)) {
       this.#missedChecks = 0;
       return false;
     }
@@ -73,7 +73,7 @@ export class ShimSupervisor {
       return true;
     }
     connectShim(controlSocketPath(this.#paths))
-      .then((connection) => ask(connection, { type: "ping" }))
+      .then((connection) => sendShimRequest(connection, { type: "ping" }))
       .then(
         () => (this.#missedChecks = 0),
         () => undefined,
@@ -82,10 +82,10 @@ export class ShimSupervisor {
   }
 
   /** Returns undefined if the shim exits before it starts listening. */
-  async #connect(): Promise<Connection | undefined> {
+  async #connect(): Promise<ShimConnection | undefined> {
     const known = readJsonFile<ShimRecord>(shimRecordPath(this.#paths));
-    const shim = isAlive(known) ? known : this.#spawn();
-    for (let polls = 0; isAlive(shim); polls++) {
+    const shim = isProcessAlive(known) ? known : this.#spawn();
+    for (let polls = 0; isProcessAlive(shim); polls++) {
       const connection = await connectShim(controlSocketPath(this.#paths)).catch(() => undefined);
       if (connection) return connection;
       if (polls >= pollsMax) signalProcess(shim);
@@ -122,10 +122,10 @@ export class ShimSupervisor {
 }
 
 /** Stops the shim and waits for it to exit. Containers keep running. */
-export async function retireShim(paths: Paths): Promise<void> {
+export async function stopShim(paths: RuntimePaths): Promise<void> {
   const record = readJsonFile<ShimRecord>(shimRecordPath(paths));
-  signalProcess(record, signals[retireSignal]);
-  for (let polls = 0; isAlive(record); polls++) {
+  signalProcess(record, signals[shimStopSignal]);
+  for (let polls = 0; isProcessAlive(record); polls++) {
     if (polls >= pollsMax) signalProcess(record);
     await Bun.sleep(pollMs);
   }

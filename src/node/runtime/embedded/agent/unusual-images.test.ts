@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { copyFileSync, mkdirSync, existsSync } from "node:fs";
 import { hostname } from "node:os";
-import { Context } from "#test/conformance/runtime/contract.ts";
+import { RuntimeTestContext } from "#test/conformance/runtime/contract.ts";
 import { createEmbeddedHarness, type EmbeddedHarness, testImage } from "#test/conformance/runtime/embedded-harness.ts";
 import { containersSkipReason } from "#test/conformance/runtime/packages.ts";
 import { buildImage, type Bytes, fakeRegistry, serveImage, tarOf } from "#test/support/registry.ts";
@@ -22,10 +22,10 @@ beforeAll(async () => {
 
 afterAll(() => (canRun ? embedded.dispose() : undefined));
 
-function check(title: string, body: (context: Context) => Promise<void>, skipReason?: SkipReason): void {
+function check(title: string, body: (context: RuntimeTestContext) => Promise<void>, skipReason?: SkipReason): void {
   test.skipIf(!canRun || cannotRun(skipReason))(title, async () => {
     const { runtime, directory } = embedded;
-    const context = new Context({ runtime, directory, image: testImage, dispose: async () => undefined });
+    const context = new RuntimeTestContext({ runtime, directory, image: testImage, dispose: async () => undefined });
     try {
       await body(context);
     } finally {

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readdirSync, statfsSync } from "node:fs";
 import { join } from "node:path";
-import { Context, finish, untilExited } from "#test/conformance/runtime/contract.ts";
+import { RuntimeTestContext, collectProcessOutput, untilExited } from "#test/conformance/runtime/contract.ts";
 import { createEmbeddedHarness, type EmbeddedHarness, testImage } from "#test/conformance/runtime/embedded-harness.ts";
 import type { ContainerUsage } from "../../index.ts";
 import { containersSkipReason } from "#test/conformance/runtime/packages.ts";
@@ -11,12 +11,12 @@ import { cannotRun } from "#test/support/skip.ts";
 const canRun = !cannotRun(containersSkipReason());
 const mebibyte = 2 ** 20;
 let harness: EmbeddedHarness;
-let context: Context;
+let context: RuntimeTestContext;
 
 beforeAll(async () => {
   if (!canRun) return;
   harness = await createEmbeddedHarness({ diskBytes: 96 * mebibyte, logSizeMax: 20_000, logFilesMax: 3 });
-  context = new Context({ ...harness, image: testImage });
+  context = new RuntimeTestContext({ ...harness, image: testImage });
 });
 
 afterAll(async () => {
@@ -42,7 +42,7 @@ async function usage(containerId: string): Promise<ContainerUsage> {
 
 async function succeeds(containerId: string, script: string): Promise<boolean> {
   const session = await harness.runtime.exec(containerId, { command: shell(script), tty: false, stdin: false });
-  return (await finish(session)).exitCode === 0;
+  return (await collectProcessOutput(session)).exitCode === 0;
 }
 
 test.skipIf(!canRun)("a fork bomb stops at the limit of its pod and harms no other pod", async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { judge } from "#test/support/seccomp.ts";
+import { evaluateSeccompFilter } from "#test/support/seccomp.ts";
 import { resolveCapabilities } from "../capabilities.ts";
 import { buildDefaultFilter } from "./default-filter.ts";
 
@@ -23,7 +23,7 @@ describe("the default seccomp filter", () => {
       ptrace: 101,
       close_range: 436,
     };
-    for (const number of Object.values(ordinary)) expect(judge(plain, { number })).toBe(ALLOW);
+    for (const number of Object.values(ordinary)) expect(evaluateSeccompFilter(plain, { number })).toBe(ALLOW);
   });
 
   test("denies calls that affect the host, unless the container has their capability", () => {
@@ -40,49 +40,50 @@ describe("the default seccomp filter", () => {
       io_uring_setup: 425,
       open_by_handle_at: 304,
     };
-    for (const number of Object.values(denied)) expect(judge(plain, { number })).toBe(EPERM);
-    expect(judge(withAdmin, { number: denied.mount })).toBe(ALLOW);
-    expect(judge(withAdmin, { number: denied.open_by_handle_at })).toBe(EPERM);
-    expect(judge(buildDefaultFilter("x64", ["SYS_TIME"]), { number: 164 })).toBe(ALLOW);
+    for (const number of Object.values(denied)) expect(evaluateSeccompFilter(plain, { number })).toBe(EPERM);
+    expect(evaluateSeccompFilter(withAdmin, { number: denied.mount })).toBe(ALLOW);
+    expect(evaluateSeccompFilter(withAdmin, { number: denied.open_by_handle_at })).toBe(EPERM);
+    expect(evaluateSeccompFilter(buildDefaultFilter("x64", ["SYS_TIME"]), { number: 164 })).toBe(ALLOW);
   });
 
   test("denies new namespaces through clone and unshare, and hides clone3", () => {
     for (const flag of [0x20000, 0x2000000, 0x4000000, 0x8000000, 0x10000000, 0x20000000, 0x40000000]) {
       for (const number of [56, 272]) {
-        expect(judge(plain, { number, args: [flag | 17] })).toBe(EPERM);
-        expect(judge(withAdmin, { number, args: [flag | 17] })).toBe(ALLOW);
+        expect(evaluateSeccompFilter(plain, { number, args: [flag | 17] })).toBe(EPERM);
+        expect(evaluateSeccompFilter(withAdmin, { number, args: [flag | 17] })).toBe(ALLOW);
       }
     }
     const threadFlags = 0x3d0f00;
-    expect(judge(plain, { number: 56, args: [threadFlags] })).toBe(ALLOW);
-    expect(judge(plain, { number: 435 })).toBe(ENOSYS);
-    expect(judge(withAdmin, { number: 435 })).toBe(ALLOW);
+    expect(evaluateSeccompFilter(plain, { number: 56, args: [threadFlags] })).toBe(ALLOW);
+    expect(evaluateSeccompFilter(plain, { number: 435 })).toBe(ENOSYS);
+    expect(evaluateSeccompFilter(withAdmin, { number: 435 })).toBe(ALLOW);
   });
 
   test("hides calls of future kernels, but not ARM's private calls", () => {
-    expect(judge(withAdmin, { number: 999 })).toBe(ENOSYS);
+    expect(evaluateSeccompFilter(withAdmin, { number: 999 })).toBe(ENOSYS);
     const setTls = { number: 0xf0005, arch: 0x40000028 };
-    expect(judge(buildDefaultFilter("arm64", []), setTls)).toBe(ALLOW);
+    expect(evaluateSeccompFilter(buildDefaultFilter("arm64", []), setTls)).toBe(ALLOW);
   });
 
   test("denies hypervisor sockets and other ABIs", () => {
-    expect(judge(plain, { number: 41, args: [40] })).toBe(EPERM);
-    expect(judge(plain, { number: 41, args: [38] })).toBe(EPERM);
-    expect(judge(plain, { number: 41, args: [2] })).toBe(ALLOW);
-    expect(judge(plain, { number: 1, arch: 0x12345678 })).toBe(ENOSYS);
-    expect(judge(plain, { number: 0x40000000 | 165 })).toBe(ENOSYS);
+    expect(evaluateSeccompFilter(plain, { number: 41, args: [40] })).toBe(EPERM);
+    expect(evaluateSeccompFilter(plain, { number: 41, args: [38] })).toBe(EPERM);
+    expect(evaluateSeccompFilter(plain, { number: 41, args: [2] })).toBe(ALLOW);
+    expect(evaluateSeccompFilter(plain, { number: 1, arch: 0x12345678 })).toBe(ENOSYS);
+    expect(evaluateSeccompFilter(plain, { number: 0x40000000 | 165 })).toBe(ENOSYS);
     const arm = buildDefaultFilter("arm64", []);
-    expect(judge(arm, { number: 40, arch: 0xc00000b7 })).toBe(EPERM);
-    expect(judge(arm, { number: 64, arch: 0xc00000b7 })).toBe(ALLOW);
+    expect(evaluateSeccompFilter(arm, { number: 40, arch: 0xc00000b7 })).toBe(EPERM);
+    expect(evaluateSeccompFilter(arm, { number: 64, arch: 0xc00000b7 })).toBe(ALLOW);
   });
 
   test("filters 32-bit binaries by their own call numbers", () => {
     const x86 = 0x40000003;
-    expect(judge(plain, { number: 1, arch: x86 })).toBe(ALLOW); // exit
-    expect(judge(plain, { number: 165, arch: x86 })).toBe(ALLOW); // getresuid; in 64 bits this is mount
-    for (const number of [21, 22, 52, 288, 357, 342]) expect(judge(plain, { number, arch: x86 })).toBe(EPERM);
-    expect(judge(plain, { number: 120, arch: x86, args: [0x10000000] })).toBe(EPERM);
-    expect(judge(withAdmin, { number: 21, arch: x86 })).toBe(ALLOW);
-    expect(judge(buildDefaultFilter("arm64", []), { number: 311, arch: 0x40000028 })).toBe(EPERM);
+    expect(evaluateSeccompFilter(plain, { number: 1, arch: x86 })).toBe(ALLOW); // exit
+    expect(evaluateSeccompFilter(plain, { number: 165, arch: x86 })).toBe(ALLOW); // getresuid; in 64 bits this is mount
+    for (const number of [21, 22, 52, 288, 357, 342])
+      expect(evaluateSeccompFilter(plain, { number, arch: x86 })).toBe(EPERM);
+    expect(evaluateSeccompFilter(plain, { number: 120, arch: x86, args: [0x10000000] })).toBe(EPERM);
+    expect(evaluateSeccompFilter(withAdmin, { number: 21, arch: x86 })).toBe(ALLOW);
+    expect(evaluateSeccompFilter(buildDefaultFilter("arm64", []), { number: 311, arch: 0x40000028 })).toBe(EPERM);
   });
 });

@@ -15,7 +15,7 @@ import {
   returning,
   verdicts,
 } from "#lib/linux/index.ts";
-import type { Condition, Operator, Profile, Rule } from "./profile.ts";
+import type { SeccompCondition, SeccompOperator, ParsedSeccompProfile, SeccompRule } from "./profile.ts";
 
 /** The kernel's BPF_MAXINSNS. */
 const instructionsMax = 4096;
@@ -26,7 +26,7 @@ const armPrivateBase = 0x0f0000;
  * Compiles a profile, ignoring calls that Linux does not have. Throws `RangeError` if no process could start with the
  * profile.
  */
-export function buildProfileFilter(profile: Profile): Uint8Array {
+export function buildProfileFilter(profile: ParsedSeccompProfile): Uint8Array {
   const { defaultVerdict } = profile;
   const rules = profile.rules.filter(({ verdict }) => verdict !== defaultVerdict);
   const ofExecve = decisive(rules.filter(({ calls }) => calls.includes("execve")));
@@ -50,13 +50,13 @@ const allows = (verdict: number): boolean => verdict === verdicts.allow || verdi
  * Returns the rules that apply to one call. The first unconditional rule wins. If there is no unconditional rule, the
  * first match wins.
  */
-function decisive(rules: readonly Rule[]): readonly Rule[] {
+function decisive(rules: readonly SeccompRule[]): readonly SeccompRule[] {
   const always = rules.find(({ conditions }) => conditions.length === 0);
   return always ? [always] : rules;
 }
 
-function compileCalls(abi: Abi, rules: readonly Rule[], defaultVerdict: number): readonly Instruction[] {
-  const byNumber = new Map<number, Rule[]>();
+function compileCalls(abi: Abi, rules: readonly SeccompRule[], defaultVerdict: number): readonly Instruction[] {
+  const byNumber = new Map<number, SeccompRule[]>();
   for (const rule of abi === "x86" ? [...rules, ...rules.flatMap(multiplexedRules)] : rules) {
     for (const number of rule.calls.flatMap((call) => numberOfCall(call, abi) ?? []))
       byNumber.set(number, [...(byNumber.get(number) ?? []), rule]);
@@ -69,7 +69,7 @@ function compileCalls(abi: Abi, rules: readonly Rule[], defaultVerdict: number):
 }
 
 /** Makes calls newer than any in the profile fail with ENOSYS, so that libc falls back to an older call. */
-function hideNewerCalls(abi: Abi, { rules }: Profile): readonly Instruction[] {
+function hideNewerCalls(abi: Abi, { rules }: ParsedSeccompProfile): readonly Instruction[] {
   const numbers = new Set(rules.flatMap(({ calls }) => calls.map((call) => numberOfCall(call, abi) ?? 0)));
   return [[JGT, 0, 1, Math.max(...numbers.values().filter((number) => number < armPrivateBase))], returning(ENOSYS)];
 }
@@ -86,7 +86,7 @@ const multiplexers = {
 };
 
 /** The other arguments are in memory, which a filter cannot read, so a conditional rule can deny but not allow. */
-function multiplexedRules({ calls, verdict, conditions }: Rule): readonly Rule[] {
+function multiplexedRules({ calls, verdict, conditions }: SeccompRule): readonly SeccompRule[] {
   if (conditions.length > 0 && allows(verdict)) return [];
   return Object.entries(multiplexers).flatMap(([multiplexer, list]) =>
     calls
@@ -105,7 +105,7 @@ function multiplexedRules({ calls, verdict, conditions }: Rule): readonly Rule[]
 }
 
 /** Emits code that returns the verdict if all conditions hold, and falls through otherwise. */
-function compileRule({ verdict, conditions }: Rule, abi: Abi): readonly Instruction[] {
+function compileRule({ verdict, conditions }: SeccompRule, abi: Abi): readonly Instruction[] {
   const isWide = abi === "x64" || abi === "arm64";
   return conditions.reduceRight<readonly Instruction[]>(
     (rest, condition) => [...compare(condition, isWide, rest.length), ...rest],
@@ -114,7 +114,7 @@ function compileRule({ verdict, conditions }: Rule, abi: Abi): readonly Instruct
 }
 
 /** Each operator maps to a jump instruction, or to the negation of a jump instruction. */
-const comparisons: Readonly<Record<Operator, readonly [jump: number, isOpposite: boolean]>> = {
+const comparisons: Readonly<Record<SeccompOperator, readonly [jump: number, isOpposite: boolean]>> = {
   EQ: [JEQ, false],
   MASKED_EQ: [JEQ, false],
   NE: [JEQ, true],
@@ -129,7 +129,7 @@ const comparisons: Readonly<Record<Operator, readonly [jump: number, isOpposite:
  * halves.
  */
 function compare(
-  { index, operator, value, valueTwo }: Condition,
+  { index, operator, value, valueTwo }: SeccompCondition,
   isWide: boolean,
   skip: number,
 ): readonly Instruction[] {

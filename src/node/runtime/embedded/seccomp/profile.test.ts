@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { judge } from "#test/support/seccomp.ts";
+import { evaluateSeccompFilter } from "#test/support/seccomp.ts";
 import { buildProfileFilter } from "./profile-filter.ts";
-import { type ProfileContext, readProfile } from "./profile.ts";
+import { type ProfileContext, parseSeccompProfile } from "./profile.ts";
 
 const context: ProfileContext = { architecture: "x64", capabilities: ["CHOWN"], kernel: "6.1.0-28-amd64" };
 const read = 0;
@@ -16,7 +16,7 @@ const EACCES = 13;
 const ENOSYS = 38;
 
 const compile = (text: string, more: Partial<ProfileContext> = {}) =>
-  buildProfileFilter(readProfile(text, { ...context, ...more }));
+  buildProfileFilter(parseSeccompProfile(text, { ...context, ...more }));
 /** Writes a bigint as a number. */
 const json = (profile: object): string =>
   JSON.stringify(profile, (_, value) => (typeof value === "bigint" ? `#${value}` : value)).replace(/"#(\d+)"/g, "$1");
@@ -46,15 +46,15 @@ describe("a seccomp profile", () => {
         { names: ["write"], action: "SCMP_ACT_KILL_PROCESS" },
       ]),
     );
-    const verdicts = [mkdir, socket, write, read, clone3].map((number) => judge(filter, { number }));
+    const verdicts = [mkdir, socket, write, read, clone3].map((number) => evaluateSeccompFilter(filter, { number }));
     expect(verdicts).toEqual([EACCES, EPERM, "kill", "allow", "allow"]);
   });
 
   test("allows the calls that it names, and hides calls newer than all of them", () => {
     const filter = compile(allowing([{ names: ["read", "mkdir"] }], { defaultErrnoRet: EACCES }));
-    const verdicts = [read, mkdir, write, clone3].map((number) => judge(filter, { number }));
+    const verdicts = [read, mkdir, write, clone3].map((number) => evaluateSeccompFilter(filter, { number }));
     expect(verdicts).toEqual(["allow", "allow", EACCES, ENOSYS]);
-    expect(judge(compile('{"defaultAction": "SCMP_ACT_LOG"}'), { number: clone3 })).toBe("log");
+    expect(evaluateSeccompFilter(compile('{"defaultAction": "SCMP_ACT_LOG"}'), { number: clone3 })).toBe("log");
   });
 
   test("compares all 64 bits of arguments", () => {
@@ -74,7 +74,9 @@ describe("a seccomp profile", () => {
       const args = list.map(([op, , value, valueTwo], index) => argument(index, op, value, valueTwo));
       const filter = compile(denying([{ names: ["socket"], args }]));
       const all = list.every(([op, ...values]) => holds[op]!(...values));
-      expect(judge(filter, { number: socket, args: list.map(([, actual]) => actual) })).toBe(all ? EPERM : "allow");
+      expect(evaluateSeccompFilter(filter, { number: socket, args: list.map(([, actual]) => actual) })).toBe(
+        all ? EPERM : "allow",
+      );
     });
     fc.assert(property, { numRuns: 3000, seed: 1 });
   });
@@ -82,25 +84,26 @@ describe("a seccomp profile", () => {
   test("treats any number of conditions on one argument as alternatives", () => {
     const args = Array.from({ length: 100 }, (_, value) => argument(0, "EQ", value));
     const filter = compile(denying([{ names: ["socket"], args }, { names: ["mkdir"] }]));
-    expect([0, 99, 100].map((value) => judge(filter, { number: socket, args: [value] }))).toEqual([
+    expect([0, 99, 100].map((value) => evaluateSeccompFilter(filter, { number: socket, args: [value] }))).toEqual([
       EPERM,
       EPERM,
       "allow",
     ]);
-    expect(judge(filter, { number: mkdir })).toBe(EPERM);
+    expect(evaluateSeccompFilter(filter, { number: mkdir })).toBe(EPERM);
   });
 
   test("prefers a rule without conditions", () => {
     const rules = [{ names: ["socket"], args: [argument(0, "EQ", 0)], errnoRet: EACCES }, { names: ["socket"] }];
-    expect(judge(compile(denying(rules)), { number: socket })).toBe(EPERM);
+    expect(evaluateSeccompFilter(compile(denying(rules)), { number: socket })).toBe(EPERM);
   });
 
   test("cannot be evaded through another ABI", () => {
     const rules = [{ names: ["mkdir", "shmget"] }, { names: ["socket"], args: [argument(0, "EQ", 40)] }];
-    expect(judge(compile(denying(rules)), { number: 39, arch: x86 })).toBe(ENOSYS);
+    expect(evaluateSeccompFilter(compile(denying(rules)), { number: 39, arch: x86 })).toBe(ENOSYS);
     const filter = compile(denying(rules, { architectures: ["SCMP_ARCH_X86", "SCMP_ARCH_X32"] }));
-    expect(judge(filter, { number: 0x40000000 | mkdir })).toBe(ENOSYS);
-    const on32 = (number: number, first: number | bigint = 0) => judge(filter, { number, arch: x86, args: [first] });
+    expect(evaluateSeccompFilter(filter, { number: 0x40000000 | mkdir })).toBe(ENOSYS);
+    const on32 = (number: number, first: number | bigint = 0) =>
+      evaluateSeccompFilter(filter, { number, arch: x86, args: [first] });
     expect([on32(39), on32(3), on32(359, 40), on32(359, (1n << 32n) | 40n), on32(359, 2)]).toEqual([
       EPERM,
       "allow",
@@ -128,11 +131,13 @@ describe("a seccomp profile", () => {
       { archMap: [{ architecture: "SCMP_ARCH_X86_64", subArchitectures: ["SCMP_ARCH_X86"] }] },
     );
     const verdicts = (more: Partial<ProfileContext>) =>
-      [read, write, socket].map((number) => judge(compile(profile, more), { number }));
+      [read, write, socket].map((number) => evaluateSeccompFilter(compile(profile, more), { number }));
     expect(verdicts({})).toEqual([EPERM, "allow", EPERM]);
     expect(verdicts({ capabilities: ["CHOWN", "KILL"], kernel: "6.12.3" })).toEqual(["allow", EPERM, "allow"]);
-    expect(judge(compile(profile), { number: 4, arch: x86 })).toBe("allow");
-    expect(judge(compile(profile, { architecture: "arm64" }), { number: 64, arch: 0xc00000b7 })).toBe("allow");
+    expect(evaluateSeccompFilter(compile(profile), { number: 4, arch: x86 })).toBe("allow");
+    expect(evaluateSeccompFilter(compile(profile, { architecture: "arm64" }), { number: 64, arch: 0xc00000b7 })).toBe(
+      "allow",
+    );
   });
 
   const many = Array.from({ length: 1000 }, (_, value) => argument(0, "EQ", value));

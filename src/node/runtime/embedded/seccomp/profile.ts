@@ -5,31 +5,31 @@
 import { getKey, isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import { type Abi, abisOf, type Architecture, verdicts } from "#lib/linux/index.ts";
 
-export interface Profile {
+export interface ParsedSeccompProfile {
   /** The host's native ABI, plus any other ABIs of the host that the profile names. */
   readonly abis: readonly Abi[];
   readonly defaultVerdict: number;
-  readonly rules: readonly Rule[];
+  readonly rules: readonly SeccompRule[];
 }
 
-export interface Rule {
+export interface SeccompRule {
   readonly calls: readonly string[];
   readonly verdict: number;
   /** All of them must hold. */
-  readonly conditions: readonly Condition[];
+  readonly conditions: readonly SeccompCondition[];
 }
 
-export interface Condition {
+export interface SeccompCondition {
   /** The argument index, from 0 to 5. */
   readonly index: number;
-  readonly operator: Operator;
+  readonly operator: SeccompOperator;
   /** The operand. For `MASKED_EQ`, the mask. */
   readonly value: bigint;
   readonly valueTwo: bigint;
 }
 
 const operators = ["EQ", "NE", "LT", "LE", "GT", "GE", "MASKED_EQ"] as const;
-export type Operator = (typeof operators)[number];
+export type SeccompOperator = (typeof operators)[number];
 
 /** The facts that `includes` and `excludes` are evaluated against. */
 export interface ProfileContext {
@@ -56,7 +56,7 @@ const goNames = { x64: "amd64", arm64: "arm64" };
 const defaultErrno = 1;
 
 /** Parses a profile. Throws a `RangeError` that names the invalid field. */
-export function readProfile(text: string, context: ProfileContext): Profile {
+export function parseSeccompProfile(text: string, context: ProfileContext): ParsedSeccompProfile {
   const profile = parse(text);
   const rules = objectsAt(profile, "syscalls").flatMap((rule, index) =>
     inField(`syscalls[${index}]`, () => (applies(rule, context) ? readRules(rule) : [])),
@@ -105,7 +105,7 @@ function evaluate(filter: JsonObject, { architecture, capabilities, kernel }: Pr
 }
 
 /** As in runc, a rule's conditions are alternatives if two of them test the same argument. */
-function readRules(rule: JsonObject): readonly Rule[] {
+function readRules(rule: JsonObject): readonly SeccompRule[] {
   const calls = typeof rule["name"] === "string" && rule["name"] ? [rule["name"]] : textsAt(rule, "names");
   if (calls.length === 0) throw new RangeError("names must list at least one system call");
   const verdict = readVerdict(rule, "action", "errnoRet");
@@ -123,7 +123,7 @@ function readVerdict(object: JsonObject, actionField: string, errnoField: string
   return verdict + Number(numberAt(object, errnoField, 4095n) ?? defaultErrno);
 }
 
-function readCondition(condition: JsonObject): Condition {
+function readCondition(condition: JsonObject): SeccompCondition {
   const operator = operators.find((each) => condition["op"] === `SCMP_CMP_${each}`);
   if (!operator) throw new RangeError(`op must be one of ${operators.map((each) => `SCMP_CMP_${each}`).join(", ")}`);
   const valueMax = 2n ** 64n - 1n;

@@ -23,7 +23,7 @@ export function hostDevices(): readonly DeviceNode[] {
   return found;
 }
 
-export function givenDevice(
+export function deviceNodeOf(
   { hostPath, containerPath, readOnly = false, mode = 0o666, uid, gid }: DeviceMapping,
   user: { readonly uid: number; readonly gid: number },
 ): DeviceNode {

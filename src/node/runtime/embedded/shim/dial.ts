@@ -2,11 +2,11 @@
 import { inNetworkNamespace } from "#lib/linux/io.ts";
 import { BufferedWriter } from "#lib/socket/io.ts";
 import { dialLoopback } from "../../dial-loopback.ts";
-import type { Connection } from "../connection.ts";
-import { streams } from "../protocol.ts";
+import type { ShimConnection } from "../connection.ts";
+import { stdioStreamIds } from "../protocol.ts";
 
 /** Dials a port in the sandbox. `pause` is a pidfd of a process in its network namespace. */
-export async function serveDial(connection: Connection, pause: number, port: number): Promise<void> {
+export async function serveDial(connection: ShimConnection, pause: number, port: number): Promise<void> {
   let tail: Promise<void> = Promise.resolve();
   let writer: BufferedWriter | undefined;
   // For a numeric address, Bun creates the socket synchronously, and therefore in the sandbox's namespace.
@@ -21,18 +21,18 @@ export async function serveDial(connection: Connection, pause: number, port: num
             writer = new BufferedWriter(socket);
           },
           data: (socket, bytes) => {
-            void connection.send(streams.stdout, bytes.slice()).catch(() => undefined);
+            void connection.send(stdioStreamIds.stdout, bytes.slice()).catch(() => undefined);
             socket.pause();
-            void connection.waitForWindow(streams.stdout).then(
+            void connection.waitForWindow(stdioStreamIds.stdout).then(
               () => socket.resume(),
               () => socket.terminate(),
             );
           },
           drain: () => writer?.drained(),
-          end: () => connection.sendEnd(streams.stdout),
+          end: () => connection.sendEnd(stdioStreamIds.stdout),
           close: () => {
             writer?.closed();
-            connection.sendEnd(streams.stdout);
+            connection.sendEnd(stdioStreamIds.stdout);
             connection.end();
           },
         },

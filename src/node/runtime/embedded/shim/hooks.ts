@@ -9,7 +9,7 @@ import { MS, signals } from "#lib/linux/index.ts";
 import { type ContainerHook, RuntimeError } from "../../types.ts";
 import { writeJson } from "../files.ts";
 import { planHook } from "../plan.ts";
-import type { Pause } from "./pause.ts";
+import type { PauseProcess } from "./pause.ts";
 import { type ChildTable, openPipes } from "./shim-process.ts";
 
 const ociVersion = "1.2.0";
@@ -17,7 +17,7 @@ const timeoutMsMax = 60_000;
 
 export interface HookOptions {
   readonly children: ChildTable;
-  readonly pause: Pause;
+  readonly pause: PauseProcess;
   readonly containerId: string;
   /** The container's OCI bundle. Its `root` subdirectory is the root file system. */
   readonly directory: string;

@@ -6,7 +6,7 @@
  */
 import { closeSync, fstatSync, ftruncateSync, mkdirSync, openSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
-import { shiftLogFiles } from "../../logs/log-files.ts";
+import { rotateLogFiles } from "../../logs/log-files.ts";
 import { encodeLogRecord, encodeLogRecords, type LogSpan } from "../../logs/cri-log-format.ts";
 
 export interface LogWriterOptions {
@@ -96,7 +96,7 @@ export class LogWriter {
 
   #rotate(fd: number): void {
     const { path, filesMax } = this.#options;
-    if (filesMax > 1) shiftLogFiles(path, filesMax);
+    if (filesMax > 1) rotateLogFiles(path, filesMax);
     else ftruncateSync(fd);
     this.#fd = undefined;
     closeSync(fd);

@@ -1,11 +1,11 @@
 /** The shim's handle to a container's monitor. See `monitor-plan.ts` for what the monitor does. */
 import { closeSync, ftruncateSync, readSync, writeSync } from "node:fs";
 import {
-  copyFiles,
-  createEventFile,
-  createMemoryFile,
+  duplicateProcessFds,
+  createEventFd,
+  createMemfd,
   identifyProcess,
-  openProcess,
+  openPidfd,
   pipe,
   type ProcessIdentity,
   SystemCallError,
@@ -14,31 +14,31 @@ import { readJsonFile } from "#lib/base/io.ts";
 import {
   type ContainerExit,
   decodeMonitorRecord,
-  monitorFiles,
+  monitorFds,
   type MonitorRecord,
   planMonitor,
-  record as layout,
+  monitorRecordOffsets as layout,
 } from "../monitor-plan.ts";
-import { containerPath, type ContainerRecord, monitorRecordPath, type Paths } from "../records.ts";
-import { enterPidNamespace, goAhead, type Step } from "../steps.ts";
+import { containerPath, type ContainerRecord, monitorRecordPath, type RuntimePaths } from "../records.ts";
+import { enterPidNamespace, gateOpenMessage, type SyscallStep } from "../steps.ts";
 import { writeJson } from "../files.ts";
-import type { Pause } from "./pause.ts";
-import { endOfPipe } from "./pump.ts";
-import { closeAll, startFailure, type Streams } from "./shim-process.ts";
+import type { PauseProcess } from "./pause.ts";
+import { waitForPipeEof } from "./pump.ts";
+import { closeFds, startFailure, type StdioFds } from "./shim-process.ts";
 import { spawnProgram } from "./spawn.ts";
 
-export interface MonitorStart {
-  readonly paths: Paths;
+export interface MonitorStartOptions {
+  readonly paths: RuntimePaths;
   readonly container: ContainerRecord;
-  readonly pause: Pause;
+  readonly pause: PauseProcess;
   /** An open descriptor of `monitorProgram`. */
   readonly program: number;
-  readonly streams: Streams;
+  readonly streams: StdioFds;
   /** The namespaces to create for the monitor's child, which may also join `pidNamespace`. */
   readonly cloneFlags: number;
   readonly pidNamespace: number | undefined;
   /** Returns the child's steps. `files` lists the descriptors that they need. */
-  readonly steps: (files: Readonly<Record<"statusFd" | "pidFile" | "gate", number>>) => readonly Step[];
+  readonly steps: (files: Readonly<Record<"statusFd" | "pidFile" | "gate", number>>) => readonly SyscallStep[];
   readonly files: readonly (number | undefined)[];
   /**
    * Runs while the container's process waits at its gate. If this callback throws, the start fails and the process
@@ -49,18 +49,18 @@ export interface MonitorStart {
 
 type OwnFiles = Readonly<Record<"record" | "lifeline" | "release", number>>;
 
-export class Monitor {
+export class ContainerMonitor {
   /** The PID of the container's process. It is not reused until `release` is called. */
   readonly pid: number;
   readonly startedAtMs: number;
   /** The caller must close these. */
-  readonly streams: Streams;
+  readonly streams: StdioFds;
   /** The exit, or undefined if the monitor was killed, in which case the container may still be running. */
   readonly exited: Promise<ContainerExit | undefined>;
   readonly #files: OwnFiles;
 
   /** Starts a container and waits for its execve. Throws an error that names the failed step. */
-  static async start(start: MonitorStart): Promise<Monitor> {
+  static async start(start: MonitorStartOptions): Promise<ContainerMonitor> {
     const opened: number[] = [];
     const keep = (fd: number) => {
       opened.push(fd);
@@ -68,29 +68,29 @@ export class Monitor {
     };
     let release: number | undefined;
     try {
-      const record = keep(createMemoryFile("monitor"));
+      const record = keep(createMemfd("monitor"));
       ftruncateSync(record, layout.bytes);
-      release = keep(createEventFile());
+      release = keep(createEventFd());
       const [lifeline, lifelineEnd] = pipe();
       const files = { record, release, lifeline: keep(lifeline) };
       await run(start, files, lifelineEnd);
-      return new Monitor(files, start.streams);
+      return new ContainerMonitor(files, start.streams);
     } catch (error) {
       if (release !== undefined) raise(release);
-      closeAll(opened);
+      closeFds(opened);
       throw error;
     }
   }
 
   /** Returns undefined if the monitor has exited, or if the previous shim exited before the start completed. */
-  static adopt(paths: Paths, container: ContainerRecord): Monitor | undefined {
-    const handle = openProcess(readJsonFile<ProcessIdentity>(monitorRecordPath(paths, container.id)));
+  static adopt(paths: RuntimePaths, container: ContainerRecord): ContainerMonitor | undefined {
+    const handle = openPidfd(readJsonFile<ProcessIdentity>(monitorRecordPath(paths, container.id)));
     if (handle === undefined) return undefined;
     try {
-      const { record, lifeline, release } = monitorFiles;
-      const all = copyFiles(handle, { record, lifeline, release, ...keptStreams(container, monitorFiles) });
-      if (isStarted(all.record)) return new Monitor(all, { ...all, terminal: container.config.tty });
-      closeAll(Object.values(all));
+      const { record, lifeline, release } = monitorFds;
+      const all = duplicateProcessFds(handle, { record, lifeline, release, ...keptStreams(container, monitorFds) });
+      if (isStarted(all.record)) return new ContainerMonitor(all, { ...all, terminal: container.config.tty });
+      closeFds(Object.values(all));
       return undefined;
     } catch (error) {
       // The process has not moved its descriptors into place yet, or is exiting.
@@ -101,30 +101,30 @@ export class Monitor {
     }
   }
 
-  private constructor(files: OwnFiles, streams: Streams) {
+  private constructor(files: OwnFiles, streams: StdioFds) {
     ({ pid: this.pid, startedAtMs: this.startedAtMs } = read(files.record));
     this.streams = streams;
     this.#files = files;
-    this.exited = endOfPipe(files.lifeline).then(() => read(files.record).exit);
+    this.exited = waitForPipeEof(files.lifeline).then(() => read(files.record).exit);
   }
 
   /** Lets the monitor reap the process and exit. Call it after `exited`, once the exit has been stored. */
   release(): void {
     const { record, lifeline, release } = this.#files;
     raise(release);
-    closeAll([record, lifeline, release]);
+    closeFds([record, lifeline, release]);
   }
 
   /** Discards a monitor whose exit a previous shim has already stored. */
   discard(): void {
     const { stdin, stdout, stderr } = this.streams;
-    closeAll([stdin, stdout, stderr]);
+    closeFds([stdin, stdout, stderr]);
     void this.exited.then(() => this.release());
   }
 }
 
 /** Closes `lifelineEnd`. */
-async function run(start: MonitorStart, own: OwnFiles, lifelineEnd: number): Promise<void> {
+async function run(start: MonitorStartOptions, own: OwnFiles, lifelineEnd: number): Promise<void> {
   const { paths, container, pause, program, cloneFlags, pidNamespace } = start;
   const streams = keptStreams(container, start.streams);
   const files = { ...own, ...streams, lifelineEnd, fence: pause.fence, sandbox: pause.lifeline };
@@ -134,7 +134,7 @@ async function run(start: MonitorStart, own: OwnFiles, lifelineEnd: number): Pro
   let spawned;
   let opener;
   try {
-    const ends = stack.adopt(pipe(), closeAll);
+    const ends = stack.adopt(pipe(), closeFds);
     const [gate] = ends;
     opener = ends[1];
     const steps = (statusFd: number) => [
@@ -152,7 +152,7 @@ async function run(start: MonitorStart, own: OwnFiles, lifelineEnd: number): Pro
   const pid = await spawned.reportedPid;
   if (pid !== undefined && (await spawned.reachedGate)) {
     await start.atGate(pid);
-    writeSync(opener, goAhead);
+    writeSync(opener, gateOpenMessage);
   }
   const failure = await spawned.started;
   if (failure) throw startFailure(failure, container.process.argv[0] ?? "");
@@ -163,7 +163,7 @@ async function run(start: MonitorStart, own: OwnFiles, lifelineEnd: number): Pro
 }
 
 /** Returns the streams that the monitor keeps open. With `stdinOnce`, stdin must reach EOF when the shim closes it. */
-function keptStreams({ config }: ContainerRecord, { stdin, stdout, stderr }: Omit<Streams, "terminal">) {
+function keptStreams({ config }: ContainerRecord, { stdin, stdout, stderr }: Omit<StdioFds, "terminal">) {
   const keepsInput = config.tty || (config.stdin && !config.stdinOnce);
   return { stdout, stderr: config.tty ? undefined : stderr, stdin: keepsInput ? stdin : undefined };
 }

@@ -3,27 +3,27 @@ import { openSync, writeFileSync, writeSync } from "node:fs";
 import { MOUNT_ATTR } from "#lib/linux/index.ts";
 import {
   architecture,
-  copyFiles,
+  duplicateProcessFds,
   createFileSystem,
   identifyProcess,
-  openProcess,
+  openPidfd,
   pipe,
   type ProcessIdentity,
   signalProcess,
 } from "#lib/linux/io.ts";
 import { readJsonFile } from "#lib/base/io.ts";
 import { RuntimeError } from "../../types.ts";
-import { enterSandbox, pauseCloneFlags, pauseFiles, planPause, sharesProcesses } from "../pause-plan.ts";
-import { type Paths, pauseRecordPath, sandboxPath, type SandboxRecord } from "../records.ts";
-import { goAhead } from "../steps.ts";
+import { enterSandbox, pauseCloneFlags, pauseFds, planPause, sharesPidNamespace } from "../pause-plan.ts";
+import { type RuntimePaths, pauseRecordPath, sandboxPath, type SandboxRecord } from "../records.ts";
+import { gateOpenMessage } from "../steps.ts";
 import { idMap, type UserNamespace } from "../user-namespace.ts";
 import { writeJson } from "../files.ts";
 import { createFence } from "./fence.ts";
-import { endOfPipe } from "./pump.ts";
-import { closeAll, startFailure } from "./shim-process.ts";
+import { waitForPipeEof } from "./pump.ts";
+import { closeFds, startFailure } from "./shim-process.ts";
 import { type SpawnOptions, spawnProgram } from "./spawn.ts";
 
-export class Pause {
+export class PauseProcess {
   /** A pidfd of the process. */
   readonly handle: number;
   readonly lifeline: number;
@@ -38,7 +38,7 @@ export class Pause {
   readonly #identity: ProcessIdentity;
 
   /** Starts the process, which creates the namespaces. */
-  static async start(paths: Paths, sandbox: SandboxRecord, program: number): Promise<Pause> {
+  static async start(paths: RuntimePaths, sandbox: SandboxRecord, program: number): Promise<PauseProcess> {
     const { id, config, hostId } = sandbox;
     // A previous shim may have received the same request.
     signalProcess(readJsonFile<ProcessIdentity>(pauseRecordPath(paths, id)));
@@ -52,7 +52,7 @@ export class Pause {
       const [lifeline, lifelineEnd] = open(pipe());
       const [fence] = open([createFence()] as const);
       const files = { lifeline, lifelineEnd, fence };
-      const [emptyRoot] = sharesProcesses(config) ? open([createEmptyRoot()]) : [];
+      const [emptyRoot] = sharesPidNamespace(config) ? open([createEmptyRoot()]) : [];
       const plan = { config, program, directory: sandboxPath(paths, id), gate, files, emptyRoot };
       const { pid, started } = spawnProgram({
         cloneFlags: pauseCloneFlags(config),
@@ -63,25 +63,25 @@ export class Pause {
         for (const ids of ["uid", "gid"]) writeFileSync(`/proc/${pid}/${ids}_map`, idMap(hostId));
       // Record the process before opening the gate, so that no process leaks if the shim is killed.
       writeJson(pauseRecordPath(paths, id), identifyProcess(pid));
-      writeSync(opener, goAhead);
+      writeSync(opener, gateOpenMessage);
       const failure = await started;
       if (failure) throw new RuntimeError("CreateFailed", startFailure(failure, "/pause").message);
     } finally {
-      closeAll(opened);
+      closeFds(opened);
     }
-    return Pause.adopt(paths, sandbox);
+    return PauseProcess.adopt(paths, sandbox);
   }
 
   /** Throws if the process has exited. */
-  static adopt(paths: Paths, sandbox: SandboxRecord): Pause {
+  static adopt(paths: RuntimePaths, sandbox: SandboxRecord): PauseProcess {
     const identity = readJsonFile<ProcessIdentity>(pauseRecordPath(paths, sandbox.id));
-    const handle = openProcess(identity);
+    const handle = openPidfd(identity);
     if (handle === undefined) throw new RuntimeError("NotRunning", "the sandbox's pause process has ended");
     const opened = [handle];
     try {
-      return new Pause(sandbox, identity!, opened);
+      return new PauseProcess(sandbox, identity!, opened);
     } catch (error) {
-      closeAll(opened);
+      closeFds(opened);
       throw error;
     }
   }
@@ -96,12 +96,15 @@ export class Pause {
     this.#sandbox = sandbox;
     this.#identity = identity;
     this.handle = opened[0]!;
-    const { lifeline, fence } = copyFiles(this.handle, { lifeline: pauseFiles.lifeline, fence: pauseFiles.fence });
+    const { lifeline, fence } = duplicateProcessFds(this.handle, {
+      lifeline: pauseFds.lifeline,
+      fence: pauseFds.fence,
+    });
     this.lifeline = keep(lifeline);
     this.fence = keep(fence);
-    this.pidNamespace = sharesProcesses(config) ? namespace("pid") : undefined;
+    this.pidNamespace = sharesPidNamespace(config) ? namespace("pid") : undefined;
     this.users = hostId === undefined ? undefined : { namespace: namespace("user"), hostId };
-    this.ended = endOfPipe(lifeline);
+    this.ended = waitForPipeEof(lifeline);
   }
 
   /** Wraps a program so that it runs inside the sandbox. Its steps may use this object's descriptors. */
@@ -120,7 +123,7 @@ export class Pause {
 
   /** Closes the descriptors. Call it after `ended`, once nothing uses them anymore. */
   close(): void {
-    closeAll([this.handle, this.lifeline, this.fence, this.pidNamespace, this.users?.namespace]);
+    closeFds([this.handle, this.lifeline, this.fence, this.pidNamespace, this.users?.namespace]);
   }
 }
 

@@ -11,7 +11,7 @@ const lingerMs = 1000;
 const turnLines = 2_000;
 
 /** Waits until all write ends of the pipe are closed. Leaves the descriptor open. */
-export async function endOfPipe(fd: number): Promise<void> {
+export async function waitForPipeEof(fd: number): Promise<void> {
   const reader = Bun.file(fd).stream().getReader();
   while (!(await reader.read()).done);
 }

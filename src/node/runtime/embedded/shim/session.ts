@@ -2,13 +2,13 @@
 import { kill, resizeTerminal } from "#lib/linux/io.ts";
 import { signals } from "#lib/linux/index.ts";
 import type { ExitStatus } from "../exit-status.ts";
-import { streams } from "../protocol.ts";
-import type { Connection } from "../connection.ts";
+import { stdioStreamIds } from "../protocol.ts";
+import type { ShimConnection } from "../connection.ts";
 import { InputPump, OutputPump } from "./pump.ts";
 import type { Stdio } from "./shim-process.ts";
 
 interface SessionOptions {
-  readonly connection: Connection;
+  readonly connection: ShimConnection;
   readonly stdio: Stdio;
   readonly pid: number;
   readonly exited: Promise<ExitStatus>;
@@ -19,10 +19,10 @@ export function serveSession({ connection, stdio, pid, exited }: SessionOptions)
   const input = stdio.stdin === undefined ? undefined : new InputPump(stdio.stdin, { terminal: stdio.terminal });
   let running = true;
   connection.sendMessage({ type: "ok" });
-  const outputs = [{ stream: streams.stdout, fd: stdio.stdout }];
-  if (stdio.stderr !== undefined) outputs.push({ stream: streams.stderr as 1, fd: stdio.stderr });
+  const outputs = [{ stream: stdioStreamIds.stdout, fd: stdio.stdout }];
+  if (stdio.stderr !== undefined) outputs.push({ stream: stdioStreamIds.stderr as 1, fd: stdio.stderr });
   const pumps = outputs.map(({ stream, fd }) => {
-    const pump = new OutputPump(fd, (bytes) => forward(connection, stream, bytes));
+    const pump = new OutputPump(fd, (bytes) => sendStreamData(connection, stream, bytes));
     void pump.done.then(() => connection.sendEnd(stream));
     return pump;
   });
@@ -58,7 +58,7 @@ export function serveSession({ connection, stdio, pid, exited }: SessionOptions)
 }
 
 /** Sends bytes, keeping at most one window in flight. Drops them if the connection is lost. */
-export async function forward(connection: Connection, stream: number, bytes: Uint8Array): Promise<void> {
+export async function sendStreamData(connection: ShimConnection, stream: number, bytes: Uint8Array): Promise<void> {
   if (connection.closed) return;
   try {
     void connection.send(stream, bytes).catch(() => undefined);

@@ -5,7 +5,7 @@ import { type Capability, parseCapabilityMask } from "../capabilities.ts";
 import {
   cloneMountTree,
   createFileSystem,
-  isInFinalKill,
+  isSystemdShutdownRunning,
   kill,
   type MountAttributes,
   openWithoutSymlinks,
@@ -32,29 +32,29 @@ import {
 } from "../cgroup.ts";
 import { tunDevice } from "../device-rules.ts";
 import { confineDevices } from "../device-cgroup.ts";
-import type { Connection } from "../connection.ts";
+import type { ShimConnection } from "../connection.ts";
 import { unknownExit } from "../exit-status.ts";
 import type { StateFiles } from "../files.ts";
 import { formatLogTime } from "../../logs/cri-log-format.ts";
-import { givenDevice, hostDevices } from "./devices.ts";
+import { deviceNodeOf, hostDevices } from "./devices.ts";
 import { fenceLeftMs } from "./fence.ts";
 import { LogWriter } from "./log-writer.ts";
-import { Monitor } from "./monitor.ts";
-import type { Pause } from "./pause.ts";
-import type { OpenProgram } from "./programs.ts";
+import { ContainerMonitor } from "./monitor.ts";
+import type { PauseProcess } from "./pause.ts";
+import type { OpenHelperBinary } from "./programs.ts";
 import { spawnProgram } from "./spawn.ts";
-import { forward, serveSession } from "./session.ts";
+import { sendStreamData, serveSession } from "./session.ts";
 import {
   type ContainerPlan,
-  type ContainerUsers,
+  type ContainerUserNamespace,
   planContainer,
   planExec,
   planVolumeCheck,
   type ProcessPlan,
 } from "../plan.ts";
-import { type ShimRequest, streams } from "../protocol.ts";
+import { type ShimRequest, stdioStreamIds } from "../protocol.ts";
 import { InputPump, OutputPump } from "./pump.ts";
-import { type ChildTable, closeAll, closeStdio, openPipes, openTerminalStdio, type Stdio } from "./shim-process.ts";
+import { type ChildTable, closeFds, closeStdio, openPipes, openTerminalStdio, type Stdio } from "./shim-process.ts";
 import {
   type ContainerRecord,
   containerCgroup,
@@ -75,8 +75,8 @@ export interface ShimContext {
   readonly sandbox: SandboxRecord;
   readonly children: ChildTable;
   readonly cgroups: CgroupLayout | undefined;
-  readonly pause: Pause;
-  readonly openProgram: OpenProgram;
+  readonly pause: PauseProcess;
+  readonly openProgram: OpenHelperBinary;
   /** Returns undefined if the container is not running. */
   readonly pidOf: (containerId: string) => number | undefined;
   readonly changed: (container: ShimContainer) => void;
@@ -85,7 +85,7 @@ export interface ShimContext {
 }
 
 type FilesPlan = Omit<ContainerPlan, keyof ProcessPlan | "devptsFd" | "gate" | "users"> & {
-  readonly users: Omit<ContainerUsers, "pidFile"> | undefined;
+  readonly users: Omit<ContainerUserNamespace, "pidFile"> | undefined;
 };
 
 interface ContainerEnvironment {
@@ -102,7 +102,7 @@ export class ShimContainer {
   starting: Promise<void> | undefined;
   readonly #context: ShimContext;
   readonly #cgroup: string;
-  readonly #attached = new Set<Connection>();
+  readonly #attached = new Set<ShimConnection>();
   /** Resolves after the exit has been recorded. */
   #finishing: Promise<void> | undefined;
   #log: LogWriter | undefined;
@@ -131,9 +131,9 @@ export class ShimContainer {
   /** Takes over from a previous shim. Kills the container if that shim did not finish starting it. */
   adopt(): void {
     const { config, cgroups, warn } = this.#context;
-    let monitor: Monitor | undefined;
+    let monitor: ContainerMonitor | undefined;
     try {
-      monitor = Monitor.adopt(config, this.record);
+      monitor = ContainerMonitor.adopt(config, this.record);
     } catch (error) {
       warn(`failed to adopt container ${this.record.id}: ${String(error)}`);
     }
@@ -190,11 +190,11 @@ export class ShimContainer {
     try {
       await spawnProgram({ cloneFlags: 0, files, steps: () => planVolumeCheck(files, paths) }).started;
     } finally {
-      closeAll(files);
+      closeFds(files);
     }
   }
 
-  async #spawn(): Promise<Monitor> {
+  async #spawn(): Promise<ContainerMonitor> {
     const { config, process } = this.record;
     const { cgroups, pause, sandbox } = this.#context;
     if (this.#isEnding) throw new RuntimeError("StartFailed", "the sandbox has ended");
@@ -205,7 +205,7 @@ export class ShimContainer {
     let stdio: Stdio | undefined;
     try {
       const pidNamespace = pause.pidNamespace ?? this.#openTarget(opened);
-      const given = (config.devices ?? []).map((each) => givenDevice(each, process.user));
+      const given = (config.devices ?? []).map((each) => deviceNodeOf(each, process.user));
       const tun = process.capabilities.includes("NET_ADMIN") ? [tunDevice] : [];
       const isConfined =
         cgroups !== undefined &&
@@ -221,7 +221,7 @@ export class ShimContainer {
       const { users, ...files } = this.#containerPlan(opened, { pidNamespace, devices, isConfined });
       const mayMakeDevices = isConfined && tun.length > 0;
       const plan = { ...files, ...this.#processPlan(stdio, opened), devptsFd, mayMakeDevices };
-      const monitor = await Monitor.start({
+      const monitor = await ContainerMonitor.start({
         paths: this.#context.config,
         container: this.record,
         pause,
@@ -239,7 +239,7 @@ export class ShimContainer {
       if (stdio) closeStdio(stdio, "all");
       throw error;
     } finally {
-      closeAll(opened);
+      closeFds(opened);
     }
   }
 
@@ -379,7 +379,7 @@ export class ShimContainer {
     });
   }
 
-  #follow(monitor: Monitor): void {
+  #follow(monitor: ContainerMonitor): void {
     const { config, sandbox } = this.#context;
     const { logPath } = this.record.config;
     const { stdin, stdout, stderr, terminal } = monitor.streams;
@@ -395,7 +395,9 @@ export class ShimContainer {
     }
     const take = (name: "stdout" | "stderr") => async (bytes: Uint8Array) => {
       this.#log?.write(name, bytes);
-      await Promise.all([...this.#attached].map((connection) => forward(connection, streams[name], bytes)));
+      await Promise.all(
+        [...this.#attached].map((connection) => sendStreamData(connection, stdioStreamIds[name], bytes)),
+      );
     };
     const pumps = [new OutputPump(stdout, take("stdout"))];
     if (stderr !== undefined) pumps.push(new OutputPump(stderr, take("stderr")));
@@ -406,7 +408,7 @@ export class ShimContainer {
     this.#finishing = this.#finish(monitor, pumps);
   }
 
-  async #finish(monitor: Monitor, pumps: readonly OutputPump[]): Promise<void> {
+  async #finish(monitor: ContainerMonitor, pumps: readonly OutputPump[]): Promise<void> {
     const exit = await monitor.exited;
     this.#pid = undefined;
     clearTimeout(this.#killTimer);
@@ -452,7 +454,7 @@ export class ShimContainer {
   }
 
   /** Serves an exec session on the connection until it exits. Throws if the process cannot start. */
-  async exec(connection: Connection, request: Extract<ShimRequest, { type: "exec" }>): Promise<void> {
+  async exec(connection: ShimConnection, request: Extract<ShimRequest, { type: "exec" }>): Promise<void> {
     if (this.#pid === undefined) throw new RuntimeError("NotRunning", `container ${this.record.id} is not running`);
     const root = `/proc/${this.#pid}`;
     const opened: number[] = [];
@@ -490,11 +492,11 @@ export class ShimContainer {
       if (stdio) closeStdio(stdio, "all");
       throw asStartFailed(error);
     } finally {
-      closeAll(opened);
+      closeFds(opened);
     }
   }
 
-  attach(connection: Connection, request: { readonly stdin: boolean }): void {
+  attach(connection: ShimConnection, request: { readonly stdin: boolean }): void {
     if (this.state.state !== "running")
       throw new RuntimeError("NotRunning", `container ${this.record.id} is not running`);
     this.#attached.add(connection);
@@ -528,7 +530,7 @@ export class ShimContainer {
 function describeExit({ isFenced, ...exit }: ContainerExit, isOutOfMemory: boolean): Partial<ContainerState> {
   if (isFenced) return { ...exit, reason: "Fenced" };
   // Every process of the container was signaled, so even the exit code 0 does not mean that its work is complete.
-  if (isInFinalKill()) return { ...exit, ...unknownExit };
+  if (isSystemdShutdownRunning()) return { ...exit, ...unknownExit };
   if (isOutOfMemory) return { ...exit, reason: "OOMKilled" };
   return { ...exit, reason: exit.exitCode === 0 ? "Completed" : "Error" };
 }

@@ -1,6 +1,6 @@
 /** The shim's children: start, stdio, reaping. */
 import { closeSync, fchownSync, openSync } from "node:fs";
-import { cloneMountTree, duplicate, openTerminal, pipe, reapChild, SystemCallError } from "#lib/linux/io.ts";
+import { cloneMountTree, duplicateFd, openTerminal, pipe, reapChild, SystemCallError } from "#lib/linux/io.ts";
 import { errnos, errnoText, MOUNT_ATTR, MS } from "#lib/linux/index.ts";
 import { spawnProgram, type SpawnOptions, type StepFailure } from "./spawn.ts";
 import { RuntimeError } from "../../types.ts";
@@ -8,14 +8,14 @@ import { decodeExitStatus, type ExitStatus } from "../exit-status.ts";
 import { describeFailure } from "../become-process.ts";
 
 /** The shim's ends of the standard streams of a process. */
-export interface Streams {
+export interface StdioFds {
   readonly stdin: number | undefined;
   readonly stdout: number;
   readonly stderr: number | undefined;
   readonly terminal: boolean;
 }
 
-export interface Stdio extends Streams {
+export interface Stdio extends StdioFds {
   /** The child's descriptors 0, 1 and 2. The shim closes its copies after the start. */
   readonly child: readonly [number, number, number];
 }
@@ -62,16 +62,16 @@ function openNullDevice(): number {
 export function openTerminalStdio(directory: number, uid: number): Stdio {
   const { controller, peer } = openTerminal(directory);
   fchownSync(peer, uid, -1);
-  const stdin = duplicate(controller);
+  const stdin = duplicateFd(controller);
   return { child: [peer, peer, peer], stdin, stdout: controller, stderr: undefined, terminal: true };
 }
 
 export function closeStdio(stdio: Stdio, side: "child" | "all"): void {
   const own = side === "all" ? [stdio.stdin, stdio.stdout, stdio.stderr] : [];
-  closeAll([...stdio.child, ...own]);
+  closeFds([...stdio.child, ...own]);
 }
 
-export function closeAll(fds: readonly (number | undefined)[]): void {
+export function closeFds(fds: readonly (number | undefined)[]): void {
   for (const fd of new Set(fds)) if (fd !== undefined) closeSync(fd);
 }
 
@@ -94,7 +94,7 @@ export class ChildTable {
 
   /**
    * Runs the plan and waits for the child's execve. Throws `StartFailed` with the message of the failed step. `exited`
-   * never rejects. After a `forkSuccessor`, `pid` and `exited` refer to the successor.
+   * never rejects. After a `forkSiblingAndExit`, `pid` and `exited` refer to the successor.
    */
   async start(
     options: SpawnOptions,

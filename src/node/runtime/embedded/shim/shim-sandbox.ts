@@ -11,21 +11,21 @@ import {
   pauseRecordPath,
   shimSocketPath,
 } from "../records.ts";
-import type { Connection } from "../connection.ts";
+import type { ShimConnection } from "../connection.ts";
 import { serveDial } from "./dial.ts";
 import { extendFence } from "./fence.ts";
-import { answer, serveRequests } from "./requests.ts";
+import { sendShimResponse, serveShimRequests } from "./requests.ts";
 import { ShimContainer, type ShimContext } from "./shim-container.ts";
 
 /** State shared by all sandboxes of a shim. */
-export type ShimParts = Pick<ShimContext, "children" | "cgroups" | "openProgram" | "stateFiles" | "warn">;
+export type SharedShimContext = Pick<ShimContext, "children" | "cgroups" | "openProgram" | "stateFiles" | "warn">;
 
 export class ShimSandbox {
   /** Resolves when all processes have exited and their exits are recorded. */
   readonly ended: Promise<void>;
   readonly #context: ShimContext;
   readonly #containers = new Map<string, ShimContainer>();
-  readonly #watchers = new Set<Connection>();
+  readonly #watchers = new Set<ShimConnection>();
   #stopListening: (() => void) | undefined;
   #isEnding = false;
 
@@ -49,7 +49,9 @@ export class ShimSandbox {
     if (this.#isEnding) throw new RuntimeError("NotRunning", "the sandbox has ended");
     if (this.#stopListening && existsSync(path)) return;
     this.stopListening();
-    this.#stopListening = serveRequests<ShimRequest>(path, (connection, request) => this.#serve(connection, request));
+    this.#stopListening = serveShimRequests<ShimRequest>(path, (connection, request) =>
+      this.#serve(connection, request),
+    );
   }
 
   stopListening(): void {
@@ -73,7 +75,7 @@ export class ShimSandbox {
     for (const container of this.#containers.values()) container.flushLog();
   }
 
-  async #serve(connection: Connection, request: ShimRequest): Promise<void> {
+  async #serve(connection: ShimConnection, request: ShimRequest): Promise<void> {
     const { pause } = this.#context;
     switch (request.type) {
       case "watch":
@@ -85,15 +87,15 @@ export class ShimSandbox {
       case "start":
         await this.#find(request.containerId).start();
         collectGarbageSoon();
-        return answer(connection);
+        return sendShimResponse(connection);
       case "stop":
         this.#find(request.containerId).stop(request.graceMs);
-        return answer(connection);
+        return sendShimResponse(connection);
       case "exec":
         return this.#find(request.containerId).exec(connection, request);
       case "signal":
         this.#find(request.containerId).signal(request.signal);
-        return answer(connection);
+        return sendShimResponse(connection);
       case "attach":
         return this.#find(request.containerId).attach(connection, request);
       case "dial":
@@ -102,14 +104,14 @@ export class ShimSandbox {
       case "fence":
         this.#mustRun();
         extendFence(pause.fence, request.untilMs);
-        return answer(connection);
+        return sendShimResponse(connection);
       case "forget":
         this.#containers.delete(request.containerId);
-        return answer(connection);
+        return sendShimResponse(connection);
       case "shutdown":
         pause.kill();
         await this.ended;
-        return answer(connection);
+        return sendShimResponse(connection);
     }
   }
 

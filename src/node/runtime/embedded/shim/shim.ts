@@ -6,14 +6,14 @@
  * The shim imports little code and leaves all decisions to the kubelet.
  */
 import { rmSync, writeSync } from "node:fs";
-import { isInFinalKill, processControl, resetScheduling, setOutOfMemoryScore } from "#lib/linux/io.ts";
+import { isSystemdShutdownRunning, processControl, resetScheduling, setOutOfMemoryScore } from "#lib/linux/io.ts";
 import { PR } from "#lib/linux/index.ts";
 import { readJsonFile } from "#lib/base/io.ts";
 import { RuntimeError } from "../../types.ts";
-import { type ControlRequest, retireSignal } from "../protocol.ts";
+import { type ControlRequest, shimStopSignal } from "../protocol.ts";
 import {
   controlSocketPath,
-  type Paths,
+  type RuntimePaths,
   type SandboxRecord,
   sandboxRecordPath,
   type ShimConfig,
@@ -21,11 +21,11 @@ import {
 } from "../records.ts";
 import { detectCgroups } from "../cgroup.ts";
 import { StateFiles } from "../files.ts";
-import { Pause } from "./pause.ts";
-import { createPrograms } from "./programs.ts";
-import { answer, serveRequests } from "./requests.ts";
+import { PauseProcess } from "./pause.ts";
+import { createHelperBinaries } from "./programs.ts";
+import { sendShimResponse, serveShimRequests } from "./requests.ts";
 import { ChildTable } from "./shim-process.ts";
-import { type ShimParts, ShimSandbox } from "./shim-sandbox.ts";
+import { type SharedShimContext, ShimSandbox } from "./shim-sandbox.ts";
 
 /** How long a shim without sandboxes waits before it exits. */
 const idleMs = 10_000;
@@ -56,29 +56,29 @@ export async function runShim([directory = "", runDirectory = ""]: readonly stri
   // A service manager that stops the agent's cgroup must not stop pod logging.
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) process.on(signal, () => undefined);
   process.on("SIGTERM", () => {
-    if (isInFinalKill()) void shim.endWithHost();
+    if (isSystemdShutdownRunning()) void shim.endWithHost();
   });
-  process.on(retireSignal, () => void shim.retire());
+  process.on(shimStopSignal, () => void shim.retire());
 }
 
 class Shim {
-  readonly #paths: Paths;
-  readonly #parts: ShimParts;
+  readonly #paths: RuntimePaths;
+  readonly #parts: SharedShimContext;
   readonly #sandboxes = new Map<string, Promise<ShimSandbox>>();
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(paths: Paths) {
+  constructor(paths: RuntimePaths) {
     this.#paths = paths;
     this.#parts = {
       children: new ChildTable(),
       cgroups: detectCgroups(),
-      openProgram: createPrograms(paths),
+      openProgram: createHelperBinaries(paths),
       stateFiles: new StateFiles(warn),
       warn,
     };
-    serveRequests<ControlRequest>(controlSocketPath(paths), async (connection, request) => {
+    serveShimRequests<ControlRequest>(controlSocketPath(paths), async (connection, request) => {
       if (request.type !== "ping") (await this.#open(request)).listen();
-      answer(connection);
+      sendShimResponse(connection);
     });
     this.#exitWhenIdle();
   }
@@ -123,8 +123,8 @@ class Shim {
     if (!config || !sandbox) throw new RuntimeError("NotFound", `sandbox ${request.sandboxId} not found`);
     const isNew = request.type === "create";
     const pause = isNew
-      ? await Pause.start(paths, sandbox, this.#parts.openProgram("pause"))
-      : Pause.adopt(paths, sandbox);
+      ? await PauseProcess.start(paths, sandbox, this.#parts.openProgram("pause"))
+      : PauseProcess.adopt(paths, sandbox);
     return new ShimSandbox({ ...this.#parts, config, sandbox, pause }, isNew ? [] : request.containerIds);
   }
 

@@ -8,7 +8,7 @@
  */
 import { cc, CFunction, type Pointer, toArrayBuffer } from "bun:ffi";
 import { closeSync, writeSync } from "node:fs";
-import { createMemoryFile, systemCall } from "#lib/linux/io.ts";
+import { createMemfd, systemCall } from "#lib/linux/io.ts";
 
 /** The hex-encoded result of `compileSpawnCode()`, set by scripts/release/compile.ts. */
 declare const KUBUN_SPAWN_CODE: string | undefined;
@@ -16,7 +16,7 @@ declare const KUBUN_SPAWN_CODE: string | undefined;
 /** Takes the address of a `struct request`. Returns the pid of the child, or a negative errno. */
 export type SpawnFunction = (request: number) => number | bigint;
 
-export const stepsMax = 16_384;
+export const spawnStepsMax = 16_384;
 
 const source = `
 struct step { long number; long args[6]; unsigned long references; unsigned long tolerate; long skip; };
@@ -28,7 +28,7 @@ struct request {
 long spawn(struct request *q) {
   long (*syscall)(long number, ...) = q->syscall;
   unsigned long all = -1, before = 0;
-  long results[${stepsMax}], failure[2], pid, i, j;
+  long results[${spawnStepsMax}], failure[2], pid, i, j;
   syscall(q->sigprocmask, 2L, &all, &before, 8L);
   pid = syscall(q->clone, q->flags, 0L, 0L, 0L, 0L);
   if (pid != 0) {
@@ -89,7 +89,7 @@ function compile() {
 }
 
 function withMemoryFile<T>(name: string, content: Uint8Array, use: (fd: number) => T): T {
-  const fd = createMemoryFile(name);
+  const fd = createMemfd(name);
   try {
     writeSync(fd, content);
     return use(fd);

@@ -7,18 +7,18 @@
  */
 import { dlopen, ptr } from "bun:ffi";
 import { closeSync } from "node:fs";
-import { duplicate, pipe, Arena, SystemCallError, systemCallNumber } from "#lib/linux/io.ts";
+import { duplicateFd, pipe, Arena, SystemCallError, systemCallNumber } from "#lib/linux/io.ts";
 import { errnos, SIGCHLD } from "#lib/linux/index.ts";
-import { type Argument, closeAllBut, gateMark, pidMark, type Step } from "../steps.ts";
-import { unplacedFdMin } from "../resident.ts";
-import { loadSpawnFunction, type SpawnFunction, stepsMax } from "./spawn-code.ts";
+import { type SyscallArgument, closeAllBut, gateReportTag, pidReportTag, type SyscallStep } from "../steps.ts";
+import { dynamicFdMin } from "../resident.ts";
+import { loadSpawnFunction, type SpawnFunction, spawnStepsMax } from "./spawn-code.ts";
 
 export interface SpawnOptions {
   /**
    * Returns the steps. The child reports failures on `statusFd`, which is close-on-exec and must stay open until
    * execve.
    */
-  readonly steps: (statusFd: number) => readonly Step[];
+  readonly steps: (statusFd: number) => readonly SyscallStep[];
   /** The namespaces to create for the child (CLONE.NEW…). */
   readonly cloneFlags: number;
   /**
@@ -28,11 +28,11 @@ export interface SpawnOptions {
   readonly files: readonly (number | undefined)[];
 }
 
-export interface Spawned {
+export interface SpawnedProcess {
   readonly pid: number;
   /** The PID that a `fork` step reports, or undefined if there is none. */
   readonly reportedPid: Promise<number | undefined>;
-  /** True once a `reportAndWaitAt` step is reached, or false if the program ends without one. */
+  /** True once a `reportAndWaitAtGate` step is reached, or false if the program ends without one. */
   readonly reachedGate: Promise<boolean>;
   /** The failed step, or undefined once all processes of the program have called execve or exited. */
   readonly started: Promise<StepFailure | undefined>;
@@ -40,7 +40,7 @@ export interface Spawned {
 
 export interface StepFailure {
   /** Undefined if the program ran to its end without an execve. */
-  readonly step: Step | undefined;
+  readonly step: SyscallStep | undefined;
   readonly errno: number;
 }
 
@@ -56,18 +56,19 @@ function addressOf(name: string): bigint {
 }
 
 /** Starts the program with all signals blocked. Throws only when the fork fails. The caller must reap the child. */
-export function spawnProgram(options: SpawnOptions): Spawned {
+export function spawnProgram(options: SpawnOptions): SpawnedProcess {
   compiled ??= loadSpawnFunction();
   libcFunctions ??= ["syscall", "__errno_location"].map(addressOf);
   const arena = new Arena();
   const [statusRead, low] = pipe();
   let statusWrite = low;
   try {
-    statusWrite = duplicate(low, unplacedFdMin);
+    statusWrite = duplicateFd(low, dynamicFdMin);
     closeSync(low);
     const kept = [statusWrite, ...options.files.filter((fd) => fd !== undefined)];
     const steps = [...closeAllBut(kept), ...options.steps(statusWrite)];
-    if (steps.length > stepsMax) throw new Error(`a program has at most ${stepsMax} steps, this has ${steps.length}`);
+    if (steps.length > spawnStepsMax)
+      throw new Error(`a program has at most ${spawnStepsMax} steps, this has ${steps.length}`);
     const request = BigInt64Array.from([
       arena.words(encodeSteps(steps, arena)),
       BigInt(steps.length),
@@ -107,8 +108,8 @@ function readReports(fd: number): Reports {
       rest = Uint8Array.from([...rest, ...chunk]);
       for (; rest.byteLength >= 16; rest = rest.slice(16)) {
         const [first, second] = [...new BigInt64Array(rest.buffer, 0, 2)].map(Number) as [number, number];
-        if (first === pidMark) pid.resolve(second);
-        else if (first === gateMark) gate.resolve(true);
+        if (first === pidReportTag) pid.resolve(second);
+        else if (first === gateReportTag) gate.resolve(true);
         else failure ??= { index: first, errno: second };
       }
     }
@@ -122,7 +123,7 @@ function readReports(fd: number): Reports {
   return { pid: pid.promise, gate: gate.promise, failure };
 }
 
-function encodeSteps(steps: readonly Step[], arena: Arena): bigint[] {
+function encodeSteps(steps: readonly SyscallStep[], arena: Arena): bigint[] {
   const indexes = new Map(steps.map((step, index) => [step, index]));
   return steps.flatMap((step) => {
     let references = 0n;
@@ -138,7 +139,7 @@ function encodeSteps(steps: readonly Step[], arena: Arena): bigint[] {
   });
 }
 
-function encodeArgument(argument: Argument, arena: Arena, indexes: ReadonlyMap<Step, number>): bigint {
+function encodeArgument(argument: SyscallArgument, arena: Arena, indexes: ReadonlyMap<SyscallStep, number>): bigint {
   if (typeof argument === "bigint") return argument;
   if (typeof argument === "number") return BigInt(argument);
   if (typeof argument === "string") return arena.string(argument);

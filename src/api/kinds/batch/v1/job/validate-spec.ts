@@ -1,5 +1,5 @@
 /** Validation of Job specs, including the Job templates of CronJobs. */
-import { repeatsIn } from "#lib/base/index.ts";
+import { duplicateChecker } from "#lib/base/index.ts";
 import { validateCounts, validateDomainPrefixedPath, validateQualifiedName } from "#api/meta/checks.ts";
 import { byteLength } from "#api/meta/names.ts";
 import { duplicate, invalidValue, notSupported, required, tooLong, tooMany } from "#api/meta/status.ts";
@@ -187,7 +187,7 @@ function validateExitCodes(
   const field = `${path}.values`;
   if (values.length === 0) errors.push(invalidValue(field, values, "at least one value is required"));
   if (values.length > exitCodesMax) errors.push(tooMany(field, values.length, exitCodesMax));
-  const isRepeated = repeatsIn(values);
+  const isRepeated = duplicateChecker(values);
   for (const [index, value] of values.entries()) {
     if (operator === "In" && value === 0) {
       errors.push(invalidValue(`${field}[${index}]`, value, "must not be 0 for the In operator"));

@@ -6,7 +6,7 @@ import { forbiddenField, invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import type { Pod, PodSpec } from "#api/types/core.v1.ts";
 import { containerOptionsPrefix, parseContainerOptions } from "./container-options.ts";
-import { fenceAnnotation, parseFence } from "./fence.ts";
+import { fenceAnnotation, parseFenceTimeout } from "./fence.ts";
 import { validateLocalDescendingPath } from "./paths.ts";
 
 type Annotations = Readonly<Record<string, string>> | undefined;
@@ -28,7 +28,7 @@ export function validatePodAnnotations(annotations: Annotations, spec: PodSpec, 
       errors.push(invalidValue(field, value, "must set spec.nodeName if mirror pod annotation is set"));
     } else if (key === deletionCost && !isInt32(value)) {
       errors.push(invalidValue(field, value, "must be a 32bit integer"));
-    } else if (key === fenceAnnotation && parseFence(value) === undefined) {
+    } else if (key === fenceAnnotation && parseFenceTimeout(value) === undefined) {
       errors.push(invalidValue(field, value, "must be a duration of at least 5s, such as 10s"));
     } else if (key.startsWith(containerOptionsPrefix)) {
       const problem = problemOfOptions(key.slice(containerOptionsPrefix.length), value, spec);

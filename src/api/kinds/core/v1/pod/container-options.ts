@@ -29,13 +29,13 @@ export interface ContainerOptions {
   readonly maxRestarts?: number;
   readonly healthcheck?: HealthcheckOptions;
   /**
-   * Pulls the image, but never creates the container. It waits with the reason `imageInspected` instead, and its message
+   * Pulls the image, but never creates the container. It waits with the reason `imageInspectedReason` instead, and its message
    * is JSON: `{"volumes": ["/data"], "hasHealthcheck": false}`.
    */
   readonly inspectImage?: boolean;
 }
 
-export const imageInspected = "ImageInspected";
+export const imageInspectedReason = "ImageInspected";
 
 /**
  * Docker-style health check: the readiness probe runs frequently until it first succeeds, and failures count only after
@@ -134,7 +134,7 @@ export function containerOptionsOf(
 }
 
 /** Reports whether the options prevent restarting a container that exited on its own. */
-export function staysDown(
+export function preventsRestart(
   options: ContainerOptions | undefined,
   ended: { readonly exitCode: number; readonly reason: string | undefined; readonly restarts: number },
 ): boolean {

@@ -1,13 +1,17 @@
 /** Validation of the containers of a pod. */
 import { describe } from "bun:test";
-import type { Loose } from "#test/conformance/kinds/harness.ts";
-import { label, rejects } from "#test/conformance/kinds/invalid-pods.ts";
+import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
+import { rfc1123LabelMessage, testInvalidPods } from "#test/conformance/kinds/invalid-pods.ts";
 
 describe("containers", () => {
-  rejects([
+  testInvalidPods([
     ["none", (spec) => (spec.containers = []), ["spec.containers: Required value"]],
     ["no name", (spec) => (spec.containers[0].name = ""), ["spec.containers[0].name: Required value"]],
-    ["bad name", (spec) => (spec.containers[0].name = "A"), [`spec.containers[0].name: Invalid value: "A": ${label}`]],
+    [
+      "bad name",
+      (spec) => (spec.containers[0].name = "A"),
+      [`spec.containers[0].name: Invalid value: "A": ${rfc1123LabelMessage}`],
+    ],
     ["no image", (spec) => delete spec.containers[0].image, ["spec.containers[0].image: Required value"]],
     [
       "image with spaces",
@@ -66,7 +70,7 @@ describe("containers", () => {
 });
 
 describe("ports", () => {
-  rejects([
+  testInvalidPods([
     [
       "zero",
       (spec) => (spec.containers[0].ports[0].containerPort = 0),
@@ -110,8 +114,8 @@ describe("ports", () => {
 
 describe("environment", () => {
   const path = "spec.containers[0].env[0]";
-  const env = (value: object) => (spec: Loose) => (spec.containers[0].env = [value]);
-  rejects([
+  const env = (value: object) => (spec: UntypedJson) => (spec.containers[0].env = [value]);
+  testInvalidPods([
     ["no name", env({ value: "x" }), [`${path}.name: Required value`]],
     [
       "bad name",
@@ -177,8 +181,8 @@ describe("environment", () => {
 
 describe("resources", () => {
   const path = "spec.containers[0].resources";
-  const resources = (value: object) => (spec: Loose) => (spec.containers[0].resources = value);
-  rejects([
+  const resources = (value: object) => (spec: UntypedJson) => (spec.containers[0].resources = value);
+  testInvalidPods([
     [
       "request above limit",
       resources({ requests: { cpu: "2" }, limits: { cpu: "1" } }),
@@ -248,8 +252,8 @@ describe("resources", () => {
 
 describe("probes and hooks", () => {
   const path = "spec.containers[0].livenessProbe";
-  const probe = (value: object) => (spec: Loose) => (spec.containers[0].livenessProbe = value);
-  rejects([
+  const probe = (value: object) => (spec: UntypedJson) => (spec.containers[0].livenessProbe = value);
+  testInvalidPods([
     ["no handler", probe({}), [`${path}: Required value: must specify a handler type`]],
     [
       "two handlers",
@@ -292,7 +296,7 @@ describe("probes and hooks", () => {
 });
 
 describe("security", () => {
-  rejects([
+  testInvalidPods([
     [
       "user",
       (spec) => (spec.securityContext = { runAsUser: -1 }),

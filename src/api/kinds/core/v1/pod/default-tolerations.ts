@@ -14,12 +14,12 @@ export const unreachableTaint = "node.kubernetes.io/unreachable";
 export const defaultTolerationsAnnotation = "kubun.dev/default-tolerations";
 
 /** Upstream's default, which kubun uses for pods that no controller would replace. */
-export const unreplacedSeconds = 300;
+export const barePodTolerationSeconds = 300;
 
 /**
  * The value of a missing annotation. Bare pods need no annotation, which tools such as OpenTofu would report as drift.
  */
-export const impliedDefaultTolerations = `${notReadyTaint}=${unreplacedSeconds},${unreachableTaint}=${unreplacedSeconds}`;
+export const impliedDefaultTolerations = `${notReadyTaint}=${barePodTolerationSeconds},${unreachableTaint}=${barePodTolerationSeconds}`;
 
 const entryOf = ({ key, tolerationSeconds }: Toleration): string => `${key}=${tolerationSeconds}`;
 

@@ -120,11 +120,11 @@ function defaultVolume(volume: Volume): void {
     for (const source of volume.projected.sources ?? []) defaultProjection(source);
   }
   if (volume.ephemeral?.volumeClaimTemplate?.spec) defaultClaimSpec(volume.ephemeral.volumeClaimTemplate.spec);
-  defaultSource(volume);
+  defaultVolumeSource(volume);
 }
 
 /** Also applies to PersistentVolumes. */
-export function defaultSource(source: Sources): void {
+export function defaultVolumeSource(source: Sources): void {
   if (source.hostPath) source.hostPath.type ??= "";
   if (source.iscsi) source.iscsi.iscsiInterface ||= "default";
   if (source.rbd) {

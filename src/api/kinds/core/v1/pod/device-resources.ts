@@ -8,7 +8,7 @@ import { compare } from "#lib/base/index.ts";
 import { aggregateRequests, isHugePages, isNativeResource } from "./resources.ts";
 
 /** The resource name of a DeviceClass without `extendedResourceName` has this prefix. */
-export const classPrefix = "deviceclass.resource.kubernetes.io/";
+export const deviceClassResourcePrefix = "deviceclass.resource.kubernetes.io/";
 
 /** Marks the ResourceClaim that was created for a pod's extended resources. */
 export const extendedClaimAnnotation = "resource.kubernetes.io/extended-resource-claim";
@@ -26,11 +26,11 @@ export function deviceResources({ spec, status }: Pod): readonly string[] {
 const none: readonly string[] = [];
 
 export const isDeviceResource = (name: string): boolean =>
-  name.startsWith(classPrefix) || (!isNativeResource(name) && !isHugePages(name));
+  name.startsWith(deviceClassResourcePrefix) || (!isNativeResource(name) && !isHugePages(name));
 
 /** Returns the DeviceClass that provides an extended resource. If several do, the newest wins, as upstream. */
-export function classOfResource(name: string, classes: Iterable<DeviceClass>): DeviceClass | undefined {
-  const own = name.startsWith(classPrefix) ? name.slice(classPrefix.length) : undefined;
+export function deviceClassForResource(name: string, classes: Iterable<DeviceClass>): DeviceClass | undefined {
+  const own = name.startsWith(deviceClassResourcePrefix) ? name.slice(deviceClassResourcePrefix.length) : undefined;
   const named = [...classes].filter((each) => each.spec?.extendedResourceName === name || each.metadata.name === own);
   const age = ({ metadata }: DeviceClass) => metadata.creationTimestamp ?? "";
   return named.sort((a, b) =>

@@ -12,11 +12,11 @@ const fenceMsMin = 5_000;
 /** Returns the pod's fencing timeout, or undefined if it has none. */
 export function fenceAfterMs(pod: Pod): number | undefined {
   const value = pod.metadata.annotations?.[fenceAnnotation];
-  return value === undefined ? undefined : parseFence(value);
+  return value === undefined ? undefined : parseFenceTimeout(value);
 }
 
 /** Returns undefined if the text is not a duration, or too short. */
-export function parseFence(value: string): number | undefined {
+export function parseFenceTimeout(value: string): number | undefined {
   const ms = parseDuration(value);
   return ms === undefined || ms < fenceMsMin ? undefined : ms;
 }

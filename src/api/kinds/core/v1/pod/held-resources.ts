@@ -10,7 +10,7 @@ type Reported = Pick<ContainerStatus, "allocatedResources" | "resources">;
  * Returns the spec with each resource set to the maximum of its desired, allocated and actual amounts. Set
  * `isWantedIgnored` if the kubelet will never allocate the desired amounts.
  */
-export function withHeldResources({ spec, status }: Pod, { isWantedIgnored = false } = {}): PodSpec {
+export function withEffectiveResources({ spec, status }: Pod, { isWantedIgnored = false } = {}): PodSpec {
   if (spec === undefined) return { containers: [] };
   const statuses = [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])];
   if (statuses.length === 0) return spec;

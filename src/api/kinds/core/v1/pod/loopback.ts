@@ -3,13 +3,14 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { onLoopbackAnnotation } from "../service/annotations.ts";
 
 /** Returns whether an image reference or an NFS server begins with `localhost` or a loopback address. */
-export const namesLoopback = (text: string): boolean => /^(localhost|127(\.\d+){3}|\[?::1\]?)((:\d+)?\/|$)/.test(text);
+export const hasLoopbackHost = (text: string): boolean =>
+  /^(localhost|127(\.\d+){3}|\[?::1\]?)((:\d+)?\/|$)/.test(text);
 
 /**
  * Returns a pod's image references and NFS servers. Ephemeral containers are excluded, because adding one cannot
  * annotate the pod.
  */
-export function sourcesOf({ spec }: Pod): readonly string[] {
+export function imagesAndNfsServersOf({ spec }: Pod): readonly string[] {
   const images = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].map(({ image }) => image);
   const ofVolumes = (spec?.volumes ?? []).map(({ image, nfs }) => image?.reference ?? nfs?.server);
   return [...images, ...ofVolumes].filter((each) => each !== undefined);
@@ -20,6 +21,6 @@ export function sourcesOf({ spec }: Pod): readonly string[] {
  * pod.
  */
 export const mayUseLoopback = (pod: Pod, source: string): boolean =>
-  namesLoopback(source) &&
+  hasLoopbackHost(source) &&
   pod.metadata.annotations?.[onLoopbackAnnotation] !== "false" &&
-  sourcesOf(pod).includes(source);
+  imagesAndNfsServersOf(pod).includes(source);

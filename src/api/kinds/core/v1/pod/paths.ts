@@ -29,7 +29,7 @@ export function validateFileMode(mode: number | undefined, field: string): Field
   return [invalidValue(field, mode, "must be a number between 0 and 0777 (octal), both inclusive")];
 }
 
-export function validateItems(items: readonly KeyToPath[] | undefined, path: string): FieldError[] {
+export function validateKeyToPaths(items: readonly KeyToPath[] | undefined, path: string): FieldError[] {
   return (items ?? []).flatMap((item, index) => validateKeyToPath(item, `${path}[${index}]`));
 }
 

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { KindCheck, ago, hour, minute, second } from "#test/conformance/kinds/harness.ts";
-import type { Loose } from "#test/conformance/kinds/harness.ts";
+import { KindTester, ago, hour, minute, second } from "#test/conformance/kinds/harness.ts";
+import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
 import { pods } from "../pod.ts";
 import { podSummary } from "./columns.ts";
 
-const check = new KindCheck(pods, {});
+const check = new KindTester(pods, {});
 
 interface Given {
   readonly meta?: object;
@@ -12,7 +12,7 @@ interface Given {
   readonly status?: object;
 }
 
-function pod({ meta, spec, status }: Given): Loose {
+function pod({ meta, spec, status }: Given): UntypedJson {
   return {
     metadata: { name: "web-1", creationTimestamp: ago(3 * hour + 12 * minute), ...meta },
     spec: { containers: [{ name: "a" }, { name: "b" }], ...spec },

@@ -1,15 +1,15 @@
 import { describe, expect, test } from "bun:test";
-import { KindCheck, nowMs } from "#test/conformance/kinds/harness.ts";
-import type { Loose } from "#test/conformance/kinds/harness.ts";
+import { KindTester, nowMs } from "#test/conformance/kinds/harness.ts";
+import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
 import { pods } from "../pod.ts";
 import { defaultPullPolicy } from "./defaults.ts";
 import { qosClass } from "./resources.ts";
 
-const check = new KindCheck(pods, {
+const check = new KindTester(pods, {
   metadata: { name: "web", namespace: "default" },
   spec: { containers: [{ name: "a", image: "nginx" }] },
 });
-const created = (change: (pod: Loose) => void = () => {}): Loose => check.created(change);
+const created = (change: (pod: UntypedJson) => void = () => {}): UntypedJson => check.created(change);
 
 test("a minimal pod gets the same defaults as upstream", () => {
   expect(created()).toEqual({

@@ -1,7 +1,7 @@
 /** Pods that use nearly all fields must be valid. */
 import { expect, test } from "bun:test";
-import { KindCheck } from "#test/conformance/kinds/harness.ts";
-import type { Loose } from "#test/conformance/kinds/harness.ts";
+import { KindTester } from "#test/conformance/kinds/harness.ts";
+import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
 import { deployments } from "#api/kinds/apps/v1/deployment.ts";
 import { pods } from "../pod.ts";
 
@@ -12,7 +12,7 @@ const handlers = [
   { grpc: { port: 9090, service: "live" } },
 ];
 
-const spec = (): Loose => ({
+const spec = (): UntypedJson => ({
   activeDeadlineSeconds: 3600,
   affinity: {
     nodeAffinity: {
@@ -250,13 +250,13 @@ const spec = (): Loose => ({
 });
 
 test("accepts a pod with all fields", () => {
-  const check = new KindCheck(pods, { metadata: { name: "web", namespace: "default" }, spec: spec() });
+  const check = new KindTester(pods, { metadata: { name: "web", namespace: "default" }, spec: spec() });
   expect(check.create()).toEqual([]);
   expect(check.update(() => {})).toEqual([]);
 });
 
 test("accepts a pod with access to the host, such as a network agent", () => {
-  const check = new KindCheck(pods, {
+  const check = new KindTester(pods, {
     metadata: { name: "agent", namespace: "kube-system" },
     spec: {
       hostNetwork: true,
@@ -281,7 +281,7 @@ test("accepts a pod with access to the host, such as a network agent", () => {
 
 test("accepts a template with all fields", () => {
   const template = { metadata: { labels: { app: "web" } }, spec: { ...spec(), activeDeadlineSeconds: undefined } };
-  const check = new KindCheck(deployments, {
+  const check = new KindTester(deployments, {
     metadata: { name: "web", namespace: "default" },
     spec: { selector: { matchLabels: { app: "web" } }, template },
   });
@@ -289,7 +289,7 @@ test("accepts a template with all fields", () => {
 });
 
 test("accepts a Windows pod", () => {
-  const check = new KindCheck(pods, {
+  const check = new KindTester(pods, {
     metadata: { name: "win", namespace: "default" },
     spec: {
       os: { name: "windows" },

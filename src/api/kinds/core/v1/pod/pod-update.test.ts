@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
-import { KindCheck } from "#test/conformance/kinds/harness.ts";
-import type { Loose } from "#test/conformance/kinds/harness.ts";
+import { KindTester } from "#test/conformance/kinds/harness.ts";
+import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
 import { pods } from "../pod.ts";
 
-const check = new KindCheck(pods, {
+const check = new KindTester(pods, {
   metadata: { name: "web", namespace: "default" },
   spec: {
     containers: [{ name: "a", image: "nginx:1", stdin: false }],
@@ -16,7 +16,7 @@ const check = new KindCheck(pods, {
 const onlyThese =
   "spec: Forbidden: pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)";
 
-type Case = readonly [string, (spec: Loose, pod: Loose) => void, readonly string[]];
+type Case = readonly [string, (spec: UntypedJson, pod: UntypedJson) => void, readonly string[]];
 
 test.each<Case>([
   ["nothing", () => {}, []],
@@ -105,7 +105,7 @@ describe("scheduling rules of a gated pod can become stricter", () => {
       nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [term] } },
     };
   });
-  const terms = (spec: Loose): Loose =>
+  const terms = (spec: UntypedJson): UntypedJson =>
     spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms;
   test.each<Case>([
     ["fewer gates", (spec) => spec.schedulingGates.shift(), []],
@@ -141,11 +141,11 @@ describe("status", () => {
   const finished = { name: "a", state: { terminated: { exitCode: 0 } } };
   const failed = { name: "a", state: { terminated: { exitCode: 1 } } };
   const running = { name: "a", state: { running: {} } };
-  const podThat = (restartPolicy: string, status: object): Loose => ({
+  const podThat = (restartPolicy: string, status: object): UntypedJson => ({
     ...check.created((pod) => (pod.spec.restartPolicy = restartPolicy)),
     status: { phase: "Running", qosClass: "BestEffort", containerStatuses: [status] },
   });
-  const setState = (pod: Loose): void => {
+  const setState = (pod: UntypedJson): void => {
     pod.status.containerStatuses = [running];
   };
 

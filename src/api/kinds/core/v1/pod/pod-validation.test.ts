@@ -1,15 +1,15 @@
 /** Validation of the parts of a pod other than its containers. */
 import { describe, expect, test } from "bun:test";
-import type { Loose } from "#test/conformance/kinds/harness.ts";
-import { check, rejects } from "#test/conformance/kinds/invalid-pods.ts";
+import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
+import { podTester, testInvalidPods } from "#test/conformance/kinds/invalid-pods.ts";
 
 test("the valid pod passes", () => {
-  expect(check.create()).toEqual([]);
+  expect(podTester.create()).toEqual([]);
 });
 
 describe("volumes and mounts", () => {
-  const volume = (source: object) => (spec: Loose) => (spec.volumes = [{ name: "config", ...source }]);
-  rejects([
+  const volume = (source: object) => (spec: UntypedJson) => (spec.volumes = [{ name: "config", ...source }]);
+  testInvalidPods([
     [
       "mount without a volume",
       (spec) => (spec.volumes = []),
@@ -128,11 +128,11 @@ describe("volumes and mounts", () => {
 
 describe("scheduling", () => {
   const affinity = "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution";
-  const nodeTerms = (terms: object[]) => (spec: Loose) =>
+  const nodeTerms = (terms: object[]) => (spec: UntypedJson) =>
     (spec.affinity = {
       nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: terms } },
     });
-  rejects([
+  testInvalidPods([
     [
       "no terms",
       nodeTerms([]),
@@ -203,7 +203,7 @@ describe("scheduling", () => {
 });
 
 describe("the rest of the spec", () => {
-  rejects([
+  testInvalidPods([
     [
       "restart policy",
       (spec) => (spec.restartPolicy = "Maybe"),

@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
-import { KindCheck } from "#test/conformance/kinds/harness.ts";
-import type { Loose } from "#test/conformance/kinds/harness.ts";
+import { KindTester } from "#test/conformance/kinds/harness.ts";
+import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
 import { deployments } from "#api/kinds/apps/v1/deployment.ts";
 import { pods } from "../pod.ts";
 
 const spec = { containers: [{ name: "a", image: "x:1" }] };
-const check = new KindCheck(pods, { metadata: { name: "web", namespace: "default" }, spec });
+const check = new KindTester(pods, { metadata: { name: "web", namespace: "default" }, spec });
 
-test.each<readonly [string, (pod: Loose) => void, readonly string[]]>([
+test.each<readonly [string, (pod: UntypedJson) => void, readonly string[]]>([
   ["an ordinary pod", () => {}, []],
   [
     "a name with dots",
@@ -53,14 +53,14 @@ test("templates also have warnings", () => {
   const deployment = {
     metadata: { name: "web" },
     spec: { template: { spec: { ...spec, terminationGracePeriodSeconds: -1 } } },
-  } as Loose;
+  } as UntypedJson;
   expect(deployments.warnings?.(deployment, undefined)).toEqual([
     "spec.template.spec.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1",
   ]);
 });
 
 test("podIP and podIPs of a status become equal", () => {
-  const written = (status: object): Loose => check.statusUpdated((pod) => (pod.status = status)).status;
+  const written = (status: object): UntypedJson => check.statusUpdated((pod) => (pod.status = status)).status;
   expect(written({ podIP: "10.0.0.1" })).toMatchObject({ podIP: "10.0.0.1", podIPs: [{ ip: "10.0.0.1" }] });
   expect(written({ podIPs: [{ ip: "10.0.0.1" }, { ip: "fd00::1" }] })).toMatchObject({ podIP: "10.0.0.1" });
   expect(written({ podIP: "10.0.0.2", podIPs: [{ ip: "10.0.0.1" }] })).toMatchObject({ podIPs: [{ ip: "10.0.0.2" }] });

@@ -26,7 +26,7 @@ export function resourceClaimName(pod: Pod, claim: PodResourceClaim): string | u
 }
 
 /** Reports whether the claim still has to be generated from its template. */
-export function isClaimToBeMade(pod: Pod, claim: PodResourceClaim): boolean {
+export function needsClaimFromTemplate(pod: Pod, claim: PodResourceClaim): boolean {
   return claim.resourceClaimTemplateName !== undefined && !statusOf(pod, claim);
 }
 

@@ -19,13 +19,13 @@ import { validateVolumeDevices, validateVolumeMounts } from "./validate-mounts.t
 import { validateSecurityContext } from "./validate-security.ts";
 import type { VolumesByName } from "./validate-volumes.ts";
 
-export interface ContainerContext {
+export interface ContainerValidationContext {
   readonly spec: PodSpec;
   readonly volumes: VolumesByName;
   readonly claimNames: ReadonlySet<string>;
 }
 
-export function validateContainers(context: ContainerContext, path: string): FieldError[] {
+export function validateContainers(context: ContainerValidationContext, path: string): FieldError[] {
   const containers = context.spec.containers ?? [];
   if (containers.length === 0) return [required(path)];
   const errors: FieldError[] = [];
@@ -45,7 +45,7 @@ export function validateContainers(context: ContainerContext, path: string): Fie
   return [...errors, ...validateHostPorts(containers, path)];
 }
 
-export function validateInitContainers(context: ContainerContext, path: string): FieldError[] {
+export function validateInitContainers(context: ContainerValidationContext, path: string): FieldError[] {
   const { spec } = context;
   const errors: FieldError[] = [];
   const names = new Set((spec.containers ?? []).map((each) => each.name));
@@ -92,14 +92,14 @@ const ephemeralFields: ReadonlySet<string> = new Set([
   "targetContainerName",
 ]);
 
-export function validateEphemeralContainers(context: ContainerContext, path: string): FieldError[] {
+export function validateEphemeralContainers(context: ContainerValidationContext, path: string): FieldError[] {
   const { spec } = context;
   const errors: FieldError[] = [];
   const others = new Set([...(spec.containers ?? []), ...(spec.initContainers ?? [])].map((each) => each.name));
   const names = new Set(others);
   for (const [index, container] of (spec.ephemeralContainers ?? []).entries()) {
     const field = `${path}[${index}]`;
-    errors.push(...validateContainer(container, context, field), ...validateImageSpace(container, field));
+    errors.push(...validateContainer(container, context, field), ...validateImageWhitespace(container, field));
     if (names.has(container.name)) errors.push(duplicate(`${field}.name`, container.name));
     names.add(container.name);
     const target = container.targetContainerName;
@@ -125,7 +125,7 @@ function validateEphemeralOnly(container: EphemeralContainer, path: string): Fie
 }
 
 /** Only pods are checked, because stored templates may have images with spaces around them. */
-export function validateImageSpace(container: Container | EphemeralContainer, path: string): FieldError[] {
+export function validateImageWhitespace(container: Container | EphemeralContainer, path: string): FieldError[] {
   const image = container.image ?? "";
   if (image.trim() === image) return [];
   return [invalidValue(`${path}.image`, image, "must not have leading or trailing whitespace")];
@@ -133,7 +133,7 @@ export function validateImageSpace(container: Container | EphemeralContainer, pa
 
 function validateContainer(
   container: Container | EphemeralContainer,
-  { spec, volumes, claimNames }: ContainerContext,
+  { spec, volumes, claimNames }: ContainerValidationContext,
   path: string,
 ): FieldError[] {
   return [

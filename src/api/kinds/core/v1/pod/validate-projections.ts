@@ -13,7 +13,7 @@ import type {
 } from "#api/types/core.v1.ts";
 import { lifetimeRangeOf, validateSignerAnnotations, validateSignerName } from "#api/kinds/certificates/v1/signer.ts";
 import { keyTypes } from "#api/kinds/certificates/v1/x509.ts";
-import { validateFileMode, validateItems, validateLocalNonReservedPath } from "./paths.ts";
+import { validateFileMode, validateKeyToPaths, validateLocalNonReservedPath } from "./paths.ts";
 import { validateFieldRef, validateResourceFieldRef } from "./validate-env.ts";
 
 const fieldsForVolumes = [
@@ -50,11 +50,11 @@ function validateProjection(projection: VolumeProjection, { field, volume }: Pat
   const errors: FieldError[] = [];
   if (secret) {
     errors.push(...validateRequired(secret.name, `${field}.secret.name`));
-    errors.push(...validateItems(secret.items, `${field}.secret.items`));
+    errors.push(...validateKeyToPaths(secret.items, `${field}.secret.items`));
   }
   if (configMap) {
     errors.push(...validateRequired(configMap.name, `${field}.configMap.name`));
-    errors.push(...validateItems(configMap.items, `${field}.configMap.items`));
+    errors.push(...validateKeyToPaths(configMap.items, `${field}.configMap.items`));
   }
   for (const file of downwardAPI?.items ?? []) errors.push(...validateDownwardFile(file, `${field}.downwardAPI`));
   if (serviceAccountToken) errors.push(...validateToken(serviceAccountToken, { field, volume }));

@@ -1,6 +1,6 @@
 /** Validation of affinity, tolerations and topology spread constraints. */
 import { validateDns1123Subdomain, validateOptionalOneOf } from "#api/meta/checks.ts";
-import { validateExpression, validateLabelName, validateLabelSelector } from "#api/meta/labels.ts";
+import { validateSelectorRequirement, validateLabelName, validateLabelSelector } from "#api/meta/labels.ts";
 import { checkDns1123Label, checkLabelValue } from "#api/meta/names.ts";
 import { duplicate, forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
@@ -61,7 +61,7 @@ interface TermRules {
 function validateNodeSelectorTerm(term: NodeSelectorTerm, path: string, rules: TermRules): FieldError[] {
   return [
     ...(term.matchExpressions ?? []).flatMap((each, index) =>
-      validateExpression(each, `${path}.matchExpressions[${index}]`, { ...rules, comparesNumbers: true }),
+      validateSelectorRequirement(each, `${path}.matchExpressions[${index}]`, { ...rules, comparesNumbers: true }),
     ),
     ...(term.matchFields ?? []).flatMap((each, index) => validateFieldMatch(each, `${path}.matchFields[${index}]`)),
   ];

@@ -19,7 +19,7 @@ import { getKey } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import { aggregateRequests, validateResources } from "./resources.ts";
 import { validateContainers, validateEphemeralContainers, validateInitContainers } from "./validate-containers.ts";
-import type { ContainerContext } from "./validate-containers.ts";
+import type { ContainerValidationContext } from "./validate-containers.ts";
 import { validateOs } from "./validate-os.ts";
 import { validateAffinity, validateTolerations, validateTopologySpread } from "./validate-scheduling.ts";
 import { validateHostUsers, validatePodSecurityContext } from "./validate-security.ts";
@@ -55,7 +55,7 @@ export function validatePodSpec(spec: PodSpec, context: PodSpecContext): FieldEr
 function validateSpec(spec: PodSpec, { meta, path }: PodSpecContext): FieldError[] {
   const volumes = validateVolumes(spec.volumes, meta, `${path}.volumes`);
   const claims = spec.resourceClaims ?? [];
-  const containerContext: ContainerContext = {
+  const containerContext: ContainerValidationContext = {
     spec,
     volumes: volumes.byName,
     claimNames: new Set(claims.map((each) => each.name).filter((name) => name)),

@@ -19,7 +19,7 @@ import type {
 } from "#api/types/core.v1.ts";
 import { validatePodAnnotationUpdate } from "./annotations.ts";
 import { isSidecar } from "./sidecar.ts";
-import { validateImageSpace } from "./validate-containers.ts";
+import { validateImageWhitespace } from "./validate-containers.ts";
 import { int32Max } from "./validate-spec.ts";
 
 const updatableFields = [
@@ -65,7 +65,7 @@ export function validatePodUpdate(next: Pod, old: Pod): FieldError[] {
 
 function validateImages(containers: readonly Container[], path: string): FieldError[] {
   return containers.flatMap((container, index) =>
-    container.image ? validateImageSpace(container, `${path}[${index}]`) : [required(`${path}[${index}].image`)],
+    container.image ? validateImageWhitespace(container, `${path}[${index}]`) : [required(`${path}[${index}].image`)],
   );
 }
 
@@ -229,7 +229,7 @@ function validateTransitions(next: Pod, old: Pod): FieldError[] {
       errors.push(forbiddenField(`status.${list}[${index}].state`, detail));
     }
   };
-  const mayRestart = mayRestartIn(old);
+  const mayRestart = restartPredicateOf(old);
   compare("containerStatuses", mayRestart);
   compare("initContainerStatuses", mayRestart);
   compare("ephemeralContainerStatuses", () => false);
@@ -240,7 +240,7 @@ function validateTransitions(next: Pod, old: Pod): FieldError[] {
  * Returns a predicate for whether a terminated init or app container in `pod` may transition back to waiting or
  * running.
  */
-export function mayRestartIn(pod: Pod): (status: ContainerStatus) => boolean {
+export function restartPredicateOf(pod: Pod): (status: ContainerStatus) => boolean {
   const policy = pod.spec?.restartPolicy ?? "Always";
   const specOf = new Map(
     [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])].map((each) => [each.name, each]),

@@ -24,7 +24,7 @@ import type {
 } from "#api/types/core.v1.ts";
 import { validateClaimSpec } from "../claim.ts";
 import { validateDriverName } from "../driver-name.ts";
-import { validateFileMode, validateItems, validateLocalDescendingPath, validateNoBacksteps } from "./paths.ts";
+import { validateFileMode, validateKeyToPaths, validateLocalDescendingPath, validateNoBacksteps } from "./paths.ts";
 import { validateDownwardFile, validateProjected } from "./validate-projections.ts";
 
 export type VolumesByName = ReadonlyMap<string, VolumeSource>;
@@ -94,7 +94,7 @@ const sources: readonly (readonly [SourceType, SourceValidator])[] = [
     (volume, path, meta) => [
       ...requires("secretName")(volume, path, meta),
       ...validateFileMode(volume.secret?.defaultMode, `${path}.defaultMode`),
-      ...validateItems(volume.secret?.items, `${path}.items`),
+      ...validateKeyToPaths(volume.secret?.items, `${path}.items`),
     ],
   ],
   ["nfs", (volume, path) => (volume.nfs ? validateNfs(volume.nfs, path) : [])],
@@ -120,7 +120,7 @@ const sources: readonly (readonly [SourceType, SourceValidator])[] = [
     (volume, path, meta) => [
       ...requires("name")(volume, path, meta),
       ...validateFileMode(volume.configMap?.defaultMode, `${path}.defaultMode`),
-      ...validateItems(volume.configMap?.items, `${path}.items`),
+      ...validateKeyToPaths(volume.configMap?.items, `${path}.items`),
     ],
   ],
   ["azureFile", requires("secretName", "shareName")],

@@ -1,7 +1,7 @@
 /**
  * Warnings for valid pod specs that are probably mistakes. They are sent as `Warning:` headers, which kubectl prints.
  */
-import { firstIndexes, lookupTable, repeatsIn } from "#lib/base/index.ts";
+import { firstIndexes, lookupTable, duplicateChecker } from "#lib/base/index.ts";
 import { checkDns1123Label } from "#api/meta/names.ts";
 import type { KubeObject } from "#api/meta/object.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
@@ -68,14 +68,14 @@ function nodeLabelWarnings(spec: PodSpec, path: string): string[] {
 function nameWarnings(spec: PodSpec, path: string): string[] {
   const warnings: string[] = [];
   const secrets = (spec.imagePullSecrets ?? []).map((each) => each.name ?? "");
-  const isSecretRepeated = repeatsIn(secrets);
+  const isSecretRepeated = duplicateChecker(secrets);
   for (const [index, name] of secrets.entries()) {
     const field = `${path}.imagePullSecrets[${index}].name`;
     if (name === "") warnings.push(`${field}: invalid empty name ""`);
     else if (isSecretRepeated(index)) warnings.push(`${field}: duplicate name ${JSON.stringify(name)}`);
   }
   const addresses = (spec.hostAliases ?? []).map((each) => each.ip ?? "");
-  const isAddressRepeated = repeatsIn(addresses);
+  const isAddressRepeated = duplicateChecker(addresses);
   for (const [index, ip] of addresses.entries()) {
     if (!isAddressRepeated(index)) continue;
     warnings.push(`${path}.hostAliases[${index}].ip: duplicate ip ${JSON.stringify(ip)}`);
@@ -100,7 +100,7 @@ function spreadWarnings(spec: PodSpec, path: string): string[] {
 function containerWarnings(container: Container, path: string): string[] {
   const warnings: string[] = [];
   const variables = (container.env ?? []).map((each) => each.name);
-  const isVariableRepeated = repeatsIn(variables);
+  const isVariableRepeated = duplicateChecker(variables);
   for (const [index, name] of variables.entries()) {
     if (!isVariableRepeated(index)) continue;
     const what = `hides previous definition of ${JSON.stringify(name)}, which may be dropped when using apply`;

@@ -11,7 +11,7 @@ import type { Pod, Service } from "#api/types/core.v1.ts";
 export const aliasesAnnotation = "kubun.dev/aliases";
 
 /** If `true`, a headless Service's name resolves to unready endpoints only while none is ready. */
-export const readyFirstAnnotation = "kubun.dev/prefer-ready-endpoints";
+export const preferReadyAnnotation = "kubun.dev/prefer-ready-endpoints";
 
 /**
  * If `true`, the cluster IP forwards every port and protocol unchanged. Like a container's address, it also reaches

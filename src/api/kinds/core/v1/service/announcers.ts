@@ -12,8 +12,8 @@ export const announcersOf = ({ metadata }: Service): readonly string[] =>
 
 /** In a multi-node cluster, each node lists its interfaces' networks in this annotation, separated by commas. */
 export const segmentsAnnotation = "kubun.dev/network-segments";
-export const segmentsMax = 16;
+export const networkSegmentsMax = 16;
 
 /** Returns the networks that the node's announcements reach, or undefined if it has not reported them. */
-export const segmentsOf = ({ metadata }: Node): readonly Cidr[] | undefined =>
-  metadata.annotations?.[segmentsAnnotation]?.split(",", segmentsMax).flatMap((each) => parseCidr(each) ?? []);
+export const networkSegmentsOf = ({ metadata }: Node): readonly Cidr[] | undefined =>
+  metadata.annotations?.[segmentsAnnotation]?.split(",", networkSegmentsMax).flatMap((each) => parseCidr(each) ?? []);

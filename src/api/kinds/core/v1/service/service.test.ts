@@ -1,16 +1,16 @@
 import { describe, expect, test } from "bun:test";
-import { KindCheck, ago, hour } from "#test/conformance/kinds/harness.ts";
-import type { Loose } from "#test/conformance/kinds/harness.ts";
+import { KindTester, ago, hour } from "#test/conformance/kinds/harness.ts";
+import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
 import { services } from "../service.ts";
 
-const check = new KindCheck(services, {
+const check = new KindTester(services, {
   metadata: { name: "web", namespace: "default", creationTimestamp: ago(50 * hour) },
   spec: { selector: { app: "web" }, ports: [{ port: 80 }] },
 });
-type Case = readonly [string, (spec: Loose, service: Loose) => void, readonly string[]];
+type Case = readonly [string, (spec: UntypedJson, service: UntypedJson) => void, readonly string[]];
 
 /** A stored Service with the IP addresses and ports that the API server allocates. */
-function allocated(type: string, change: (service: Loose) => void = () => {}): Loose {
+function allocated(type: string, change: (service: UntypedJson) => void = () => {}): UntypedJson {
   const service = check.created((each) => {
     each.spec.type = type;
     change(each);
@@ -21,7 +21,8 @@ function allocated(type: string, change: (service: Loose) => void = () => {}): L
     ipFamilies: ["IPv4"],
     ipFamilyPolicy: "SingleStack",
   });
-  if (type !== "ClusterIP") service.spec.ports.forEach((port: Loose, index: number) => (port.nodePort = 30000 + index));
+  if (type !== "ClusterIP")
+    service.spec.ports.forEach((port: UntypedJson, index: number) => (port.nodePort = 30000 + index));
   return service;
 }
 
@@ -219,7 +220,7 @@ describe("updates", () => {
     expect(inside.spec.ports[0].nodePort).toBeUndefined();
     expect(inside.spec.externalTrafficPolicy).toBeUndefined();
     expect(check.update((service) => (service.spec.type = "ClusterIP"), old)).toEqual([]);
-    const elsewhere = (service: Loose): void => {
+    const elsewhere = (service: UntypedJson): void => {
       Object.assign(service.spec, { type: "ExternalName", externalName: "example.com" });
     };
     expect(check.update(elsewhere, old)).toEqual([]);
@@ -241,7 +242,7 @@ describe("updates", () => {
         { name: "b", port: 80, protocol: "TCP" },
       ];
     }, old);
-    expect(next.spec.ports.map((port: Loose) => port.nodePort)).toEqual([30000, undefined]);
+    expect(next.spec.ports.map((port: UntypedJson) => port.nodePort)).toEqual([30000, undefined]);
   });
 
   test("the second address can only be removed with SingleStack", () => {
@@ -251,7 +252,7 @@ describe("updates", () => {
       ipFamilies: ["IPv4", "IPv6"],
       ipFamilyPolicy: "PreferDualStack",
     });
-    const release = (policy: string) => (service: Loose) =>
+    const release = (policy: string) => (service: UntypedJson) =>
       Object.assign(service.spec, { clusterIPs: ["10.43.0.9"], ipFamilies: ["IPv4"], ipFamilyPolicy: policy });
     expect(check.update(release("SingleStack"), old)).toEqual([]);
     expect(check.update(release("PreferDualStack"), old)).toEqual([
@@ -261,7 +262,7 @@ describe("updates", () => {
   });
 
   test("only load balancers have a status", () => {
-    const ingress = (service: Loose): void => {
+    const ingress = (service: UntypedJson): void => {
       service.status = { loadBalancer: { ingress: [{ ip: "192.0.2.1", ipMode: "VIP" }] } };
     };
     expect(check.statusUpdate(ingress, allocated("LoadBalancer"))).toEqual([]);
@@ -273,7 +274,7 @@ describe("updates", () => {
 });
 
 describe("columns", () => {
-  const row = (type: string, change: (service: Loose) => void = () => {}): Loose => {
+  const row = (type: string, change: (service: UntypedJson) => void = () => {}): UntypedJson => {
     const service = allocated(type);
     change(service);
     return check.row(service);
@@ -306,7 +307,7 @@ describe("columns", () => {
       Selector: "<none>",
     });
     expect(
-      check.row({ metadata: {}, spec: { type: "ExternalName", externalName: "example.com" } } as Loose),
+      check.row({ metadata: {}, spec: { type: "ExternalName", externalName: "example.com" } } as UntypedJson),
     ).toMatchObject({
       "Cluster-IP": "<none>",
       "External-IP": "example.com",

@@ -1,5 +1,5 @@
 /** Validation of a Service's cluster IPs: `clusterIP`, `clusterIPs`, `ipFamilies` and `ipFamilyPolicy` must agree. */
-import { parseIp, repeatsIn } from "#lib/base/index.ts";
+import { parseIp, duplicateChecker } from "#lib/base/index.ts";
 import { validateIp } from "#api/meta/checks.ts";
 import { validateOptionalOneOf } from "#api/meta/checks.ts";
 import { duplicate, invalidValue, notSupported, required } from "#api/meta/status.ts";
@@ -47,7 +47,7 @@ function validateFirst({ clusterIP }: ServiceSpec, addresses: readonly string[])
 }
 
 function validateFamilies(list: readonly string[]): FieldError[] {
-  const isRepeated = repeatsIn(list);
+  const isRepeated = duplicateChecker(list);
   return list.flatMap((family, index) => {
     const path = `spec.ipFamilies[${index}]`;
     return [

@@ -1,13 +1,13 @@
 /** Parses the security annotations: access control, authentication, limits and CORS. Pure. */
 import { PatternError } from "#api/cel/index.ts";
-import { Pattern } from "../pattern.ts";
-import type { Access, ClientCertificates, Cors, ForwardAuth, RequestLimits } from "../route.ts";
-import { parseTemplate, type Template } from "../template.ts";
+import { RouteRegex } from "../pattern.ts";
+import type { AccessPolicy, ClientCertificates, Cors, ForwardAuth, RequestLimits } from "../route.ts";
+import { parseTemplate, type NginxTemplate } from "../template.ts";
 import type { AnnotationReader } from "./reader.ts";
 import { nginxPrefix } from "./tables.ts";
 import * as values from "./values.ts";
 
-export function readAccess(given: AnnotationReader): Access | undefined {
+export function readAccessPolicy(given: AnnotationReader): AccessPolicy | undefined {
   const [allow, olderAllow] = ["allowlist", "whitelist"].map((name) =>
     given.nginx(`${name}-source-range`, values.networks),
   );
@@ -21,7 +21,7 @@ export function readAccess(given: AnnotationReader): Access | undefined {
   return Object.values(checks).some((each) => each !== undefined) ? { ...checks, satisfiesAny } : undefined;
 }
 
-function readBasicAuth(given: AnnotationReader): Access["basicAuth"] {
+function readBasicAuth(given: AnnotationReader): AccessPolicy["basicAuth"] {
   if (given.nginx("auth-type", values.oneOf({ basic: true })) === undefined) return undefined;
   const use = given.nginx("auth-secret-type", values.oneOf({ "auth-file": "userFile", "auth-map": "userMap" }));
   const users = given.reference("auth-secret", "Secret", use ?? "userFile");
@@ -53,18 +53,18 @@ function readForwardAuth(given: AnnotationReader): ForwardAuth | undefined {
  * Appends the query parameter that tells the sign-in page where to redirect back to, unless the URL already has that
  * parameter.
  */
-function withReturnParameter(url: Template, parameter: string): Template {
+function withReturnParameter(url: NginxTemplate, parameter: string): NginxTemplate {
   const text = url.filter((part) => typeof part === "string").join(" ");
   if (text.includes(`?${parameter}=`) || text.includes(`&${parameter}=`)) return url;
   const returnParameter = `${text.includes("?") ? "&" : "?"}${parameter}=$scheme://$http_host$escaped_request_uri`;
   return [...url, ...parseTemplate(returnParameter)!];
 }
 
-export const partPattern: values.ValueType<Pattern> = {
+export const unanchoredPattern: values.ValueType<RouteRegex> = {
   expected: "a short regular expression in RE2 syntax",
   parse(text) {
     try {
-      return new Pattern(text, "part");
+      return new RouteRegex(text, "part");
     } catch (error) {
       if (error instanceof PatternError) return undefined;
       throw error;
@@ -82,13 +82,13 @@ export function readClientCertificates(given: AnnotationReader): ClientCertifica
   return {
     authorities: [authority],
     mode,
-    subject: given.nginx("auth-tls-match-cn", partPattern),
+    subject: given.nginx("auth-tls-match-cn", unanchoredPattern),
     errorPage: given.nginx("auth-tls-error-page", values.matching(/^https?:\/\/[!-~]+$/, "a URL")),
     isPassedOn: given.nginx("auth-tls-pass-certificate-to-upstream", values.flag),
   };
 }
 
-export function readLimits(given: AnnotationReader): RequestLimits | undefined {
+export function readRateLimits(given: AnnotationReader): RequestLimits | undefined {
   const counts = ["rps", "rpm", "connections"].map((name) => given.nginx(`limit-${name}`, values.count) ?? 0);
   const [perSecond = 0, perMinute = 0, runningMax = 0] = counts;
   const multiplier = given.nginx("limit-burst-multiplier", values.numberFrom(1, 1_000_000)) ?? 5;

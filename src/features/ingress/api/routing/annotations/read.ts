@@ -3,21 +3,21 @@ import type { KubeObject } from "#api/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import type { AnnotationVerdict } from "../../kinds/route-report.ts";
 import type { Canary, RouteFilters } from "../route.ts";
-import { classNameOf } from "../settings.ts";
-import { readAccess, readBodyLimit, readClientCertificates, readCors, readLimits } from "./protections.ts";
+import { ingressClassNameOf } from "../settings.ts";
+import { readAccessPolicy, readBodyLimit, readClientCertificates, readCors, readRateLimits } from "./protections.ts";
 import { AnnotationReader } from "./reader.ts";
 import { nginxPrefix, routeAnnotations } from "./tables.ts";
 import * as traffic from "./traffic.ts";
 import * as values from "./values.ts";
 
-export interface Annotations {
+export interface ParsedAnnotations {
   readonly filters: RouteFilters;
   readonly verdicts: readonly AnnotationVerdict[];
   /** True if any annotation was refused, so the object's routes return 503. */
   readonly isRefused: boolean;
 }
 
-export interface IngressAnnotations extends Annotations {
+export interface IngressAnnotations extends ParsedAnnotations {
   /** True if the Ingress has an ingress-nginx annotation, or a class name that contains `nginx`. */
   readonly isForNginx: boolean;
   /** True if the Ingress paths are regular expressions. */
@@ -32,16 +32,16 @@ export interface IngressAnnotations extends Annotations {
 }
 
 /** Cached per object, because planning runs often and most objects do not change between runs. */
-const known = new WeakMap<KubeObject, Annotations>();
+const known = new WeakMap<KubeObject, ParsedAnnotations>();
 
-function once<T extends Annotations>(object: KubeObject, read: (given: AnnotationReader) => T): T {
+function once<T extends ParsedAnnotations>(object: KubeObject, read: (given: AnnotationReader) => T): T {
   if (!known.has(object)) known.set(object, read(new AnnotationReader(object.metadata, routeAnnotations)));
   return known.get(object) as T;
 }
 
 export const annotationsOfIngress = (ingress: Ingress): IngressAnnotations =>
   once(ingress, (given) => {
-    const hasNginxClass = classNameOf(ingress)?.includes("nginx") ?? false;
+    const hasNginxClass = ingressClassNameOf(ingress)?.includes("nginx") ?? false;
     const isForNginx =
       hasNginxClass || Object.keys(ingress.metadata.annotations ?? {}).some((name) => name.startsWith(nginxPrefix));
     const common = readCommonFilters(given);
@@ -78,7 +78,7 @@ export const annotationsOfIngress = (ingress: Ingress): IngressAnnotations =>
     return { ...settings, ...judged(filters, given.verdicts()) };
   });
 
-export const annotationsOfRoute = (route: KubeObject): Annotations =>
+export const annotationsOfRoute = (route: KubeObject): ParsedAnnotations =>
   once(route, (given) => {
     const filters = readCommonFilters(given);
     return judged(filters, given.verdicts("it is supported only on an Ingress, or it needs another annotation"));
@@ -87,21 +87,21 @@ export const annotationsOfRoute = (route: KubeObject): Annotations =>
 /** Filters that Gateway routes also read from annotations, because the Gateway API has no fields for them. */
 const readCommonFilters = (given: AnnotationReader): RouteFilters => ({
   bodyBytesMax: readBodyLimit(given),
-  limits: readLimits(given),
-  access: readAccess(given),
+  limits: readRateLimits(given),
+  access: readAccessPolicy(given),
   hsts: given.own("hsts", values.hsts),
   compresses: given.own("compression", values.flag),
 });
 
 /** Returns true if the filters must inspect HTTP requests, which TLS passthrough hides. */
-export const needsRequests = ({ access, clientCertificates, bodyBytesMax, redirect }: RouteFilters): boolean =>
+export const needsHttpInspection = ({ access, clientCertificates, bodyBytesMax, redirect }: RouteFilters): boolean =>
   [access?.basicAuth, access?.forwardAuth, clientCertificates, bodyBytesMax, redirect].some(
     (each) => each !== undefined,
   );
 
 function readPassthrough(given: AnnotationReader, filters: RouteFilters): boolean {
   const isOn = given.nginx("ssl-passthrough", values.flag) ?? false;
-  if (isOn && needsRequests(filters)) {
+  if (isOn && needsHttpInspection(filters)) {
     const why =
       "the proxy does not see the requests, so it cannot redirect them or check passwords, certificates or sizes";
     given.reject(`${nginxPrefix}ssl-passthrough`, why);
@@ -109,7 +109,7 @@ function readPassthrough(given: AnnotationReader, filters: RouteFilters): boolea
   return isOn;
 }
 
-const judged = (filters: RouteFilters, verdicts: readonly AnnotationVerdict[]): Annotations => ({
+const judged = (filters: RouteFilters, verdicts: readonly AnnotationVerdict[]): ParsedAnnotations => ({
   filters,
   verdicts,
   isRefused: verdicts.some(({ outcome }) => outcome === "refused"),

@@ -6,7 +6,7 @@ import {
   type AnnotationGroup,
   type AnnotationTables,
   nginxPrefix,
-  ownPrefix,
+  kubunAnnotationPrefix,
   securityKeywords,
   proxyPrefix,
 } from "./tables.ts";
@@ -39,7 +39,7 @@ export class AnnotationReader {
   }
 
   own<T>(name: string, type: ValueType<T>): T | undefined {
-    return this.read(ownPrefix + name, type);
+    return this.read(kubunAnnotationPrefix + name, type);
   }
 
   nginx<T>(name: string, type: ValueType<T>): T | undefined {

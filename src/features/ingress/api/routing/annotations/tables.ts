@@ -20,7 +20,7 @@ export interface AnnotationGroup {
 /** Keyed by annotation prefix. */
 export type AnnotationTables = Readonly<Record<string, readonly AnnotationGroup[]>>;
 
-export const ownPrefix = "kubun.dev/";
+export const kubunAnnotationPrefix = "kubun.dev/";
 export const nginxPrefix = "nginx.ingress.kubernetes.io/";
 export const traefikPrefix = "traefik.ingress.kubernetes.io/";
 
@@ -158,7 +158,11 @@ const forAllRoutes = [honored("hsts compression")];
 /** Annotations on Ingresses and Gateway routes. */
 export const routeAnnotations: AnnotationTables = {
   [nginxPrefix]: nginx,
-  [ownPrefix]: [protecting("max-body-size ssl-redirect rewrite-prefix"), honored("timeout"), ...forAllRoutes],
+  [kubunAnnotationPrefix]: [
+    protecting("max-body-size ssl-redirect rewrite-prefix"),
+    honored("timeout"),
+    ...forAllRoutes,
+  ],
   [traefikPrefix]: [
     protecting("router.entrypoints router.tls service.serversscheme"),
     refused(
@@ -171,7 +175,7 @@ export const routeAnnotations: AnnotationTables = {
 
 /** Annotations on the IngressClass `kubun`. */
 export const classAnnotations: AnnotationTables = {
-  [ownPrefix]: [
+  [kubunAnnotationPrefix]: [
     protecting("class-aliases trusted-proxies proxy-protocol-from yield-ports-to gateway-ports hsts compression"),
     honored("acme-email acme-server acme-thumbprint acme-tls-challenge"),
   ],

@@ -1,7 +1,14 @@
 /** Parses the annotations that control routing, rewrites, affinity, timeouts and backend protocols. Pure. */
-import type { BackendTls, Canary, CookieAffinity, ResponseReplacements, RouteFilters, Timeouts } from "../route.ts";
-import { parseTemplate, type Template } from "../template.ts";
-import { partPattern } from "./protections.ts";
+import type {
+  BackendTls,
+  Canary,
+  CookieAffinity,
+  ResponseReplacements,
+  RouteFilters,
+  RouteTimeouts,
+} from "../route.ts";
+import { parseTemplate, type NginxTemplate } from "../template.ts";
+import { unanchoredPattern } from "./protections.ts";
 import type { AnnotationReader } from "./reader.ts";
 import { nginxPrefix, traefikPrefix } from "./tables.ts";
 import * as values from "./values.ts";
@@ -76,7 +83,7 @@ export function readAffinity(given: AnnotationReader): CookieAffinity | undefine
 /** The kernel gives up on a connection attempt after about this long. */
 const connectMsMax = 75_000;
 
-export function readTimeouts(given: AnnotationReader): Timeouts | undefined {
+export function readTimeouts(given: AnnotationReader): RouteTimeouts | undefined {
   const [connectMs, readIdleMs, sendIdleMs] = ["connect", "read", "send"].map((name) =>
     given.nginx(`proxy-${name}-timeout`, values.seconds),
   );
@@ -87,7 +94,7 @@ export function readTimeouts(given: AnnotationReader): Timeouts | undefined {
 
 const literal = values.matching(/^[^\s$~][^\s$]*$/, "a literal string without variables or regular expressions");
 const replacement = values.templateLike(/^\S+$/, "a string without spaces");
-const pair: values.ValueType<readonly [string, Template] | "off"> = {
+const pair: values.ValueType<readonly [string, NginxTemplate] | "off"> = {
   expected: "off, or a string and its replacement separated by a space",
   parse(text) {
     if (text === "off") return text;
@@ -107,7 +114,7 @@ export function readReplacements(given: AnnotationReader): ResponseReplacements 
   return location || cookieDomain || cookiePath ? { location, cookieDomain, cookiePath } : undefined;
 }
 
-export const readHashKey = (given: AnnotationReader): Template | undefined =>
+export const readHashKey = (given: AnnotationReader): NginxTemplate | undefined =>
   given.nginx("upstream-hash-by", { expected: replacement.expected, parse: parseTemplate });
 
 export interface BackendProtocol {
@@ -156,7 +163,7 @@ export function readCanary(given: AnnotationReader): Omit<Canary, "backend"> | u
       : {
           name,
           value: given.nginx("canary-by-header-value", values.text) || undefined,
-          pattern: given.nginx("canary-by-header-pattern", partPattern),
+          pattern: given.nginx("canary-by-header-pattern", unanchoredPattern),
         };
   const cookie = given.nginx("canary-by-cookie", values.token);
   const weight = given.nginx("canary-weight", values.count) ?? 0;

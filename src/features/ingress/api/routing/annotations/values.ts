@@ -1,7 +1,7 @@
 /** Parsers for annotation values. Pure. */
 import { quantityValue, tryParseQuantity } from "#api/index.ts";
-import { type Cidr, hostCidr, isIp, networkOf, parseCidr, parseDuration } from "#lib/base/index.ts";
-import { parseTemplate, type Template } from "../template.ts";
+import { type Cidr, hostCidr, isIp, maskedCidr, parseCidr, parseDuration } from "#lib/base/index.ts";
+import { parseTemplate, type NginxTemplate } from "../template.ts";
 
 export interface ValueType<T> {
   /** Completes the sentence "its value must be …". */
@@ -58,7 +58,7 @@ export const networks = listOf<Cidr>({
   expected: "an IP address or a CIDR such as 192.0.2.0/24",
   parse(given) {
     const cidr = parseCidr(isIp(given) ? hostCidr(given) : given);
-    return cidr && networkOf(cidr);
+    return cidr && maskedCidr(cidr);
   },
 });
 
@@ -93,7 +93,7 @@ export const nginxSize: ValueType<number> = {
 };
 
 /** Parses a value that matches `pattern` and may contain nginx variables. */
-export const templateLike = (pattern: RegExp, expected: string): ValueType<Template> => ({
+export const templateLike = (pattern: RegExp, expected: string): ValueType<NginxTemplate> => ({
   expected: `${expected}, using only the variables listed in docs/guides/ingress.md`,
   parse: (given) => (pattern.test(given) ? parseTemplate(given) : undefined),
 });

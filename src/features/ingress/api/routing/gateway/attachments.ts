@@ -3,24 +3,24 @@ import { keyOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { GatewayRoute, ParentReference } from "../../kinds/gateway-api.ts";
 import type { HostUse } from "../hosts.ts";
-import { areIdentical, Lookups } from "../reuse.ts";
+import { areIdentical, RecordedLookups } from "../reuse.ts";
 import type { Route } from "../route.ts";
 import { type GatewayFacts, type PlannedCondition, plannedCondition, type RouteKindName } from "./facts.ts";
 import { ForeignPolicies } from "./foreign-policies.ts";
-import { claimantsOf, gatewayKeyOf, hostsOf, hostUsesOfRoute, isNamed } from "./host-uses.ts";
-import { admitsNamespace, type JudgedListener } from "./listeners.ts";
-import { type JudgedRules, judgeRules, refusedRules, type RuleRoute } from "./rules.ts";
-import { Unsupported } from "./unsupported.ts";
+import { hostClaimantsOf, gatewayKeyOf, intersectHostnames, hostUsesOfRoute, matchesParentRef } from "./host-uses.ts";
+import { admitsNamespace, type ValidatedListener } from "./listeners.ts";
+import { type CompiledRouteRules, compileRouteRules, failClosedRules, type RuleRoute } from "./rules.ts";
+import { UnsupportedRouteError } from "./unsupported.ts";
 
 export interface AttachedRoute {
   readonly kind: RouteKindName;
   readonly route: GatewayRoute;
   readonly uses: readonly HostUse[];
   /** Only the parents that kubun serves. */
-  readonly parents: readonly Attachment[];
+  readonly parents: readonly RouteAttachment[];
 }
 
-export interface Attachment {
+export interface RouteAttachment {
   readonly parentRef: ParentReference;
   /** The Gateway's `namespace/name`. */
   readonly gatewayKey: string;
@@ -33,14 +33,14 @@ export interface Attachment {
 
 export interface AttachedHost {
   readonly host: string;
-  /** See `claimantsOf`. The routes belong to the first claimant. */
+  /** See `hostClaimantsOf`. The routes belong to the first claimant. */
   readonly claimants: readonly [string, ...string[]];
   /** Routes with the same `matchKey` match the same requests. */
   readonly rules: readonly { readonly route: Route; readonly matchKey: string }[];
 }
 
 /** The listeners of each served Gateway, by the Gateway's `namespace/name`. */
-type Listeners = ReadonlyMap<string, readonly JudgedListener[]>;
+type Listeners = ReadonlyMap<string, readonly ValidatedListener[]>;
 
 interface Context {
   readonly facts: GatewayFacts;
@@ -51,7 +51,10 @@ interface Context {
 /** Remembers each route's attachments until the route, its Services or something that affects all routes changes. */
 export class AttachmentCache {
   #inputs: readonly unknown[] = [];
-  #entries = new WeakMap<GatewayRoute, { attached: AttachedRoute; services: Lookups<string, Service | undefined> }>();
+  #entries = new WeakMap<
+    GatewayRoute,
+    { attached: AttachedRoute; services: RecordedLookups<string, Service | undefined> }
+  >();
 
   attachAll(
     routes: readonly Pick<AttachedRoute, "kind" | "route">[],
@@ -67,7 +70,7 @@ export class AttachmentCache {
     return routes.map(({ kind, route }) => {
       const known = this.#entries.get(route);
       if (known?.services.holdFor(findService)) return known.attached;
-      const services = new Lookups<string, Service | undefined>();
+      const services = new RecordedLookups<string, Service | undefined>();
       const recording = { ...facts, services: { get: services.record(findService) } };
       const attached = attachRoute(kind, route, { facts: recording, listeners, foreignPolicies });
       this.#entries.set(route, { attached, services });
@@ -86,22 +89,22 @@ const describe = (listeners: Listeners): string =>
   );
 
 function attachRoute(kind: RouteKindName, route: GatewayRoute, context: Context): AttachedRoute {
-  const subject = { kind, route, rules: judgeRules(kind, route, context.facts) };
+  const subject = { kind, route, rules: compileRouteRules(kind, route, context.facts) };
   const parents = (route.spec.parentRefs ?? []).flatMap((parentRef) => attach(subject, parentRef, context) ?? []);
   return { kind, route, parents, uses: hostUsesOfRoute(route, context.facts) };
 }
 
 interface Subject extends Pick<AttachedRoute, "kind" | "route"> {
-  readonly rules: JudgedRules;
+  readonly rules: CompiledRouteRules;
 }
 
 /** Returns undefined if kubun does not serve the parent. */
-function attach(subject: Subject, parentRef: ParentReference, context: Context): Attachment | undefined {
+function attach(subject: Subject, parentRef: ParentReference, context: Context): RouteAttachment | undefined {
   const { kind, route, rules } = subject;
   const gatewayKey = gatewayKeyOf(route, parentRef) ?? "";
   const all = context.listeners.get(gatewayKey);
   if (all === undefined) return undefined;
-  const result = (accepted: PlannedCondition, listeners: Attachment["listeners"]): Attachment => ({
+  const result = (accepted: PlannedCondition, listeners: RouteAttachment["listeners"]): RouteAttachment => ({
     parentRef,
     gatewayKey,
     plannedConditions: [accepted, rules.resolved],
@@ -109,11 +112,12 @@ function attach(subject: Subject, parentRef: ParentReference, context: Context):
     listeners,
   });
   const refuse = (reason: string, message: string) => result(plannedCondition("Accepted", false, reason, message), []);
-  const named = all.filter(({ listener }) => isNamed(listener, parentRef));
+  const named = all.filter(({ listener }) => matchesParentRef(listener, parentRef));
   if (named.length === 0) return refuse("NoMatchingParent", "the Gateway has no such listener");
   const allowed = named.filter((each) => each.isAccepted && isAllowed(each, kind, route, context.facts));
   if (allowed.length === 0) return refuse("NotAllowedByListeners", "the Gateway does not allow this route");
-  const hostsAt = ({ listener }: JudgedListener) => hostsOf(listener.hostname, route.spec.hostnames ?? []);
+  const hostsAt = ({ listener }: ValidatedListener) =>
+    intersectHostnames(listener.hostname, route.spec.hostnames ?? []);
   const fitting = allowed.filter((each) => hostsAt(each).length > 0);
   if (fitting.length === 0) return refuse("NoMatchingListenerHostname", "no listener matches any of the hostnames");
   const served = fitting.map((at) => ({ at, rules: unlessProtected(at, subject, context.foreignPolicies) }));
@@ -126,25 +130,30 @@ function attach(subject: Subject, parentRef: ParentReference, context: Context):
   );
 }
 
-const isAllowed = (at: JudgedListener, kind: string, { metadata }: GatewayRoute, facts: GatewayFacts): boolean =>
+const isAllowed = (at: ValidatedListener, kind: string, { metadata }: GatewayRoute, facts: GatewayFacts): boolean =>
   at.kinds.some((each) => each.kind === kind) && admitsNamespace(at, metadata.namespace ?? "", facts.namespaces);
 
 function unlessProtected(
-  { gateway, listener }: JudgedListener,
+  { gateway, listener }: ValidatedListener,
   { kind, route, rules }: Subject,
   policies: ForeignPolicies,
-): JudgedRules {
+): CompiledRouteRules {
   const policy =
     policies.find({ kind, object: route }) ??
     policies.find({ kind: "Gateway", object: gateway, sectionName: listener.name });
   if (policy === undefined) return rules;
   const why = `the ${policy}, so the route returns 503; replace the policy with kubun's access control annotations, or use a Gateway of the policy's product`;
-  return { ...rules, ...refusedRules(kind, route, new Unsupported("UnsupportedValue", why)) };
+  return { ...rules, ...failClosedRules(kind, route, new UnsupportedRouteError("UnsupportedValue", why)) };
 }
 
-function attachHost(at: JudgedListener, host: string, object: GatewayRoute, rules: readonly RuleRoute[]): AttachedHost {
+function attachHost(
+  at: ValidatedListener,
+  host: string,
+  object: GatewayRoute,
+  rules: readonly RuleRoute[],
+): AttachedHost {
   const { gateway, listener, clientCertificates } = at;
-  const claimants = claimantsOf(host, at, object);
+  const claimants = hostClaimantsOf(host, at, object);
   // In the Gateway API, a wildcard covers any number of labels.
   const common = { host: host.startsWith("*") ? `*${host}` : host, namespace: claimants[0], needsTls: false };
   return {

@@ -12,7 +12,7 @@ import type {
   ObjectReference,
   ReferenceGrant,
 } from "../../kinds/gateway-api.ts";
-import { automaticSuffix } from "../certificates.ts";
+import { autoTlsSecretSuffix } from "../certificates.ts";
 import { nameOfReference } from "../references.ts";
 import type { DataReference } from "../route.ts";
 import type { ForeignPolicy } from "./foreign-policies.ts";
@@ -51,7 +51,7 @@ export interface GatewayFacts extends GatewayObjects {
 
 export type RouteKindName = "HTTPRoute" | "GRPCRoute" | "TLSRoute";
 
-export function routesOf(objects: Pick<GatewayObjects, "httpRoutes" | "grpcRoutes" | "tlsRoutes">) {
+export function gatewayRoutesOf(objects: Pick<GatewayObjects, "httpRoutes" | "grpcRoutes" | "tlsRoutes">) {
   const of = (kind: RouteKindName, routes: Objects<GatewayRoute>) =>
     [...routes.list()].map((route) => ({ kind, route }));
   return [
@@ -62,13 +62,13 @@ export function routesOf(objects: Pick<GatewayObjects, "httpRoutes" | "grpcRoute
 }
 
 /** `spec.controllerName` of the GatewayClasses that kubun serves. */
-export const gatewayController = "kubun.dev/gateway";
+export const gatewayControllerName = "kubun.dev/gateway";
 
 export const isServedGateway = ({ spec }: Gateway, classes: Pick<Objects<GatewayClass>, "get">): boolean =>
-  classes.get(spec.gatewayClassName)?.spec.controllerName === gatewayController;
+  classes.get(spec.gatewayClassName)?.spec.controllerName === gatewayControllerName;
 
 /** Returns true if the reference stays within a namespace or a ReferenceGrant allows it. */
-export function isGranted(
+export function isReferenceGranted(
   grants: Pick<Objects<ReferenceGrant>, "list">,
   from: { readonly group: string; readonly kind: string; readonly namespace: string },
   to: ObjectReference & { readonly namespace: string },
@@ -103,11 +103,14 @@ export const plannedCondition = (type: string, isTrue: boolean, reason: string, 
 });
 
 /** Returns true for condition types that are present only while something is wrong. */
-export const isPresentOnlyIfTrue = (type: string): boolean =>
+export const isNegativePolarity = (type: string): boolean =>
   type === "InsecureFrontendValidationMode" || type.startsWith("kubun.dev/");
 
-export const isProblem = ({ type, status }: Pick<PlannedCondition, "type"> & { readonly status: string }): boolean =>
-  (status === "True") === (type === "Conflicted" || isPresentOnlyIfTrue(type));
+export const isProblemCondition = ({
+  type,
+  status,
+}: Pick<PlannedCondition, "type"> & { readonly status: string }): boolean =>
+  (status === "True") === (type === "Conflicted" || isNegativePolarity(type));
 
 /** Returns true if the cluster issues certificates for the hosts of the listener's routes. */
 export const hasAutomaticCertificates = ({ protocol, tls }: GatewayListener): boolean =>
@@ -157,14 +160,14 @@ export const referencesOfPolicy = ({
  * Returns true if the Gateway references the Secret or ConfigMap and is permitted to. The proxies may then read that
  * object.
  */
-export function isReferenceOf(
+export function isReferencedByGateway(
   gateway: Gateway,
   grants: Pick<Objects<ReferenceGrant>, "list">,
   to: Omit<DataReference, "use">,
 ): boolean {
   const { namespace = "" } = gateway.metadata;
-  const isAutomatic = to.kind === "Secret" && to.namespace === namespace && to.name.endsWith(automaticSuffix);
+  const isAutomatic = to.kind === "Secret" && to.namespace === namespace && to.name.endsWith(autoTlsSecretSuffix);
   if (isAutomatic && gateway.spec.listeners.some(hasAutomaticCertificates)) return true;
   const isNamed = referencesOfGateway(gateway).some((each) => nameOfReference(each) === nameOfReference(to));
-  return isNamed && isGranted(grants, { group: gatewayGroup, kind: "Gateway", namespace }, to);
+  return isNamed && isReferenceGranted(grants, { group: gatewayGroup, kind: "Gateway", namespace }, to);
 }

@@ -15,11 +15,17 @@ import type {
   ReferenceGrant,
 } from "../../kinds/gateway-api.ts";
 import type { HostClaim } from "../../kinds/host-claim.ts";
-import { TooMuchWorkError } from "../pattern.ts";
+import { MatchBudgetError } from "../pattern.ts";
 import { IncrementalPlanner, planRouting } from "../plan.ts";
 import { RouteTable } from "../table.ts";
-import { type PlannedCondition, gatewayController, type GatewayFacts, isProblem, isReferenceOf } from "./facts.ts";
-import { ownService } from "./own-address.ts";
+import {
+  type PlannedCondition,
+  gatewayControllerName,
+  type GatewayFacts,
+  isProblemCondition,
+  isReferencedByGateway,
+} from "./facts.ts";
+import { newGatewayService } from "./own-address.ts";
 import type { GatewayPlan } from "./plan.ts";
 
 const metadata = (key: string, created = "2026-01-01T00:00:00Z") => {
@@ -54,7 +60,7 @@ const plan = (objects: Objects, more: Partial<GatewayFacts> = {}): GatewayPlan =
 
 function factsOf({ gateways, httpRoutes = [], grants = [] }: Objects, more: Partial<GatewayFacts> = {}): GatewayFacts {
   const classes: GatewayClass[] = [
-    { metadata: { name: "kubun" }, spec: { controllerName: gatewayController } },
+    { metadata: { name: "kubun" }, spec: { controllerName: gatewayControllerName } },
     { metadata: { name: "other" }, spec: { controllerName: "example.com/other" } },
   ];
   return {
@@ -77,7 +83,7 @@ function factsOf({ gateways, httpRoutes = [], grants = [] }: Objects, more: Part
 
 /** Formats the abnormal conditions as `Accepted=False:Reason`. */
 const brief = (plannedConditions: readonly PlannedCondition[]): readonly string[] =>
-  plannedConditions.filter(isProblem).map(({ type, status, reason }) => `${type}=${status}:${reason}`);
+  plannedConditions.filter(isProblemCondition).map(({ type, status, reason }) => `${type}=${status}:${reason}`);
 const ofRoute = (found: GatewayPlan, index = 0) =>
   found.routes[index]!.parents.map(({ plannedConditions }) => brief(plannedConditions));
 
@@ -241,7 +247,7 @@ describe("rules", () => {
   test("no regular expression can stall other requests", () => {
     const find = finder(withRules({ ...weighted(1), matches: [{ path: expression("/(a+)+(a|b){100}") }] }));
     expect(find(`/${"a".repeat(200)}!`)).toBeUndefined();
-    expect(() => find(`/${"a".repeat(30_000)}`)).toThrow(TooMuchWorkError);
+    expect(() => find(`/${"a".repeat(30_000)}`)).toThrow(MatchBudgetError);
     const many = Array.from({ length: 20 }, () => "a{400}");
     for (const values of [["a)|(b"], ["(a{100}){100}"], ["(?=a)"], many]) {
       const found = withRules({ matches: values.map((value) => ({ path: expression(value) })) });
@@ -359,7 +365,7 @@ test("Gateways with addresses of their own share no port", () => {
     return { ...rest, metadata: { ...known, uid: key } };
   });
   const services = gateways.map((each, index): Service => {
-    const wanted = ownService(each, undefined);
+    const wanted = newGatewayService(each, undefined);
     const ports = wanted.spec!.ports!.map((port) => ({ ...port, nodePort: 30_000 + 1_000 * index + port.port }));
     return { ...wanted, spec: { ...wanted.spec, ports } };
   });
@@ -391,7 +397,7 @@ describe("an HTTPS listener without certificateRefs", () => {
     expect([ofRoute(found, 0), ofRoute(found, 1)]).toEqual([[[]], [["kubun.dev/CertificateMissing=True:NoHostnames"]]]);
     const mayRead = (key: string, listener = https) => {
       const [namespace = "", name = ""] = key.split("/");
-      return isReferenceOf(gateway("a/g", listener), collection(), { kind: "Secret", namespace, name });
+      return isReferencedByGateway(gateway("a/g", listener), collection(), { kind: "Secret", namespace, name });
     };
     expect(["a/a.test-kubun-tls", "a/password", "b/a.test-kubun-tls"].map((key) => mayRead(key))).toEqual([
       true,
@@ -403,7 +409,7 @@ describe("an HTTPS listener without certificateRefs", () => {
 
   test("gets no certificate for another namespace's host, even with a dedicated address", () => {
     const thief = { ...gateway("b/g", https), metadata: { ...metadata("b/g"), uid: "b" } };
-    const wanted = ownService(thief, undefined);
+    const wanted = newGatewayService(thief, undefined);
     const services = collection({ ...wanted, spec: { ...wanted.spec, ports: [{ port: 443, nodePort: 30_443 }] } });
     const httpRoutes = ["a/r", "b/r"].map((key) => route(key, { hostnames: ["a.test"] }));
     const found = plan({ gateways: [gateway("a/g", https), thief], httpRoutes }, { services });
@@ -450,9 +456,9 @@ describe("a security policy of another product", () => {
 test("a Gateway's Service asks for the address in the Gateway's Cilium annotation, and stops with it", () => {
   const plain = gateway("a/g");
   const annotations = { "lbipam.cilium.io/ips": "192.0.2.7" };
-  const fixed = ownService({ ...plain, spec: { ...plain.spec, infrastructure: { annotations } } }, undefined);
+  const fixed = newGatewayService({ ...plain, spec: { ...plain.spec, infrastructure: { annotations } } }, undefined);
   expect(fixed.metadata.annotations).toEqual(annotations);
-  expect(ownService(plain, fixed).metadata.annotations).toEqual({});
+  expect(newGatewayService(plain, fixed).metadata.annotations).toEqual({});
 });
 
 describe("the incremental planner", () => {

@@ -2,7 +2,7 @@
 import { gatewayGroup } from "#api/kubun/index.ts";
 import type { Gateway, GatewayListener, GatewayRoute, ParentReference } from "../../kinds/gateway-api.ts";
 import type { HostUse } from "../hosts.ts";
-import { type GatewayObjects, isServedGateway, routesOf } from "./facts.ts";
+import { type GatewayObjects, isServedGateway, gatewayRoutesOf } from "./facts.ts";
 import { admitsNamespace } from "./listeners.ts";
 
 export type HostUseFacts = Pick<GatewayObjects, "classes" | "gateways" | "httpRoutes" | "grpcRoutes" | "tlsRoutes"> & {
@@ -10,7 +10,7 @@ export type HostUseFacts = Pick<GatewayObjects, "classes" | "gateways" | "httpRo
 };
 
 export const hostUsesOfRoutes = (facts: HostUseFacts): readonly HostUse[] =>
-  routesOf(facts).flatMap(({ route }) => hostUsesOfRoute(route, facts));
+  gatewayRoutesOf(facts).flatMap(({ route }) => hostUsesOfRoute(route, facts));
 
 /** A route that its Gateway does not allow claims no hosts, because any namespace can create such a route. */
 export function hostUsesOfRoute(route: GatewayRoute, facts: HostUseFacts): readonly HostUse[] {
@@ -20,13 +20,14 @@ export function hostUsesOfRoute(route: GatewayRoute, facts: HostUseFacts): reado
     const { namespace = "", creationTimestamp: since = "" } = route.metadata;
     return gateway.spec.listeners
       .filter(
-        (listener) => isNamed(listener, parent) && admitsNamespace({ gateway, listener }, namespace, facts.namespaces),
+        (listener) =>
+          matchesParentRef(listener, parent) && admitsNamespace({ gateway, listener }, namespace, facts.namespaces),
       )
       .flatMap((listener) =>
-        hostsOf(listener.hostname, route.spec.hostnames ?? []).map((host) => ({
+        intersectHostnames(listener.hostname, route.spec.hostnames ?? []).map((host) => ({
           host,
           since,
-          namespace: claimantsOf(host, { gateway, listener }, route)[0],
+          namespace: hostClaimantsOf(host, { gateway, listener }, route)[0],
         })),
       );
   });
@@ -36,7 +37,7 @@ export function hostUsesOfRoute(route: GatewayRoute, facts: HostUseFacts): reado
  * Returns the namespaces on whose behalf a route can serve a host, in order of preference. If the listener specifies
  * the host, all routes that the listener allows share that host, as the Gateway API intends.
  */
-export function claimantsOf(
+export function hostClaimantsOf(
   host: string,
   { gateway, listener }: { readonly gateway: Gateway; readonly listener: GatewayListener },
   { metadata: { namespace = "" } }: GatewayRoute,
@@ -50,11 +51,11 @@ export function gatewayKeyOf({ metadata }: GatewayRoute, parent: ParentReference
   return group === gatewayGroup && kind === "Gateway" ? `${namespace}/${name}` : undefined;
 }
 
-export const isNamed = (listener: GatewayListener, { sectionName, port }: ParentReference): boolean =>
+export const matchesParentRef = (listener: GatewayListener, { sectionName, port }: ParentReference): boolean =>
   (sectionName === undefined || sectionName === listener.name) && (port === undefined || port === listener.port);
 
 /** Returns the intersection of the listener's hostname and the route's hostnames. */
-export function hostsOf(listener = "", hostnames: readonly string[]): readonly string[] {
+export function intersectHostnames(listener = "", hostnames: readonly string[]): readonly string[] {
   if (hostnames.length === 0) return [listener];
   return hostnames.flatMap((host) => {
     if (listener === "" || listener === host || isBelow(host, listener)) return [host];

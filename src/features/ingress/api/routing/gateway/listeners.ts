@@ -5,9 +5,15 @@ import { lookupTable } from "#lib/base/index.ts";
 import type { Gateway, GatewayListener, RouteKind } from "../../kinds/gateway-api.ts";
 import { nameOfReference } from "../references.ts";
 import type { ClientCertificates, DataReference, RouteCertificate } from "../route.ts";
-import { caReferenceOf, type PlannedCondition, plannedCondition, type GatewayFacts, isGranted } from "./facts.ts";
+import {
+  caReferenceOf,
+  type PlannedCondition,
+  plannedCondition,
+  type GatewayFacts,
+  isReferenceGranted,
+} from "./facts.ts";
 
-export interface JudgedListener {
+export interface ValidatedListener {
   readonly gateway: Gateway;
   readonly listener: GatewayListener;
   readonly kinds: readonly RouteKind[];
@@ -29,21 +35,21 @@ const routeKindsOf = lookupTable<readonly string[]>({
 const protocols: ReadonlySet<string> = new Set(Object.keys(routeKindsOf));
 
 /** Returns what a listener's port is used for: `HTTP`, or `HTTPS` for anything that starts with a TLS handshake. */
-export const portUseOf = ({ protocol }: GatewayListener): string => (protocol === "TLS" ? "HTTPS" : protocol);
+export const portProtocolOf = ({ protocol }: GatewayListener): string => (protocol === "TLS" ? "HTTPS" : protocol);
 
 /** `userOfPort` returns what else uses a port on the nodes. */
-export function judgeListeners(
+export function validateGatewayListeners(
   gateway: Gateway,
   facts: GatewayFacts,
   userOfPort: (port: number) => string | undefined,
-): readonly JudgedListener[] {
+): readonly ValidatedListener[] {
   const { listeners } = gateway.spec;
   return listeners.map((listener) => {
     const { port } = listener;
     const unsupported = unsupportedOf(listener);
     const others = listeners.filter((each) => each !== listener && each.port === port && !unsupportedOf(each));
-    const use = portUseOf(listener);
-    const used = others.map(portUseOf).find((each) => each !== use) ?? userOfPort(port) ?? use;
+    const use = portProtocolOf(listener);
+    const used = others.map(portProtocolOf).find((each) => each !== use) ?? userOfPort(port) ?? use;
     const conflict = unsupported ? undefined : conflictOf(listener, used, others);
     const { kinds, problem } = kindsOf(listener, unsupported === undefined);
     const { certificates, problem: problemOfTls } = certificatesOf(gateway, listener, facts);
@@ -96,7 +102,7 @@ function conflictOf(
   const { hostname = "", port } = listener;
   const message = `the nodes use port ${port} for ${user}`;
   if (!protocols.has(user)) return plannedCondition("Accepted", false, "PortUnavailable", message);
-  if (user !== portUseOf(listener)) return plannedCondition("Conflicted", true, "ProtocolConflict", message);
+  if (user !== portProtocolOf(listener)) return plannedCondition("Conflicted", true, "ProtocolConflict", message);
   if (others.every((each) => (each.hostname ?? "") !== hostname)) return undefined;
   return plannedCondition("Conflicted", true, "HostnameConflict", "another listener has the same port and hostname");
 }
@@ -132,7 +138,7 @@ function certificatesOf(gateway: Gateway, { hostname = "", protocol, tls }: Gate
     if (group !== "" || kind !== "Secret") {
       return none("InvalidCertificateRef", `${kind} ${to.name} is not a Secret`);
     }
-    if (!isGranted(facts.grants, { group: gatewayGroup, kind: "Gateway", namespace }, to)) {
+    if (!isReferenceGranted(facts.grants, { group: gatewayGroup, kind: "Gateway", namespace }, to)) {
       return none("RefNotPermitted", `no ReferenceGrant permits the use of Secret ${key}`);
     }
     const problem = facts.problemOfData({ ...to, kind: "Secret", use: "certificate" });
@@ -169,7 +175,7 @@ function clientCertificatesOf(
     if (authority === undefined) {
       return failed("InvalidCACertificateKind", `${reference.kind} ${reference.name} is not a ConfigMap or Secret`);
     }
-    if (!isGranted(facts.grants, { group: gatewayGroup, kind: "Gateway", namespace }, authority)) {
+    if (!isReferenceGranted(facts.grants, { group: gatewayGroup, kind: "Gateway", namespace }, authority)) {
       return failed("RefNotPermitted", `no ReferenceGrant permits the use of ${nameOfReference(authority)}`);
     }
     const problem = facts.problemOfData(authority);
@@ -194,7 +200,7 @@ export function backendCertificateOf(
   if (group !== "" || kind !== "Secret")
     return failed("InvalidClientCertificateRef", `${kind} ${name} is not a Secret`);
   const certificate: DataReference = { kind, namespace: reference.namespace ?? namespace, name, use: "certificate" };
-  if (!isGranted(facts.grants, { group: gatewayGroup, kind: "Gateway", namespace }, certificate)) {
+  if (!isReferenceGranted(facts.grants, { group: gatewayGroup, kind: "Gateway", namespace }, certificate)) {
     return failed("RefNotPermitted", `no ReferenceGrant permits the use of ${nameOfReference(certificate)}`);
   }
   const problem = facts.problemOfData(certificate);
@@ -205,7 +211,7 @@ export function backendCertificateOf(
 
 /** Returns true if the listener's `allowedRoutes` includes the namespace. */
 export function admitsNamespace(
-  { gateway, listener }: Pick<JudgedListener, "gateway" | "listener">,
+  { gateway, listener }: Pick<ValidatedListener, "gateway" | "listener">,
   namespace: string,
   namespaces: Pick<GatewayFacts["namespaces"], "get">,
 ): boolean {

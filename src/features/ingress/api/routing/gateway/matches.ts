@@ -1,22 +1,22 @@
 /** Compiles the `matches` of HTTPRoute and GRPCRoute rules. Pure. */
 import { PatternError } from "#api/cel/index.ts";
 import type { GatewayRoute, GrpcRouteRule, HttpRouteRule, NamedValueMatch } from "../../kinds/gateway-api.ts";
-import { type Pattern, patternCompiler } from "../pattern.ts";
+import { type RouteRegex, patternCompiler } from "../pattern.ts";
 import type { PathMatch, Route, ValueMatch } from "../route.ts";
 import type { RouteKindName } from "./facts.ts";
-import { Unsupported } from "./unsupported.ts";
+import { UnsupportedRouteError } from "./unsupported.ts";
 
 type Match = Pick<Route, "path" | "method" | "headers" | "query">;
-type Compile = (text: string) => Pattern;
+type Compile = (text: string) => RouteRegex;
 
 /** Cached per object, because planning runs often and most objects do not change between runs. */
-const known = new WeakMap<GatewayRoute, readonly (readonly Match[])[] | Unsupported>();
+const known = new WeakMap<GatewayRoute, readonly (readonly Match[])[] | UnsupportedRouteError>();
 
 /** Returns the matches of each rule. Throws Unsupported. */
-export function matchesOf(kind: RouteKindName, object: GatewayRoute): readonly (readonly Match[])[] {
+export function routeMatchesOf(kind: RouteKindName, object: GatewayRoute): readonly (readonly Match[])[] {
   const result = known.get(object) ?? tryMatchesOf(kind, object);
   known.set(object, result);
-  if (result instanceof Unsupported) throw result;
+  if (result instanceof UnsupportedRouteError) throw result;
   return result;
 }
 
@@ -28,7 +28,7 @@ function tryMatchesOf(kind: string, { spec: { rules = [] } }: GatewayRoute) {
     );
   } catch (error) {
     if (error instanceof PatternError) return unsupported(error.message);
-    if (error instanceof Unsupported) return error;
+    if (error instanceof UnsupportedRouteError) return error;
     throw error;
   }
 }
@@ -88,4 +88,4 @@ function valuesOf(matches: readonly NamedValueMatch[] = [], compile: Compile): r
   return found.size === 0 ? undefined : [...found.values()];
 }
 
-const unsupported = (what: string): Unsupported => new Unsupported("UnsupportedValue", what);
+const unsupported = (what: string): UnsupportedRouteError => new UnsupportedRouteError("UnsupportedValue", what);

@@ -4,14 +4,14 @@
  * to the port allocator (decision 0139). Pure.
  */
 import {
-  familiesOf,
+  serviceIpFamiliesOf,
   fnv1a32,
   isControlledBy,
   newControllerRef,
   nodeAddressOf,
   onLoopbackAnnotation,
 } from "#api/index.ts";
-import { foreignRequests } from "#api/kubun/index.ts";
+import { thirdPartyKeys } from "#api/kubun/index.ts";
 import type { Node, Service, ServicePort } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Gateway } from "../../kinds/gateway-api.ts";
@@ -26,7 +26,7 @@ const lengthMax = 63;
  */
 type ServicePurpose = "address" | "ports";
 
-export interface ServiceRequest {
+export interface GatewayServiceRequest {
   readonly purpose: ServicePurpose;
   readonly ports: readonly number[];
 }
@@ -34,39 +34,39 @@ export interface ServiceRequest {
 const namePrefixes: Readonly<Record<ServicePurpose, string>> = { address: "gateway", ports: "listeners" };
 
 /** Service names have a lower length limit than Gateway names, and cannot contain dots. */
-export function ownServiceName({ metadata: { name = "" } }: Gateway, purpose: ServicePurpose): string {
+export function gatewayServiceName({ metadata: { name = "" } }: Gateway, purpose: ServicePurpose): string {
   const prefix = namePrefixes[purpose];
   const full = `${prefix}-${name}`;
   return full.length <= lengthMax && !name.includes(".") ? full : `${prefix}-${fnv1a32(name).toString(16)}`;
 }
 
-export function ownServiceOf(
+export function findGatewayService(
   gateway: Gateway,
   services: { get(key: string): Service | undefined },
   purpose: ServicePurpose = "address",
 ): Service | undefined {
-  const service = services.get(`${gateway.metadata.namespace}/${ownServiceName(gateway, purpose)}`);
+  const service = services.get(`${gateway.metadata.namespace}/${gatewayServiceName(gateway, purpose)}`);
   return service !== undefined && isControlledBy(service, gateway) ? service : undefined;
 }
 
 /** Maps each listener port to the node port that the proxies listen on. */
-export const ownPortsOf = ({ spec }: Service): ReadonlyMap<number, number> =>
+export const gatewayNodePortsOf = ({ spec }: Service): ReadonlyMap<number, number> =>
   new Map((spec?.ports ?? []).flatMap(({ port, nodePort }) => (nodePort ? [[port, nodePort] as const] : [])));
 
 /** Returns true if the load balancer controller has granted the Service this port on the nodes. */
-export const hasPortOfNodes = ({ status }: Service, port: number): boolean =>
+export const hasAllocatedHostPort = ({ status }: Service, port: number): boolean =>
   (status?.loadBalancer?.ingress ?? []).some(({ ports = [] }) =>
     ports.some((each) => each.port === port && each.error === undefined),
   );
 
 /** Builds the Gateway's Service, keeping the values that the API server allocated in `before`. */
-export function ownService(
+export function newGatewayService(
   gateway: Gateway,
   before: Service | undefined,
-  wanted: ServiceRequest = { purpose: "address", ports: gateway.spec.listeners.map(({ port }) => port) },
+  wanted: GatewayServiceRequest = { purpose: "address", ports: gateway.spec.listeners.map(({ port }) => port) },
 ): Service {
   const { namespace = "", name = "" } = gateway.metadata;
-  const serviceName = ownServiceName(gateway, wanted.purpose);
+  const serviceName = gatewayServiceName(gateway, wanted.purpose);
   const ports = [...new Set(wanted.ports)].map((port): ServicePort => {
     const known = before?.spec?.ports?.find((each) => each.port === port);
     return known ?? { name: `p${port}`, protocol: "TCP", port, targetPort: port };
@@ -88,7 +88,7 @@ export function ownService(
   };
 }
 
-const addressAnnotations: readonly string[] = [...foreignRequests.fixedAddress, ...foreignRequests.sharedAddress];
+const addressAnnotations: readonly string[] = [...thirdPartyKeys.fixedAddress, ...thirdPartyKeys.sharedAddress];
 
 /** Returns the annotations with which the Gateway asks MetalLB or Cilium for a particular address. */
 export function addressRequestsOf({ metadata, spec }: Gateway): Readonly<Record<string, string>> {
@@ -104,9 +104,9 @@ function withAddressRequests(annotations: Readonly<Record<string, string>> = {},
 const gatewayKind = { apiVersion: "gateway.networking.k8s.io/v1", kind: "Gateway" };
 
 /** Builds the EndpointSlice that sends the Service's traffic to the proxies on the nodes. */
-export function ownEndpoints(service: Service, nodes: readonly Node[]): EndpointSlice {
+export function gatewayEndpointSlice(service: Service, nodes: readonly Node[]): EndpointSlice {
   const { namespace, name = "" } = service.metadata;
-  const family = familiesOf(service)[0]!;
+  const family = serviceIpFamiliesOf(service)[0]!;
   return {
     metadata: {
       namespace,
@@ -118,7 +118,11 @@ export function ownEndpoints(service: Service, nodes: readonly Node[]): Endpoint
       ownerReferences: [newControllerRef(service, { apiVersion: "v1", kind: "Service" })],
     },
     addressType: family,
-    ports: [...ownPortsOf(service)].map(([port, nodePort]) => ({ name: `p${port}`, protocol: "TCP", port: nodePort })),
+    ports: [...gatewayNodePortsOf(service)].map(([port, nodePort]) => ({
+      name: `p${port}`,
+      protocol: "TCP",
+      port: nodePort,
+    })),
     endpoints: nodes.flatMap((node) => {
       const address = nodeAddressOf(node, "InternalIP", family);
       return address ? [{ addresses: [address], nodeName: node.metadata.name!, conditions: { ready: true } }] : [];

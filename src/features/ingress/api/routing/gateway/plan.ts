@@ -3,10 +3,10 @@ import { keyOf } from "#api/index.ts";
 import type { Gateway, GatewayRoute, ParentReference, RouteKind } from "../../kinds/gateway-api.ts";
 import { byAge } from "../age.ts";
 import { secretForHost } from "../certificates.ts";
-import { conflictMessage, type HostOwners, type HostUse } from "../hosts.ts";
+import { hostConflictMessage, type HostOwners, type HostUse } from "../hosts.ts";
 import { areIdentical } from "../reuse.ts";
 import type { Route, RouteBackend, RouteCertificate } from "../route.ts";
-import type { AttachedHost, AttachedRoute, Attachment, AttachmentCache } from "./attachments.ts";
+import type { AttachedHost, AttachedRoute, RouteAttachment, AttachmentCache } from "./attachments.ts";
 import { BackendTlsPolicies, type PlannedPolicy } from "./backend-tls.ts";
 import {
   type PlannedCondition,
@@ -15,10 +15,10 @@ import {
   hasAutomaticCertificates,
   isServedGateway,
   type RouteKindName,
-  routesOf,
+  gatewayRoutesOf,
 } from "./facts.ts";
-import { backendCertificateOf, type JudgedListener, judgeListeners, portUseOf } from "./listeners.ts";
-import { hasPortOfNodes, ownPortsOf, ownServiceName, ownServiceOf } from "./own-address.ts";
+import { backendCertificateOf, type ValidatedListener, validateGatewayListeners, portProtocolOf } from "./listeners.ts";
+import { hasAllocatedHostPort, gatewayNodePortsOf, gatewayServiceName, findGatewayService } from "./own-address.ts";
 
 export interface GatewayPlan {
   /** Keyed by the port that the nodes listen on. */
@@ -69,7 +69,7 @@ interface OpenPort extends PlannedPort {
   readonly certificates: RouteCertificate[];
 }
 
-interface Listener extends JudgedListener {
+interface Listener extends ValidatedListener {
   /** Undefined if the listener is not programmed, or its Gateway's Service has no node port yet. */
   readonly open: OpenPort | undefined;
   /** True if the listener needs a LoadBalancer Service on the node addresses. */
@@ -99,7 +99,7 @@ export class GatewayPlanner {
     this.#policies = new BackendTlsPolicies(facts);
     this.#gateways = [...facts.gateways.list()].filter((each) => isServedGateway(each, facts.classes)).toSorted(byAge);
     for (const gateway of this.#gateways) this.#addGateway(gateway);
-    const routes = routesOf(facts).toSorted((a, b) => byAge(a.route, b.route));
+    const routes = gatewayRoutesOf(facts).toSorted((a, b) => byAge(a.route, b.route));
     this.#routes = cache.attachAll(routes, facts, this.#listeners);
     this.uses = this.#routes.flatMap(({ uses }) => uses);
   }
@@ -113,30 +113,30 @@ export class GatewayPlanner {
 
   #addGateway(gateway: Gateway): void {
     const facts = this.#facts;
-    const service = ownServiceOf(gateway, facts.services);
-    const ownPorts = service && ownPortsOf(service);
+    const service = findGatewayService(gateway, facts.services);
+    const ownPorts = service && gatewayNodePortsOf(service);
     const userOfPort = (port: number) => (ownPorts ? undefined : (facts.userOfPort(port) ?? this.#protocols.get(port)));
-    const listeners = judgeListeners(gateway, facts, userOfPort).map((judged): Listener => {
+    const listeners = validateGatewayListeners(gateway, facts, userOfPort).map((judged): Listener => {
       const { port } = judged.listener;
       const common = { ...judged, backendCertificate: backendCertificateOf(gateway, facts), attachedRoutes: 0 };
       if (ownPorts) return { ...common, isBalanced: false, open: this.#open(judged, ownPorts.get(port)) };
       if (!facts.isSharedPort(port)) return { ...common, ...this.#openBehindBalancer(judged) };
-      if (judged.isAccepted) this.#protocols.set(port, portUseOf(judged.listener));
+      if (judged.isAccepted) this.#protocols.set(port, portProtocolOf(judged.listener));
       return { ...common, isBalanced: false, open: this.#open(judged, port) };
     });
     this.#listeners.set(keyOf(gateway), listeners);
   }
 
   /** The listener is pending until its Service has been granted the port. */
-  #openBehindBalancer(judged: JudgedListener): Pick<Listener, "isBalanced" | "open" | "plannedConditions"> {
+  #openBehindBalancer(judged: ValidatedListener): Pick<Listener, "isBalanced" | "open" | "plannedConditions"> {
     const { gateway, listener, isAccepted, isProgrammed, plannedConditions } = judged;
-    const service = ownServiceOf(gateway, this.#facts.services, "ports");
-    const open = this.#open(judged, service && ownPortsOf(service).get(listener.port));
-    if (!isProgrammed || (service && hasPortOfNodes(service, listener.port))) {
+    const service = findGatewayService(gateway, this.#facts.services, "ports");
+    const open = this.#open(judged, service && gatewayNodePortsOf(service).get(listener.port));
+    if (!isProgrammed || (service && hasAllocatedHostPort(service, listener.port))) {
       return { isBalanced: isAccepted, open, plannedConditions };
     }
     const message =
-      `the Service ${ownServiceName(gateway, "ports")} has not been granted port ${listener.port} on the nodes; check the events ` +
+      `the Service ${gatewayServiceName(gateway, "ports")} has not been granted port ${listener.port} on the nodes; check the events ` +
       "in the namespace, or ask an administrator to add the port to the annotation kubun.dev/gateway-ports of the IngressClass kubun";
     const pending = plannedCondition("Programmed", false, "Pending", message);
     return {
@@ -147,7 +147,7 @@ export class GatewayPlanner {
   }
 
   /** `at` is the port that the nodes listen on. */
-  #open({ isProgrammed, listener: { port, protocol }, certificates }: JudgedListener, at: number | undefined) {
+  #open({ isProgrammed, listener: { port, protocol }, certificates }: ValidatedListener, at: number | undefined) {
     if (!isProgrammed || at === undefined) return undefined;
     const open = this.#ports.get(at) ?? {
       port,
@@ -169,7 +169,7 @@ export class GatewayPlanner {
   }
 
   /** Returns the attachment, with further conditions if it conflicts with other routes. */
-  #addAttachment(attachment: Attachment, owners: HostOwners): Attachment {
+  #addAttachment(attachment: RouteAttachment, owners: HostOwners): RouteAttachment {
     const { gatewayKey, isAccepted, listeners, plannedConditions } = attachment;
     const problems: PlannedCondition[] = [];
     for (const { index, hosts } of listeners) {
@@ -191,7 +191,7 @@ export class GatewayPlanner {
   ): void {
     const namespace = claimants.find((each) => owners.rivalOf(host, each) === undefined);
     if (namespace === undefined) {
-      const message = conflictMessage(host, owners.rivalOf(host, claimants[0])!);
+      const message = hostConflictMessage(host, owners.rivalOf(host, claimants[0])!);
       problems.push(plannedCondition("Accepted", false, "HostConflict", message));
       return;
     }
@@ -260,7 +260,7 @@ export class GatewayPlanner {
   }
 }
 
-function acceptedOf(listeners: readonly JudgedListener[]): PlannedCondition {
+function acceptedOf(listeners: readonly ValidatedListener[]): PlannedCondition {
   const refused = listeners.filter(({ isAccepted }) => !isAccepted).map(({ listener }) => listener.name);
   if (refused.length === 0) return plannedCondition("Accepted", true, "Accepted");
   return plannedCondition(

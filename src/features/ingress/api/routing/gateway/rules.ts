@@ -11,18 +11,24 @@ import type {
   HttpRouteRule,
   PathModifier,
 } from "../../kinds/gateway-api.ts";
-import { annotationsOfRoute, needsRequests } from "../annotations/read.ts";
+import { annotationsOfRoute, needsHttpInspection } from "../annotations/read.ts";
 import { verdictMessage } from "../annotations/reader.ts";
-import { literalStartOf } from "../pattern.ts";
+import { literalPrefixOf } from "../pattern.ts";
 import type { Cors, HeaderChange, PathChange, Route, RouteFilters, ValueMatch, WeightedBackend } from "../route.ts";
-import { type PlannedCondition, plannedCondition, type GatewayFacts, isGranted, type RouteKindName } from "./facts.ts";
-import { matchesOf } from "./matches.ts";
-import { Unsupported } from "./unsupported.ts";
+import {
+  type PlannedCondition,
+  plannedCondition,
+  type GatewayFacts,
+  isReferenceGranted,
+  type RouteKindName,
+} from "./facts.ts";
+import { routeMatchesOf } from "./matches.ts";
+import { UnsupportedRouteError } from "./unsupported.ts";
 
 /** A route without the fields that the listener determines. */
 export type RuleRoute = Omit<Route, "host" | "namespace" | "needsTls">;
 
-export interface JudgedRules {
+export interface CompiledRouteRules {
   readonly routes: readonly RuleRoute[];
   /** The `ResolvedRefs` condition for the backend references. */
   readonly resolved: PlannedCondition;
@@ -30,7 +36,7 @@ export interface JudgedRules {
   readonly refusal: PlannedCondition | undefined;
 }
 
-export function judgeRules(kind: RouteKindName, object: GatewayRoute, facts: GatewayFacts): JudgedRules {
+export function compileRouteRules(kind: RouteKindName, object: GatewayRoute, facts: GatewayFacts): CompiledRouteRules {
   const { namespace = "", name = "" } = object.metadata;
   const owner = `${kind} ${namespace}/${name}`;
   const problems: PlannedCondition[] = [];
@@ -43,7 +49,7 @@ export function judgeRules(kind: RouteKindName, object: GatewayRoute, facts: Gat
   const isPassthrough = kind === "TLSRoute";
   try {
     const annotated = filtersOfAnnotations(object, isPassthrough);
-    const matches = matchesOf(kind, object);
+    const matches = routeMatchesOf(kind, object);
     const routes = rules.flatMap((rule, index): readonly RuleRoute[] => {
       const { backendRefs = [], timeouts } = rule;
       const backends = backendRefs.map((each) => ({ ...resolve(each), ...headerFiltersOf(each) }));
@@ -51,23 +57,23 @@ export function judgeRules(kind: RouteKindName, object: GatewayRoute, facts: Gat
       const filters = { ...annotated, ...filtersOf(rule.filters, resolve), timeouts: { responseMs } };
       const change = filters.rewrite?.path ?? filters.redirect?.path;
       if (change?.type === "prefix" && matches[index]!.some(({ path }) => path.type !== "prefix")) {
-        throw new Unsupported("IncompatibleFilters", "ReplacePrefixMatch on a path that is not a PathPrefix");
+        throw new UnsupportedRouteError("IncompatibleFilters", "ReplacePrefixMatch on a path that is not a PathPrefix");
       }
       return matches[index]!.map((match) => ({ ...match, owner, backends, filters, isPassthrough }));
     });
     return { routes, resolved: resolved(), refusal: undefined };
   } catch (error) {
-    if (!(error instanceof Unsupported)) throw error;
-    return { ...refusedRules(kind, object, error), resolved: resolved() };
+    if (!(error instanceof UnsupportedRouteError)) throw error;
+    return { ...failClosedRules(kind, object, error), resolved: resolved() };
   }
 }
 
 /** Returns routes that answer 503 in place of the route's rules. */
-export function refusedRules(
+export function failClosedRules(
   kind: RouteKindName,
   object: GatewayRoute,
-  why: Unsupported,
-): Omit<JudgedRules, "resolved"> {
+  why: UnsupportedRouteError,
+): Omit<CompiledRouteRules, "resolved"> {
   const common = {
     owner: `${kind} ${keyOf(object)}`,
     backends: [],
@@ -84,9 +90,9 @@ export function refusedRules(
 function filtersOfAnnotations(object: GatewayRoute, isPassthrough: boolean): RouteFilters {
   const { filters, verdicts } = annotationsOfRoute(object);
   const refused = verdicts.find(({ outcome }) => outcome === "refused");
-  if (refused) throw new Unsupported("UnsupportedValue", verdictMessage(refused));
-  if (isPassthrough && needsRequests(filters)) {
-    throw new Unsupported("UnsupportedValue", "annotations that need to inspect the requests of a TLSRoute");
+  if (refused) throw new UnsupportedRouteError("UnsupportedValue", verdictMessage(refused));
+  if (isPassthrough && needsHttpInspection(filters)) {
+    throw new UnsupportedRouteError("UnsupportedValue", "annotations that need to inspect the requests of a TLSRoute");
   }
   return filters;
 }
@@ -96,14 +102,14 @@ function filtersOfAnnotations(object: GatewayRoute, isPassthrough: boolean): Rou
  */
 function matchesOfRefused(kind: RouteKindName, object: GatewayRoute): readonly Pick<Route, "path">[] {
   try {
-    return matchesOf(kind, object).flat();
+    return routeMatchesOf(kind, object).flat();
   } catch (error) {
-    if (!(error instanceof Unsupported)) throw error;
+    if (!(error instanceof UnsupportedRouteError)) throw error;
     const paths = (object.spec.rules as readonly HttpRouteRule[]).flatMap(({ matches = [{}] }) =>
       matches.map(({ path }) => path),
     );
     return paths.map(({ type, value = "/" } = {}) => ({
-      path: { type: "start", value: type === "RegularExpression" ? literalStartOf(value) : value },
+      path: { type: "start", value: type === "RegularExpression" ? literalPrefixOf(value) : value },
     }));
   }
 }
@@ -114,7 +120,7 @@ function headerFiltersOf({
 }: BackendReference): Pick<WeightedBackend, "requestHeaders" | "responseHeaders"> {
   if (filters.length === 0) return {};
   const other = filters.find(({ type }) => !headerFilters.includes(type));
-  if (other) throw new Unsupported("UnsupportedValue", `the filter ${other.type} on a backendRef`);
+  if (other) throw new UnsupportedRouteError("UnsupportedValue", `the filter ${other.type} on a backendRef`);
   return {
     requestHeaders: headersOf(filters.find((each) => each.requestHeaderModifier)?.requestHeaderModifier),
     responseHeaders: headersOf(filters.find((each) => each.responseHeaderModifier)?.responseHeaderModifier),
@@ -127,10 +133,10 @@ function filtersOf(filters: readonly HttpRouteFilter[] = [], resolve: Resolve): 
   if (filters.length === 0) return undefined;
   const find = (type: string): HttpRouteFilter | undefined => filters.find((each) => each.type === type);
   const unknown = filters.find(({ type }) => !filterTypes.has(type));
-  if (unknown) throw new Unsupported("UnsupportedValue", `the filter ${unknown.type}`);
+  if (unknown) throw new UnsupportedRouteError("UnsupportedValue", `the filter ${unknown.type}`);
   const to = find("RequestRedirect")?.requestRedirect;
   const changed = find("URLRewrite")?.urlRewrite;
-  if (to && changed) throw new Unsupported("IncompatibleFilters", "a redirect together with a rewrite");
+  if (to && changed) throw new UnsupportedRouteError("IncompatibleFilters", "a redirect together with a rewrite");
   return {
     requestHeaders: headersOf(find("RequestHeaderModifier")?.requestHeaderModifier),
     responseHeaders: headersOf(find("ResponseHeaderModifier")?.responseHeaderModifier),
@@ -189,7 +195,8 @@ function pathChange(modifier: PathModifier | undefined): PathChange | undefined 
   const isFull = modifier.type === "ReplaceFullPath";
   const value = (isFull ? modifier.replaceFullPath : modifier.replacePrefixMatch) ?? "/";
   // The schema allows any string. A line break would let a route inject headers and requests.
-  if (!/^(\/[!-~]*)?$/.test(value)) throw new Unsupported("UnsupportedValue", `the path ${JSON.stringify(value)}`);
+  if (!/^(\/[!-~]*)?$/.test(value))
+    throw new UnsupportedRouteError("UnsupportedValue", `the path ${JSON.stringify(value)}`);
   return { type: isFull ? "full" : "prefix", value };
 }
 
@@ -223,7 +230,7 @@ function backendOf(reference: BackendReference, { kind, namespace, facts, report
   };
   const key = `${to.namespace}/${name}`;
   if (group !== "" || toKind !== "Service") return refuse("InvalidKind", `${toKind} ${name} is not a Service`);
-  if (!isGranted(facts.grants, { group: gatewayGroup, kind, namespace }, to)) {
+  if (!isReferenceGranted(facts.grants, { group: gatewayGroup, kind, namespace }, to)) {
     return refuse("RefNotPermitted", `no ReferenceGrant permits the use of Service ${key}`);
   }
   const service = facts.services.get(key);

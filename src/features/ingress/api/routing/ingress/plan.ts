@@ -9,7 +9,7 @@ import { keyOf } from "#api/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { byAge } from "../age.ts";
 import { annotationsOfIngress } from "../annotations/read.ts";
-import { conflictMessage, type HostOwners, wildcardOf } from "../hosts.ts";
+import { hostConflictMessage, type HostOwners, wildcardOf } from "../hosts.ts";
 import type { Route, RouteCertificate, RouteFilters, RouteProblem, Routes, WeightedBackend } from "../route.ts";
 import { parseTemplate } from "../template.ts";
 import {
@@ -17,8 +17,8 @@ import {
   certificatesOf,
   wantedCertificatesOf,
   type IngressRule,
-  pathOf,
-  rulesOf,
+  compileIngressPath,
+  ingressRulesOf,
   wwwRedirectsOf,
 } from "./rules.ts";
 
@@ -67,7 +67,7 @@ class Planner {
 
   /** Returns the rules whose hosts the Ingress's namespace may use. */
   admit(ingress: Ingress): readonly IngressRule[] {
-    const rules = rulesOf(ingress);
+    const rules = ingressRulesOf(ingress);
     const refused = new Set([...new Set(rules.map(({ host }) => host))].filter((host) => !this.#claim(ingress, host)));
     return refused.size === 0 ? rules : rules.filter(({ host }) => !refused.has(host));
   }
@@ -149,7 +149,7 @@ class Planner {
     const given = annotationsOfIngress(ingress);
     const { host } = rule;
     const shared = this.#hosts.get(host) ?? {};
-    const { match: path, problem: problemOfPath } = pathOf(
+    const { match: path, problem: problemOfPath } = compileIngressPath(
       ingress,
       rule,
       given.hasPatterns || (shared.hasPatterns ?? false),
@@ -226,7 +226,7 @@ class Planner {
       const remedy =
         `To allow this, an administrator can add ${foreignOwner.namespace} to sharedWith in the HostClaim of ${wildcard}. To prevent it, ` +
         `reserve the wildcard with a new HostClaim and delete the HostClaim of ${foreignOwner.host}`;
-      const message = `${conflictMessage(foreignOwner.host, foreignOwner)}, so ${wildcard} gets no requests for it. ${remedy}`;
+      const message = `${hostConflictMessage(foreignOwner.host, foreignOwner)}, so ${wildcard} gets no requests for it. ${remedy}`;
       this.problems.push({ key: keyOf(ingress), reason: "HostTakenFromWildcard", message, subject: foreignOwner.host });
     }
   }
@@ -236,7 +236,12 @@ class Planner {
     const rival = this.#owners.rivalOf(host, ingress.metadata.namespace ?? "");
     if (rival === undefined) return true;
     const subject = rival.claim?.metadata.name ?? rival.host;
-    this.problems.push({ key: keyOf(ingress), reason: "HostConflict", message: conflictMessage(host, rival), subject });
+    this.problems.push({
+      key: keyOf(ingress),
+      reason: "HostConflict",
+      message: hostConflictMessage(host, rival),
+      subject,
+    });
     return false;
   }
 

@@ -2,10 +2,10 @@
 import { PatternError } from "#api/cel/index.ts";
 import type { Ingress, IngressBackend } from "#api/types/networking.v1.ts";
 import { annotationsOfIngress } from "../annotations/read.ts";
-import { type SecretForHosts, secretsOf } from "../certificates.ts";
+import { type SecretForHosts, tlsSecretsOf } from "../certificates.ts";
 import type { HostUse } from "../hosts.ts";
-import { literalStartOf, Pattern, patternCompiler } from "../pattern.ts";
-import { referencesOf, referencesOfTls } from "../references.ts";
+import { literalPrefixOf, RouteRegex, patternCompiler } from "../pattern.ts";
+import { routeDataReferencesOf, referencesOfTls } from "../references.ts";
 import { memoizeByObject } from "../reuse.ts";
 import type { DataReference, PathMatch } from "../route.ts";
 
@@ -18,7 +18,7 @@ export interface IngressRule {
   readonly isDefault?: true;
 }
 
-export const rulesOf = memoizeByObject(extractRules);
+export const ingressRulesOf = memoizeByObject(extractRules);
 
 function extractRules(ingress: Ingress): readonly IngressRule[] {
   const { rules: given = [], defaultBackend } = ingress.spec ?? {};
@@ -46,7 +46,7 @@ function extractRules(ingress: Ingress): readonly IngressRule[] {
 /** Returns the host pairs that `from-to-www-redirect` creates for an Ingress. */
 export function wwwRedirectsOf(ingress: Ingress): readonly (readonly [from: string, to: string])[] {
   if (!annotationsOfIngress(ingress).redirectsWww) return [];
-  const hosts = new Set(rulesOf(ingress).map(({ host }) => host));
+  const hosts = new Set(ingressRulesOf(ingress).map(({ host }) => host));
   return [...hosts]
     .filter((host) => /^\w/.test(host))
     .map((host) => [host.startsWith("www.") ? host.slice("www.".length) : `www.${host}`, host] as const)
@@ -64,7 +64,7 @@ export const certificatesMax = 200;
  * host.
  */
 export const wantedCertificatesOf = memoizeByObject((ingress: Ingress): readonly SecretForHosts[] =>
-  secretsOf(ingress, [...annotationsOfIngress(ingress).aliases, ...wwwRedirectsOf(ingress).map(([from]) => from)]),
+  tlsSecretsOf(ingress, [...annotationsOfIngress(ingress).aliases, ...wwwRedirectsOf(ingress).map(([from]) => from)]),
 );
 
 /** Certificates that the Ingress specifies come first. */
@@ -76,7 +76,7 @@ export const certificatesOf = (ingress: Ingress) => wantedCertificatesOf(ingress
 export const hostUsesOf = memoizeByObject((ingress: Ingress): readonly HostUse[] => {
   const { namespace = "", creationTimestamp: since = "" } = ingress.metadata;
   const certified = certificatesOf(ingress).flatMap(({ hosts }) => hosts.filter((host) => !host.startsWith("*")));
-  const hosts = new Set([...rulesOf(ingress).map(({ host }) => host), ...certified]);
+  const hosts = new Set([...ingressRulesOf(ingress).map(({ host }) => host), ...certified]);
   return [...hosts].map((host) => ({ host, namespace, since }));
 });
 
@@ -85,7 +85,7 @@ export const referencesOfIngress = memoizeByObject((ingress: Ingress): readonly 
   const { namespace = "" } = ingress.metadata;
   const { filters, protocol } = annotationsOfIngress(ingress);
   return [
-    ...referencesOf({ filters, backends: [] }),
+    ...routeDataReferencesOf({ filters, backends: [] }),
     ...referencesOfTls(protocol.tlsFor("")),
     ...certificatesOf(ingress).map(
       ({ secret: name }) => ({ kind: "Secret", namespace, name, use: "certificate" }) as const,
@@ -108,7 +108,7 @@ const compiled = new WeakMap<
  * `isAmongPatterns` is true if any Ingress for the host uses regular expressions. ingress-nginx then treats all of the
  * host's paths as case-insensitive expressions. kubun does the same, so that protected paths stay protected.
  */
-export function pathOf(
+export function compileIngressPath(
   ingress: Ingress,
   { path, pathType, isDefault }: IngressRule,
   isAmongPatterns: boolean,
@@ -132,12 +132,12 @@ export function pathOf(
 
 const literalLengthMax = 200;
 
-function compilePath(value: string, compile: () => Pattern): CompiledPath {
+function compilePath(value: string, compile: () => RouteRegex): CompiledPath {
   try {
     return { match: { type: "startPattern", value, pattern: compile() } };
   } catch (error) {
     if (!(error instanceof PatternError)) throw error;
-    const pattern = new Pattern(literalStartOf(value).slice(0, literalLengthMax), "start");
+    const pattern = new RouteRegex(literalPrefixOf(value).slice(0, literalLengthMax), "start");
     return { match: { type: "startPattern", value, pattern }, problem: error.message };
   }
 }

@@ -1,6 +1,6 @@
 /** Reads and writes extended attributes, which include ACLs and file capabilities (xattr(7)). */
 import { Arena, systemCall, trySystemCall } from "#lib/linux/io.ts";
-import type { Attribute } from "./entry.ts";
+import type { Xattr } from "./entry.ts";
 
 /** The kernel's limit for one value, and for the list of names. */
 const bytesMax = 65_536;
@@ -9,10 +9,10 @@ const buffer = Buffer.alloc(bytesMax);
 const terminated = (bytes: Uint8Array): Buffer => Buffer.concat([bytes, Buffer.of(0)]);
 
 /** Follows a symlink at `path`. Returns an empty list if the file system has no extended attributes. */
-export function readAttributes(path: string): readonly Attribute[] {
+export function readXattrs(path: string): readonly Xattr[] {
   const arena = new Arena();
   const file = arena.string(path);
-  const attributes = listNames("listxattr", file, arena).flatMap((name): Attribute[] => {
+  const attributes = listNames("listxattr", file, arena).flatMap((name): Xattr[] => {
     const size = trySystemCall("getxattr", file, arena.bytes(terminated(name)), arena.bytes(buffer), bytesMax);
     return size < 0 ? [] : [[name, Buffer.from(buffer.subarray(0, size))]];
   });
@@ -21,7 +21,7 @@ export function readAttributes(path: string): readonly Attribute[] {
 }
 
 /** Replaces all attributes of `path`, without following symlinks. Throws if the file system rejects an attribute. */
-export function writeAttributes(path: Buffer, attributes: readonly Attribute[]): void {
+export function writeXattrs(path: Buffer, attributes: readonly Xattr[]): void {
   const arena = new Arena();
   const file = arena.bytes(terminated(path));
   // Errors are ignored, because a security module's label cannot be removed.

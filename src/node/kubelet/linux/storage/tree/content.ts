@@ -3,7 +3,7 @@ import { fstatSync, ftruncateSync, readSync, writeSync } from "node:fs";
 import { errnoName } from "#lib/linux/index.ts";
 import { Arena, trySystemCall } from "#lib/linux/io.ts";
 
-export interface Range {
+export interface ByteRange {
   readonly start: number;
   readonly end: number;
 }
@@ -25,7 +25,7 @@ const present = Buffer.alloc(compareBytes);
  * Makes `target` equal to the first `size` bytes of `source`. Uses a reflink where the file system supports it, such as
  * xfs, and otherwise writes only the differences. `onProgress` is called frequently, and may throw to abort.
  */
-export function updateContent(
+export function syncFileContent(
   { source, target, size }: { readonly source: number; readonly target: number; readonly size: number },
   onProgress: () => void,
 ): void {
@@ -33,17 +33,17 @@ export function updateContent(
   if (trySystemCall("ioctl", target, FICLONE, source) >= 0) return ftruncateSync(target, size);
   let at = 0;
   for (const { start, end } of dataRanges(source, { start: 0, end: size })) {
-    clear(target, { start: at, end: Math.min(start, presentSize) });
+    zeroFileRange(target, { start: at, end: Math.min(start, presentSize) });
     writeDifferences(source, target, { start, end: Math.min(end, presentSize) }, onProgress);
     copyRange(source, target, { start: Math.max(start, presentSize), end }, onProgress);
     at = end;
   }
-  clear(target, { start: at, end: presentSize });
+  zeroFileRange(target, { start: at, end: presentSize });
   ftruncateSync(target, size);
 }
 
 /** Yields the parts of a range that are not holes. */
-export function* dataRanges(fd: number, { start: from, end: to }: Range): Generator<Range> {
+export function* dataRanges(fd: number, { start: from, end: to }: ByteRange): Generator<ByteRange> {
   for (let at = from; at < to;) {
     const data = trySystemCall("lseek", fd, at, SEEK_DATA);
     if (data >= to || (data < 0 && errnoName(-data) === "ENXIO")) return;
@@ -71,7 +71,7 @@ export function writeAt(fd: number, bytes: Uint8Array, position: number): void {
 }
 
 /** Punches a hole in the range, or writes zeros if the file system cannot. */
-export function clear(fd: number, range: Range): void {
+export function zeroFileRange(fd: number, range: ByteRange): void {
   for (const { start, end } of dataRanges(fd, range)) {
     if (trySystemCall("fallocate", fd, punchHole, start, end - start) >= 0) continue;
     present.fill(0);
@@ -79,7 +79,7 @@ export function clear(fd: number, range: Range): void {
   }
 }
 
-function writeDifferences(source: number, target: number, { start, end }: Range, onProgress: () => void): void {
+function writeDifferences(source: number, target: number, { start, end }: ByteRange, onProgress: () => void): void {
   for (let at = start; at < end; at += compareBytes) {
     onProgress();
     const next = wanted.subarray(0, end - at);
@@ -90,7 +90,7 @@ function writeDifferences(source: number, target: number, { start, end }: Range,
   }
 }
 
-function copyRange(source: number, target: number, { start, end }: Range, onProgress: () => void): void {
+function copyRange(source: number, target: number, { start, end }: ByteRange, onProgress: () => void): void {
   const arena = new Arena();
   const offsets = new BigInt64Array(2);
   const pointer = arena.bytes(offsets);

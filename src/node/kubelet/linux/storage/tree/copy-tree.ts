@@ -8,16 +8,16 @@
  * ```
  */
 import { closeSync } from "node:fs";
-import { InconsistentCopyError, type Writers } from "#node/kubelet/storage/storage-host.ts";
+import { InconsistentCopyError, type VolumeWriters } from "#node/kubelet/storage/storage-host.ts";
 import { freezePods } from "../freezer.ts";
-import { updateContent } from "./content.ts";
-import { notesEveryWrite, settleMs, SourceTree } from "./source-tree.ts";
-import type { PassOutcome, TargetTree } from "./target-tree.ts";
+import { syncFileContent } from "./content.ts";
+import { timestampsMmapWrites, timestampGranularityMs, SourceTree } from "./source-tree.ts";
+import type { CopyPassResult, TargetTree } from "./target-tree.ts";
 
 /** Each pass that runs before the pods are frozen shortens the freeze. More passes than this gain little. */
 const livePassesMax = 3;
 
-export interface CopyWatch {
+export interface CopyHooks {
   /** Called before the pods are frozen, and after they are thawed. */
   readonly onFreeze: (isFrozen: boolean) => void;
   /** Called repeatedly while data is copied. May throw to abort. */
@@ -31,12 +31,12 @@ export interface CopyWatch {
  */
 export async function copyTrees(
   folders: readonly { readonly from: string; readonly target: TargetTree }[],
-  { podUids, freezeMsMax }: Writers,
-  { onFreeze, onData }: CopyWatch,
+  { podUids, freezeMsMax }: VolumeWriters,
+  { onFreeze, onData }: CopyHooks,
 ): Promise<void> {
   using sources = new DisposableStack();
   const trees = folders.map(({ from, target }) => ({ source: sources.use(new SourceTree(from)), target }));
-  const hasExactTimes = podUids.length === 0 || folders.every(({ from }) => notesEveryWrite(from));
+  const hasExactTimes = podUids.length === 0 || folders.every(({ from }) => timestampsMmapWrites(from));
   const hasLivePassChanges = () =>
     trees.map((tree) => copyChanges(tree, { isLive: true, onProgress: onData })).some(({ changes }) => changes > 0);
   const finish = () => trees.forEach(({ target }) => target.finish());
@@ -50,7 +50,7 @@ export async function copyTrees(
   const freezer = await freezePods(podUids, freezeMsMax, onFreeze);
   if (freezer === undefined) {
     // The last changes may have come from a pod that has just exited.
-    await Bun.sleep(settleMs);
+    await Bun.sleep(timestampGranularityMs);
     hasLivePassChanges();
     if (!hasLivePassChanges()) return finish();
     throw new InconsistentCopyError(
@@ -81,7 +81,7 @@ export async function copyTrees(
 function copyChanges(
   { source, target }: { readonly source: SourceTree; readonly target: TargetTree },
   { isLive, onProgress }: { readonly isLive: boolean; readonly onProgress: () => void },
-): PassOutcome {
+): CopyPassResult {
   for (const entry of source.entries()) {
     onProgress();
     if (!target.offer(entry)) continue;
@@ -93,7 +93,7 @@ function copyChanges(
     if (opened.fd !== undefined) {
       const fd = target.openFile(entry);
       try {
-        updateContent({ source: opened.fd, target: fd, size: entry.size }, onProgress);
+        syncFileContent({ source: opened.fd, target: fd, size: entry.size }, onProgress);
       } finally {
         closeSync(fd);
       }

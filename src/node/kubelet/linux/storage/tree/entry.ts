@@ -11,36 +11,36 @@ const idLengthMax = 128;
 
 const idSchema = v.pipe(v.string(), v.maxLength(idLengthMax));
 /** MessagePack decodes an integer as a number or a bigint, depending on its size. */
-export const numeric = <T extends number | bigint>() =>
+export const numberOrBigintSchema = <T extends number | bigint>() =>
   v.custom<T>((value) => typeof value === "number" || typeof value === "bigint");
 
 const entrySchema = v.object({
   /** Relative to the volume, and empty for the root. Encoded as Latin-1, because file names need not be UTF-8. */
   path: v.pipe(v.string(), v.maxLength(pathLengthMax)),
-  mode: numeric<number>(),
-  uid: numeric<number>(),
-  gid: numeric<number>(),
-  size: numeric<number>(),
-  device: numeric<number>(),
-  atimeNs: numeric<bigint>(),
-  mtimeNs: numeric<bigint>(),
+  mode: numberOrBigintSchema<number>(),
+  uid: numberOrBigintSchema<number>(),
+  gid: numberOrBigintSchema<number>(),
+  size: numberOrBigintSchema<number>(),
+  device: numberOrBigintSchema<number>(),
+  atimeNs: numberOrBigintSchema<bigint>(),
+  mtimeNs: numberOrBigintSchema<bigint>(),
   /** Equal for all hard links to a file. Undefined for a file with a single link. */
   sharedInode: v.optional(idSchema),
   /** Changes whenever a settled entry is modified (see `settleMs`). Containers cannot set it. */
   stamp: idSchema,
   isSettled: v.boolean(),
 });
-export type Entry = Infer<typeof entrySchema>;
+export type TreeEntry = Infer<typeof entrySchema>;
 
 const attributeSchema = v.tuple([bytesSchema, bytesSchema]);
-export type Attribute = Infer<typeof attributeSchema>;
+export type Xattr = Infer<typeof attributeSchema>;
 
 /** Additional metadata, which is read only for changed entries. */
-export const detailsSchema = v.object({
+export const entryDetailsSchema = v.object({
   attributes: v.array(attributeSchema),
   symlinkTarget: v.optional(bytesSchema),
 });
-export type Details = Infer<typeof detailsSchema>;
+export type EntryDetails = Infer<typeof entryDetailsSchema>;
 
 export type EntryType = "directory" | "file" | "symlink" | "special";
 
@@ -50,25 +50,25 @@ const types: Readonly<Record<number, EntryType>> = {
   [constants.S_IFLNK]: "symlink",
 };
 
-export const typeOf = ({ mode }: Pick<Entry, "mode">): EntryType => types[mode & S_IFMT] ?? "special";
+export const entryTypeOf = ({ mode }: Pick<TreeEntry, "mode">): EntryType => types[mode & S_IFMT] ?? "special";
 
-export const bytesOf = (path: string): Buffer => Buffer.from(path, "latin1");
+export const pathToBytes = (path: string): Buffer => Buffer.from(path, "latin1");
 
-export const pathBelow = (directory: string, name: string): string =>
+export const joinEntryPath = (directory: string, name: string): string =>
   directory === "" ? name : `${directory}/${name}`;
 
-export const parentOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf("/")));
+export const parentPathOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf("/")));
 
 /** Returns false for a path that could escape the volume, or that is not in canonical form. */
-export function isPlainPath(path: unknown): boolean {
-  if (typeof path !== "string" || path.includes("\0") || bytesOf(path).toString("latin1") !== path) return false;
+export function isSafeRelativePath(path: unknown): boolean {
+  if (typeof path !== "string" || path.includes("\0") || pathToBytes(path).toString("latin1") !== path) return false;
   return path === "" || path.split("/").every((name) => name !== "" && name !== "." && name !== "..");
 }
 
 /**
  * Validates an entry from another node, and drops unknown fields. Throws if a field has the wrong type or is too long.
  */
-export function checkedEntry(received: unknown): Entry {
+export function parseTreeEntry(received: unknown): TreeEntry {
   const { success, output } = v.safeParse(entrySchema, received);
   if (!success) throw new Error("the other node sent an invalid entry");
   return output;

@@ -1,14 +1,14 @@
 /** The receiving side of a volume transfer. Each call makes one pass. */
 import { closeSync, ftruncateSync } from "node:fs";
 import { isHostDevice } from "../devices.ts";
-import { clear, type Range, writeAt } from "./content.ts";
-import { checkedEntry, type Entry, typeOf } from "./entry.ts";
-import type { PassOutcome, TargetTree } from "./target-tree.ts";
+import { zeroFileRange, type ByteRange, writeAt } from "./content.ts";
+import { parseTreeEntry, type TreeEntry, entryTypeOf } from "./entry.ts";
+import type { CopyPassResult, TargetTree } from "./target-tree.ts";
 import {
   BlockDigests,
-  decodeMessages,
+  decodeTransferMessages,
   partBytesMax,
-  requestFormat,
+  transferRequestFormat,
   type TransferMessage,
   type TransferRequest,
 } from "./transfer-format.ts";
@@ -23,8 +23,8 @@ export interface ReceiveOptions {
 }
 
 interface WantedPart {
-  readonly entry: Entry;
-  readonly range: Range;
+  readonly entry: TreeEntry;
+  readonly range: ByteRange;
   readonly digests: BlockDigests;
 }
 
@@ -36,11 +36,11 @@ const requestBytesMax = 512 * 1024;
  * Makes one pass. Each part is verified by reading it back and comparing its digest with the source's. An entry that
  * differs, because it changed while it was read, counts as a miss.
  */
-export async function receiveTree(target: TargetTree, options: ReceiveOptions): Promise<PassOutcome> {
+export async function receiveTree(target: TargetTree, options: ReceiveOptions): Promise<CopyPassResult> {
   const receiver = new PartReceiver(target, options);
   for await (const message of await answerTo({ type: "entries" }, options)) {
     if (message.type !== "entries") throw unexpected(message);
-    for (const entry of message.entries.map(checkedEntry).map(withoutHostDevice)) {
+    for (const entry of message.entries.map(parseTreeEntry).map(withoutHostDevice)) {
       options.onData(0);
       if (target.offer(entry)) await receiver.want(entry);
     }
@@ -53,11 +53,11 @@ export async function receiveTree(target: TargetTree, options: ReceiveOptions): 
  * Neutralizes a host device by setting its number to 0, which no driver uses. The entry is kept, because a pass must
  * account for every path.
  */
-const withoutHostDevice = (entry: Entry): Entry =>
+const withoutHostDevice = (entry: TreeEntry): TreeEntry =>
   isHostDevice(entry.mode, entry.device) ? { ...entry, device: 0 } : entry;
 
 const answerTo = async (request: TransferRequest, { ask }: ReceiveOptions) =>
-  decodeMessages(await ask(requestFormat.pack(request)));
+  decodeTransferMessages(await ask(transferRequestFormat.pack(request)));
 
 const unexpected = (message: TransferMessage | undefined) =>
   new Error(`the other node sent ${message === undefined ? "too little" : `an unexpected message "${message.type}"`}`);
@@ -69,15 +69,15 @@ class PartReceiver {
   #wanted: WantedPart[] = [];
   #requestBytes = 0;
   /** An entry's parts are consecutive, so only the last failed entry needs to be remembered. */
-  #failed: Entry | undefined;
+  #failed: TreeEntry | undefined;
 
   constructor(target: TargetTree, options: ReceiveOptions) {
     this.#target = target;
     this.#options = options;
   }
 
-  async want(entry: Entry): Promise<void> {
-    if (typeOf(entry) !== "file") return this.#add(entry, { start: 0, end: 0 }, undefined);
+  async want(entry: TreeEntry): Promise<void> {
+    if (entryTypeOf(entry) !== "file") return this.#add(entry, { start: 0, end: 0 }, undefined);
     const fd = this.#target.openFile(entry);
     try {
       ftruncateSync(fd, entry.size);
@@ -111,7 +111,7 @@ class PartReceiver {
     }
   }
 
-  async #add(entry: Entry, range: Range, fd: number | undefined): Promise<void> {
+  async #add(entry: TreeEntry, range: ByteRange, fd: number | undefined): Promise<void> {
     const digests = new BlockDigests(range, this.#seed);
     if (fd !== undefined) for (const index of digests.indexesWithData(fd)) digests.read(fd, index);
     this.#wanted.push({ entry, range, digests });
@@ -120,7 +120,7 @@ class PartReceiver {
   }
 
   async #receive({ entry, range, digests }: WantedPart, answer: AsyncGenerator<TransferMessage>): Promise<void> {
-    const fd = typeOf(entry) === "file" ? this.#target.openFile(entry) : undefined;
+    const fd = entryTypeOf(entry) === "file" ? this.#target.openFile(entry) : undefined;
     let message: TransferMessage | undefined;
     try {
       for (message = (await answer.next()).value; message?.type === "block"; message = (await answer.next()).value) {
@@ -140,15 +140,15 @@ class PartReceiver {
     else this.#target.install(entry, message.details);
   }
 
-  #writeBlock(fd: number, block: Range, message: TransferMessage & { readonly type: "block" }): void {
+  #writeBlock(fd: number, block: ByteRange, message: TransferMessage & { readonly type: "block" }): void {
     let at = block.start;
     for (const [start, bytes] of message.pieces) {
       if (start < at || start + bytes.length > block.end) throw unexpected(message);
       this.#options.onData(bytes.length);
-      clear(fd, { start: at, end: start });
+      zeroFileRange(fd, { start: at, end: start });
       writeAt(fd, bytes, start);
       at = start + bytes.length;
     }
-    clear(fd, { start: at, end: block.end });
+    zeroFileRange(fd, { start: at, end: block.end });
   }
 }

@@ -1,14 +1,14 @@
 /** The sending side of a volume transfer. It is stateless, and never writes to the volume. */
 import { errorMessage } from "#lib/base/index.ts";
 import { dataRanges } from "./content.ts";
-import { type Entry, isPlainPath } from "./entry.ts";
+import { type TreeEntry, isSafeRelativePath } from "./entry.ts";
 import { SourceTree } from "./source-tree.ts";
 import {
   BlockDigests,
-  encodeMessage,
+  encodeTransferMessage,
   partBytesMax,
-  type Part,
-  requestFormat,
+  type FilePart,
+  transferRequestFormat,
   type TransferMessage,
 } from "./transfer-format.ts";
 
@@ -26,7 +26,7 @@ export function* sendTree(path: string, packedRequest: Uint8Array): Generator<Ui
   let pendingBytes = 0;
   let sentMs = performance.now();
   for (const message of answer(path, packedRequest)) {
-    pending.push(encodeMessage(message));
+    pending.push(encodeTransferMessage(message));
     pendingBytes += pending.at(-1)!.length;
     if (pendingBytes < chunkBytes && performance.now() - sentMs < chunkMsMax) continue;
     yield Buffer.concat(pending);
@@ -39,7 +39,7 @@ export function* sendTree(path: string, packedRequest: Uint8Array): Generator<Ui
 
 function* answer(path: string, packedRequest: Uint8Array): Generator<TransferMessage> {
   try {
-    const request = requestFormat.unpack(packedRequest);
+    const request = transferRequestFormat.unpack(packedRequest);
     using source = new SourceTree(path);
     if (request.type === "entries") yield* sendEntries(source);
     else for (const part of request.parts) yield* sendPart(source, part, request);
@@ -50,7 +50,7 @@ function* answer(path: string, packedRequest: Uint8Array): Generator<TransferMes
 }
 
 function* sendEntries(source: SourceTree): Generator<TransferMessage> {
-  let entries: Entry[] = [];
+  let entries: TreeEntry[] = [];
   for (const entry of source.entries()) {
     if (entries.push(entry) < entriesPerMessage) continue;
     yield { type: "entries", entries };
@@ -61,11 +61,11 @@ function* sendEntries(source: SourceTree): Generator<TransferMessage> {
 
 function* sendPart(
   source: SourceTree,
-  part: Part,
+  part: FilePart,
   { seed, isLive }: { readonly seed: number; readonly isLive: boolean },
 ): Generator<TransferMessage> {
   const length = part.end - part.start;
-  if (!isPlainPath(part.path) || !(part.start >= 0 && length >= 0 && length <= partBytesMax)) {
+  if (!isSafeRelativePath(part.path) || !(part.start >= 0 && length >= 0 && length <= partBytesMax)) {
     throw new Error("the request specifies an invalid path or range");
   }
   using opened = source.open(part, { isLive });

@@ -15,17 +15,17 @@ import {
 } from "node:fs";
 import { O, RESOLVE, S_IFMT } from "#lib/linux/index.ts";
 import { Arena, SystemCallError, systemCall, trySystemCall } from "#lib/linux/io.ts";
-import { readAttributes } from "./attributes.ts";
-import { bytesOf, type Details, type Entry, pathBelow, typeOf } from "./entry.ts";
+import { readXattrs } from "./attributes.ts";
+import { pathToBytes, type EntryDetails, type TreeEntry, joinEntryPath, entryTypeOf } from "./entry.ts";
 
-export interface SourceEntry extends Entry {
+export interface SourceEntry extends TreeEntry {
   /** The ctime: when the content or metadata last changed. Containers cannot set it. */
   readonly changedMs: number;
 }
 
 /** A source entry that is open for reading. */
 export interface OpenEntry extends Disposable {
-  readonly details: Details;
+  readonly details: EntryDetails;
   /** Only a regular file has a descriptor. */
   readonly fd: number | undefined;
 }
@@ -35,7 +35,7 @@ export interface OpenEntry extends Disposable {
  * same tick would go unnoticed. The coarsest tick is one second, on ext4 with small inodes. The margin also covers
  * direct I/O, which sets the timestamp when it starts.
  */
-export const settleMs = 1_100;
+export const timestampGranularityMs = 1_100;
 
 const magicsWithExactTimes: ReadonlySet<number> = new Set([0xef53, 0x58465342, 0x9123683e, 0xf2f52010]);
 
@@ -43,7 +43,7 @@ const magicsWithExactTimes: ReadonlySet<number> = new Set([0xef53, 0x58465342, 0
  * Returns whether an `mmap` write to a clean page updates the file's timestamps. True on ext4, xfs, btrfs and f2fs, but
  * not on tmpfs.
  */
-export const notesEveryWrite = (path: string): boolean => magicsWithExactTimes.has(statfsSync(path).type >>> 0);
+export const timestampsMmapWrites = (path: string): boolean => magicsWithExactTimes.has(statfsSync(path).type >>> 0);
 
 /** WAIT_BEFORE | WRITE | WAIT_AFTER for sync_file_range(2). */
 const writeAndWait = 7;
@@ -68,7 +68,7 @@ export class SourceTree implements Disposable {
     for (let directory = directories.pop(); directory !== undefined; directory = directories.pop()) {
       for (const entry of this.#list(directory)) {
         yield entry;
-        if (typeOf(entry) === "directory") directories.push(entry.path);
+        if (entryTypeOf(entry) === "directory") directories.push(entry.path);
       }
     }
   }
@@ -80,15 +80,18 @@ export class SourceTree implements Disposable {
    * steps. First, lseek(2) waits for writes in progress, which set the timestamp before copying their bytes. Second,
    * all pages are written back, because an mmap write updates the timestamp only if the page was clean.
    */
-  open({ path, mode }: Pick<Entry, "path" | "mode">, { isLive }: { readonly isLive: boolean }): OpenEntry | undefined {
+  open(
+    { path, mode }: Pick<TreeEntry, "path" | "mode">,
+    { isLive }: { readonly isLive: boolean },
+  ): OpenEntry | undefined {
     const reference = this.#openPath(path);
     if (reference === undefined) return undefined;
     try {
       if ((fstatSync(reference).mode & S_IFMT) !== (mode & S_IFMT)) return undefined;
-      const type = typeOf({ mode });
+      const type = entryTypeOf({ mode });
       if (type === "symlink") return this.#openSymlink(path);
       const self = `/proc/self/fd/${reference}`;
-      const details = { attributes: readAttributes(self) };
+      const details = { attributes: readXattrs(self) };
       if (type !== "file") return { details, fd: undefined, [Symbol.dispose]() {} };
       const fd = openSync(self, "r");
       if (isLive) {
@@ -106,7 +109,7 @@ export class SourceTree implements Disposable {
     const parent = this.#openPath(path.slice(0, nameAt));
     if (parent === undefined) return undefined;
     try {
-      const link = bytesOf(`/proc/self/fd/${parent}/${path.slice(nameAt)}`);
+      const link = pathToBytes(`/proc/self/fd/${parent}/${path.slice(nameAt)}`);
       const symlinkTarget = unlessGone(() => readlinkSync(link, { encoding: "buffer" }));
       return symlinkTarget && { details: { attributes: [], symlinkTarget }, fd: undefined, [Symbol.dispose]() {} };
     } finally {
@@ -122,8 +125,8 @@ export class SourceTree implements Disposable {
       if (!fstatSync(fd).isDirectory()) return;
       for (const bytes of unlessGone(() => readdirSync(self, { encoding: "buffer" })) ?? []) {
         const name = Buffer.from(bytes).toString("latin1");
-        const info = lstatSync(bytesOf(`${self}/${name}`), { bigint: true, throwIfNoEntry: false });
-        if (info !== undefined) yield entryOf(pathBelow(directory, name), info);
+        const info = lstatSync(pathToBytes(`${self}/${name}`), { bigint: true, throwIfNoEntry: false });
+        if (info !== undefined) yield entryOf(joinEntryPath(directory, name), info);
       }
     } finally {
       closeSync(fd);
@@ -135,7 +138,7 @@ export class SourceTree implements Disposable {
     const arena = new Arena();
     const flags = O.PATH | O.CLOEXEC | constants.O_NOFOLLOW;
     const how = arena.words([BigInt(flags), 0n, BigInt(RESOLVE.BENEATH | RESOLVE.NO_SYMLINKS)]);
-    const fd = trySystemCall("openat2", this.#root, arena.bytes(bytesOf(`./${path}\0`)), how, 24);
+    const fd = trySystemCall("openat2", this.#root, arena.bytes(pathToBytes(`./${path}\0`)), how, 24);
     arena.release();
     if (fd >= 0) return fd;
     const error = new SystemCallError(`open ${path.slice(0, 200)}`, -fd);
@@ -155,9 +158,9 @@ function entryOf(path: string, info: BigIntStats): SourceEntry {
     atimeNs: info.atimeNs,
     mtimeNs: info.mtimeNs,
     sharedInode: info.nlink > 1n && !info.isDirectory() ? `${info.dev}:${info.ino}` : undefined,
-    stamp: stampOf(info),
+    stamp: statFingerprintOf(info),
     changedMs: Number(info.ctimeMs),
-    isSettled: Math.abs(Date.now() - Number(info.ctimeMs)) > settleMs,
+    isSettled: Math.abs(Date.now() - Number(info.ctimeMs)) > timestampGranularityMs,
   };
 }
 
@@ -165,8 +168,9 @@ function entryOf(path: string, info: BigIntStats): SourceEntry {
  * Returns a text that changes whenever the entry does. It ignores the size of a directory, which on CephFS is the size
  * of all files below it, and keeps growing for seconds after the last write.
  */
-export const stampOf = (info: Pick<BigIntStats, "dev" | "ino" | "ctimeNs" | "size" | "isDirectory">): string =>
-  `${info.dev}:${info.ino}:${info.ctimeNs}:${info.isDirectory() ? 0 : info.size}`;
+export const statFingerprintOf = (
+  info: Pick<BigIntStats, "dev" | "ino" | "ctimeNs" | "size" | "isDirectory">,
+): string => `${info.dev}:${info.ino}:${info.ctimeNs}:${info.isDirectory() ? 0 : info.size}`;
 
 function unlessGone<T>(read: () => T): T | undefined {
   try {

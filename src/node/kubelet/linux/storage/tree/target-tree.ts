@@ -8,12 +8,20 @@
 import { Database } from "bun:sqlite";
 import { chmodSync, constants, lchownSync, linkSync, mkdirSync, openSync, symlinkSync } from "node:fs";
 import { AT_FDCWD } from "#lib/linux/index.ts";
-import { formats } from "#lib/base/index.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { Arena, removeUnmountedSync, syncFileSystem, systemCall } from "#lib/linux/io.ts";
 import { PackedFormat } from "#lib/pack/index.ts";
-import { withDirectory } from "../directory-calls.ts";
-import { writeAttributes } from "./attributes.ts";
-import { bytesOf, type Details, type Entry, type EntryType, isPlainPath, parentOf, typeOf } from "./entry.ts";
+import { withDirectoryFd } from "../directory-calls.ts";
+import { writeXattrs } from "./attributes.ts";
+import {
+  pathToBytes,
+  type EntryDetails,
+  type TreeEntry,
+  type EntryType,
+  isSafeRelativePath,
+  parentPathOf,
+  entryTypeOf,
+} from "./entry.ts";
 
 interface Row {
   readonly type: EntryType | "hardLink";
@@ -23,7 +31,7 @@ interface Row {
   readonly pass: number;
 }
 
-export interface PassOutcome {
+export interface CopyPassResult {
   /** Number of entries that were new, changed, removed or not settled. */
   readonly changes: number;
   /** Number of entries that could not be read because they changed concurrently. */
@@ -39,9 +47,9 @@ const schema = `
   ) WITHOUT ROWID;
   CREATE INDEX IF NOT EXISTS byInode ON entries (sharedInode) WHERE sharedInode IS NOT NULL AND type != 'hardLink';`;
 
-const metadataFormat = new PackedFormat<readonly [Entry, Details]>(
+const metadataFormat = new PackedFormat<readonly [TreeEntry, EntryDetails]>(
   "metadata of a directory",
-  formats.volumeTransfer.writes,
+  formatVersions.volumeTransfer.writes,
 );
 const AT_SYMLINK_NOFOLLOW = 0x100;
 const nsPerSecond = 1_000_000_000n;
@@ -75,9 +83,9 @@ export class TargetTree implements Disposable {
   }
 
   /** Returns true if the caller must `install` or `miss` the entry before the pass ends. */
-  offer(entry: Entry): boolean {
+  offer(entry: TreeEntry): boolean {
     const { path, stamp, isSettled } = entry;
-    if (!isPlainPath(path) || (path === "" && typeOf(entry) !== "directory")) {
+    if (!isSafeRelativePath(path) || (path === "" && entryTypeOf(entry) !== "directory")) {
       throw new Error(`${JSON.stringify(path)} is not a valid path in a volume`);
     }
     const row = this.#rowOf(path);
@@ -86,8 +94,9 @@ export class TargetTree implements Disposable {
       this.miss();
       return false;
     }
-    const sharedInode = typeOf(entry) === "directory" ? undefined : entry.sharedInode;
-    const type = sharedInode !== undefined && this.#firstNameOf(sharedInode) !== undefined ? "hardLink" : typeOf(entry);
+    const sharedInode = entryTypeOf(entry) === "directory" ? undefined : entry.sharedInode;
+    const type =
+      sharedInode !== undefined && this.#firstNameOf(sharedInode) !== undefined ? "hardLink" : entryTypeOf(entry);
     if (row?.type === type && row.stamp === stamp && row.isSettled) {
       this.#records.query("UPDATE entries SET pass = ? WHERE path = ?").run(this.#pass, path);
       return false;
@@ -103,14 +112,14 @@ export class TargetTree implements Disposable {
   }
 
   /** Opens a regular file that `offer` accepted, with any contents from an earlier pass. The caller must close it. */
-  openFile({ path }: Entry): number {
+  openFile({ path }: TreeEntry): number {
     return openSync(this.#pathOf(path), constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW, 0o600);
   }
 
   /** Records that the entry is up to date. The content of a regular file must be complete. */
-  install(entry: Entry, details: Details): void {
+  install(entry: TreeEntry, details: EntryDetails): void {
     const path = this.#pathOf(entry.path);
-    const type = typeOf(entry);
+    const type = entryTypeOf(entry);
     if (type === "symlink") symlinkSync(Buffer.from(details.symlinkTarget!), path);
     if (type === "special") makeSpecialFile(path, entry);
     // Directory metadata is written in `finish`. If it were written now, later changes would alter the directory's
@@ -128,7 +137,7 @@ export class TargetTree implements Disposable {
   }
 
   /** Removes the entries that this pass did not offer, and starts the next pass. */
-  endPass(): PassOutcome {
+  endPass(): CopyPassResult {
     const nextGone = this.#records.query<{ path: string }, [string, number]>(
       "SELECT path FROM entries WHERE path > ? AND pass < ? ORDER BY path LIMIT 1",
     );
@@ -145,7 +154,7 @@ export class TargetTree implements Disposable {
   }
 
   /** Returns true if these are exactly the entries of the last pass, with the same stamps. */
-  matches(entries: Iterable<Entry>): boolean {
+  matches(entries: Iterable<TreeEntry>): boolean {
     let count = 0;
     for (const { path, stamp } of entries) {
       if (this.#rowOf(path)?.stamp !== stamp) return false;
@@ -161,7 +170,7 @@ export class TargetTree implements Disposable {
 
   /** Flushes the copy to disk, so that a later pass has few dirty pages to write. */
   sync(): void {
-    withDirectory(bytesOf(this.#root).toString(), syncFileSystem);
+    withDirectoryFd(pathToBytes(this.#root).toString(), syncFileSystem);
   }
 
   /** Creates the hard links and applies directory metadata. The last pass must have had no misses. */
@@ -187,7 +196,7 @@ export class TargetTree implements Disposable {
   }
 
   #hasParent(path: string): boolean {
-    const parent = parentOf(path);
+    const parent = parentPathOf(path);
     if (path === "" || parent === this.#checkedParent) return true;
     const row = this.#rowOf(parent);
     if (row?.type !== "directory" || row.pass !== this.#pass) return false;
@@ -210,23 +219,23 @@ export class TargetTree implements Disposable {
   }
 
   #pathOf(path: string): Buffer {
-    return bytesOf(`${this.#root}/${path}`);
+    return pathToBytes(`${this.#root}/${path}`);
   }
 }
 
 const terminated = (path: Buffer): Buffer => Buffer.concat([path, Buffer.of(0)]);
 
-function makeSpecialFile(path: Buffer, { mode, device }: Entry): void {
+function makeSpecialFile(path: Buffer, { mode, device }: TreeEntry): void {
   const arena = new Arena();
   systemCall("mknodat", `mknod ${path.toString()}`, AT_FDCWD, arena.bytes(terminated(path)), mode, device);
   arena.release();
 }
 
 /** Changes the owner first, because chown clears setuid bits and capabilities. */
-function writeMetadata(path: Buffer, entry: Entry, { attributes }: Details): void {
+function writeMetadata(path: Buffer, entry: TreeEntry, { attributes }: EntryDetails): void {
   lchownSync(path, entry.uid, entry.gid);
-  if (typeOf(entry) !== "symlink") {
-    writeAttributes(path, attributes);
+  if (entryTypeOf(entry) !== "symlink") {
+    writeXattrs(path, attributes);
     chmodSync(path, entry.mode & 0o7777);
   }
   const arena = new Arena();

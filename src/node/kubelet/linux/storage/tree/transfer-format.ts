@@ -5,11 +5,11 @@
  * or `error`.
  */
 import * as v from "valibot";
-import { createByteReader, formats } from "#lib/base/index.ts";
-import { bytesSchema, type Infer, opaque } from "#lib/base/schema/index.ts";
+import { createByteReader, formatVersions } from "#lib/base/index.ts";
+import { bytesSchema, type Infer, opaqueObject } from "#lib/base/schema/index.ts";
 import { PackedFormat } from "#lib/pack/index.ts";
-import { dataRanges, type Range, readAt } from "./content.ts";
-import { detailsSchema, type Entry, numeric } from "./entry.ts";
+import { dataRanges, type ByteRange, readAt } from "./content.ts";
+import { entryDetailsSchema, type TreeEntry, numberOrBigintSchema } from "./entry.ts";
 
 export const blockBytes = 64 * 1024;
 /** Larger files are split into several parts. */
@@ -24,7 +24,7 @@ const partSchema = v.object({
   /** Eight bytes per block of the range. */
   digests: bytesSchema,
 });
-export type Part = Infer<typeof partSchema>;
+export type FilePart = Infer<typeof partSchema>;
 
 const transferRequestSchema = v.variant("type", [
   v.object({ type: v.literal("entries") }),
@@ -33,32 +33,32 @@ const transferRequestSchema = v.variant("type", [
 export type TransferRequest = Infer<typeof transferRequestSchema>;
 
 const transferMessageSchema = v.variant("type", [
-  v.object({ type: v.literal("entries"), entries: v.array(opaque<Entry>()) }),
+  v.object({ type: v.literal("entries"), entries: v.array(opaqueObject<TreeEntry>()) }),
   /** The block at `start` consists of `pieces`, with holes between them. */
   v.object({ type: v.literal("block"), start: v.number(), pieces: v.array(v.tuple([v.number(), bytesSchema])) }),
   /** `digest` covers all blocks of the part, as the sender read them. */
-  v.object({ type: v.literal("partEnd"), details: detailsSchema, digest: numeric<bigint>() }),
+  v.object({ type: v.literal("partEnd"), details: entryDetailsSchema, digest: numberOrBigintSchema<bigint>() }),
   v.object({ type: v.literal("gone") }),
   v.object({ type: v.literal("error"), message: v.string() }),
   v.object({ type: v.literal("end") }),
 ]);
 export type TransferMessage = Infer<typeof transferMessageSchema>;
 
-export const requestFormat = new PackedFormat<TransferRequest>(
+export const transferRequestFormat = new PackedFormat<TransferRequest>(
   "request for a volume",
-  formats.volumeTransfer.writes,
+  formatVersions.volumeTransfer.writes,
   transferRequestSchema,
 );
 const messageFormat = new PackedFormat<TransferMessage>(
   "part of a volume",
-  formats.volumeTransfer.writes,
+  formatVersions.volumeTransfer.writes,
   transferMessageSchema,
 );
 
 const lengthBytes = 4;
 const messageBytesMax = 16 * 1024 * 1024;
 
-export function encodeMessage(message: TransferMessage): Uint8Array {
+export function encodeTransferMessage(message: TransferMessage): Uint8Array {
   const packed = messageFormat.pack(message);
   const framed = Buffer.allocUnsafe(lengthBytes + packed.length);
   framed.writeUInt32LE(packed.length);
@@ -67,7 +67,7 @@ export function encodeMessage(message: TransferMessage): Uint8Array {
 }
 
 /** Yields the messages before `end`. Throws if the sender reports an error or the response is truncated. */
-export async function* decodeMessages(answer: ReadableStream<Uint8Array>): AsyncGenerator<TransferMessage> {
+export async function* decodeTransferMessages(answer: ReadableStream<Uint8Array>): AsyncGenerator<TransferMessage> {
   const reader = createByteReader(answer);
   try {
     for (;;) {
@@ -89,13 +89,13 @@ export async function* decodeMessages(answer: ReadableStream<Uint8Array>): Async
 
 /** The block digests of one part. A random seed keeps a tenant from crafting collisions. */
 export class BlockDigests {
-  readonly #range: Range;
+  readonly #range: ByteRange;
   readonly #seed: bigint;
   readonly #digests: BigUint64Array;
   static readonly #block = Buffer.alloc(blockBytes);
 
   /** All blocks begin as holes. */
-  constructor(range: Range, seed: number) {
+  constructor(range: ByteRange, seed: number) {
     this.#range = range;
     this.#seed = BigInt(seed);
     this.#digests = new BigUint64Array(Math.ceil((range.end - range.start) / blockBytes));
@@ -109,7 +109,7 @@ export class BlockDigests {
     return Bun.hash.xxHash3(this.bytes, this.#seed);
   }
 
-  rangeOf(index: number): Range {
+  rangeOf(index: number): ByteRange {
     const start = this.#range.start + index * blockBytes;
     return { start, end: Math.min(start + blockBytes, this.#range.end) };
   }

@@ -10,12 +10,18 @@ import { firstSeed } from "#test/support/seed.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 import { copyTrees } from "./copy-tree.ts";
-import type { Entry } from "./entry.ts";
+import type { TreeEntry } from "./entry.ts";
 import { receiveTree } from "./receive-tree.ts";
 import { sendTree } from "./send-tree.ts";
-import { SourceTree, stampOf } from "./source-tree.ts";
+import { SourceTree, statFingerprintOf } from "./source-tree.ts";
 import { TargetTree } from "./target-tree.ts";
-import { blockBytes, encodeMessage, partBytesMax, requestFormat, type TransferMessage } from "./transfer-format.ts";
+import {
+  blockBytes,
+  encodeTransferMessage,
+  partBytesMax,
+  transferRequestFormat,
+  type TransferMessage,
+} from "./transfer-format.ts";
 
 function setUp() {
   const folder = testFolder();
@@ -200,7 +206,7 @@ describe("a transfer", () => {
 });
 
 describe("a hostile node", () => {
-  const entry = (path: string, mode: number): Entry => ({
+  const entry = (path: string, mode: number): TreeEntry => ({
     path,
     mode,
     uid: process.getuid!(),
@@ -216,15 +222,15 @@ describe("a hostile node", () => {
   const directory = (path: string) => entry(path, 0o40755);
   const link = (path: string) => entry(path, 0o120777);
   const file = (path: string) => entry(path, 0o100644);
-  const sending = (entries: readonly Entry[], symlinkTarget: string) =>
+  const sending = (entries: readonly TreeEntry[], symlinkTarget: string) =>
     function* (packed: Uint8Array): Generator<Uint8Array> {
-      const request = requestFormat.unpack(packed);
+      const request = transferRequestFormat.unpack(packed);
       const details = { attributes: [], symlinkTarget: Buffer.from(symlinkTarget) };
       const messages: TransferMessage[] =
         request.type === "entries"
           ? [{ type: "entries", entries: [directory(""), ...entries] }]
           : request.parts.map(() => ({ type: "partEnd", details, digest: Bun.hash.xxHash3("", BigInt(request.seed)) }));
-      yield* [...messages, { type: "end" } as const].map(encodeMessage);
+      yield* [...messages, { type: "end" } as const].map(encodeTransferMessage);
     };
 
   test.each(["../outside/planted", "/planted", "a/../../outside/planted", "\u012e\u012e/outside/planted"])(
@@ -300,7 +306,7 @@ test("a copy on one node equals its source", async () => {
 
 test("a new size counts as a change for a file, but not for a directory, whose size CephFS updates late", () => {
   const stampAt = (size: bigint, isDirectory: boolean) =>
-    stampOf({ dev: 1n, ino: 2n, ctimeNs: 3n, size, isDirectory: () => isDirectory });
+    statFingerprintOf({ dev: 1n, ino: 2n, ctimeNs: 3n, size, isDirectory: () => isDirectory });
   expect(stampAt(1n, true)).toBe(stampAt(2n, true));
   expect(stampAt(1n, false)).not.toBe(stampAt(2n, false));
 });
