@@ -30,7 +30,7 @@ import {
 } from "#test/integration/apiserver/fixtures.ts";
 import { admin, startServer, type TestServer } from "#test/integration/apiserver/harness.ts";
 import { webhook } from "#test/integration/apiserver/webhook-server.ts";
-import { removeTestFolders, testFolder } from "#test/support/test-folder.ts";
+import { removeTestDirectories, testDirectory } from "#test/support/test-folder.ts";
 import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
 
 /** Sends one request and reads the whole response. Rejects if the code is unexpected. */
@@ -40,15 +40,15 @@ type Headers = Readonly<Record<string, string>>;
 const protobuf = "application/vnd.kubernetes.protobuf";
 const asTable = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
-interface Way {
+interface Transport {
   readonly name: "inProcess" | "protobuf" | "http1" | "http2";
   readonly send: Send;
   close(): void;
 }
 
-interface Figures {
+interface Results {
   readonly operation: string;
-  readonly way: string;
+  readonly transport: string;
   readonly perSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
@@ -61,9 +61,9 @@ const options = {
   seconds: numberFlag("--seconds", 2),
   concurrency: numberFlag("--concurrency", 32),
   webhooks: numberFlag("--webhooks", 0),
-  ways: stringFlag("--ways", "inProcess,protobuf,http1,http2").split(","),
+  transports: stringFlag("--transports", "inProcess,protobuf,http1,http2").split(","),
 };
-const figures: Figures[] = [];
+const results: Results[] = [];
 const audit = await openAudit(stringFlag("--audit", "off"));
 const pki = await testPki();
 const api = await startServer({ ...(audit && { audit: audit.log }), userCertificates: await startRegistry(pki) });
@@ -73,9 +73,9 @@ const bytesPerObject = ((await usedBytes()) - emptyBytes) / options.objects;
 for (const kind of ["mutating", "validating"]) await configureWebhooks(api, kind);
 const listener = await listenLocally(api);
 for (const open of [inProcess, inProcessProtobuf, http1, http2]) {
-  const way = open(api, pki, listener.port);
-  if (options.ways.includes(way.name)) await measureWay(way);
-  way.close();
+  const transport = open(api, pki, listener.port);
+  if (options.transports.includes(transport.name)) await measureTransport(transport);
+  transport.close();
 }
 const deliveries: { readonly watchers: number; readonly form: "json" | "protobuf"; readonly perSecond: number }[] = [];
 for (const watchers of [1, 100, 1_000]) {
@@ -92,19 +92,19 @@ report();
 await listener.close();
 await api[Symbol.asyncDispose]();
 await audit?.close();
-removeTestFolders();
+removeTestDirectories();
 process.exit(0);
 
 function openAudit(mode: string): ReturnType<typeof openAuditLog> | undefined {
   if (mode === "off") return undefined;
-  const folder = testFolder();
-  const policyFile = join(folder, "policy.yaml");
+  const directory = testDirectory();
+  const policyFile = join(directory, "policy.yaml");
   if (mode === "all")
     writeFileSync(policyFile, "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{ level: Metadata }]");
   return openAuditLog(createSystemWorld({ level: "error" }), {
     policyFile: mode === "all" ? policyFile : undefined,
     log: {
-      path: join(folder, "audit.log"),
+      path: join(directory, "audit.log"),
       bytesMax: 2 ** 27,
       ageMaxMs: 0,
       backupsMax: 1,
@@ -149,21 +149,21 @@ async function configureWebhooks({ call }: TestServer, kind: string): Promise<vo
   });
 }
 
-async function measureWay(way: Way): Promise<void> {
-  const { send } = way;
+async function measureTransport(transport: Transport): Promise<void> {
+  const { send } = transport;
   const { objects } = options;
   let serial = 0;
   const randomPod = () => `${defaultPodsPath}/pod-${Math.floor(Math.random() * objects)}`;
-  await measure("get", way, () => send("GET", randomPod()));
-  await measure("create", way, () => {
-    const metadata = { name: `${way.name.toLowerCase()}-${serial++}` };
+  await measure("get", transport, () => send("GET", randomPod()));
+  await measure("create", transport, () => {
+    const metadata = { name: `${transport.name.toLowerCase()}-${serial++}` };
     return send(
       "POST",
       defaultConfigMapsPath,
       JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata, data: { a: "b" } }),
     );
   });
-  const owned = `${way.name.toLowerCase()}-updated`;
+  const owned = `${transport.name.toLowerCase()}-updated`;
   const update = () => ({
     apiVersion: "v1",
     kind: "ConfigMap",
@@ -171,19 +171,19 @@ async function measureWay(way: Way): Promise<void> {
     data: { n: String(serial++) },
   });
   await send("POST", defaultConfigMapsPath, JSON.stringify(update()));
-  await measure("update", way, () => send("PUT", `${defaultConfigMapsPath}/${owned}`, JSON.stringify(update())));
-  await measure("patch", way, () => {
+  await measure("update", transport, () => send("PUT", `${defaultConfigMapsPath}/${owned}`, JSON.stringify(update())));
+  await measure("patch", transport, () => {
     const patch = { metadata: { annotations: { "example.com/serial": String(serial++) } } };
     const headers = { "content-type": "application/strategic-merge-patch+json" };
     return send("PATCH", randomPod(), JSON.stringify(patch), headers);
   });
-  await measure("list500", way, () => send("GET", `${defaultPodsPath}?limit=500`), 1);
-  await measure("list1000", way, () => send("GET", `${defaultPodsPath}?limit=1000`), 1);
-  await measure(`list${objects}`, way, () => send("GET", defaultPodsPath), 1);
-  if (way.name !== "protobuf") {
+  await measure("list500", transport, () => send("GET", `${defaultPodsPath}?limit=500`), 1);
+  await measure("list1000", transport, () => send("GET", `${defaultPodsPath}?limit=1000`), 1);
+  await measure(`list${objects}`, transport, () => send("GET", defaultPodsPath), 1);
+  if (transport.name !== "protobuf") {
     await measure(
       "table1000",
-      way,
+      transport,
       () => send("GET", `${defaultPodsPath}?limit=1000`, undefined, { accept: asTable }),
       1,
     );
@@ -192,7 +192,7 @@ async function measureWay(way: Way): Promise<void> {
 
 async function measure(
   operation: string,
-  way: Way,
+  transport: Transport,
   once: () => Promise<unknown>,
   concurrency = options.concurrency,
 ): Promise<void> {
@@ -211,9 +211,9 @@ async function measure(
   await Promise.all(Array.from({ length: concurrency }, work));
   const elapsedSeconds = (performance.now() - start) / 1000;
   const { user, system } = process.cpuUsage(cpuBefore);
-  figures.push({
+  results.push({
     operation,
-    way: way.name,
+    transport: transport.name,
     perSecond: latencies.length / elapsedSeconds,
     p50Ms: quantile(latencies, 0.5),
     p99Ms: quantile(latencies, 0.99),
@@ -273,15 +273,15 @@ async function measureBystanders(selectorOf: (index: number) => string | undefin
   return (user + system) / 2_000;
 }
 
-function inProcess(server: TestServer): Way {
+function inProcess(server: TestServer): Transport {
   return direct(server, "inProcess", "application/json");
 }
 
-function inProcessProtobuf(server: TestServer): Way {
+function inProcessProtobuf(server: TestServer): Transport {
   return direct(server, "protobuf", protobuf);
 }
 
-function direct({ server }: TestServer, name: Way["name"], accept: string): Way {
+function direct({ server }: TestServer, name: Transport["name"], accept: string): Transport {
   return {
     name,
     close: () => {},
@@ -295,7 +295,7 @@ function direct({ server }: TestServer, name: Way["name"], accept: string): Way 
   };
 }
 
-function http1(_api: TestServer, { ca, admin: client }: TestPki, port: number): Way {
+function http1(_api: TestServer, { ca, admin: client }: TestPki, port: number): Transport {
   const agent = new Agent({ keepAlive: true, maxSockets: options.concurrency });
   const base = { host: "127.0.0.1", port, agent, ca: ca.certificate, cert: client.certificate, key: client.key };
   return {
@@ -316,7 +316,7 @@ function http1(_api: TestServer, { ca, admin: client }: TestPki, port: number): 
   };
 }
 
-function http2(_api: TestServer, { ca, admin: client }: TestPki, port: number): Way {
+function http2(_api: TestServer, { ca, admin: client }: TestPki, port: number): Transport {
   const session: ClientHttp2Session = connectHttp2(`https://127.0.0.1:${port}`, {
     ca: ca.certificate,
     cert: client.certificate,
@@ -349,14 +349,14 @@ function report(): void {
   if (isJsonOutput) {
     const { objects, concurrency } = options;
     const patches = Object.entries(bystanders).map(([otherWatches, patchCpuUs]) => ({ otherWatches, patchCpuUs }));
-    console.log(JSON.stringify({ objects, concurrency, bytesPerObject, requests: figures, deliveries, patches }));
+    console.log(JSON.stringify({ objects, concurrency, bytesPerObject, requests: results, deliveries, patches }));
     return;
   }
   const row = (cells: readonly string[]) =>
     cells.map((cell, index) => (index < 2 ? cell.padEnd(12) : cell.padStart(12))).join("");
-  const lines = [row(["operation", "way", "per second", "p50 ms", "p99 ms", "cpu µs"])];
-  for (const { operation, way, perSecond, p50Ms, p99Ms, cpuUs } of figures) {
-    lines.push(row([operation, way, perSecond.toFixed(0), p50Ms.toFixed(2), p99Ms.toFixed(2), cpuUs.toFixed(0)]));
+  const lines = [row(["operation", "transport", "per second", "p50 ms", "p99 ms", "cpu µs"])];
+  for (const { operation, transport, perSecond, p50Ms, p99Ms, cpuUs } of results) {
+    lines.push(row([operation, transport, perSecond.toFixed(0), p50Ms.toFixed(2), p99Ms.toFixed(2), cpuUs.toFixed(0)]));
   }
   lines.push("", "watch deliveries per second, in process:");
   for (const { watchers, form, perSecond } of deliveries) lines.push(row([`${watchers}`, form, perSecond.toFixed(0)]));
@@ -372,7 +372,7 @@ function report(): void {
 /** Requests over TLS are checked against 1,000 revocations, and their use is recorded, as on a real server. */
 async function startRegistry({ ca }: TestPki): Promise<CredentialRegistry> {
   const world = createSystemWorld({ level: "error" });
-  const revocations = new RevocationList(join(testFolder(), "revocations.json"));
+  const revocations = new RevocationList(join(testDirectory(), "revocations.json"));
   revocations.add(
     Array.from({ length: 1_000 }, (_, index) => ({ digest: sha256Hex(String(index)), notAfterMs: 0 })),
     0,

@@ -12,7 +12,7 @@ import {
 } from "#api/index.ts";
 import { cloneJson } from "#lib/base/index.ts";
 import { pod } from "#test/integration/apiserver/fixtures.ts";
-import { printFigures } from "./support/agent.ts";
+import { printResults } from "./support/agent.ts";
 
 const definition = findResource({ group: "", version: "v1", plural: "pods" })!;
 const requested = applyVersionOf(definition, "");
@@ -50,7 +50,7 @@ const steps: Readonly<Record<string, () => unknown>> = {
       }),
     ),
 };
-printFigures({
+printResults({
   ...Object.fromEntries(Object.entries(steps).map(([name, step]) => [`${name}, µs`, microseconds(step)])),
   "a new pod, bytes": JSON.stringify(object).length,
   "with managedFields, bytes": JSON.stringify(live).length,

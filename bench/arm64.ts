@@ -10,7 +10,7 @@ import { ensureTool } from "#scripts/tools.ts";
 import { agentPath } from "#test/support/cluster.ts";
 import { vmMachineTypes, VirtualMachine, type VirtualMachineOptions } from "#test/vm/virtual-machine.ts";
 import { buildInEmulation, ensureArm64Bun } from "./arm64/build.ts";
-import { printFigures } from "./support/agent.ts";
+import { printResults } from "./support/agent.ts";
 import { stringFlag } from "./support/flags.ts";
 
 const settleSeconds = 60;
@@ -21,7 +21,7 @@ for (const { emulator, guest } of Object.values(vmMachineTypes))
   await Promise.all([ensureTool(emulator), ensureTool(guest)]);
 console.error("preparing the arm64 binary");
 const binary = stringFlag("--binary", "") || (await buildInEmulation("dist/agent-linux-arm64"));
-printFigures({
+printResults({
   ...(isChosen("memory") && {
     x64Megabytes: await idleMegabytes(vmMachineTypes.x64, agentPath),
     arm64Megabytes: await idleMegabytes(vmMachineTypes.arm64, binary),
@@ -30,9 +30,13 @@ printFigures({
 });
 
 /** Returns the anonymous memory that a single-node cluster adds to the machine. */
-async function idleMegabytes(board: NonNullable<VirtualMachineOptions["board"]>, program: string): Promise<number> {
+async function idleMegabytes(board: NonNullable<VirtualMachineOptions["board"]>, executable: string): Promise<number> {
   console.error(`measuring idle memory on a ${board.cpu}`);
-  await using machine = await VirtualMachine.boot({ board, files: { "/root/agent": program }, memoryMebibytes: 1024 });
+  await using machine = await VirtualMachine.boot({
+    board,
+    files: { "/root/agent": executable },
+    memoryMebibytes: 1024,
+  });
   const megabytes = async () => Number(/\d+/.exec(await machine.sh("grep AnonPages /proc/meminfo"))![0]) / 1024;
   const before = await megabytes();
   await machine.sh(`/root/agent install; sleep ${settleSeconds}`);

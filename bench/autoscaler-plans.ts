@@ -13,7 +13,7 @@ import { simulateDay } from "#test/autoscaler/day.ts";
 import { scalingInputOf, node, pod, pool } from "#test/autoscaler/objects.ts";
 import { newDeployment, startFakeKubelet, startCluster } from "#test/integration/controllers/cluster.ts";
 import { exposeWeb } from "#test/integration/controllers/traffic.ts";
-import { printFigures } from "./support/agent.ts";
+import { printResults } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 
 const range = (length: number): readonly number[] => Array.from({ length }, (_, at) => at);
@@ -84,7 +84,7 @@ async function roundMs(count: number): Promise<number> {
 
 const days = range(numberFlag("--days", 5)).map((seed) => simulateDay(seed + 1));
 const total = (of: (day: (typeof days)[number]) => number): number => days.reduce((sum, day) => sum + of(day), 0);
-printFigures({
+printResults({
   whatIfCpuMs: await whatIfMs(),
   roundOf1000AutoscalersCpuMs: await roundMs(1000),
   simulatedDays: days.length,

@@ -14,7 +14,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { buildAgentImage } from "#test/e2e/images.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { adminClientOf, reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
+import { adminClientOf, reexecInNetworkNamespace, printResults } from "./support/agent.ts";
 import { isJsonOutput, numberFlag } from "./support/flags.ts";
 
 await reexecInNetworkNamespace();
@@ -71,7 +71,7 @@ const rows = {
 for (const [name, values] of isJsonOutput ? [] : Object.entries(rows)) {
   console.log(`${name.padEnd(11)}${sparkline(values)}  up to ${Math.max(...values)}`);
 }
-printFigures({
+printResults({
   requestsAnswered: counts.answered,
   requestsFailed: counts.failed,
   firstPodOnNewNodeSeconds: readyAfter.get(1) ?? Number.NaN,

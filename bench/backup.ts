@@ -15,7 +15,7 @@ import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureInstalled, ensureTool } from "#scripts/tools.ts";
 import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
-import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
+import { reexecInNetworkNamespace, printResults } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { timeMs } from "./support/timing.ts";
 import {
@@ -48,9 +48,9 @@ const owner = nodes.findIndex(({ dataDirectory }) => volume.startsWith(dataDirec
 const restic = (...words: string[]) =>
   mustRun(["restic", "-r", join(outside.path, "alone"), "--cache-dir", join(outside.path, "cache"), ...words]);
 const backUp = (location: string) => agent(["backup", "create", "--to", location]);
-const folder = `node:m${owner + 1}:${join(outside.path, "kubun")}`;
+const directory = `node:m${owner + 1}:${join(outside.path, "kubun")}`;
 await restic("init");
-for (const location of [folder, `${folder}-busy`, "nodes"]) await backUp(location);
+for (const location of [directory, `${directory}-busy`, "nodes"]) await backUp(location);
 for (let index = 0; index < files; index++) {
   mkdirSync(join(volume, String(index % 100)), { recursive: true });
   writeFileSync(join(volume, String(index % 100), String(index)), randomBytes(fileBytes));
@@ -58,17 +58,17 @@ for (let index = 0; index < files; index++) {
 await mustRun(["sync"]);
 
 const resticFirstMs = await timeMs(() => restic("backup", volume));
-const firstMs = await timeMs(() => backUp(folder));
+const firstMs = await timeMs(() => backUp(directory));
 const resticSecondMs = await timeMs(() => restic("backup", volume));
-const secondMs = await timeMs(() => backUp(folder));
+const secondMs = await timeMs(() => backUp(directory));
 // From now on, the pod writes to this file.
 writeFileSync(join(volume, "log"), "");
-const busyFirstMs = await timeMs(() => backUp(`${folder}-busy`));
+const busyFirstMs = await timeMs(() => backUp(`${directory}-busy`));
 let toOtherNodeMs = 0;
 const extraMegabytesOfOneNode = await extraMegabytesDuring(nodes, async () => {
   toOtherNodeMs = await timeMs(() => backUp("nodes"));
 });
-printFigures({
+printResults({
   resticFirstMs,
   firstMs,
   firstRatio: firstMs / resticFirstMs,

@@ -40,7 +40,7 @@ for (let minute = 1; minute <= numberFlag("--minutes", 10); minute++) {
   await Bun.sleep(60_000);
   look(`after ${minute} min`);
 }
-const keptOf = (figure: "leaderMegabytes" | "followerMegabytes") => rows.at(-1)![figure] - rows[0]![figure];
+const keptOf = (metric: "leaderMegabytes" | "followerMegabytes") => rows.at(-1)![metric] - rows[0]![metric];
 const keptMegabytes = Math.max(keptOf("leaderMegabytes"), keptOf("followerMegabytes"));
 console.log(
   isJsonOutput

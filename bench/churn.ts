@@ -105,12 +105,12 @@ const course = Array.from({ length: parts }, (_, index) => ({
   followerMegabytes: meanOf(index * partRounds, (index + 1) * partRounds, 1),
 }));
 const hourAgo = Math.max(partRounds, rounds - 3_600_000 / roundMs);
-const figures = {
+const results = {
   leaderMaxMegabytes: Math.round(Math.max(...samples.map(([own]) => own!))),
   followerMaxMegabytes: Math.round(Math.max(...samples.flatMap(([, ...others]) => others))),
   growthInTheLastHourMegabytes: course.at(-1)!.leaderMegabytes - meanOf(hourAgo - partRounds, hourAgo, 0),
 };
-if (isJsonOutput) console.log(JSON.stringify({ course, ...figures }));
+if (isJsonOutput) console.log(JSON.stringify({ course, ...results }));
 else {
   console.log(
     formatTable(
@@ -118,7 +118,7 @@ else {
       course.map((row) => Object.values(row).map(String)),
     ),
   );
-  console.log(formatFootprints(footprints), figures);
+  console.log(formatFootprints(footprints), results);
 }
 
 function apply(items: readonly object[]): Promise<void> {

@@ -23,8 +23,8 @@ const [dockerCompose] = await Promise.all([
   ensureInstalled("dockerd", "docker.io"),
 ]);
 await reexecInNetworkNamespace();
-using folder = temporaryDirectory("kubun-bench-compose-");
-const archive = await writeImages(folder.path);
+using directory = temporaryDirectory("kubun-bench-compose-");
+const archive = await writeImages(directory.path);
 
 await using daemon = await startDocker("--network");
 const env = { DOCKER_HOST: daemon.host };
@@ -42,7 +42,7 @@ const rows = [];
 for (const project of projectNames.filter((name) => name.startsWith(stringFlag("--only", "")))) {
   console.error(project);
   const measure = async (name: keyof typeof engines) => {
-    const result = await runProject(project, engines[name], join(folder.path, name));
+    const result = await runProject(project, engines[name], join(directory.path, name));
     for (const text of result.wrong) console.error(`${project} under ${name}: ${text}`);
     if (result.wrong.length > 0) process.exitCode = 1;
     return result;
@@ -58,13 +58,13 @@ for (const project of projectNames.filter((name) => name.startsWith(stringFlag("
   });
 }
 const leads = rows.map(({ lead }) => lead);
-const figures = { medianLead: quantile(leads, 0.5), leastLead: Math.min(...leads) };
-if (isJsonOutput) console.log(JSON.stringify({ rows, ...figures }));
+const results = { medianLead: quantile(leads, 0.5), leastLead: Math.min(...leads) };
+if (isJsonOutput) console.log(JSON.stringify({ rows, ...results }));
 else
   console.log(
     formatTable(
       Object.keys(rows[0]!),
       rows.map((row) => Object.values(row).map(String)),
     ),
-    figures,
+    results,
   );

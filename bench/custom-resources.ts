@@ -11,35 +11,35 @@ import type { KubeObject } from "#api/index.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 import { inParallel } from "#lab/bench/in-parallel.ts";
 import { Cluster } from "#test/support/cluster.ts";
-import { adminClientOf, cpuSeconds, reexecInNetworkNamespace, memoryMegabytes, printFigures } from "./support/agent.ts";
+import { adminClientOf, cpuSeconds, reexecInNetworkNamespace, memoryMegabytes, printResults } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 
 await reexecInNetworkNamespace();
 const count = numberFlag("--definitions", 500);
 const kindsPerGroup = 5;
 const { customResourceDefinitions } = resourceReferences;
-const figures: Record<string, number> = { definitions: count };
+const results: Record<string, number> = { definitions: count };
 
 await measure();
-printFigures(figures);
+printResults(results);
 process.exit(0);
 
 async function measure(): Promise<void> {
   await using cluster = new Cluster();
-  figures.startToReadyMs = await cluster.start();
+  results.startToReadyMs = await cluster.start();
   const client = await adminClientOf(cluster);
-  figures.startCpuMs = cpuSeconds(cluster.agent!.pid) * 1000;
+  results.startCpuMs = cpuSeconds(cluster.agent!.pid) * 1000;
   await note("empty", client);
-  figures.emptyMemoryMegabytes = memoryMegabytes(cluster.agent!.pid);
+  results.emptyMemoryMegabytes = memoryMegabytes(cluster.agent!.pid);
 
   const definitions = Array.from({ length: count }, (_, index) => definitionOf(index));
-  figures.definitionKilobytes = JSON.stringify(definitions[0]).length / 1000;
+  results.definitionKilobytes = JSON.stringify(definitions[0]).length / 1000;
   const before = performance.now();
   await inParallel(count, 8, (index) => client.create(customResourceDefinitions, definitions[index]!));
-  figures.createdSeconds = (performance.now() - before) / 1000;
+  results.createdSeconds = (performance.now() - before) / 1000;
   while ((await discoverResources(client)).resources.filter(isOurs).length < count) await Bun.sleep(50);
-  figures.servedSeconds = (performance.now() - before) / 1000;
-  figures.servedCpuSeconds = cpuSeconds(cluster.agent!.pid);
+  results.servedSeconds = (performance.now() - before) / 1000;
+  results.servedCpuSeconds = cpuSeconds(cluster.agent!.pid);
 
   await note("first", client);
   await note("again", client);
@@ -50,17 +50,17 @@ async function measure(): Promise<void> {
   await note("changed", client);
   // Allow time for garbage collection and store compaction.
   await Bun.sleep(15_000);
-  figures.memoryMegabytes = memoryMegabytes(cluster.agent!.pid);
+  results.memoryMegabytes = memoryMegabytes(cluster.agent!.pid);
   const cpu = cpuSeconds(cluster.agent!.pid);
   await Bun.sleep(10_000);
-  figures.idleCpuPercent = (cpuSeconds(cluster.agent!.pid) - cpu) * 10;
+  results.idleCpuPercent = (cpuSeconds(cluster.agent!.pid) - cpu) * 10;
   await cluster.stop();
 
-  figures.restartToReadyMs = await cluster.start();
-  figures.restartCpuMs = cpuSeconds(cluster.agent!.pid) * 1000;
+  results.restartToReadyMs = await cluster.start();
+  results.restartCpuMs = cpuSeconds(cluster.agent!.pid) * 1000;
   await note("restarted", await adminClientOf(cluster));
   await Bun.sleep(15_000);
-  figures.restartedMemoryMegabytes = memoryMegabytes(cluster.agent!.pid);
+  results.restartedMemoryMegabytes = memoryMegabytes(cluster.agent!.pid);
 }
 
 /** Times the first requests that kubectl makes with an empty cache. */
@@ -75,7 +75,7 @@ async function note(when: string, client: Client): Promise<void> {
   for (const [name, get] of Object.entries(documents)) {
     const before = performance.now();
     await get();
-    figures[`${when}${name}Ms`] = performance.now() - before;
+    results[`${when}${name}Ms`] = performance.now() - before;
   }
 }
 
@@ -88,7 +88,7 @@ async function measureObjects(client: Client): Promise<void> {
     await client.create(kind, { metadata: { name: `object-${index}` }, spec } as KubeObject);
     times.push(performance.now() - before);
   }
-  figures.createObjectP50Ms = times.sort((a, b) => a - b)[100]!;
+  results.createObjectP50Ms = times.sort((a, b) => a - b)[100]!;
 }
 
 /** Mimics a Crossplane provider's schema: spec, initial values and status have nearly the same documented fields. */

@@ -17,7 +17,7 @@ import { startDashboardCommand, openBrowserPage } from "#test/e2e/dashboard/samp
 import { launchBrowser, type Page } from "#test/support/browser.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { adminClientOf, reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
+import { adminClientOf, reexecInNetworkNamespace, printResults } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { timeConcurrently } from "./support/timing.ts";
 
@@ -90,7 +90,7 @@ for (let minute = 0; minute < minutes; minute++) {
 clearInterval(churn);
 await hollow.stop();
 
-printFigures({
+printResults({
   overviewFirstPaintMs: overviewMs[0],
   overviewCompleteMs: overviewMs[1],
   firstRowsMs: listMs[0],

@@ -21,7 +21,7 @@ import { service } from "#test/netns/objects.ts";
 import { cpuSeconds } from "./support/agent.ts";
 import { isJsonOutput, numberFlag } from "./support/flags.ts";
 
-interface Figures {
+interface Results {
   readonly server: string;
   readonly question: string;
   readonly perSecond: number;
@@ -57,7 +57,7 @@ async function main(): Promise<void> {
   setNetworkNamespace(node.fd);
   addAddresses([dnsmasqAddress, upstreamAddress]);
   await startUpstream();
-  const figures: Figures[] = [];
+  const results: Results[] = [];
   const ours = Bun.spawn([process.execPath, import.meta.path, "--serve", "--services", String(options.services)], {
     stdout: "pipe",
     stderr: "inherit",
@@ -70,11 +70,11 @@ async function main(): Promise<void> {
   }
   // Alternate between the servers, so that load changes affect both.
   for (const [question, name] of questions()) {
-    for (const server of servers) figures.push(await measure(server, question, name));
+    for (const server of servers) results.push(await measure(server, question, name));
   }
   for (const server of servers) server.process.kill();
   rmSync(directory, { recursive: true, force: true });
-  report(figures);
+  report(results);
   process.exit(0);
 }
 
@@ -158,7 +158,7 @@ async function measure(
   { server, address, process: { pid } }: Server,
   question: string,
   name: string,
-): Promise<Figures> {
+): Promise<Results> {
   const socketCount = 4;
   const perSocket = Math.ceil(options.outstanding / socketCount);
   const message = encodeQuery({ id: 0, name, type: recordTypes.A });
@@ -246,9 +246,9 @@ async function firstByte(stream: ReadableStream<Uint8Array>): Promise<void> {
   reader.releaseLock();
 }
 
-function report(figures: readonly Figures[]): void {
+function report(results: readonly Results[]): void {
   if (isJsonOutput) {
-    console.log(JSON.stringify({ services: options.services, outstanding: options.outstanding, queries: figures }));
+    console.log(JSON.stringify({ services: options.services, outstanding: options.outstanding, queries: results }));
     return;
   }
   const row = (cells: readonly string[]) =>
@@ -257,7 +257,7 @@ function report(figures: readonly Figures[]): void {
     `${options.services} Services, ${options.outstanding} queries in flight`,
     row(["server", "question", "per second", "p50 ms", "p99 ms", "CPU µs"]),
   ];
-  for (const { server, question, perSecond, p50Ms, p99Ms, cpuMicroseconds } of figures) {
+  for (const { server, question, perSecond, p50Ms, p99Ms, cpuMicroseconds } of results) {
     lines.push(
       row([server, question, perSecond.toFixed(0), p50Ms.toFixed(2), p99Ms.toFixed(2), cpuMicroseconds.toFixed(1)]),
     );

@@ -31,28 +31,28 @@ const outageMs = 9_000;
 /** A client retransmits an unanswered SYN after a second, so a slower request has met the dead node. */
 const slowMs = 950;
 
-type Figures = Readonly<Record<string, number>>;
+type Results = Readonly<Record<string, number>>;
 
 const rows = [];
 for (const [build, binary] of builds) {
   await using cluster = new ThreeMachines([], binary);
   await startApplication(cluster);
-  const runs: Figures[] = [];
+  const runs: Results[] = [];
   for (let round = 1; round <= rounds; round++) {
     for (const role of ["leader", "follower", "announcer"] as const) {
       console.error(`${build}, round ${round} of ${rounds}: the ${role}`);
       runs.push(await measureOutage(cluster, role));
     }
   }
-  for (const [figure, entries] of Map.groupBy(runs.flatMap(Object.entries<number>), ([name]) => name)) {
+  for (const [metric, entries] of Map.groupBy(runs.flatMap(Object.entries<number>), ([name]) => name)) {
     const values = entries.map(([, value]) => Math.round(value));
-    rows.push({ build, figure, median: quantile(values, 0.5), min: Math.min(...values), max: Math.max(...values) });
+    rows.push({ build, metric, median: quantile(values, 0.5), min: Math.min(...values), max: Math.max(...values) });
   }
 }
 const cells = rows.map((row) => Object.values(row).map(String));
 console.log(isJsonOutput ? JSON.stringify(rows) : formatTable(["BUILD", "FIGURE", "MEDIAN", "MIN", "MAX"], cells));
 
-async function measureOutage(cluster: ThreeMachines, role: "leader" | "follower" | "announcer"): Promise<Figures> {
+async function measureOutage(cluster: ThreeMachines, role: "leader" | "follower" | "announcer"): Promise<Results> {
   const { first, machines } = cluster;
   await cluster.spread();
   const members = JSON.parse((await first.cli(["member", "list", "-o", "json"])).stdout) as {

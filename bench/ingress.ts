@@ -33,8 +33,8 @@ interface Proxy {
 }
 
 await Promise.all([ensureTool("nginx"), ensureTool("caddy")]);
-for (const [program, name] of Object.entries({ wrk: "wrk", h2load: "nghttp2-client", curl: "curl" }))
-  await ensureInstalled(program, name);
+for (const [binary, name] of Object.entries({ wrk: "wrk", h2load: "nghttp2-client", curl: "curl" }))
+  await ensureInstalled(binary, name);
 await reexecInNetworkNamespace();
 
 const options = {
@@ -51,9 +51,9 @@ const proxyCores = "0";
 const otherCores = `1-${availableParallelism() - 1}`;
 const onCores = (cores: string, command: readonly string[]) => ["taskset", "--cpu-list", cores, ...command];
 
-const figures = await main();
-if (isJsonOutput) console.log(JSON.stringify(figures));
-else for (const rows of Object.values(figures)) console.table(rows);
+const results = await main();
+if (isJsonOutput) console.log(JSON.stringify(results));
+else for (const rows of Object.values(results)) console.table(rows);
 process.exit(0);
 
 async function main() {

@@ -13,7 +13,7 @@ import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
 import * as node from "#test/e2e/node-facts.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
+import { reexecInNetworkNamespace, printResults } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { timeConcurrently } from "./support/timing.ts";
 
@@ -72,7 +72,7 @@ const { perSecond } = await timeConcurrently(podCount, podsAtOnce, live);
 const isClean = async () => Bun.deepEquals(count(), before);
 const left = await eventually("nothing is left", isClean, 120_000, 500).then(() => count(), count);
 const leaks = Object.entries(left).map(([name, value]) => [`${name}Left`, value - before[name]!] as const);
-printFigures({
+printResults({
   pods: podCount,
   kills: killEvery && Math.floor(podCount / killEvery),
   podsPerSecond: perSecond,
@@ -134,8 +134,8 @@ function restartAgent(): Promise<void> {
 
 function count(): Readonly<Record<string, number>> {
   const entries = (path: string) => {
-    const folder = join(cluster.dataDirectory, path);
-    return existsSync(folder) ? readdirSync(folder).length : 0;
+    const directory = join(cluster.dataDirectory, path);
+    return existsSync(directory) ? readdirSync(directory).length : 0;
   };
   const { cgroups, ...traces } = node.traces(cluster, uids);
   return {
@@ -143,7 +143,7 @@ function count(): Readonly<Record<string, number>> {
     cgroups: cgroups.length,
     shims: node.shims(cluster).length,
     processes: node.processes().filter(({ command }) => command.includes(sleep)).length,
-    podFolders: entries("kubelet/pods"),
-    logFolders: entries("kubelet/logs"),
+    podDirectories: entries("kubelet/pods"),
+    logDirectories: entries("kubelet/logs"),
   };
 }

@@ -10,11 +10,11 @@ import { resolve } from "node:path";
 import { buildLibrary } from "#scripts/library/package.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureRuntime } from "#scripts/tools.ts";
-import { printFigures } from "./support/agent.ts";
+import { printResults } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 
 await buildLibrary("dist/library");
 const node = [await ensureRuntime("node"), "--expose-gc", "bench/support/library-in-node.mjs"];
-printFigures(
+printResults(
   JSON.parse(await mustRun([...node, resolve("dist/library/node.js"), String(numberFlag("--clusters", 100))])),
 );

@@ -19,7 +19,7 @@ import {
   cpuSeconds,
   reexecInNetworkNamespace,
   memoryMegabytes,
-  printFigures,
+  printResults,
   processTreeOf,
 } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
@@ -35,9 +35,9 @@ const options = {
 const namespace = "default";
 const writers = 16;
 const patienceMs = 1_200_000;
-const figures: Record<string, number> = {};
+const results: Record<string, number> = {};
 await main();
-printFigures(figures);
+printResults(results);
 process.exit(0);
 
 async function main(): Promise<void> {
@@ -52,17 +52,17 @@ async function main(): Promise<void> {
   const startCpu = cpuSeconds(pid);
   await fill(client, server.status!.podIP!);
   await eventually("the last route", async () => (await statusOf(options.routes - 1, "/")) === 200, patienceMs, 200);
-  figures.fillSeconds = (performance.now() - startMs) / 1000;
+  results.fillSeconds = (performance.now() - startMs) / 1000;
   await settle(pid);
-  figures.fillCpuSeconds = cpuSeconds(pid) - startCpu;
+  results.fillCpuSeconds = cpuSeconds(pid) - startCpu;
 
   const measure = async (name: string, change: Change): Promise<void> => {
     const timesMs = await timeChanges(change);
     const cpuBefore = cpuSeconds(pid);
     await timeChanges(change);
-    figures[`${name}P50Ms`] = quantile(timesMs, 0.5);
-    figures[`${name}MaxMs`] = quantile(timesMs, 1);
-    figures[`${name}CpuMs`] = ((cpuSeconds(pid) - cpuBefore) * 1000) / options.changes;
+    results[`${name}P50Ms`] = quantile(timesMs, 0.5);
+    results[`${name}MaxMs`] = quantile(timesMs, 1);
+    results[`${name}CpuMs`] = ((cpuSeconds(pid) - cpuBefore) * 1000) / options.changes;
   };
   const patch = (resource: ResourceReference<KubeObject>, name: string, body: object) =>
     client.patch(resource, { namespace, name }, body, { type: "merge" });
@@ -84,13 +84,13 @@ async function main(): Promise<void> {
       return there.hasDatagram;
     },
   });
-  figures.idleCpuPercent = await settle(pid);
-  figures.memoryMegabytes = memoryMegabytes(pid);
+  results.idleCpuPercent = await settle(pid);
+  results.memoryMegabytes = memoryMegabytes(pid);
   for (const part of processTreeOf(pid).slice(1)) {
     const [, command, name] = readFileSync(`/proc/${part}/cmdline`, "utf8").split("\0");
-    if (command === "part") figures[`${name}Megabytes`] = memoryMegabytes(part);
+    if (command === "part") results[`${name}Megabytes`] = memoryMegabytes(part);
   }
-  figures.load = loadavg()[0]!;
+  results.load = loadavg()[0]!;
 }
 
 /** Each Service has one endpoint, the server. */

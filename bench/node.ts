@@ -18,7 +18,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { quantile } from "#lab/bench/figures.ts";
 import { agentPath, Cluster, run } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { adminClientOf, cpuSeconds, reexecInNetworkNamespace, printFigures, memoryMegabytes } from "./support/agent.ts";
+import { adminClientOf, cpuSeconds, reexecInNetworkNamespace, printResults, memoryMegabytes } from "./support/agent.ts";
 import { timeMs } from "./support/timing.ts";
 
 await reexecInNetworkNamespace();
@@ -26,7 +26,7 @@ const quick = process.argv.includes("--quick");
 const image = "kubun.local/agent:latest";
 const { pods, deployments } = resourceReferences;
 
-const figures: Record<string, number> = { binaryMegabytes: statSync(agentPath).size / 1e6 };
+const results: Record<string, number> = { binaryMegabytes: statSync(agentPath).size / 1e6 };
 const samples = quick ? 2 : 5;
 const starts = {
   execToReadyz: [] as number[],
@@ -55,13 +55,13 @@ for (let i = 0; i < samples; i += 1) {
   await remove(client, `first-${i}`);
 }
 for (const [name, times] of Object.entries(starts)) {
-  figures[`${name}P50Ms`] = quantile(times, 0.5);
-  figures[`${name}MaxMs`] = quantile(times, 1);
+  results[`${name}P50Ms`] = quantile(times, 0.5);
+  results[`${name}MaxMs`] = quantile(times, 1);
 }
 await measurePods();
 await measureIdle();
 
-printFigures(figures);
+printResults(results);
 process.exit(0);
 
 /** The API responds before the kubelet, Service proxy and controllers are ready. The ready line waits for those too. */
@@ -82,7 +82,7 @@ async function measurePods(): Promise<void> {
   const client = await adminClientOf(cluster);
   await startRate(client, { label: "podCreateToRunning1", count: quick ? 10 : 50, parallel: 1 });
   await startRate(client, { label: "podCreateToRunning8", count: quick ? 16 : 80, parallel: 8 });
-  figures.deployment100ReadyMs = await deploymentOf(client, 100);
+  results.deployment100ReadyMs = await deploymentOf(client, 100);
 }
 
 async function measureIdle(): Promise<void> {
@@ -93,8 +93,8 @@ async function measureIdle(): Promise<void> {
   const before = cpuSeconds(pid);
   const windowSeconds = quick ? 5 : 20;
   await Bun.sleep(windowSeconds * 1000);
-  figures.idleMemoryMegabytes = memoryMegabytes(pid);
-  figures.idleCpuPercent = ((cpuSeconds(pid) - before) / windowSeconds) * 100;
+  results.idleMemoryMegabytes = memoryMegabytes(pid);
+  results.idleCpuPercent = ((cpuSeconds(pid) - before) / windowSeconds) * 100;
 }
 
 function newCluster(): Cluster {
@@ -172,9 +172,9 @@ async function startRate(
     }
   };
   await Promise.all(Array.from({ length: options.parallel }, worker));
-  figures[`${options.label}P50Ms`] = quantile(times, 0.5);
-  figures[`${options.label}P99Ms`] = quantile(times, 0.99);
-  figures[`${options.label}PodsPerSecond`] = options.count / ((performance.now() - began) / 1000);
+  results[`${options.label}P50Ms`] = quantile(times, 0.5);
+  results[`${options.label}P99Ms`] = quantile(times, 0.99);
+  results[`${options.label}PodsPerSecond`] = options.count / ((performance.now() - began) / 1000);
   abort.abort();
   await watching;
 }

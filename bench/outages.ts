@@ -19,7 +19,7 @@ import { busyboxImage, busyboxTar, importBusybox } from "#test/e2e/images.ts";
 import * as node from "#test/e2e/node-facts.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { reexecInNetworkNamespace, memoryMegabytes, printFigures, processTreeOf } from "./support/agent.ts";
+import { reexecInNetworkNamespace, memoryMegabytes, printResults, processTreeOf } from "./support/agent.ts";
 import { registryFaults, FaultyRegistry } from "./support/faulty-registry.ts";
 import { numberFlag } from "./support/flags.ts";
 import { footprintOf, formatFootprints } from "./support/footprint.ts";
@@ -73,7 +73,7 @@ const after = leftovers();
 for (const name of ["unfinishedLayers", "unpackers"] as const) {
   if (after[name] > before[name]) problem(`${after[name]} ${name} are left`);
 }
-printFigures({
+printResults({
   minutes: performance.now() / 60_000,
   rounds,
   problems: problems.length,
@@ -100,18 +100,18 @@ async function round(isDiskFull: boolean): Promise<void> {
     }),
   );
   const names = apps.map(({ name }) => name);
-  const mend = () => Promise.all(apps.map(({ registry }) => registry.mend()));
+  const repair = () => Promise.all(apps.map(({ registry }) => registry.repair()));
   if (isDiskFull) {
     const filler = join(cluster.dataDirectory, "filler");
     // fallocate takes nearly all of the space without writing it.
     await run(["sh", "-c", `fallocate -l 1G ${filler}; cat /dev/zero >> ${filler}`]);
-    await mend();
+    await repair();
     await Promise.all(names.map((name) => expectReason(name, diskReason)));
     await Bun.sleep(outageMs);
     rmSync(filler);
   } else {
     await Bun.sleep(outageMs);
-    await mend();
+    await repair();
   }
   await Promise.all(names.map((name) => expectRecovery(name, recoverySeconds[isDiskFull ? "disk" : "registry"])));
   for (const name of names) await node.ask(cluster, "DELETE", `${deployments}/${name}`);

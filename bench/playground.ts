@@ -13,7 +13,7 @@ import { mustRun } from "#scripts/run.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import { serveStaticFiles, PlaygroundTab } from "#test/playground/tab.ts";
 import { launchBrowser } from "#test/support/browser.ts";
-import { printFigures } from "./support/agent.ts";
+import { printResults } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 
 const minutes = numberFlag("--minutes", 0);
@@ -24,7 +24,7 @@ const site = await buildPlayground();
 await using server = serveStaticFiles(site);
 await using browser = await launchBrowser(await ensureTool("chromium"), ["--js-flags=--expose-gc"]);
 
-printFigures({
+printResults({
   scriptKilobytes: compressedScriptBytes(site) / 1000,
   ...(starts > 0 && {
     startP50Ms: await measureStart("#why"),

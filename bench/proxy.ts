@@ -19,7 +19,7 @@ import { isRoot, TestNamespace, timeConnects } from "#test/netns/netns.ts";
 import { service, slice, testNode } from "#test/netns/objects.ts";
 import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
 
-interface Figures {
+interface Results {
   readonly services: number;
   readonly applyAllMs: number;
   readonly changeP50Ms: number;
@@ -42,15 +42,15 @@ const options = {
 
 if (!isRoot) process.exit(1);
 const home = openSync("/proc/thread-self/ns/net", "r");
-const figures: Figures[] = [];
-for (const count of options.services) figures.push(await measure(count));
+const results: Results[] = [];
+for (const count of options.services) results.push(await measure(count));
 setNetworkNamespace(home);
 closeSync(home);
 report();
 process.exit(0);
 
 /** Only the last Service has real pods. The other Services' endpoints do not exist. */
-async function measure(count: number): Promise<Figures> {
+async function measure(count: number): Promise<Results> {
   using node = new TestNamespace().loopbackUp();
   setNetworkNamespace(node.fd);
   const directory = mkdtempSync(join(tmpdir(), "kubun-bench-proxy-"));
@@ -130,7 +130,7 @@ function endpointsOf(index: number, round: number): string[] {
 function report(): void {
   const { mode, connects, changes } = options;
   if (isJsonOutput) {
-    console.log(JSON.stringify({ dataplane: mode, connects, changes, sizes: figures }));
+    console.log(JSON.stringify({ dataplane: mode, connects, changes, sizes: results }));
     return;
   }
   const row = (cells: readonly string[]) => cells.map((cell) => cell.padStart(14)).join("");
@@ -138,7 +138,7 @@ function report(): void {
     `${mode}, ${endpointsPerService} endpoints each, ${changes} changes, ${connects} connects`,
     row(["services", "apply all ms", "change p50 ms", "p99 ms", "direct p50 µs", "connect p50", "p99"]),
   ];
-  for (const each of figures) {
+  for (const each of results) {
     lines.push(
       row([
         String(each.services),

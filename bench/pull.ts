@@ -13,19 +13,19 @@ import { busyboxImage, busyboxTar } from "#test/e2e/images.ts";
 import { agentPath, Cluster } from "#test/support/cluster.ts";
 import { Containerd } from "#test/support/containerd.ts";
 import { startRegistry } from "#test/support/docker-registry.ts";
-import { removeTestFolders } from "#test/support/test-folder.ts";
-import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
+import { removeTestDirectories } from "#test/support/test-folder.ts";
+import { reexecInNetworkNamespace, printResults } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { timeMs } from "./support/timing.ts";
 
 const tools = ["applications", "containerd", "registry", "busybox"] as const;
-const [nginx = "", containerdProgram = ""] = await Promise.all(tools.map(ensureTool));
+const [nginx = "", containerdBinary = ""] = await Promise.all(tools.map(ensureTool));
 await reexecInNetworkNamespace();
 
 const port = 5000;
 const image = `127.0.0.1:${port}/applications:1`;
 using directory = temporaryDirectory("kubun-bench-pull-");
-await using registry = await startRegistry({ port, folder: join(directory.path, "registry") });
+await using registry = await startRegistry({ port, directory: join(directory.path, "registry") });
 const layer = join(directory.path, "layer.tar");
 await mustRun(["tar", "-C", join(nginx, "../../.."), "-cf", layer, "."]);
 await registry.push("applications", "1", await Bun.file(layer).bytes());
@@ -37,7 +37,7 @@ const pulls = {
     return await timePull(() => mustRun([agentPath, "image", "pull", image, "--data-dir", cluster.dataDirectory]));
   },
   async containerd() {
-    await using containerd = await Containerd.start(containerdProgram, busyboxImage, await busyboxTar());
+    await using containerd = await Containerd.start(containerdBinary, busyboxImage, await busyboxTar());
     return await timePull(() => containerd.ctr("images", "pull", "--plain-http", image));
   },
 };
@@ -46,13 +46,13 @@ for (let round = 1; round <= numberFlag("--rounds", 3); round++) {
   console.error(`round ${round}`);
   for (const name of ["kubun", "containerd"] as const) timesMs[name].push(await pulls[name]());
 }
-const figures = Object.entries(timesMs).flatMap(([name, times]) => [
+const results = Object.entries(timesMs).flatMap(([name, times]) => [
   [`${name}P50Ms`, quantile(times, 0.5)] as const,
   [`${name}MinMs`, Math.min(...times)] as const,
   [`${name}MaxMs`, Math.max(...times)] as const,
 ]);
-removeTestFolders();
-printFigures({ unpackedMegabytes: Bun.file(layer).size / 1e6, ...Object.fromEntries(figures) });
+removeTestDirectories();
+printResults({ unpackedMegabytes: Bun.file(layer).size / 1e6, ...Object.fromEntries(results) });
 
 /** Flushes earlier writes first, or the pull's own syncs would wait for them. */
 async function timePull(pull: () => Promise<unknown>): Promise<number> {

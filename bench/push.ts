@@ -16,7 +16,7 @@ import { ensureInstalled, ensureTool } from "#scripts/tools.ts";
 import { agentPath, Cluster } from "#test/support/cluster.ts";
 import { startRegistry } from "#test/support/docker-registry.ts";
 import { startDocker } from "#test/support/docker.ts";
-import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
+import { reexecInNetworkNamespace, printResults } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 
 const megabytes = numberFlag("--megabytes", 1_000);
@@ -26,17 +26,17 @@ const hosts = { kubun: "127.0.0.1:6443", registry: "127.0.0.1:5000" };
 
 await Promise.all([ensureTool("registry"), ensureInstalled("dockerd", "docker.io")]);
 await reexecInNetworkNamespace();
-using folder = temporaryDirectory("kubun-bench-push-");
+using directory = temporaryDirectory("kubun-bench-push-");
 await using daemon = await startDocker();
-await using _registry = await startRegistry({ port: 5000, folder: join(folder.path, "registry") });
+await using _registry = await startRegistry({ port: 5000, directory: join(directory.path, "registry") });
 await using cluster = new Cluster();
 await cluster.start();
 
-const laptop = join(folder.path, "laptop.yaml");
+const laptop = join(directory.path, "laptop.yaml");
 // An identical kubeconfig would make the CLI use the local node directly.
 writeFileSync(laptop, `${readFileSync(cluster.kubeconfig, "utf8")}\n# of a laptop\n`);
-const env = { DOCKER_HOST: daemon.host, DOCKER_CONFIG: join(folder.path, "docker"), KUBECONFIG: laptop };
-await mustRun([agentPath, "image", "login", "--certs-dir", join(folder.path, "certs")], { env });
+const env = { DOCKER_HOST: daemon.host, DOCKER_CONFIG: join(directory.path, "docker"), KUBECONFIG: laptop };
+await mustRun([agentPath, "image", "login", "--certs-dir", join(directory.path, "certs")], { env });
 await build(
   "base",
   "scratch",
@@ -54,25 +54,25 @@ for (let round = 0; round <= rounds; round++) {
   }
   // The cluster has already unpacked the pushed layer, so build a new one for the load.
   await build("shop", "base", [1]);
-  const archive = join(folder.path, "shop.tar");
+  const archive = join(directory.path, "shop.tar");
   await mustRun(["docker", "save", "--output", archive, "shop:latest"], { env });
   times.load.push(await msOf([agentPath, "image", "load", archive]));
 }
 
-const figuresOf = (name: string, [first, ...later]: readonly number[]) => ({
+const resultsOf = (name: string, [first, ...later]: readonly number[]) => ({
   [`${name}FirstMs`]: first!,
   [`${name}P50Ms`]: quantile(later, 0.5),
   [`${name}MaxMs`]: Math.max(...later),
 });
-printFigures({
-  ...figuresOf("kubunPush", times.kubun),
-  ...figuresOf("registryPush", times.registry),
-  ...figuresOf("load", times.load),
+printResults({
+  ...resultsOf("kubunPush", times.kubun),
+  ...resultsOf("registryPush", times.registry),
+  ...resultsOf("load", times.load),
 });
 
 /** Adds one layer of random bytes for each size. */
 async function build(name: string, base: string, layersMegabytes: readonly number[]): Promise<void> {
-  const context = join(folder.path, "context");
+  const context = join(directory.path, "context");
   mkdirSync(context);
   const lines = layersMegabytes.map((size, index) => {
     writeFileSync(join(context, `${name}-${index}`), randomBytes(Math.round(size * 1e6)));
@@ -85,7 +85,7 @@ async function build(name: string, base: string, layersMegabytes: readonly numbe
 
 async function msOf(command: readonly string[]): Promise<number> {
   // Flush the build's writes first, or the command's fsync calls would wait for them.
-  await mustRun(["sync", "--file-system", folder.path]);
+  await mustRun(["sync", "--file-system", directory.path]);
   const started = performance.now();
   await mustRun(command, { env });
   return performance.now() - started;

@@ -11,20 +11,20 @@
 import { ensureTool } from "#scripts/tools.ts";
 import { startTraffic, SystemdCluster, until, untilReady, webServer } from "#test/e2e/systemd-cluster.ts";
 import type { SystemdMachine } from "#test/e2e/systemd-machine.ts";
-import { removeTestFolders } from "#test/support/test-folder.ts";
-import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
+import { removeTestDirectories } from "#test/support/test-folder.ts";
+import { reexecInNetworkNamespace, printResults } from "./support/agent.ts";
 
 await ensureTool("busybox");
 await reexecInNetworkNamespace();
 
 await using stack = new AsyncDisposableStack();
-stack.defer(removeTestFolders);
+stack.defer(removeTestDirectories);
 const cluster = stack.use(new SystemdCluster(3));
 for (const machine of cluster.machines) await cluster.install(machine);
 
 const reboot = await measure((machine) => machine.shutDown("reboot"));
 const crash = await measure((machine) => machine.cutPower());
-printFigures({
+printResults({
   shutdownSeconds: reboot.seconds,
   rebootFailedRequests: reboot.failedRequests,
   rebootOutageSeconds: reboot.outageSeconds,

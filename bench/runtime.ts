@@ -145,16 +145,16 @@ function helperKilobytes(directory: string): { readonly shim: number; readonly o
 
 /** Times a container that exits immediately. It has no cgroups, because crun does not support hybrid hierarchies. */
 function crun(): Record<string, number> {
-  const program = cachedTool("crun")!;
+  const binary = cachedTool("crun")!;
   const tar = createBusyboxRoot(scratch);
   const env = {
     PATH: process.env["PATH"] ?? "",
-    LD_LIBRARY_PATH: join(dirname(program), "../lib", debianArchitecture),
+    LD_LIBRARY_PATH: join(dirname(binary), "../lib", debianArchitecture),
   };
   const bundle = join(scratch, "bundle");
   mkdirSync(join(bundle, "rootfs"), { recursive: true });
   Bun.spawnSync(["tar", "-xf", tar, "-C", join(bundle, "rootfs")]);
-  const made = Bun.spawnSync([program, "spec"], { cwd: bundle, env });
+  const made = Bun.spawnSync([binary, "spec"], { cwd: bundle, env });
   if (!made.success) throw new Error(`crun: ${made.stderr.toString()}`);
   const file = join(bundle, "config.json");
   const spec = JSON.parse(Bun.spawnSync(["cat", file]).stdout.toString());
@@ -167,7 +167,7 @@ function crun(): Record<string, number> {
   const times: number[] = [];
   for (let index = 0; index < 30; index++) {
     const begin = performance.now();
-    const command = `${program} --cgroup-manager=disabled run -b ${bundle} kubun-bench-${process.pid}-${index}`;
+    const command = `${binary} --cgroup-manager=disabled run -b ${bundle} kubun-bench-${process.pid}-${index}`;
     // crun rejects hybrid cgroups even with its cgroup manager disabled, so mount a unified hierarchy for it.
     const run = Bun.spawnSync(
       ["unshare", "-m", "sh", "-c", `umount -l /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup; exec ${command}`],

@@ -38,10 +38,10 @@ for (const [series, { system, sizes: own }] of Object.entries(allSeries)) {
     console.error(`${series}, ${nodes} nodes`);
     const hasHeartbeats = system !== "upstream" && nodes <= heartbeatNodesMax;
     const run: ScaleRunOptions = { system, hasHeartbeats, nodes, seconds };
-    const figures = await runIsolated<ScaleRunResults>(script, run).catch((error: unknown) => console.error(error));
-    runs.push({ series, ...run, ...figures, slos: !figures ? "run failed" : figures.holdsSlos ? "held" : "missed" });
-    if (figures?.holdsSlos) largest[series] = nodes;
-    if (!figures || (system === "upstream" ? !figures.holdsSlos : figures.isOverloaded)) break;
+    const results = await runIsolated<ScaleRunResults>(script, run).catch((error: unknown) => console.error(error));
+    runs.push({ series, ...run, ...results, slos: !results ? "run failed" : results.holdsSlos ? "held" : "missed" });
+    if (results?.holdsSlos) largest[series] = nodes;
+    if (!results || (system === "upstream" ? !results.holdsSlos : results.isOverloaded)) break;
   }
 }
 const watchKilobytes = isChosen("idle watches") ? await runIsolated<number>(script, { system: "kubun" }) : undefined;

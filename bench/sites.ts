@@ -16,7 +16,7 @@ import { openPkiDirectory } from "#lib/pki/index.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import type { Host } from "#test/hosts/host.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { cpuSeconds, reexecInNetworkNamespace, printFigures, pssKilobytes } from "./support/agent.ts";
+import { cpuSeconds, reexecInNetworkNamespace, printResults, pssKilobytes } from "./support/agent.ts";
 import { stringFlag, numberFlag } from "./support/flags.ts";
 import { timeMs } from "./support/timing.ts";
 
@@ -26,20 +26,20 @@ await reexecInNetworkNamespace();
 // The test support module reads the kubectl path on import.
 const { Sites } = await import("#test/hosts/sites.ts");
 
-type Figures = Record<string, number>;
+type Results = Record<string, number>;
 
 const streamMegabytes = 400;
 const tunnelCount = 1_000;
 
-const figures: Figures = {};
+const results: Results = {};
 for (const [name, measure] of Object.entries({ exec, idle, tunnels })) {
   if (stringFlag("--only", name) !== name) continue;
   console.error(`measuring: ${name}`);
-  Object.assign(figures, await measure());
+  Object.assign(results, await measure());
 }
-printFigures(figures);
+printResults(results);
 
-async function exec(): Promise<Figures> {
+async function exec(): Promise<Results> {
   await using sites = new Sites();
   const server = sites.host(sites.internet.machine());
   const workers = {
@@ -49,14 +49,14 @@ async function exec(): Promise<Figures> {
   await server.node.start();
   for (const worker of Object.values(workers)) await sites.join(worker, server.address);
   await sites.deploy();
-  const ways = Object.entries(workers).map(([way, host]) => ({
-    way,
+  const paths = Object.entries(workers).map(([path, host]) => ({
+    path,
     host,
     rates: [] as number[],
     beats: [] as number[],
   }));
   for (let round = 0; round < numberFlag("--rounds", 5); round++) {
-    for (const { host, rates, beats } of ways) {
+    for (const { host, rates, beats } of paths) {
       const kubectl = `${process.env.KUBUN_KUBECTL} --kubeconfig ${server.node.kubeconfig}`;
       const read = `${kubectl} exec ${host.machine.name} -- dd if=/dev/zero bs=1000000 count=${streamMegabytes} | wc -c`;
       const [streamMs, beatsMs] = await Promise.all([
@@ -68,10 +68,10 @@ async function exec(): Promise<Figures> {
     }
   }
   return Object.fromEntries(
-    ways.flatMap(({ way, rates, beats }) => [
-      [`exec${way}MegabytesPerSecond`, quantile(rates, 0.5)],
-      [`heartbeatBeside${way}P50Ms`, quantile(beats, 0.5)],
-      [`heartbeatBeside${way}MaxMs`, Math.max(...beats)],
+    paths.flatMap(({ path, rates, beats }) => [
+      [`exec${path}MegabytesPerSecond`, quantile(rates, 0.5)],
+      [`heartbeatBeside${path}P50Ms`, quantile(beats, 0.5)],
+      [`heartbeatBeside${path}MaxMs`, Math.max(...beats)],
     ]),
   );
 }
@@ -89,7 +89,7 @@ async function timeHeartbeats(host: Host): Promise<readonly number[]> {
     .map((seconds) => Number(seconds) * 1000);
 }
 
-async function idle(): Promise<Figures> {
+async function idle(): Promise<Results> {
   await using sites = new Sites();
   const [first, ...others] = [1, 2, 3].map(() => sites.host(sites.internet.machine())) as [Host, ...Host[]];
   const worker = sites.host((await sites.internet.site("home")).machines[0]!, "--remote");
@@ -110,15 +110,15 @@ async function idle(): Promise<Figures> {
 }
 
 /** Measures the server with 1,000 workers that really join and run the real tunnel client, but no kubelet. */
-async function tunnels(): Promise<Figures> {
+async function tunnels(): Promise<Results> {
   await using sites = new Sites();
   const server = sites.host(sites.internet.machine());
   await server.node.start();
   const world = createSystemWorld({ level: "error" });
   const peer = { address: server.address, port: 6443 };
   const token = (await server.node.cli(["token", "create", "--role", "worker"])).stdout.trim();
-  const folder = openPkiDirectory(join(server.node.dataDirectory, "keys-of-workers"));
-  const keys = joiningKeys(folder);
+  const directory = openPkiDirectory(join(server.node.dataDirectory, "keys-of-workers"));
+  const keys = joiningKeys(directory);
   const workers = [];
   for (let number = 1; number <= tunnelCount; number++) {
     const node = {
@@ -137,7 +137,7 @@ async function tunnels(): Promise<Figures> {
       version: kubernetesVersion,
       describeNode: () => node,
     });
-    const tls = { ca: files["pki/ca.crt"]!, cert: files["pki/kubelet.crt"]!, key: folder.read("kubelet.key") };
+    const tls = { ca: files["pki/ca.crt"]!, cert: files["pki/kubelet.crt"]!, key: directory.read("kubelet.key") };
     workers.push({ nodeName: node.name, tls });
   }
   // Restart, because memory left over from the joins would be reused and hide the tunnels' memory.

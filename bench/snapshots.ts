@@ -21,7 +21,7 @@ import { ensureTool } from "#scripts/tools.ts";
 import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
+import { reexecInNetworkNamespace, printResults } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import {
   agentRunnerOf,
@@ -37,11 +37,11 @@ await ensureTool("busybox");
 await reexecInNetworkNamespace();
 
 const rounds = numberFlag("--rounds", 100);
-const programs = `/usr/lib/postgresql/${versions.toSorted().at(-1)}/bin`;
+const binaries = `/usr/lib/postgresql/${versions.toSorted().at(-1)}/bin`;
 const nobody = 65534;
 const scale = 3;
 
-const postgresScript = `set -e; export PATH=${programs}:$PATH PGHOST=/tmp PGDATABASE=postgres
+const postgresScript = `set -e; export PATH=${binaries}:$PATH PGHOST=/tmp PGDATABASE=postgres
 initdb -D /data/postgres --no-sync --data-checksums -U nobody >/dev/null
 pg_ctl -D /data/postgres -o "-k /tmp -c listen_addresses= -c shared_buffers=16MB -c max_wal_size=64MB -c log_checkpoints=off" start
 pgbench -i -q -s ${scale}
@@ -64,10 +64,14 @@ const transfer = db.transaction((amount) => { add.run(amount, account()); add.ru
 await Bun.write("/data/ready", "");
 for (;; await Bun.sleep(5)) transfer(account());`;
 
-const hostFolders = ["/usr", "/lib", "/lib64", dirname(process.execPath)].filter((path) => existsSync(path));
-const hostVolumes = hostFolders.map((path, index) => ({ name: `host-${index}`, hostPath: { path } }));
+const hostDirectories = ["/usr", "/lib", "/lib64", dirname(process.execPath)].filter((path) => existsSync(path));
+const hostVolumes = hostDirectories.map((path, index) => ({ name: `host-${index}`, hostPath: { path } }));
 const workloadOf = (name: string, command: string[]) => {
-  const volumeMounts = hostFolders.map((mountPath, index) => ({ name: `host-${index}`, mountPath, readOnly: true }));
+  const volumeMounts = hostDirectories.map((mountPath, index) => ({
+    name: `host-${index}`,
+    mountPath,
+    readOnly: true,
+  }));
   return statefulSetWith(
     name,
     { image: busyboxImage, command, volumeMounts, securityContext: { runAsUser: nobody } },
@@ -86,7 +90,7 @@ const commands: Record<string, string[]> = {
   sqlite: [process.execPath, "-e", sqliteScript],
 };
 const checks = { postgres: checkPostgres, sqlite: checkSqlite };
-const figures = { rounds, damaged: 0, withoutNewWrites: 0 };
+const results = { rounds, damaged: 0, withoutNewWrites: 0 };
 for (const [name, check] of Object.entries(checks)) {
   const claim = `data-${name}-0`;
   await agent(["apply", "-f", "-"], workloadOf(name, commands[name]!));
@@ -96,19 +100,19 @@ for (const [name, check] of Object.entries(checks)) {
     using restored = await (round % 2 === 0 ? fromSnapshot(claim) : fromBackup(claim));
     try {
       const progress = await check(restored.path);
-      if (progress === last) figures.withoutNewWrites += 1;
+      if (progress === last) results.withoutNewWrites += 1;
       last = progress;
     } catch (error) {
       console.error(`Copy ${round} of ${name} is damaged: ${errorMessage(error)}`);
-      figures.damaged += 1;
+      results.damaged += 1;
     }
   }
   await agent(["delete", "statefulset", name]);
   await agent(["delete", "pvc", claim]);
 }
-printFigures({ ...figures, freezeMaxMs: Math.max(...(await readFreezeDurationsMs(cluster))) });
+printResults({ ...results, freezeMaxMs: Math.max(...(await readFreezeDurationsMs(cluster))) });
 // A run in which the databases did not write proves nothing.
-if (figures.damaged > 0 || figures.withoutNewWrites > rounds / 10) process.exitCode = 1;
+if (results.damaged > 0 || results.withoutNewWrites > rounds / 10) process.exitCode = 1;
 
 async function fromSnapshot(claim: string) {
   await takeSnapshot(cluster, claim, "checked");
@@ -134,28 +138,28 @@ async function fromBackup(claim: string) {
 }
 
 /** Moves a directory to a location that the database user can access. */
-function takeAway(folder: string) {
+function takeAway(directory: string) {
   const path = mkdtempSync(join(tmpdir(), "kubun-restored-"));
-  renameSync(folder, path);
+  renameSync(directory, path);
   return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
 }
 
 /** Returns the number of transactions. Rejects if the database is corrupt. */
-async function checkPostgres(folder: string): Promise<number> {
+async function checkPostgres(directory: string): Promise<number> {
   const asNobody = ["setpriv", `--reuid=${nobody}`, `--regid=${nobody}`, "--clear-groups"];
-  const env = { PGHOST: folder, PGDATABASE: "postgres", PGUSER: "nobody" };
-  const run = (program: string, ...words: string[]) =>
-    mustRun([...asNobody, join(programs, program), ...words], { cwd: folder, env });
-  const data = join(folder, "postgres");
+  const env = { PGHOST: directory, PGDATABASE: "postgres", PGUSER: "nobody" };
+  const run = (binary: string, ...words: string[]) =>
+    mustRun([...asNobody, join(binaries, binary), ...words], { cwd: directory, env });
+  const data = join(directory, "postgres");
   rmSync(join(data, "postmaster.pid"));
   await run(
     "pg_ctl",
     "-D",
     data,
     "-l",
-    join(folder, "log"),
+    join(directory, "log"),
     "-o",
-    `-k ${folder} -c listen_addresses= -c fsync=off`,
+    `-k ${directory} -c listen_addresses= -c fsync=off`,
     "start",
   );
   try {
@@ -184,8 +188,8 @@ async function checkPostgres(folder: string): Promise<number> {
 }
 
 /** Returns a number that changes with each transaction. Rejects if the database is corrupt. */
-async function checkSqlite(folder: string): Promise<number> {
-  using database = new Database(join(folder, "bank.db"));
+async function checkSqlite(directory: string): Promise<number> {
+  using database = new Database(join(directory, "bank.db"));
   const verdict = database.query("PRAGMA integrity_check").values().join();
   const [sum, count, moved] = database
     .query("SELECT sum(balance), count(*), sum(abs(balance)) FROM accounts")

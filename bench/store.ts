@@ -92,18 +92,18 @@ async function measureInProcess(): Promise<StoreBenchResults> {
 
 /** Runs the benchmarks that have no rounds, because they are slow or repeat their own measurements. */
 async function measureOnce(start: StartCluster): Promise<StoreBenchResults> {
-  const figures: StoreBenchResults[] = [];
+  const results: StoreBenchResults[] = [];
   if (has("failover")) {
     await using cluster = await start({ count: 3, parent: root });
-    figures.push(await measureFailover(cluster, Number(values.kills)));
+    results.push(await measureFailover(cluster, Number(values.kills)));
   }
   if (has("recovery")) {
     await using cluster = await start({ count: 1, parent: root });
-    figures.push(await measureRecovery(cluster));
+    results.push(await measureRecovery(cluster));
   }
   if (has("memory")) {
     await using cluster = await start({ count: 1, parent: root });
-    figures.push(await measureMemory(cluster));
+    results.push(await measureMemory(cluster));
   }
-  return Object.assign({}, ...figures);
+  return Object.assign({}, ...results);
 }

@@ -63,7 +63,7 @@ mkdirSync("dist", { recursive: true });
 writeFileSync("dist/beside-upstream.svg", chart);
 if (isRecording) {
   writeFileSync("docs/pictures/beside-upstream.svg", chart);
-  await saveBenchmarkRecord("upstream", { conditions, setup, figures: report });
+  await saveBenchmarkRecord("upstream", { conditions, setup, results: report });
   rmSync(finishedTurns, { recursive: true, force: true });
 }
 

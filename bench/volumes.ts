@@ -15,7 +15,7 @@ import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { reexecInNetworkNamespace, printFigures } from "./support/agent.ts";
+import { reexecInNetworkNamespace, printResults } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { timeMs } from "./support/timing.ts";
 import {
@@ -76,7 +76,7 @@ const moveExtraMegabytesOfOneNode = await extraMegabytesDuring(nodes, async () =
   }
 });
 
-printFigures({
+printResults({
   snapshotMaxMs: Math.max(...snapshotMs),
   freezeMaxMs: Math.max(...freezeMs),
   moveMaxMs: Math.max(...moveMs),
@@ -87,9 +87,9 @@ printFigures({
 function fill(path: string): void {
   const bytes = randomFillSync(Buffer.alloc(8 * 1024 * 1024));
   for (let index = 0; index < files; index++) {
-    const folder = join(path, "small", String(index % 100));
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, String(Math.floor(index / 100))), bytes.subarray(index, index + smallBytes));
+    const directory = join(path, "small", String(index % 100));
+    mkdirSync(directory, { recursive: true });
+    writeFileSync(join(directory, String(Math.floor(index / 100))), bytes.subarray(index, index + smallBytes));
   }
   const table = openSync(join(path, "table"), "w");
   for (let left = tableBlocks * 8192; left > 0;) left -= writeSync(table, bytes, 0, Math.min(left, bytes.length));

@@ -64,7 +64,7 @@ async function record(benchmark: Benchmark): Promise<boolean> {
     console.error(`${output}The benchmark failed, so nothing was recorded.`);
     return false;
   }
-  const recording = { conditions, figures: parseBenchmarkOutput(output, benchmark.omitted) };
+  const recording = { conditions, results: parseBenchmarkOutput(output, benchmark.omitted) };
   console.log(formatBenchmarkRecord(benchmark, recording));
   await saveBenchmarkRecord(benchmark.name, recording);
   return true;

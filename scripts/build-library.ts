@@ -3,8 +3,8 @@ import { resolve } from "node:path";
 import { buildLibrary } from "./library/package.ts";
 import { mustRun } from "./run.ts";
 
-const folder = "dist/library";
-console.log(`building ${folder}`);
+const directory = "dist/library";
+console.log(`building ${directory}`);
 await mustRun([process.execPath, "scripts/build-descriptions.ts"]);
-await buildLibrary(folder);
-console.log(`\nNext, in your project:\n  npm install --save-dev ${resolve(folder)}`);
+await buildLibrary(directory);
+console.log(`\nNext, in your project:\n  npm install --save-dev ${resolve(directory)}`);

@@ -1,7 +1,7 @@
 /** Implements `npm run build`. For release artifacts, see scripts/release.ts. */
 import { Command, Option } from "commander";
 import { compile, prepareAssets } from "./release/compile.ts";
-import { emptyReleaseFolder, finishReleaseFolder, releaseFolder } from "./release/folder.ts";
+import { emptyReleaseDirectory, finishReleaseDirectory, releaseDirectory } from "./release/folder.ts";
 import { linuxPlatforms, platforms, binaryNameOf } from "./release/platforms.ts";
 
 const options = new Command("npm run build --")
@@ -20,10 +20,10 @@ const options = new Command("npm run build --")
 const isBytecode = options.bytecode ?? process.env.KUBUN_BUILD === "bytecode";
 await prepareAssets();
 if (options.release) {
-  emptyReleaseFolder(releaseFolder);
+  emptyReleaseDirectory(releaseDirectory);
   for (const platform of linuxPlatforms)
-    await compile(`${releaseFolder}/${binaryNameOf(platform)}`, { platform, isBytecode });
-  console.log(await finishReleaseFolder(releaseFolder));
+    await compile(`${releaseDirectory}/${binaryNameOf(platform)}`, { platform, isBytecode });
+  console.log(await finishReleaseDirectory(releaseDirectory));
 } else if (options.for !== undefined) {
   const platform = platforms.find(({ name }) => name === options.for)!;
   await compile(`dist/${binaryNameOf(platform)}`, { platform, isBytecode });

@@ -37,9 +37,9 @@ console.log(`${counts.differences} of ${counts.definitions} definitions were tre
 console.log(`${installed.length} definitions are installed in both servers`);
 await compareDocuments();
 
-function definitionsIn(folder: string | undefined): readonly CustomResourceDefinition[] {
-  if (folder === undefined) return [];
-  const files = [...new Bun.Glob("**/*.{json,yaml,yml}").scanSync({ cwd: folder, absolute: true })].sort();
+function definitionsIn(directory: string | undefined): readonly CustomResourceDefinition[] {
+  if (directory === undefined) return [];
+  const files = [...new Bun.Glob("**/*.{json,yaml,yml}").scanSync({ cwd: directory, absolute: true })].sort();
   const objects = files.flatMap((file) => parseYamlDocuments(readFileSync(file, "utf8")) as CustomResourceDefinition[]);
   return objects.filter(({ kind }) => kind === "CustomResourceDefinition");
 }

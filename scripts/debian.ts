@@ -45,7 +45,7 @@ export async function unpackDebianPackages(request: DebianRequest): Promise<stri
   try {
     const debs = join(work, "debs");
     const root = join(work, "root");
-    for (const folder of [debs, root]) mkdirSync(folder);
+    for (const directory of [debs, root]) mkdirSync(directory);
     const download = request.withDependencies
       ? ["-o", `Dir::Cache::archives=${debs}`, "install", "-y", "--download-only", "--no-install-recommends"]
       : ["download"];
@@ -78,18 +78,18 @@ function aptFor(request: DebianRequest): Promise<readonly string[]> {
 async function updateLists({ suite, architecture }: DebianRequest): Promise<readonly string[]> {
   const sources = debianSources(suite);
   if (sources === undefined) throw new Error(noMirror);
-  const folder = mkdtempSync(join(tmpdir(), "kubun-apt-"));
-  process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
-  for (const path of ["lists/partial", "cache/archives/partial"]) mkdirSync(join(folder, path), { recursive: true });
-  writeFileSync(join(folder, "list.sources"), sources);
+  const directory = mkdtempSync(join(tmpdir(), "kubun-apt-"));
+  process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
+  for (const path of ["lists/partial", "cache/archives/partial"]) mkdirSync(join(directory, path), { recursive: true });
+  writeFileSync(join(directory, "list.sources"), sources);
   // With the host's dpkg status, apt would prefer a newer package installed from another source.
-  writeFileSync(join(folder, "status"), "");
+  writeFileSync(join(directory, "status"), "");
   const settings = [
-    `Dir::State::status=${folder}/status`,
-    `Dir::State::lists=${folder}/lists`,
-    `Dir::Etc::sourcelist=${folder}/list.sources`,
+    `Dir::State::status=${directory}/status`,
+    `Dir::State::lists=${directory}/lists`,
+    `Dir::Etc::sourcelist=${directory}/list.sources`,
     "Dir::Etc::sourceparts=-",
-    `Dir::Cache=${folder}/cache`,
+    `Dir::Cache=${directory}/cache`,
     // Container images disable this cache, and every command would then parse the lists again.
     "Dir::Cache::pkgcache=pkgcache.bin",
     "Debug::NoLocking=true",
@@ -101,7 +101,7 @@ async function updateLists({ suite, architecture }: DebianRequest): Promise<read
     ...(architecture ? [`APT::Architecture=${architecture}`, `APT::Architectures=${architecture}`] : []),
   ];
   const apt = ["apt-get", "-q", ...settings.flatMap((setting) => ["-o", setting])];
-  await must([...apt, "update"], folder);
+  await must([...apt, "update"], directory);
   return apt;
 }
 

@@ -43,7 +43,7 @@ const url = `http://127.0.0.1:${nodePort}/`;
 const isLinux = process.platform === "linux";
 const nodePlatform = `linux-${architecture}`;
 const base = options.baseImage ?? (isLinux ? undefined : "debian:stable-slim");
-const image = base === undefined ? undefined : { base, program: isLinux ? "dist/agent" : `dist/agent-${nodePlatform}` };
+const image = base === undefined ? undefined : { base, binary: isLinux ? "dist/agent" : `dist/agent-${nodePlatform}` };
 const cluster: DemoCluster = isInDocker ? new DockerCluster({ nodePort, image }) : new ProcessCluster({ isReal });
 
 let building: Bun.Subprocess | undefined;

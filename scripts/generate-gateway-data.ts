@@ -40,18 +40,18 @@ function main(): void {
 /** Stores the schema once, because all versions of a kind have the same fields. */
 function compact(name: string, { metadata, spec }: CustomResourceDefinition): object {
   const served = spec.versions.filter((each) => each.served);
-  const [first, ...others] = served.map((each) => facts(each.schema!.openAPIV3Schema!));
+  const [first, ...others] = served.map((each) => upstream(each.schema!.openAPIV3Schema!));
   if (!others.every((each) => equalJson(each, first))) throw new Error(`the versions of ${name} differ`);
-  const versions = served.map((version) => facts({ ...version, schema: undefined }));
+  const versions = served.map((version) => upstream({ ...version, schema: undefined }));
   return { name, annotations: metadata.annotations, names: spec.names, scope: spec.scope, versions, schema: first };
 }
 
 /** `isNames` means that the keys are field names, so a key called `description` must be kept. */
-function facts(value: unknown, isNames = false): unknown {
-  if (Array.isArray(value)) return value.map((each) => facts(each));
+function upstream(value: unknown, isNames = false): unknown {
+  if (Array.isArray(value)) return value.map((each) => upstream(each));
   if (typeof value !== "object" || value === null) return value;
   const kept = Object.entries(value).filter(([key, each]) => isNames || !(leftOut.has(key) || isMessage(key, each)));
-  return Object.fromEntries(kept.map(([key, each]) => [key, facts(each, key === "properties" && !isNames)]));
+  return Object.fromEntries(kept.map(([key, each]) => [key, upstream(each, key === "properties" && !isNames)]));
 }
 
 /** Matches the default conditions that report a missing controller. */

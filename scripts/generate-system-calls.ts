@@ -13,8 +13,8 @@ import { unpackDebianPackages } from "./debian.ts";
 const output = join(import.meta.dir, "../src/lib/linux/system-calls.ts");
 const armPrivateBase = 0x0f0000;
 
-const folder = mkdtempSync(join(tmpdir(), "kubun-headers-"));
-const root = await unpackDebianPackages({ packages: ["linux-libc-dev"], suite: "sid", into: join(folder, "root") });
+const directory = mkdtempSync(join(tmpdir(), "kubun-headers-"));
+const root = await unpackDebianPackages({ packages: ["linux-libc-dev"], suite: "sid", into: join(directory, "root") });
 const read = (path: string): string => readFileSync(join(root, "usr", path), "utf8");
 
 function numbersIn(header: string, prefix = "__NR_", base = 0): readonly (readonly [string, number])[] {
@@ -41,5 +41,5 @@ ${names.map((name) => `  ${name}: [${abis.map((numbers) => numbers.get(name) ?? 
 } as const;
 `,
 );
-rmSync(folder, { recursive: true });
+rmSync(directory, { recursive: true });
 console.log(`${output}: ${names.length} calls`);

@@ -33,9 +33,9 @@ function runBun(words: readonly string[], env: Readonly<Record<string, string>> 
 
 async function main(): Promise<void> {
   const locate = await downloadModules(kubernetesTag, modules);
-  const facts = readUpstreamData(locate, await downloadModules(`v1.${kubernetesRelease.minor - 1}.0`, ["api"]));
-  writeFileSync(join(root, "test/testdata/upstream.json"), `${JSON.stringify(facts, undefined, 2)}\n`);
-  writeFileSync(join(root, "src/api/data/kubernetes-types.jsonl"), generateTypeData(locate, facts.featureGates.off));
+  const metadata = readUpstreamData(locate, await downloadModules(`v1.${kubernetesRelease.minor - 1}.0`, ["api"]));
+  writeFileSync(join(root, "test/testdata/upstream.json"), `${JSON.stringify(metadata, undefined, 2)}\n`);
+  writeFileSync(join(root, "src/api/data/kubernetes-types.jsonl"), generateTypeData(locate, metadata.featureGates.off));
   runBun([import.meta.path, "--types"]);
   runBun(["scripts/build-descriptions.ts"]);
   const tests = ["test/api-fixtures.test.ts", "test/upstream.test.ts", "test/conformance/admission"];

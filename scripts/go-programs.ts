@@ -7,28 +7,28 @@ import { join, resolve } from "node:path";
 import { exitCodeKilled, lastLine, mustRun, run } from "./run.ts";
 import { ensureTool } from "./tools.ts";
 
-export type GoProgram = "client-go" | "device-driver" | "etcd-robustness" | "slow-server" | "yaml-reader";
+export type GoBinary = "client-go" | "device-driver" | "etcd-robustness" | "slow-server" | "yaml-reader";
 
-const sourcesOf = (program: GoProgram) => resolve(import.meta.dir, "..", "test", "clients", program);
+const sourcesOf = (binary: GoBinary) => resolve(import.meta.dir, "..", "test", "clients", binary);
 const builds = resolve(import.meta.dir, "..", ".cache", "tools");
 const goMinorMin = 26;
 /** Only guards against a hung build. While other tests run, the first build can take many minutes. */
 const buildMsMax = 20 * 60_000;
 
-/** Returns the binary's path, or undefined until `ensureGoProgram` has built it. */
-export function builtGoProgram(program: GoProgram): string | undefined {
-  const path = binaryPath(program);
+/** Returns the binary's path, or undefined until `ensureGoBinary` has built it. */
+export function builtGoBinary(binary: GoBinary): string | undefined {
+  const path = binaryPath(binary);
   return existsSync(path) ? path : undefined;
 }
 
 /** Rejects with the reason if Go or the modules cannot be downloaded in time. */
-export async function ensureGoProgram(program: GoProgram): Promise<void> {
-  if (builtGoProgram(program)) return;
+export async function ensureGoBinary(binary: GoBinary): Promise<void> {
+  if (builtGoBinary(binary)) return;
   mkdirSync(builds, { recursive: true });
   // With concurrent runs, the first one builds, and the rest hit Go's build cache.
   const lock = ["flock", join(builds, "go-programs.lock")];
-  const { code, stderr } = await run([...lock, await findGo(), "build", "-o", binaryPath(program), "."], {
-    cwd: sourcesOf(program),
+  const { code, stderr } = await run([...lock, await findGo(), "build", "-o", binaryPath(binary), "."], {
+    cwd: sourcesOf(binary),
     env: { GOFLAGS: "-buildvcs=false", GOTOOLCHAIN: "local" },
     timeoutMs: buildMsMax,
   });
@@ -44,25 +44,25 @@ const goModules = {
 
 type GoModule = keyof typeof goModules;
 
-const folderOf = (name: GoModule): string => join(builds, `${name}-${goModules[name].version}`);
+const directoryOf = (name: GoModule): string => join(builds, `${name}-${goModules[name].version}`);
 
 /** Returns the directory with the module's binaries, or undefined until `ensureGoModule` has built them. */
 export const builtGoModule = (name: GoModule): string | undefined =>
-  existsSync(join(folderOf(name), name)) ? folderOf(name) : undefined;
+  existsSync(join(directoryOf(name), name)) ? directoryOf(name) : undefined;
 
 /** Installs the module's binaries unless they are cached. Rejects with the `go` output on failure. */
 export async function ensureGoModule(name: GoModule): Promise<void> {
   if (builtGoModule(name)) return;
   const { packages, version } = goModules[name];
-  const env = { GOBIN: folderOf(name), CGO_ENABLED: "0", GOTOOLCHAIN: "local" };
+  const env = { GOBIN: directoryOf(name), CGO_ENABLED: "0", GOTOOLCHAIN: "local" };
   await mustRun([await findGo(), "install", `${packages}@${version}`], { env, timeoutMs: buildMsMax });
 }
 
-function binaryPath(program: GoProgram): string {
-  const sources = sourcesOf(program);
+function binaryPath(binary: GoBinary): string {
+  const sources = sourcesOf(binary);
   const hash = new Bun.CryptoHasher("sha256");
   for (const file of readdirSync(sources).toSorted()) hash.update(readFileSync(join(sources, file)));
-  return join(builds, program, hash.digest("hex").slice(0, 16));
+  return join(builds, binary, hash.digest("hex").slice(0, 16));
 }
 
 /** Returns the host's Go compiler if it is new enough, and Debian's otherwise. */

@@ -116,7 +116,7 @@ try_program() {
 	[ "$code" != 132 ] || fail "this processor lacks instructions that kubun needs; on x86-64 that is SSE 4.2." \
 		"In a virtual machine, choose the processor type \"host\" or \"x86-64-v2\" instead of \"kvm64\" or \"qemu64\""
 	[ -z "$errors" ] || echo "$errors" >&2
-	fail "the program does not run here. It needs glibc, and $(dirname "$work") must allow programs; \$TMPDIR names another folder"
+	fail "the program does not run here. It needs glibc, and $(dirname "$work") must allow programs; \$TMPDIR names another directory"
 }
 
 main() {

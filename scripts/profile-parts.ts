@@ -57,8 +57,11 @@ function ownerOf(leaf: number): { readonly part: string; readonly name: string }
     const { url, functionName, lineNumber } = byId.get(id)!.callFrame;
     const path = /\/src\/(.+)$/.exec(url)?.[1];
     if (path === undefined) continue;
-    const folders = path.split("/").slice(0, -1);
-    return { part: folders.slice(0, 2).join("/"), name: `${functionName || "(anonymous)"} ${path}:${lineNumber + 1}` };
+    const directories = path.split("/").slice(0, -1);
+    return {
+      part: directories.slice(0, 2).join("/"),
+      name: `${functionName || "(anonymous)"} ${path}:${lineNumber + 1}`,
+    };
   }
   const { functionName } = byId.get(leaf)!.callFrame;
   return { part: functionName, name: functionName };

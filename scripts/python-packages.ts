@@ -20,16 +20,16 @@ export const installedPythonPackages = (name: PythonPackages): string | undefine
 
 /** Rejects with the reason if the machine has no Python with pip, or pip fails. */
 export async function ensurePythonPackages(name: PythonPackages): Promise<void> {
-  const folder = directoryOf(name);
+  const directory = directoryOf(name);
   const requirements = requirementFiles[name];
-  if (existsSync(folder)) return;
+  if (existsSync(directory)) return;
   if (!Bun.which("python3")) throw new Error("no python3 on the PATH");
-  const partial = `${folder}.part-${process.pid}`;
+  const partial = `${directory}.part-${process.pid}`;
   const install = ["python3", "-m", "pip", "install", "--quiet", "--no-compile", "--target", partial];
   try {
     const { code, stderr } = await run([...install, "--requirement", requirements], { timeoutMs: installMsMax });
     if (code !== 0) throw new Error(`pip install: ${lastLine(stderr)}`);
-    if (!existsSync(folder)) renameSync(partial, folder);
+    if (!existsSync(directory)) renameSync(partial, directory);
   } finally {
     rmSync(partial, { recursive: true, force: true });
   }

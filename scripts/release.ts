@@ -9,7 +9,7 @@ import { normalizeImageName } from "#node/runtime/images/index.ts";
 import { version } from "../package.json";
 import { checkPrebuilt, compile, prepareAssets } from "./release/compile.ts";
 import { findSbomComponents, formatCycloneDx, formatNotices } from "./release/components.ts";
-import { emptyReleaseFolder, finishReleaseFolder, releaseFolder } from "./release/folder.ts";
+import { emptyReleaseDirectory, finishReleaseDirectory, releaseDirectory } from "./release/folder.ts";
 import { makeReleaseImage } from "./release/image.ts";
 import { readSigningKey } from "./release/key.ts";
 import { makeLibraryPackage } from "./release/library-package.ts";
@@ -22,7 +22,7 @@ import { mustRun } from "./run.ts";
 
 const platformNames = platforms.map(({ name }) => name);
 const options = new Command("npm run release --")
-  .description(`Runs all tests, and then builds the release artifacts in ${releaseFolder}.`)
+  .description(`Runs all tests, and then builds the release artifacts in ${releaseDirectory}.`)
   .option("--key <file>", "private Ed25519 key in PEM (default: the text of $KUBUN_RELEASE_KEY)")
   .option("--repository <owner/name>", "repository on GitHub, for links and for the name of the image")
   .option("--image <name>", "name of the image, without a tag (default: ghcr.io/OWNER/NAME, or kubun.local/kubun)")
@@ -64,18 +64,18 @@ async function release(): Promise<void> {
   const components = findSbomComponents();
   if (options.tests) await runTests();
 
-  const { folder } = plan;
-  emptyReleaseFolder(folder);
+  const { directory } = plan;
+  emptyReleaseDirectory(directory);
   await makeBinaries(plan);
   if (options.binariesOnly) return;
-  writeFileSync(join(folder, "NOTES.md"), notes);
-  writeFileSync(join(folder, noticesName), formatNotices(components));
-  writeFileSync(join(folder, `kubun-${version}.cdx.json`), formatCycloneDx(components, plan));
+  writeFileSync(join(directory, "NOTES.md"), notes);
+  writeFileSync(join(directory, noticesName), formatNotices(components));
+  writeFileSync(join(directory, `kubun-${version}.cdx.json`), formatCycloneDx(components, plan));
   for (const [name, make] of Object.entries(parts)) {
     console.log(`making ${name}`);
     await make(plan);
   }
-  console.log(await finishReleaseFolder(folder, key));
+  console.log(await finishReleaseDirectory(directory, key));
   console.log(`It is signed by the key ${plan.publicKey}. docs/internals/releasing.md says how to publish it.`);
 }
 
@@ -84,13 +84,13 @@ async function makeBinaries(plan: ReleasePlan): Promise<void> {
   const isPrebuilt = (platform: Platform) =>
     prebuilt !== undefined && existsSync(join(prebuilt, binaryNameOf(platform)));
   if (prebuilt !== undefined && !plan.platforms.some(isPrebuilt))
-    throw new Error(`${prebuilt} contains no binary; it must be outside ${releaseFolder}, which is emptied first`);
+    throw new Error(`${prebuilt} contains no binary; it must be outside ${releaseDirectory}, which is emptied first`);
   for (const platform of plan.platforms.filter(isPrebuilt))
     await checkPrebuilt(join(prebuilt!, binaryNameOf(platform)), plan);
   await prepareAssets();
   const isBytecode = process.env.KUBUN_BUILD === "bytecode";
   for (const platform of plan.platforms) {
-    const path = join(plan.folder, binaryNameOf(platform));
+    const path = join(plan.directory, binaryNameOf(platform));
     if (isPrebuilt(platform)) copyFileSync(join(prebuilt!, binaryNameOf(platform)), path);
     else await compile(path, { platform, isBytecode, release: plan });
     // A workflow artifact does not preserve file modes.
@@ -109,7 +109,7 @@ async function planRelease(work: string, publicKey: string): Promise<ReleasePlan
     version,
     work,
     publicKey,
-    folder: releaseFolder,
+    directory: releaseDirectory,
     platforms: platforms.filter(({ name }) => only.includes(name)),
     image: imageName,
     repository: repository && `https://github.com/${repository}`,

@@ -14,14 +14,14 @@ const suite = (name: string) => ["bun", "test", "--timeout=120000", `test/confor
 const runs = [
   { command: suite("embedded"), env: {} },
   { command: suite("cri"), env: {} },
-  ...process.argv.slice(2).map((program) => ({ command: suite("cri"), env: { KUBUN_CONTAINERD: program } })),
+  ...process.argv.slice(2).map((binary) => ({ command: suite("cri"), env: { KUBUN_CONTAINERD: binary } })),
   { command: ["scripts/with-docker.sh", ...suite("docker")], env: {} },
 ];
 
-const folder = mkdtempSync(join(tmpdir(), "kubun-runtimes-"));
+const directory = mkdtempSync(join(tmpdir(), "kubun-runtimes-"));
 const columns = await Promise.all(
   runs.map(async ({ command, env }, index) => {
-    const report = join(folder, String(index));
+    const report = join(directory, String(index));
     writeFileSync(report, "");
     const { code, stderr } = await run(command, { env: { ...env, KUBUN_CONTRACT_REPORT: report } });
     if (code !== 0) {
@@ -32,7 +32,7 @@ const columns = await Promise.all(
     return lines.map((line) => JSON.parse(line) as ContractOutcome);
   }),
 );
-rmSync(folder, { recursive: true });
+rmSync(directory, { recursive: true });
 
 const cellOf = (outcomes: readonly ContractOutcome[], title: string): string => {
   const outcome = outcomes.find((each) => each.title === title);

@@ -147,18 +147,18 @@ export async function ensureNpmPackage(specifier: string, file: string): Promise
 }
 
 /**
- * Installs a Debian package unless `program` is on the PATH. Needs root. Used only for Docker and curl, which do not
+ * Installs a Debian package unless `binary` is on the PATH. Needs root. Used only for Docker and curl, which do not
  * run from an unpacked directory. Rejects with apt's output on failure.
  */
-export async function ensureInstalled(program: string, debianPackage: string): Promise<void> {
-  if (Bun.which(program)) return;
+export async function ensureInstalled(binary: string, debianPackage: string): Promise<void> {
+  if (Bun.which(binary)) return;
   mkdirSync(cache, { recursive: true });
   // apt fails if another apt is running.
   const apt = ["flock", join(cache, "apt.lock"), "apt-get", "-q"];
   for (const words of [["update"], ["install", "-y", "--no-install-recommends", debianPackage]]) {
     await mustRun([...apt, ...words], { env: { DEBIAN_FRONTEND: "noninteractive" } });
   }
-  if (!Bun.which(program)) throw new Error(`${debianPackage} has no ${program}`);
+  if (!Bun.which(binary)) throw new Error(`${debianPackage} has no ${binary}`);
 }
 
 if (import.meta.main) {

@@ -23,7 +23,7 @@ const builders: Readonly<Record<string, () => Promise<WebAssets>>> = {
 
 export const webAssetsDir = "dist/sites";
 /** Any static web server can serve this directory. */
-const playgroundFolder = "dist/playground";
+const playgroundDirectory = "dist/playground";
 
 export async function buildWebAssets(names: readonly string[] = Object.keys(builders)): Promise<void> {
   for (const name of names) {
@@ -31,14 +31,14 @@ export async function buildWebAssets(names: readonly string[] = Object.keys(buil
     if (!build) throw new Error(`there is no site ${name}; there are ${Object.keys(builders).join(", ")}`);
     const assets = await build();
     await writeWebAssets(join(webAssetsDir, name), assets);
-    if (name === "play") await writePlainFiles(playgroundFolder, assets);
+    if (name === "play") await writePlainFiles(playgroundDirectory, assets);
   }
   await Bun.write(join(webAssetsDir, "names.json"), JSON.stringify(Object.keys(builders)));
 }
 
-async function writePlainFiles(folder: string, { files }: WebAssets): Promise<void> {
-  rmSync(folder, { recursive: true, force: true });
-  for (const [path, content] of files) await Bun.write(join(folder, path), content);
+async function writePlainFiles(directory: string, { files }: WebAssets): Promise<void> {
+  rmSync(directory, { recursive: true, force: true });
+  for (const [path, content] of files) await Bun.write(join(directory, path), content);
 }
 
 if (import.meta.main) await buildWebAssets(process.argv.length > 2 ? process.argv.slice(2) : undefined);

@@ -23,27 +23,27 @@ if ! command -v dockerd >/dev/null; then
   apt-get install -y --no-install-recommends docker.io >&2
 fi
 
-folder=$(mktemp -d "${TMPDIR:-/tmp}/with-docker.XXXXXX")
-socket=$folder/docker.sock
+directory=$(mktemp -d "${TMPDIR:-/tmp}/with-docker.XXXXXX")
+socket=$directory/docker.sock
 # If the file `restart` exists when the daemon exits, the daemon starts again.
 supervise() {
   trap 'kill "$!"; wait; exit' TERM
   while :; do
-    dockerd --host "unix://$socket" --data-root "$folder/data" --exec-root "$folder/exec" --pidfile "$folder/dockerd.pid" \
+    dockerd --host "unix://$socket" --data-root "$directory/data" --exec-root "$directory/exec" --pidfile "$directory/dockerd.pid" \
       $network --exec-opt native.cgroupdriver=cgroupfs &
     wait "$!" || true
-    rm "$folder/restart" 2>/dev/null || break
+    rm "$directory/restart" 2>/dev/null || break
   done
 }
-supervise >"$folder/log" 2>&1 &
+supervise >"$directory/log" 2>&1 &
 daemon=$!
 
 finish() {
   kill "$daemon" 2>/dev/null || true
   wait "$daemon" 2>/dev/null || true
   # Overlay mounts of leftover containers.
-  awk -v folder="$folder/" 'index($2, folder) == 1 { print $2 }' /proc/mounts | sort -r | xargs -r umount -l 2>/dev/null || true
-  rm -rf "$folder"
+  awk -v directory="$directory/" 'index($2, directory) == 1 { print $2 }' /proc/mounts | sort -r | xargs -r umount -l 2>/dev/null || true
+  rm -rf "$directory"
 }
 trap finish EXIT
 trap 'exit 130' INT
@@ -54,7 +54,7 @@ until [ "$(curl -s --unix-socket "$socket" http://docker/_ping 2>/dev/null)" = O
   tries=$((tries + 1))
   if ! kill -0 "$daemon" 2>/dev/null || [ "$tries" -gt 600 ]; then
     echo "$0: dockerd did not start:" >&2
-    tail -n 20 "$folder/log" >&2
+    tail -n 20 "$directory/log" >&2
     exit 1
   fi
   sleep 0.1

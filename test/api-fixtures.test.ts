@@ -9,14 +9,14 @@ import { join } from "node:path";
 import { decodeBody, encodeBody, typeOfKind } from "#api/index.ts";
 import { cannotRun } from "./support/skip.ts";
 
-const folder = process.env["KUBUN_FIXTURES"] ?? "";
+const directory = process.env["KUBUN_FIXTURES"] ?? "";
 
-test.skipIf(cannotRun(!existsSync(folder) && "only npm run upstream downloads the API samples of upstream"))(
+test.skipIf(cannotRun(!existsSync(directory) && "only npm run upstream downloads the API samples of upstream"))(
   "JSON, YAML and protobuf of each kind are the same object",
   () => {
-    const bytesOf = (name: string) => new Uint8Array(readFileSync(join(folder, name)));
+    const bytesOf = (name: string) => new Uint8Array(readFileSync(join(directory, name)));
     let checked = 0;
-    for (const name of readdirSync(folder)
+    for (const name of readdirSync(directory)
       .filter((each) => each.endsWith(".json"))
       .toSorted()) {
       const json = bytesOf(name);

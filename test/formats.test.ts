@@ -16,7 +16,7 @@ import { AddressPool } from "#node/network/pool.ts";
 import { ImageStore } from "#node/runtime/images/store.ts";
 import { clusterApiPaths, decodeRecord, encodeRecord, nodeRecordSchema } from "#store/cluster/index.ts";
 import type { KeyValue } from "#store/mvcc/index.ts";
-import { testFolder } from "./support/test-folder.ts";
+import { testDirectory } from "./support/test-folder.ts";
 
 test("docs/guides/upgrade.md lists every format with its versions", () => {
   const rows = readFileSync("docs/guides/upgrade.md", "utf8").matchAll(/^\| `(\w+)` +\| (\d+) +\| (\d+)(?:–(\d+))? /gm);
@@ -43,17 +43,17 @@ describe("a newer version is refused", () => {
   const world = createSystemWorld({ level: "error" });
   const loadImages = (directory: string) => new ImageStore({ world, directory, inUse: () => new Set() }).load();
 
-  test.each<[string, (folder: string) => unknown]>([
-    ["node.json", (folder) => readNodeFile(join(folder, "node.json"))],
+  test.each<[string, (directory: string) => unknown]>([
+    ["node.json", (directory) => readNodeFile(join(directory, "node.json"))],
     ["state.json", readUpgradeState],
-    ["10.42.0.5", (folder) => new AddressPool(folder, [cidrOf("10.42.0.0/24")]).load()],
+    ["10.42.0.5", (directory) => new AddressPool(directory, [cidrOf("10.42.0.0/24")]).load()],
     ["records/image.json", loadImages],
   ])("in %s, and the file is unchanged", (name, read) => {
-    const folder = testFolder();
-    const path = join(folder, name);
-    mkdirSync(join(folder, "records"));
+    const directory = testDirectory();
+    const path = join(directory, name);
+    mkdirSync(join(directory, "records"));
     writeFileSync(path, JSON.stringify(newer));
-    expect(() => read(folder)).toThrow(`${path} was written by a newer version of kubun (format 99;`);
+    expect(() => read(directory)).toThrow(`${path} was written by a newer version of kubun (format 99;`);
     expect(JSON.parse(readFileSync(path, "utf8"))).toEqual(newer);
   });
 
@@ -65,7 +65,7 @@ describe("a newer version is refused", () => {
 });
 
 test("a data directory from before release 0.1.0 is refused, and left untouched", async () => {
-  const dataDir = testFolder();
+  const dataDir = testDirectory();
   const path = join(dataDir, "node.json");
   const text = JSON.stringify({ format: 1, nodeName: "m1" });
   writeFileSync(path, text);

@@ -243,7 +243,7 @@ const featureImports: Record<string, readonly string[]> = {
   applications: ["backup", "compose"],
 };
 
-interface Place {
+interface FeatureDirectory {
   /** The core layer in which the code runs. The code may import that layer, and whatever the layer may import. */
   readonly host: string;
   /** Additional core layers. */
@@ -253,7 +253,7 @@ interface Place {
 }
 
 /** The directories inside a feature, by where their code runs. */
-const places: Record<string, Place> = {
+const featureDirectories: Record<string, FeatureDirectory> = {
   restic: { host: "lib/linux", imports: [] },
   acme: { host: "lib/base", imports: [] },
   api: { host: "api", layers: ["api/client", "api/cel"], imports: ["restic"] },
@@ -277,7 +277,7 @@ const places: Record<string, Place> = {
 };
 
 /** The directories in src/app. Each may import only those above it. Files directly in src/app come last. */
-const appFolders: readonly string[] = [
+const appDirectories: readonly string[] = [
   "config",
   "components",
   "probation",
@@ -461,7 +461,7 @@ const pathsOutsideOfGit: ReadonlySet<string> = new Set([
 
 interface SourceFile {
   readonly path: string;
-  readonly folder: string;
+  readonly directory: string;
   readonly text: string;
   readonly imports: readonly string[];
 }
@@ -471,12 +471,12 @@ const production = sources.filter((file) => !isTest(file.path) && file.path.star
 
 describe("repository conventions", () => {
   test("the layer table has all directories of src, and its rows only name rows above them", () => {
-    expect(production.filter((file) => !file.folder).map((file) => file.path)).toEqual([]);
-    const folders = Object.keys(layers);
-    const upwards = folders.flatMap((folder, row) =>
-      (layers[folder] ?? [])
-        .filter((target) => target !== "*" && !folders.slice(0, row).includes(target))
-        .map((target) => `${folder} → ${target}`),
+    expect(production.filter((file) => !file.directory).map((file) => file.path)).toEqual([]);
+    const directories = Object.keys(layers);
+    const upwards = directories.flatMap((directory, row) =>
+      (layers[directory] ?? [])
+        .filter((target) => target !== "*" && !directories.slice(0, row).includes(target))
+        .map((target) => `${directory} → ${target}`),
     );
     expect(upwards).toEqual([]);
   });
@@ -497,11 +497,14 @@ describe("repository conventions", () => {
   test("directories import only what the layer table allows", () => {
     const wrong: string[] = [];
     for (const file of production) {
-      const layer = hostOf(file.path) ?? file.folder;
-      const allowed = [...(layers[layer] ?? []), ...(places[featureOf(file.path)?.place ?? ""]?.layers ?? [])];
+      const layer = hostOf(file.path) ?? file.directory;
+      const allowed = [
+        ...(layers[layer] ?? []),
+        ...(featureDirectories[featureOf(file.path)?.subdirectory ?? ""]?.layers ?? []),
+      ];
       for (const target of file.imports.filter((each) => !isOfFeatures(each))) {
-        const folder = folderOf(target);
-        if (folder === layer || allowed.includes("*") || allowed.includes(folder)) continue;
+        const directory = directoryOf(target);
+        if (directory === layer || allowed.includes("*") || allowed.includes(directory)) continue;
         wrong.push(`${file.path} imports ${target}`);
       }
     }
@@ -529,26 +532,32 @@ describe("repository conventions", () => {
       const to = featureOf(target);
       if (to === undefined) return false;
       const isKnown = to.name === from.name || featureImports[from.name]?.includes(to.name);
-      return !isKnown || (to.place !== from.place && !places[from.place]!.imports.includes(to.place));
+      return (
+        !isKnown ||
+        (to.subdirectory !== from.subdirectory &&
+          !featureDirectories[from.subdirectory]!.imports.includes(to.subdirectory))
+      );
     });
     expect(wrong).toEqual([]);
   });
 
   test("other directories are only imported through index.ts, io.ts, entry.ts, public.ts or generated types", () => {
     const publicFiles = /\/(index|io|entry|public)\.ts$|^src\/api\/types\//;
-    const wrong = wrongImports(production, (target, { folder }) => {
+    const wrong = wrongImports(production, (target, { directory }) => {
       // Other tests restrict who may import a feature.
       if (isOfFeatures(target) || publicFiles.test(target)) return false;
-      return folderOf(target) !== folder;
+      return directoryOf(target) !== directory;
     });
     expect(wrong).toEqual([]);
   });
 
   test("imports from other directories are subpath imports, and no relative import climbs three levels", () => {
-    const wrong = production.flatMap(({ path, folder, text }) =>
+    const wrong = production.flatMap(({ path, directory, text }) =>
       specifiersOf(text)
         .filter((specifier) => specifier.startsWith(".") && resolveImport(path, specifier).startsWith("src/"))
-        .filter((specifier) => specifier.startsWith("../../../") || folderOf(resolveImport(path, specifier)) !== folder)
+        .filter(
+          (specifier) => specifier.startsWith("../../../") || directoryOf(resolveImport(path, specifier)) !== directory,
+        )
         .map((specifier) => `${path} imports ${specifier}`),
     );
     expect(wrong).toEqual([]);
@@ -569,14 +578,14 @@ describe("repository conventions", () => {
 
   test("the directories of src/app import only those that come before them", () => {
     const rankOf = (path: string): number => {
-      const [folder = "", ...below] = path.split("/").slice(2);
-      return below.length === 0 ? appFolders.length : appFolders.indexOf(folder);
+      const [directory = "", ...below] = path.split("/").slice(2);
+      return below.length === 0 ? appDirectories.length : appDirectories.indexOf(directory);
     };
-    const files = production.filter(({ folder }) => folder === "app");
+    const files = production.filter(({ directory }) => directory === "app");
     expect(files.filter(({ path }) => rankOf(path) < 0).map(({ path }) => path)).toEqual([]);
     const wrong = files.flatMap(({ path, imports }) =>
       imports
-        .filter((target) => folderOf(target) === "app" && rankOf(target) > rankOf(path))
+        .filter((target) => directoryOf(target) === "app" && rankOf(target) > rankOf(path))
         .map((target) => `${path} imports ${target}`),
     );
     expect(wrong).toEqual([]);
@@ -683,8 +692,8 @@ describe("repository conventions", () => {
   });
 
   test("links between documents lead to files and headings that exist", async () => {
-    const folders = ["*", "docs/**/*", "src/**/*", "test/**/*", "bench/**/*"];
-    const paths = folders.flatMap((folder) => [...new Glob(`${folder}.md`).scanSync()]);
+    const directories = ["*", "docs/**/*", "src/**/*", "test/**/*", "bench/**/*"];
+    const paths = directories.flatMap((directory) => [...new Glob(`${directory}.md`).scanSync()]);
     const broken: string[] = [];
     for (const path of paths) {
       for (const [, file, heading] of (await Bun.file(path).text()).matchAll(/\]\(([^)\s#]*)#?([^)\s]*)[^)]*\)/g)) {
@@ -698,17 +707,19 @@ describe("repository conventions", () => {
   });
 
   test("paths in ARCHITECTURE.md and in the READMEs of src exist", async () => {
-    const files = ["src", "cmd", "test", "bench", "scripts", "docs"].flatMap((folder) => [
-      ...new Glob(`${folder}/**`).scanSync(),
+    const files = ["src", "cmd", "test", "bench", "scripts", "docs"].flatMap((directory) => [
+      ...new Glob(`${directory}/**`).scanSync(),
     ]);
     const missing: string[] = [];
     for (const document of ["ARCHITECTURE.md", ...new Glob("src/**/README.md").scanSync()]) {
-      const folder = posix.dirname(document);
-      const below = files.filter((file) => folder === "." || file.startsWith(`${folder}/`));
+      const directory = posix.dirname(document);
+      const below = files.filter((file) => directory === "." || file.startsWith(`${directory}/`));
       for (const path of pathsIn(await Bun.file(document).text())) {
         // A path may omit the directories between the document and the file.
         if (pathsOutsideOfGit.has(path) || below.some((file) => `/${file}/`.includes(`/${path}/`))) continue;
-        const candidates = [folder, posix.dirname(folder), "src", "."].map((base) => exists(posix.join(base, path)));
+        const candidates = [directory, posix.dirname(directory), "src", "."].map((base) =>
+          exists(posix.join(base, path)),
+        );
         if (!(await Promise.all(candidates)).includes(true)) missing.push(`${document}: ${path}`);
       }
     }
@@ -728,8 +739,8 @@ describe("repository conventions", () => {
 
   test("every directory of src has a README", async () => {
     const missing: string[] = [];
-    for (const folder of [...Object.keys(layers), ...features.map((name) => `features/${name}`)]) {
-      if (!(await Bun.file(`src/${folder}/README.md`).exists())) missing.push(folder);
+    for (const directory of [...Object.keys(layers), ...features.map((name) => `features/${name}`)]) {
+      if (!(await Bun.file(`src/${directory}/README.md`).exists())) missing.push(directory);
     }
     expect(missing).toEqual([]);
   });
@@ -748,8 +759,8 @@ async function anchorsOf(path: string): Promise<readonly string[]> {
 
 /** Returns a document's code spans that name a source file, end with a slash, or start with a repository directory. */
 function pathsIn(markdown: string): readonly string[] {
-  const rooms = Object.keys(layers).map((folder) => folder.split("/")[0]);
-  const starts = new Set(["src", "cmd", "test", "scripts", ...rooms].map((folder) => `${folder}/`));
+  const layerNames = Object.keys(layers).map((directory) => directory.split("/")[0]);
+  const starts = new Set(["src", "cmd", "test", "scripts", ...layerNames].map((directory) => `${directory}/`));
   return [...markdown.matchAll(/`([\w.][\w./-]*)`/g)]
     .map(([, span = ""]) => span)
     .filter(
@@ -769,7 +780,7 @@ async function readSources(): Promise<readonly SourceFile[]> {
   ]) {
     for await (const path of new Glob(pattern).scan(".")) {
       const text = await Bun.file(path).text();
-      files.push({ path, folder: folderOf(path), text, imports: importsOf(path, text) });
+      files.push({ path, directory: directoryOf(path), text, imports: importsOf(path, text) });
     }
   }
   return files.sort((a, b) => (a.path < b.path ? -1 : 1));
@@ -792,11 +803,11 @@ function circlesIn(imports: ReadonlyMap<string, readonly string[]>): readonly (r
 /**
  * `src/store/raft/log.ts` → `store/raft`; `src/api/meta/labels.ts` → `api`; "" if the table has no row for the file.
  */
-function folderOf(path: string): string {
+function directoryOf(path: string): string {
   const parts = path.split("/").slice(1, -1);
   if (isOfFeatures(path)) return features.includes(parts[1]!) ? `features/${parts[1]}` : "";
   const candidates = [parts.slice(0, 2).join("/"), parts[0] ?? ""];
-  return candidates.find((folder) => folder in layers) ?? "";
+  return candidates.find((directory) => directory in layers) ?? "";
 }
 
 function isOfFeatures(path: string): boolean {
@@ -804,14 +815,14 @@ function isOfFeatures(path: string): boolean {
 }
 
 /** `src/features/backup/cli/list.ts` → `{ name: "backup", place: "cli" }`. */
-function featureOf(path: string): { readonly name: string; readonly place: string } | undefined {
-  const [, , name = "", place = ""] = path.split("/");
-  return isOfFeatures(path) ? { name, place } : undefined;
+function featureOf(path: string): { readonly name: string; readonly subdirectory: string } | undefined {
+  const [, , name = "", subdirectory = ""] = path.split("/");
+  return isOfFeatures(path) ? { name, subdirectory } : undefined;
 }
 
 /** Returns the core layer in which a feature's file runs. */
 function hostOf(path: string): string | undefined {
-  return places[featureOf(path)?.place ?? ""]?.host;
+  return featureDirectories[featureOf(path)?.subdirectory ?? ""]?.host;
 }
 
 function wrongImports(files: readonly SourceFile[], isWrong: (target: string, file: SourceFile) => boolean): string[] {
@@ -854,9 +865,9 @@ function specifiersOf(text: string): readonly string[] {
 /** `#api/index.ts` → `src/api/index.ts`, by the subpath imports of package.json. */
 function resolveImport(importer: string, specifier: string): string {
   if (specifier.startsWith(".")) return posix.join(posix.dirname(importer), specifier);
-  const [room, ...rest] = specifier.split("/");
+  const [layer, ...rest] = specifier.split("/");
   const targets: Readonly<Record<string, string>> = subpathImports;
-  return posix.normalize(targets[`${room}/*`]?.replace("*", rest.join("/")) ?? specifier);
+  return posix.normalize(targets[`${layer}/*`]?.replace("*", rest.join("/")) ?? specifier);
 }
 
 function stripComments(text: string): string {

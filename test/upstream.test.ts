@@ -64,7 +64,7 @@ const newGates: Notes = {
   WebhookRoundTripLoadBalancing: internal,
 };
 
-const absentRights: Notes = {
+const absentPermissions: Notes = {
   "system:kube-scheduler: leasecandidates.coordination.k8s.io": "not served",
   "system:kube-scheduler: resourceclaims.resource.k8s.io": "a controller creates the claims of extended resources",
   "system:kube-scheduler: resourceclaims/status.resource.k8s.io": "the scheduler reads whole claims",
@@ -101,22 +101,22 @@ test("each stable resource and subresource is served with upstream's verbs", () 
 });
 
 test("each kind allows create on update and unconditional updates exactly if upstream does", () => {
-  const folders: Notes = {
+  const directories: Notes = {
     "certificates/certificatesigningrequest": "certificates/certificates",
     "core/endpoints": "core/endpoint",
     "events/event": "core/event",
     "storagemigration/storageversionmigration": "storagemigration/storagemigration",
   };
   const updated = resources.filter(({ verbs }) => verbs.includes("update"));
-  const folderOf = (group: string, kind: string) => {
+  const directoryOf = (group: string, kind: string) => {
     const name = `${group.split(".")[0] || "core"}/${kind.toLowerCase()}`;
-    return folders[name] ?? name;
+    return directories[name] ?? name;
   };
   const own = updated.map(({ group, kind, allowsCreateOnUpdate, allowsUnconditionalUpdate = true }) => [
-    folderOf(group, kind),
+    directoryOf(group, kind),
     [allowsCreateOnUpdate && "create", allowsUnconditionalUpdate && "unconditional"].filter(Boolean).join(" "),
   ]);
-  expect(own).toEqual(own.map(([folder]) => [folder!, (upstream.updates as Notes)[folder!]!]));
+  expect(own).toEqual(own.map(([directory]) => [directory!, (upstream.updates as Notes)[directory!]!]));
 });
 
 test("each new field is dropped because its feature is off, or has a note", () => {
@@ -141,13 +141,13 @@ test("each role of a new cluster grants what upstream's grants", () => {
     const rules = clusterRoles.find(({ metadata }) => metadata.name === role)?.rules ?? [];
     const own = new Set(
       rules.flatMap(({ verbs, apiGroups = [""], resources: targets, nonResourceURLs }) =>
-        rights(verbs, apiGroups, targets ?? nonResourceURLs!),
+        permissions(verbs, apiGroups, targets ?? nonResourceURLs!),
       ),
     );
     return lines
       .flatMap((line) => {
         const [verbs, groups, targets] = line.split(" | ").map((words) => words.split(" "));
-        return rights(
+        return permissions(
           verbs!,
           groups!.map((group) => (group === "core" ? "" : group)),
           targets!,
@@ -156,11 +156,11 @@ test("each role of a new cluster grants what upstream's grants", () => {
       .filter((right) => !own.has(right))
       .map((right) => `${role}: ${right.split(" ")[1]}`);
   });
-  expect(without(absentRights, [...new Set(lacking)])).toEqual([]);
+  expect(without(absentPermissions, [...new Set(lacking)])).toEqual([]);
 });
 
 /** `get deployments.apps` */
-const rights = (verbs: readonly string[], groups: readonly string[], targets: readonly string[]) =>
+const permissions = (verbs: readonly string[], groups: readonly string[], targets: readonly string[]) =>
   verbs.flatMap((verb) =>
     groups.flatMap((group) => targets.map((target) => `${verb} ${target}${group && `.${group}`}`)),
   );

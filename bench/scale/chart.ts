@@ -2,8 +2,8 @@ import { lineCharts } from "#lab/bench/index.ts";
 import type { ScaleRunResults } from "./run.ts";
 
 /** Draws kubun's runs from the output of bench/scale.ts. */
-export function drawScaleChart(figures: unknown): string {
-  const runs = (figures as { readonly runs: readonly ScaleRunResults[] }).runs.filter(
+export function drawScaleChart(results: unknown): string {
+  const runs = (results as { readonly runs: readonly ScaleRunResults[] }).runs.filter(
     ({ system }) => system === "kubun",
   );
   const pointsOf = (field: "cpuPercent" | "memoryMegabytes" | "podsPerSecond") =>

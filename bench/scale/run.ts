@@ -3,7 +3,7 @@ import { quantile } from "#lab/bench/figures.ts";
 import { inParallel } from "#lab/bench/in-parallel.ts";
 import type { UpstreamServer } from "#lib/http/index.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { processorTicks } from "../support/agent.ts";
+import { cpuTicks } from "../support/agent.ts";
 import { memoryMegabytes, sumOverProcesses } from "../upstream/node-measurements.ts";
 import type { ControlPlaneName, SystemUnderTest } from "../upstream/systems.ts";
 import {
@@ -61,7 +61,7 @@ export async function measureScaleRun(system: SystemUnderTest, run: ScaleRunOpti
   });
 
   console.error(`  changing ${changedPodsPerSecond} pods a second for ${run.seconds} s`);
-  const before = { system: sumOverProcesses(processorTicks), generator: processorTicks(process.pid) };
+  const before = { system: sumOverProcesses(cpuTicks), generator: cpuTicks(process.pid) };
   const megabytes: number[] = [];
   const latencies = await observations.measure(async () => {
     const rollOut = async (count: number) => {
@@ -78,16 +78,16 @@ export async function measureScaleRun(system: SystemUnderTest, run: ScaleRunOpti
     ]);
   });
   // A tick is one percent of a second.
-  const cpuPercent = Math.round((sumOverProcesses(processorTicks) - before.system) / run.seconds);
-  const generatorCpuPercent = Math.round((processorTicks(process.pid) - before.generator) / run.seconds);
+  const cpuPercent = Math.round((sumOverProcesses(cpuTicks) - before.system) / run.seconds);
+  const generatorCpuPercent = Math.round((cpuTicks(process.pid) - before.generator) / run.seconds);
   const { writeP99Ms, readP99Ms, podStartP99Ms, podsPerSecond } = latencies;
   const keepsUp = podsPerSecond >= 0.9 * changedPodsPerSecond;
   const holdsSlos = keepsUp && Math.max(writeP99Ms, readP99Ms) <= 1_000 && podStartP99Ms <= 5_000;
   const memory = { memoryMegabytes: Math.round(quantile(megabytes, 1)) };
   const verdicts = { holdsSlos, isOverloaded: podsPerSecond < changedPodsPerSecond / 2 };
-  const figures = { ...run, pods, fillSeconds, ...latencies, ...verdicts, cpuPercent, generatorCpuPercent, ...memory };
-  console.error(`  ${JSON.stringify(figures)}`);
-  if (run.system === "upstream") return figures;
+  const results = { ...run, pods, fillSeconds, ...latencies, ...verdicts, cpuPercent, generatorCpuPercent, ...memory };
+  console.error(`  ${JSON.stringify(results)}`);
+  if (run.system === "upstream") return results;
 
   await untilRolloutsEnd(observations);
   const stoppedBefore = observations.stoppedPods;
@@ -103,7 +103,7 @@ export async function measureScaleRun(system: SystemUnderTest, run: ScaleRunOpti
   await Bun.sleep(Math.min(afterRestartMs, run.seconds * 1000));
   const restart = { reconnectSeconds, lostPods: observations.stoppedPods - stoppedBefore };
   console.error(`  ${JSON.stringify(restart)}`);
-  return { ...figures, ...restart };
+  return { ...results, ...restart };
 }
 
 export function startControlPlane(system: SystemUnderTest): Promise<UpstreamServer> {

@@ -1,6 +1,6 @@
 /** Runs one measurement of bench/scale.ts. `isolation.ts` starts this script in new namespaces. */
 import { writeFileSync } from "node:fs";
-import { figuresPath, setUpNamespaces } from "../upstream/isolation.ts";
+import { resultsPath, setUpNamespaces } from "../upstream/isolation.ts";
 import { prepareControlPlane } from "../upstream/systems.ts";
 import { measureIdleWatches } from "./idle-watches.ts";
 import { measureScaleRun, type ScaleRunOptions } from "./run.ts";
@@ -9,6 +9,6 @@ const [directory = "", text = ""] = process.argv.slice(2);
 const run = JSON.parse(text) as ScaleRunOptions | Pick<ScaleRunOptions, "system">;
 await setUpNamespaces(directory);
 const system = await prepareControlPlane[run.system]();
-const figures = await ("nodes" in run ? measureScaleRun(system, run) : measureIdleWatches(system));
-writeFileSync(figuresPath(directory), JSON.stringify(figures));
+const results = await ("nodes" in run ? measureScaleRun(system, run) : measureIdleWatches(system));
+writeFileSync(resultsPath(directory), JSON.stringify(results));
 process.exit(0);

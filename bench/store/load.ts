@@ -15,28 +15,28 @@ const keyCount = 10_000;
 const readers = 64;
 
 export async function runLoad(storage: Storage, plan: LoadPlan): Promise<StoreBenchResults> {
-  const figures: Record<string, number> = {};
+  const results: Record<string, number> = {};
   const runMs = plan.secondsPerRun * 1_000;
   // Create all keys before measuring, which also warms up the JIT.
   let next = 0;
   await repeatConcurrently(64, () => (next < keyCount ? putBenchKey(storage, next++) : undefined));
   for (const clients of plan.puts) {
     const run = await timed(clients, runMs, () => putBenchKey(storage, next++));
-    figures[`put${clients}ClientsPerSecond`] = run.perSecond;
-    figures[`put${clients}ClientsP50Ms`] = run.p50Ms;
-    figures[`put${clients}ClientsP99Ms`] = run.p99Ms;
+    results[`put${clients}ClientsPerSecond`] = run.perSecond;
+    results[`put${clients}ClientsP50Ms`] = run.p50Ms;
+    results[`put${clients}ClientsP99Ms`] = run.p99Ms;
   }
   if (plan.reads) {
     const get = await timed(readers, runMs, () => storage.range({ key: keyOf(next++) }));
-    figures[`get${readers}ClientsPerSecond`] = get.perSecond;
-    figures[`get${readers}ClientsP99Ms`] = get.p99Ms;
+    results[`get${readers}ClientsPerSecond`] = get.perSecond;
+    results[`get${readers}ClientsP99Ms`] = get.p99Ms;
     const list = await timed(1, runMs, () => storage.range({ key: "bench/", rangeEnd: "bench0", limit: 1_000 }));
-    figures["range1000KeysP50Ms"] = list.p50Ms;
+    results["range1000KeysP50Ms"] = list.p50Ms;
     const txn = await timed(readers, runMs, () => transact(storage, next++));
-    figures[`txn${readers}ClientsPerSecond`] = txn.perSecond;
-    figures[`txn${readers}ClientsP99Ms`] = txn.p99Ms;
+    results[`txn${readers}ClientsPerSecond`] = txn.perSecond;
+    results[`txn${readers}ClientsP99Ms`] = txn.p99Ms;
   }
-  return figures;
+  return results;
 }
 
 function keyOf(i: number): string {

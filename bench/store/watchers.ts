@@ -21,11 +21,11 @@ export async function measureWatches(
   storage: Storage,
   { endpoint, watchers }: { readonly endpoint: string; readonly watchers: readonly number[] },
 ): Promise<StoreBenchResults> {
-  const figures: Record<string, number> = {};
+  const results: Record<string, number> = {};
   for (const count of watchers) {
-    figures[`watch${count}DeliveriesPerSecond`] = Math.round(await fanOut(storage, endpoint, count));
+    results[`watch${count}DeliveriesPerSecond`] = Math.round(await fanOut(storage, endpoint, count));
   }
-  return watchers.length === 0 ? figures : { ...figures, ...(await measureLag(storage)) };
+  return watchers.length === 0 ? results : { ...results, ...(await measureLag(storage)) };
 }
 
 async function fanOut(storage: Storage, endpoint: string, count: number): Promise<number> {

@@ -38,10 +38,10 @@ function kilobytesOf(pid: number, field: string): number {
 
 /** Returns the user and system CPU time of the agent and its subprocesses. Assumes Linux's 100 ticks per second. */
 export function cpuSeconds(pid: number): number {
-  return sum(processTreeOf(pid).map(processorTicks)) / 100;
+  return sum(processTreeOf(pid).map(cpuTicks)) / 100;
 }
 
-export function processorTicks(pid: number): number {
+export function cpuTicks(pid: number): number {
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ");
   return Number(fields[11]) + Number(fields[12]);
 }
@@ -54,8 +54,8 @@ export function processTreeOf(pid: number): readonly number[] {
 const sum = (values: readonly number[]): number => values.reduce((total, each) => total + each, 0);
 
 /** Prints the figures with one decimal: as a line of JSON with `-o json`, else one per line. */
-export function printFigures(figures: Readonly<Record<string, number>>): void {
-  const rounded = Object.fromEntries(Object.entries(figures).map(([key, value]) => [key, Math.round(value * 10) / 10]));
+export function printResults(results: Readonly<Record<string, number>>): void {
+  const rounded = Object.fromEntries(Object.entries(results).map(([key, value]) => [key, Math.round(value * 10) / 10]));
   if (isJsonOutput) console.log(JSON.stringify(rounded));
   else for (const [key, value] of Object.entries(rounded)) console.log(`${key.padEnd(32)} ${value}`);
 }

@@ -86,7 +86,7 @@ export class FaultyRegistry implements Disposable {
   }
 
   /** Clears the fault. Requests that are already hanging continue to hang. */
-  async mend(): Promise<void> {
+  async repair(): Promise<void> {
     this.#fault = undefined;
     if (!this.#server.listening) await this.#listen();
   }

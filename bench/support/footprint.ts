@@ -8,11 +8,11 @@ export type Footprint = ReadonlyMap<string, number>;
 
 /** Covers the agent and its child processes. */
 export function footprintOf(agentPid: number): Footprint {
-  const figures = new Map<string, number>();
+  const results = new Map<string, number>();
   for (const pid of processTreeOf(agentPid)) {
     const name = pid === agentPid ? "server" : nameOf(pid);
     const add = (what: string, value: number) =>
-      figures.set(`${name}: ${what}`, (figures.get(`${name}: ${what}`) ?? 0) + value);
+      results.set(`${name}: ${what}`, (results.get(`${name}: ${what}`) ?? 0) + value);
     const memory = readFileSync(`/proc/${pid}/smaps_rollup`, "utf8");
     const megabytes = (field: string) => Number(new RegExp(`^${field}:\\s+(\\d+)`, "m").exec(memory)?.[1] ?? 0) / 1024;
     add("MB of data", megabytes("Pss_Anon"));
@@ -20,7 +20,7 @@ export function footprintOf(agentPid: number): Footprint {
     add("MB of mapped files", megabytes("Pss_File"));
     for (const kind of descriptorKinds(pid)) add(kind, 1);
   }
-  return figures;
+  return results;
 }
 
 /** Formats a table with one column per footprint. Omits rows that never change. */

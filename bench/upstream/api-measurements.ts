@@ -23,7 +23,7 @@ const kinds = [
 
 export async function measureRequests(system: SystemUnderTest, sizes: BenchmarkSizes): Promise<BenchmarkValues> {
   using client = new Client(system.kubeconfig);
-  const figures: BenchmarkValues = {};
+  const results: BenchmarkValues = {};
   for (const { kind, path, objectOf } of kinds) {
     const requests = {
       create: (index: number) => client.send("POST", path, objectOf(`object-${index}`)),
@@ -32,18 +32,18 @@ export async function measureRequests(system: SystemUnderTest, sizes: BenchmarkS
       delete: (index: number) => client.send("DELETE", `${path}/object-${index}`),
     };
     for (const verb of benchmarkedVerbs) {
-      figures[`${kind} ${verb} latency`] = quantile(
+      results[`${kind} ${verb} latency`] = quantile(
         (await timeConcurrently(sizes.serialRequests, 1, requests[verb])).eachMs,
         0.5,
       );
     }
     for (const verb of benchmarkedVerbs) {
-      figures[`${kind} ${verb} rate`] = (
+      results[`${kind} ${verb} rate`] = (
         await timeConcurrently(sizes.parallelRequests, requestConcurrency, requests[verb])
       ).perSecond;
     }
   }
-  return figures;
+  return results;
 }
 
 /** Each watcher uses its own connection. */

@@ -31,23 +31,23 @@ export const nodeAddress = "192.168.77.2";
 
 const gateway = "192.168.77.1";
 
-export const figuresPath = (folder: string) => join(folder, "figures.json");
+export const resultsPath = (directory: string) => join(directory, "figures.json");
 
 /** The kubelet removes cgroups of pods that it does not know, so it must not see the host's. */
-export const cgroupRootOf = (folder: string) => `/${basename(folder)}`;
+export const cgroupRootOf = (directory: string) => `/${basename(directory)}`;
 
 /**
- * Runs `script DIRECTORY INPUT`, and returns the JSON that it writes to `figuresPath(DIRECTORY)`. Keeps the directory
+ * Runs `script DIRECTORY INPUT`, and returns the JSON that it writes to `resultsPath(DIRECTORY)`. Keeps the directory
  * with the logs after a failure.
  */
-export async function runIsolated<Figures>(script: string, input: { readonly system: string }): Promise<Figures> {
-  const folder = mkdtempSync("/var/tmp/kubun-bench-upstream-");
-  const groups = cgroupHierarchies().map((hierarchy) => join(hierarchy, cgroupRootOf(folder)));
+export async function runIsolated<Results>(script: string, input: { readonly system: string }): Promise<Results> {
+  const directory = mkdtempSync("/var/tmp/kubun-bench-upstream-");
+  const groups = cgroupHierarchies().map((hierarchy) => join(hierarchy, cgroupRootOf(directory)));
   for (const group of groups) createGroup(group);
   const namespaces = ["--net", "--uts", "--mount-proc", "--pid", "--kill-child"];
   // The shell is process 1, and reaps orphans.
   const command = ["sh", "-c", '"$@"; exit $?', "sh", process.execPath, script];
-  const child = Bun.spawn(["unshare", ...namespaces, ...command, folder, JSON.stringify(input)], {
+  const child = Bun.spawn(["unshare", ...namespaces, ...command, directory, JSON.stringify(input)], {
     stdio: ["ignore", "inherit", "inherit"],
   });
   const interrupt = () => child.kill("SIGKILL");
@@ -55,10 +55,10 @@ export async function runIsolated<Figures>(script: string, input: { readonly sys
   const code = await child.exited;
   process.off("SIGINT", interrupt);
   for (const group of groups) await removeGroup(group);
-  if (code !== 0) throw new Error(`the turn of ${input.system} has failed; its logs are in ${folder}/var/log`);
-  const figures = JSON.parse(readFileSync(figuresPath(folder), "utf8")) as Figures;
-  rmSync(folder, { recursive: true });
-  return figures;
+  if (code !== 0) throw new Error(`the turn of ${input.system} has failed; its logs are in ${directory}/var/log`);
+  const results = JSON.parse(readFileSync(resultsPath(directory), "utf8")) as Results;
+  rmSync(directory, { recursive: true });
+  return results;
 }
 
 /**
@@ -74,10 +74,10 @@ const kernelSettings = {
 };
 
 /** Sets up mounts, sysctls and networking. Call it only inside the new namespaces. */
-export async function setUpNamespaces(folder: string): Promise<void> {
+export async function setUpNamespaces(directory: string): Promise<void> {
   const own = (path: string) => {
-    mkdirSync(join(folder, path), { recursive: true });
-    return join(folder, path);
+    mkdirSync(join(directory, path), { recursive: true });
+    return join(directory, path);
   };
   for (const target of ["/var/lib", "/var/log"]) mount({ source: own(target), target, flags: MS.BIND });
   for (const target of ["/etc", "/usr/libexec"].filter((path) => existsSync(path))) {
@@ -106,8 +106,10 @@ export async function setUpNamespaces(folder: string): Promise<void> {
 
 function cgroupHierarchies(): readonly string[] {
   const root = "/sys/fs/cgroup";
-  const folders = existsSync(join(root, "cgroup.procs")) ? [root] : readdirSync(root).map((name) => join(root, name));
-  return [...new Set(folders.map((path) => realpathSync(path)))];
+  const directories = existsSync(join(root, "cgroup.procs"))
+    ? [root]
+    : readdirSync(root).map((name) => join(root, name));
+  return [...new Set(directories.map((path) => realpathSync(path)))];
 }
 
 function createGroup(group: string): void {

@@ -4,7 +4,7 @@ import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { quantile } from "#lab/bench/figures.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { processorTicks, pssKilobytes } from "../support/agent.ts";
+import { cpuTicks, pssKilobytes } from "../support/agent.ts";
 import { timeConcurrently, timeMs } from "../support/timing.ts";
 import { Client } from "./client.ts";
 import { workloadCommand } from "./images.ts";
@@ -41,7 +41,7 @@ export async function startWithoutPods(system: SystemUnderTest): Promise<void> {
 
 export async function measureIdle(_: SystemUnderTest, { idleSeconds }: BenchmarkSizes): Promise<BenchmarkValues> {
   await Bun.sleep((idleSeconds * 1000) / 2);
-  const ticks = () => sumOverProcesses(processorTicks);
+  const ticks = () => sumOverProcesses(cpuTicks);
   const before = ticks();
   const elapsed = stopwatch();
   await Bun.sleep((idleSeconds * 1000) / 2);

@@ -53,7 +53,7 @@ export function comparisonResultsOf(
   return (Object.entries(benchmarkMetricsOf(sizes)) as [BenchmarkMetricName, BenchmarkMetric][]).flatMap(
     ([name, row]) => {
       const [kubun = [], upstream = [], baseline = []] = systemNames.map((system) =>
-        turns[system].flatMap((figures) => figures[state]?.[name] ?? []),
+        turns[system].flatMap((results) => results[state]?.[name] ?? []),
       );
       if (kubun.length === 0) return [];
       const over = (others: readonly number[]) =>

@@ -29,7 +29,7 @@ const kubunKubeconfig = join(dataDirectory, "admin.kubeconfig");
 const upstreamKubeconfig = "/etc/kubernetes/super-admin.conf";
 const environment = { PATH: [...binDirectories, process.env.PATH].join(":") };
 
-export const prepareSystem: Readonly<Record<SystemName, (folder: string) => Promise<SystemUnderTest>>> = {
+export const prepareSystem: Readonly<Record<SystemName, (directory: string) => Promise<SystemUnderTest>>> = {
   kubun: prepareKubun,
   upstream: prepareUpstream,
   baseline: prepareBaseline,
@@ -86,8 +86,8 @@ function controlPlaneOf(kubeconfig: string, commands: readonly (readonly string[
 }
 
 /** The agent's certificate generation is part of the measured startup time. */
-async function prepareKubun(folder: string): Promise<SystemUnderTest> {
-  await provideImage(join(folder, "image.tar"));
+async function prepareKubun(directory: string): Promise<SystemUnderTest> {
+  await provideImage(join(directory, "image.tar"));
   const agent = new Processes([[agentPath, "up", "--bind", nodeAddress, "--max-pods", String(maxPods)]]);
   return {
     kubeconfig: kubunKubeconfig,
@@ -141,10 +141,10 @@ async function provideImage(archive: string): Promise<void> {
  * This setup favors upstream in three ways: certificates are generated and containerd is started before timing begins,
  * the control plane does not run as static pods, and there is no CoreDNS.
  */
-async function prepareUpstream(folder: string): Promise<SystemUnderTest> {
-  await startContainerd(folder);
+async function prepareUpstream(directory: string): Promise<SystemUnderTest> {
+  await startContainerd(directory);
   const controlPlane = new Processes(await runKubeadm());
-  const node = new Processes([kubeletCommand(folder), proxyCommand()]);
+  const node = new Processes([kubeletCommand(directory), proxyCommand()]);
   return {
     kubeconfig: upstreamKubeconfig,
     start() {
@@ -179,7 +179,7 @@ async function runKubeadm(): Promise<readonly (readonly string[])[]> {
   });
 }
 
-function kubeletCommand(folder: string): readonly string[] {
+function kubeletCommand(directory: string): readonly string[] {
   const config = write("/var/lib/kubelet/config.json", {
     apiVersion: "kubelet.config.k8s.io/v1beta1",
     kind: "KubeletConfiguration",
@@ -187,7 +187,7 @@ function kubeletCommand(folder: string): readonly string[] {
     clusterDNS: ["10.96.0.10"],
     clusterDomain: "cluster.local",
     maxPods,
-    cgroupRoot: cgroupRootOf(folder),
+    cgroupRoot: cgroupRootOf(directory),
     cgroupDriver: "cgroupfs",
     failCgroupV1: false,
     failSwapOn: false,
@@ -201,7 +201,7 @@ function proxyCommand(): readonly string[] {
   return ["kube-proxy", "--kubeconfig=/etc/kubernetes/proxy.conf", ...flags];
 }
 
-async function startContainerd(folder: string): Promise<void> {
+async function startContainerd(directory: string): Promise<void> {
   const ipam = { type: "host-local", subnet: podRange, routes: [{ dst: "0.0.0.0/0" }] };
   write("/etc/cni/net.d/00-bench.conflist", {
     cniVersion: "1.0.0",
@@ -231,8 +231,8 @@ async function startContainerd(folder: string): Promise<void> {
       (await run([...ctr, "version"], { env: environment })).code === 0,
   );
   for (const writeImage of [writeSandboxImage, writeWorkloadImage]) {
-    await writeImage(join(folder, "image.tar"));
-    await mustRun([...ctr, "images", "import", "--local", join(folder, "image.tar")], { env: environment });
+    await writeImage(join(directory, "image.tar"));
+    await mustRun([...ctr, "images", "import", "--local", join(directory, "image.tar")], { env: environment });
   }
 }
 

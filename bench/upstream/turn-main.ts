@@ -1,7 +1,7 @@
 /** Runs one group of measurements on one system. `isolation.ts` starts this script in new namespaces. */
 import { writeFileSync } from "node:fs";
 import { measureLists, measureRequests, measureScheduling, measureWatch } from "./api-measurements.ts";
-import { figuresPath, setUpNamespaces, type IsolatedRun } from "./isolation.ts";
+import { resultsPath, setUpNamespaces, type IsolatedRun } from "./isolation.ts";
 import {
   measureDeployment,
   measureIdle,
@@ -13,7 +13,7 @@ import {
 import type { BenchmarkValues, BenchmarkGroup, BenchmarkSizes, ColdAndWarmResults } from "./rows.ts";
 import { prepareSystem, type SystemUnderTest } from "./systems.ts";
 
-const [folder = "", text = ""] = process.argv.slice(2);
+const [directory = "", text = ""] = process.argv.slice(2);
 const turn = JSON.parse(text) as IsolatedRun;
 const timeoutMs = 20 * 60_000;
 
@@ -37,19 +37,19 @@ setTimeout(() => {
   console.error(`the turn has taken more than ${timeoutMs / 60_000} minutes`);
   process.exit(1);
 }, timeoutMs);
-await setUpNamespaces(folder);
-const system = await prepareSystem[turn.system](folder);
-writeFileSync(figuresPath(folder), JSON.stringify(await groups[turn.group]().finally(() => system.stop())));
+await setUpNamespaces(directory);
+const system = await prepareSystem[turn.system](directory);
+writeFileSync(resultsPath(directory), JSON.stringify(await groups[turn.group]().finally(() => system.stop())));
 process.exit(0);
 
 async function measure(
   ...measurements: readonly ((system: SystemUnderTest, sizes: BenchmarkSizes) => Promise<BenchmarkValues>)[]
 ): Promise<BenchmarkValues> {
-  const figures: BenchmarkValues = {};
+  const results: BenchmarkValues = {};
   for (const each of measurements) {
     const began = performance.now();
-    Object.assign(figures, await each(system, turn.sizes));
+    Object.assign(results, await each(system, turn.sizes));
     console.log(`  ${each.name} took ${Math.round((performance.now() - began) / 1000)} s`);
   }
-  return figures;
+  return results;
 }

@@ -12,7 +12,7 @@ export const nodeComposition: NodeComposition = {
     async removeMachines(paths) {
       const { agentCommand } = await import("#app/index.ts");
       const { removeLocalMachines } = await import("#features/autoscaler/controllers/providers/index.ts");
-      await removeLocalMachines({ folder: paths.providers, agentCommand: agentCommand() });
+      await removeLocalMachines({ directory: paths.providers, agentCommand: agentCommand() });
     },
     removeRules: async (cidr) => (await import("#features/ingress/app/source-address.ts")).unpinSourceAddress(cidr),
   },

@@ -33,8 +33,8 @@ export const featureExtensions = defineHostComponent({
       problemCatalog,
       mountedApis: [imageRegistry],
       // Imported lazily, because nodes rarely leave.
-      findLeaveBlockers: async (client, facts) =>
-        (await import("#features/backup/app/leave-blockers.ts")).findLeaveBlockers(client, facts),
+      findLeaveBlockers: async (client, input) =>
+        (await import("#features/backup/app/leave-blockers.ts")).findLeaveBlockers(client, input),
       formatMetrics: (client) =>
         Promise.all([backupMetrics(world, { client }), problemMetrics(problemCatalog, world, { client, store })]),
       controllerOptions: (administrator): FeatureControllerOptions => ({

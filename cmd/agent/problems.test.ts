@@ -691,14 +691,14 @@ test("a container that waits for its volume before a restart does not blame its 
 });
 
 test("directories owned by a volume, a snapshot or a move are not reported, and neither is a new volume", () => {
-  const folder = { kind: "localVolumes", name: "pvc-1" };
+  const directory = { kind: "localVolumes", name: "pvc-1" };
   const contents = [{ spec: { source: {} }, status: { snapshotHandle: "n1/snapshot-0" } }];
   const states = [
-    disks([folder], { persistentVolumes: [localVolume] }),
-    disks([folder], { volumeMoves: [volumeMove("Finishing")] }),
+    disks([directory], { persistentVolumes: [localVolume] }),
+    disks([directory], { volumeMoves: [volumeMove("Finishing")] }),
     disks([{ kind: "localSnapshots", name: "snapshot-0" }], { volumeSnapshotContents: contents }),
     disks([], { persistentVolumes: [{ ...localVolume, metadata: { name: "pvc-1" } }] }),
-    disks([folder], { persistentVolumes: undefined }),
+    disks([directory], { persistentVolumes: undefined }),
   ];
   expect(states.flatMap(find)).toEqual([]);
 });

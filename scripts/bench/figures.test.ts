@@ -7,7 +7,7 @@ const rowsOf = (markdown: string) =>
     .split("\n")
     .filter((line) => !line.startsWith("| --"));
 
-const figures = {
+const results = {
   idleMegabytes: 1234.56,
   servers: [
     { name: "ours", perSecond: 80, samples: [1, 2] },
@@ -18,8 +18,8 @@ const figures = {
 };
 
 test("parses single-line or multi-line JSON at the end of the output", () => {
-  expect(parseBenchmarkOutput(`[1/2] starting\n${JSON.stringify(figures)}\n`)).toEqual(figures);
-  expect(parseBenchmarkOutput(JSON.stringify([figures], null, 2))).toEqual([figures]);
+  expect(parseBenchmarkOutput(`[1/2] starting\n${JSON.stringify(results)}\n`)).toEqual(results);
+  expect(parseBenchmarkOutput(JSON.stringify([results], null, 2))).toEqual([results]);
   expect(() => parseBenchmarkOutput("needs root\n")).toThrow("no JSON");
 });
 
@@ -31,13 +31,13 @@ test("drops omitted fields at any depth", () => {
 
 test("displays selected metrics and lists under readable names", () => {
   const measurements = { "memory, MB": "idleMegabytes", "etcd puts": ["etcd", "puts"], absent: "absent" };
-  expect(rowsOf(formatMeasurements(figures, measurements))).toEqual([
+  expect(rowsOf(formatMeasurements(results, measurements))).toEqual([
     "| measurement | value |",
     "| memory, MB | 1,235 |",
     "| etcd puts | 2 |",
     "| absent | not measured |",
   ]);
-  expect(rowsOf(formatTable(figures, { list: ["servers"], columns: { name: "server", p99Ms: "p99, ms" } }))).toEqual([
+  expect(rowsOf(formatTable(results, { list: ["servers"], columns: { name: "server", p99Ms: "p99, ms" } }))).toEqual([
     "| server | p99, ms |",
     "| ours | |",
     "| theirs | 0.0123 |",
@@ -46,11 +46,11 @@ test("displays selected metrics and lists under readable names", () => {
 
 test("a goal is met, missed or not measured", () => {
   const rate = (name: string) => ["servers", { name }, "perSecond"];
-  const table = formatGoals(figures, [
-    { title: "puts", figure: ["kubun", "puts"], atLeast: 3 },
-    { title: "memory", figure: ["idleMegabytes"], atMost: 150 },
-    { title: "rate", figure: rate("ours"), over: rate("theirs"), atLeast: 1 },
-    { title: "absent", figure: rate("ours"), over: rate("nginx"), atMost: 1 },
+  const table = formatGoals(results, [
+    { title: "puts", metric: ["kubun", "puts"], atLeast: 3 },
+    { title: "memory", metric: ["idleMegabytes"], atMost: 150 },
+    { title: "rate", metric: rate("ours"), over: rate("theirs"), atLeast: 1 },
+    { title: "absent", metric: rate("ours"), over: rate("nginx"), atMost: 1 },
   ]);
   expect(rowsOf(table).slice(1)).toEqual([
     "| puts | 3 | ≥ 3 | met |",

@@ -6,8 +6,8 @@ export type ResultPath = readonly (string | Readonly<Record<string, string | num
 
 export type BenchmarkGoal = {
   readonly title: string;
-  readonly figure: ResultPath;
-  /** If set, the goal applies to the ratio `figure / over`. */
+  readonly metric: ResultPath;
+  /** If set, the goal applies to the ratio `metric / over`. */
   readonly over?: ResultPath;
 } & ({ readonly atLeast: number } | { readonly atMost: number });
 
@@ -40,45 +40,45 @@ export function parseBenchmarkOutput(output: string, omitted: readonly string[] 
 }
 
 /** A goal is "not measured" if its figure is missing, for example because the system to compare with is not installed. */
-export function formatGoals(figures: unknown, goals: readonly BenchmarkGoal[]): string {
+export function formatGoals(results: unknown, goals: readonly BenchmarkGoal[]): string {
   const rows = goals.map((goal) => {
-    const { value, target, result } = evaluateGoal(figures, goal);
+    const { value, target, result } = evaluateGoal(results, goal);
     return [goal.title, value, target, result === "missed" ? "**missed**" : result];
   });
   return markdownTable([["measurement", "value", "goal", "result"], ...rows]);
 }
 
 /** Returns the formatted value and target, and whether the goal is met. */
-export function evaluateGoal(figures: unknown, goal: BenchmarkGoal) {
-  const value = numberAt(figures, goal.figure) / (goal.over ? numberAt(figures, goal.over) : 1);
+export function evaluateGoal(results: unknown, goal: BenchmarkGoal) {
+  const value = numberAt(results, goal.metric) / (goal.over ? numberAt(results, goal.over) : 1);
   const target = "atLeast" in goal ? `≥ ${formatValue(goal.atLeast)}` : `≤ ${formatValue(goal.atMost)}`;
   if (!Number.isFinite(value)) return { value: "", target, result: "not measured" } as const;
   const isMet = "atLeast" in goal ? value >= goal.atLeast : value <= goal.atMost;
   return { value: formatValue(value), target, result: isMet ? "met" : "missed" } as const;
 }
 
-export function formatMeasurements(figures: unknown, measurements: ResultPathsByTitle): string {
+export function formatMeasurements(results: unknown, measurements: ResultPathsByTitle): string {
   const rows = Object.entries(measurements).map(([title, path]) => {
-    const value = numberAt(figures, typeof path === "string" ? [path] : path);
+    const value = numberAt(results, typeof path === "string" ? [path] : path);
     return [title, Number.isFinite(value) ? formatValue(value) : "not measured"];
   });
   return markdownTable([["measurement", "value"], ...rows]);
 }
 
-export function formatTable(figures: unknown, { list, columns }: ResultTable): string {
-  const value = valueAt(figures, list);
+export function formatTable(results: unknown, { list, columns }: ResultTable): string {
+  const value = valueAt(results, list);
   const rows = (isRows(value) ? value : []).map((row) => Object.keys(columns).map((name) => formatValue(row[name])));
   return markdownTable([Object.values(columns), ...rows]);
 }
 
 /** Returns NaN if there is no number at `path`. */
-export function numberAt(figures: unknown, path: ResultPath): number {
-  const value = valueAt(figures, path);
+export function numberAt(results: unknown, path: ResultPath): number {
+  const value = valueAt(results, path);
   return typeof value === "number" ? value : Number.NaN;
 }
 
-function valueAt(figures: unknown, path: ResultPath): unknown {
-  let value = figures;
+function valueAt(results: unknown, path: ResultPath): unknown {
+  let value = results;
   for (const step of path) {
     if (typeof step === "string") value = isFields(value) ? value[step] : undefined;
     else

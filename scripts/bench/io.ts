@@ -24,7 +24,7 @@ export function generatedDocuments(): Readonly<Record<string, string>> {
     [path]: replaceSection(readFileSync(path, "utf8"), "npm run bench", text),
   });
   const charts = benchmarks.flatMap(({ name, chart }) =>
-    chart && recordings[name] ? [[chart.path, chart.draw(recordings[name].figures)] as const] : [],
+    chart && recordings[name] ? [[chart.path, chart.draw(recordings[name].results)] as const] : [],
   );
   return {
     ...Object.fromEntries(charts),

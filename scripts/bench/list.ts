@@ -22,9 +22,9 @@ export interface Benchmark {
   readonly measurements?: ResultPathsByTitle;
   readonly tables?: readonly ResultTable[];
   /** Renders the figures as Markdown, for a benchmark with a custom layout. */
-  readonly format?: (figures: unknown) => string;
+  readonly format?: (results: unknown) => string;
   /** An SVG file that is redrawn with each recording. */
-  readonly chart?: { readonly path: string; readonly draw: (figures: unknown) => string };
+  readonly chart?: { readonly path: string; readonly draw: (results: unknown) => string };
 }
 
 export const benchmarkCommandOf = ({ name, agentBench }: Benchmark): readonly string[] =>
@@ -32,27 +32,27 @@ export const benchmarkCommandOf = ({ name, agentBench }: Benchmark): readonly st
 
 const overUpstreamFloor = (workload: string, atLeast: number): BenchmarkGoal => ({
   title: `${workload}, × upstream's threshold`,
-  figure: [{ workload }, "podsPerSecond"],
+  metric: [{ workload }, "podsPerSecond"],
   over: [{ workload }, "upstreamFloorPodsPerSecond"],
   atLeast,
 });
 
 const inProcessOverEtcd = (title: string, name: string) => ({
   title: `${title} in-process, × etcd`,
-  figure: ["inProcess", name],
+  metric: ["inProcess", name],
   over: ["etcd", name],
 });
 
 const ingressOver = (proxy: string, workload: string, field: "rate" | "p99Ms") => ({
   title: `${workload}, ${field === "rate" ? "rate" : "p99 latency"}, × ${proxy}`,
-  figure: ["rows", { workload, proxy: "kubun" }, field],
+  metric: ["rows", { workload, proxy: "kubun" }, field],
   over: ["rows", { workload, proxy }, field],
 });
 
 /** The goal applies to the worst round. */
-const failoverGoal = (figure: string, atMost: number): BenchmarkGoal => ({
-  title: figure,
-  figure: [{ build: "now", figure }, "max"],
+const failoverGoal = (metric: string, atMost: number): BenchmarkGoal => ({
+  title: metric,
+  metric: [{ build: "now", metric }, "max"],
   atMost,
 });
 
@@ -63,7 +63,7 @@ export const benchmarks: readonly Benchmark[] = [
     isHeadline: true,
     about:
       "Each cell shows the median of the rounds, with the minimum and maximum in parentheses. The **baseline** is an ideal server that only handles TLS, returns a fixed response, and syncs once per batch of writes. kubun's lead is how many times faster or smaller it is than upstream. The goal is a lead of 5 × or 70 % of the baseline's speed, without losing a round to upstream. [Decision 0065](../docs/decisions/0065-beside-upstream.md) describes the setup.",
-    format: (figures) => formatComparisonTables(figures as ComparisonReport),
+    format: (results) => formatComparisonTables(results as ComparisonReport),
     recordsItself: true,
   },
   {
@@ -75,14 +75,14 @@ export const benchmarks: readonly Benchmark[] = [
       "binary size, MB": "binaryMegabytes",
     },
     goals: [
-      { title: "process start → `/readyz`, ms", figure: ["execToReadyzP50Ms"], atMost: 500 },
-      { title: "process start → `/readyz` with `--api-only`, ms", figure: ["execToReadyzApiOnlyP50Ms"], atMost: 300 },
-      { title: "process start → first pod Running, ms", figure: ["execToFirstPodRunningP50Ms"], atMost: 1_500 },
-      { title: "pod create → Running, p50, ms", figure: ["podCreateToRunning1P50Ms"], atMost: 60 },
-      { title: "pod create → Running, 8 at a time, p50, ms", figure: ["podCreateToRunning8P50Ms"], atMost: 250 },
-      { title: "Deployment of 100 pods → ready, ms", figure: ["deployment100ReadyMs"], atMost: 3_000 },
-      { title: "idle memory, MB", figure: ["idleMemoryMegabytes"], atMost: 150 },
-      { title: "idle CPU, % of a core", figure: ["idleCpuPercent"], atMost: 1 },
+      { title: "process start → `/readyz`, ms", metric: ["execToReadyzP50Ms"], atMost: 500 },
+      { title: "process start → `/readyz` with `--api-only`, ms", metric: ["execToReadyzApiOnlyP50Ms"], atMost: 300 },
+      { title: "process start → first pod Running, ms", metric: ["execToFirstPodRunningP50Ms"], atMost: 1_500 },
+      { title: "pod create → Running, p50, ms", metric: ["podCreateToRunning1P50Ms"], atMost: 60 },
+      { title: "pod create → Running, 8 at a time, p50, ms", metric: ["podCreateToRunning8P50Ms"], atMost: 250 },
+      { title: "Deployment of 100 pods → ready, ms", metric: ["deployment100ReadyMs"], atMost: 3_000 },
+      { title: "idle memory, MB", metric: ["idleMemoryMegabytes"], atMost: 150 },
+      { title: "idle CPU, % of a core", metric: ["idleCpuPercent"], atMost: 1 },
     ],
   },
   {
@@ -92,8 +92,8 @@ export const benchmarks: readonly Benchmark[] = [
       "Both binaries run in QEMU VMs with one core. Memory is the anonymous memory of a single-node cluster, a minute after it is installed.",
     measurements: { "idle memory on x86-64, MB": "x64Megabytes", "idle memory on arm64, MB": "arm64Megabytes" },
     goals: [
-      { title: "idle memory, × x86-64", figure: ["arm64Megabytes"], over: ["x64Megabytes"], atMost: 1.25 },
-      { title: "failed runs of the demo on arm64", figure: ["failedDemos"], atMost: 0 },
+      { title: "idle memory, × x86-64", metric: ["arm64Megabytes"], over: ["x64Megabytes"], atMost: 1.25 },
+      { title: "failed runs of the demo on arm64", metric: ["failedDemos"], atMost: 0 },
     ],
   },
   {
@@ -109,14 +109,14 @@ export const benchmarks: readonly Benchmark[] = [
       "disk writes, follower, MB per day": [{ node: "follower" }, "megabytesADay"],
     },
     goals: [
-      { title: "disk syncs per minute, single node", figure: [{ node: "alone" }, "syncsAMinute"], atMost: 6 },
+      { title: "disk syncs per minute, single node", metric: [{ node: "alone" }, "syncsAMinute"], atMost: 6 },
       {
         title: "disk syncs per minute, leader of three servers",
-        figure: [{ node: "leader" }, "syncsAMinute"],
+        metric: [{ node: "leader" }, "syncsAMinute"],
         atMost: 10,
       },
-      { title: "disk writes, single node, MB per day", figure: [{ node: "alone" }, "megabytesADay"], atMost: 120 },
-      { title: "memory, worker, MB", figure: [{ node: "worker" }, "anonymousMegabytes"], atMost: 70 },
+      { title: "disk writes, single node, MB per day", metric: [{ node: "alone" }, "megabytesADay"], atMost: 120 },
+      { title: "memory, worker, MB", metric: [{ node: "worker" }, "anonymousMegabytes"], atMost: 70 },
     ],
   },
   {
@@ -125,9 +125,9 @@ export const benchmarks: readonly Benchmark[] = [
     about:
       "Three servers run ten pods. Every minute, there is a rollout, two CronJobs run, and a namespace is created and deleted. Memory is the anonymous memory of all of a node's processes.",
     goals: [
-      { title: "peak memory, leader, MB", figure: ["leaderMaxMegabytes"], atMost: 200 },
-      { title: "peak memory, follower, MB", figure: ["followerMaxMegabytes"], atMost: 150 },
-      { title: "leader's memory growth in the last hour, MB", figure: ["growthInTheLastHourMegabytes"], atMost: 5 },
+      { title: "peak memory, leader, MB", metric: ["leaderMaxMegabytes"], atMost: 200 },
+      { title: "peak memory, follower, MB", metric: ["followerMaxMegabytes"], atMost: 150 },
+      { title: "leader's memory growth in the last hour, MB", metric: ["growthInTheLastHourMegabytes"], atMost: 5 },
     ],
   },
   {
@@ -139,7 +139,7 @@ export const benchmarks: readonly Benchmark[] = [
       "leader before the burst, MB": ["rows", { when: "before" }, "leaderMegabytes"],
       "leader with 10,000 pods, MB": ["rows", { when: "with the pods" }, "leaderMegabytes"],
     },
-    goals: [{ title: "memory still retained after ten minutes, MB", figure: ["keptMegabytes"], atMost: 30 }],
+    goals: [{ title: "memory still retained after ten minutes, MB", metric: ["keptMegabytes"], atMost: 30 }],
   },
   {
     name: "runtime",
@@ -174,9 +174,9 @@ export const benchmarks: readonly Benchmark[] = [
     about:
       "The leader of three nodes goes down under systemd. It runs one of two replicas of one application, and the only replica of another. Each gets 20 requests a second, and exits on SIGTERM at once.",
     goals: [
-      { title: "shutdown, s", figure: ["shutdownSeconds"], atMost: 5 },
-      { title: "reboot: failed requests with two replicas", figure: ["rebootFailedRequests"], atMost: 0 },
-      { title: "reboot: outage of a single replica, s", figure: ["rebootOutageSeconds"], atMost: 5 },
+      { title: "shutdown, s", metric: ["shutdownSeconds"], atMost: 5 },
+      { title: "reboot: failed requests with two replicas", metric: ["rebootFailedRequests"], atMost: 0 },
+      { title: "reboot: outage of a single replica, s", metric: ["rebootOutageSeconds"], atMost: 5 },
     ],
     measurements: {
       "crash: failed requests with two replicas": "crashFailedRequests",
@@ -208,7 +208,7 @@ export const benchmarks: readonly Benchmark[] = [
         columns: { project: "project", dockerMs: "Docker Compose, ms", kubunMs: "kubun, ms", lead: "speedup" },
       },
     ],
-    goals: [{ title: "smallest speedup over Docker Compose", figure: ["leastLead"], atLeast: 1 }],
+    goals: [{ title: "smallest speedup over Docker Compose", metric: ["leastLead"], atLeast: 1 }],
   },
   {
     name: "push",
@@ -222,8 +222,8 @@ export const benchmarks: readonly Benchmark[] = [
       "first push to docker-registry, ms": "registryPushFirstMs",
     },
     goals: [
-      { title: "`docker push`, slowest, ms", figure: ["kubunPushMaxMs"], atMost: 2_000 },
-      { title: "`agent image load`, slowest, ms", figure: ["loadMaxMs"], atMost: 2_000 },
+      { title: "`docker push`, slowest, ms", metric: ["kubunPushMaxMs"], atMost: 2_000 },
+      { title: "`agent image load`, slowest, ms", metric: ["loadMaxMs"], atMost: 2_000 },
     ],
   },
   {
@@ -232,7 +232,7 @@ export const benchmarks: readonly Benchmark[] = [
     isHeadline: true,
     about:
       "Pulls and unpacks one gzipped layer with Debian's PostgreSQL, Redis, nginx and PHP from a registry on the same machine.",
-    goals: [{ title: "pull time, × containerd", figure: ["kubunP50Ms"], over: ["containerdP50Ms"], atMost: 1 }],
+    goals: [{ title: "pull time, × containerd", metric: ["kubunP50Ms"], over: ["containerdP50Ms"], atMost: 1 }],
     measurements: {
       "unpacked size, MB": "unpackedMegabytes",
       "kubun, median, ms": "kubunP50Ms",
@@ -257,7 +257,7 @@ export const benchmarks: readonly Benchmark[] = [
       ]),
       failoverGoal("load balancer address moves, ms", 2_000),
     ],
-    tables: [{ list: [], columns: { build: "build", figure: "figure", median: "median", min: "min", max: "max" } }],
+    tables: [{ list: [], columns: { build: "build", metric: "figure", median: "median", min: "min", max: "max" } }],
   },
   {
     name: "api-failover",
@@ -266,7 +266,7 @@ export const benchmarks: readonly Benchmark[] = [
       "The server that a client uses loses power. kubectl uses the floating API address, and the built-in commands use a kubeconfig that points to the dead server. Each figure runs from the power cut to the end of the first successful command.",
     goals: ["kubectl", "agent"].map((client) => ({
       title: `${client} works again, ms`,
-      figure: [{ client }, "max"],
+      metric: [{ client }, "max"],
       atMost: 3_000,
     })),
     tables: [{ list: [], columns: { client: "client", median: "median, ms", max: "slowest, ms" } }],
@@ -277,8 +277,8 @@ export const benchmarks: readonly Benchmark[] = [
     about:
       "Three healthy nodes serve 200 requests a second for 15 minutes, with saturated CPUs, 1.5% packet loss and 100 ms of delay. `earlier` is a build without outlier detection. An address conflict is an ARP probe for the load balancer address that two nodes answered.",
     goals: [
-      { title: "failed requests, minus the earlier build's", figure: ["additionalFailures"], atMost: 0 },
-      { title: "address conflicts", figure: ["rows", { build: "now" }, "addressConflicts"], atMost: 0 },
+      { title: "failed requests, minus the earlier build's", metric: ["additionalFailures"], atMost: 0 },
+      { title: "address conflicts", metric: ["rows", { build: "now" }, "addressConflicts"], atMost: 0 },
     ],
     tables: [
       {
@@ -305,12 +305,12 @@ export const benchmarks: readonly Benchmark[] = [
     goals: [
       {
         title: "exec throughput through the tunnel, × direct",
-        figure: ["execTunnelMegabytesPerSecond"],
+        metric: ["execTunnelMegabytesPerSecond"],
         over: ["execDirectMegabytesPerSecond"],
         atLeast: 0.7,
       },
-      { title: "traffic sent by an idle remote worker, MB per day", figure: ["idleSentMegabytesPerDay"], atMost: 50 },
-      { title: "server memory for 1,000 tunnels, MB", figure: ["thousandTunnelsMegabytes"], atMost: 100 },
+      { title: "traffic sent by an idle remote worker, MB per day", metric: ["idleSentMegabytesPerDay"], atMost: 50 },
+      { title: "server memory for 1,000 tunnels, MB", metric: ["thousandTunnelsMegabytes"], atMost: 100 },
     ],
   },
   {
@@ -321,8 +321,8 @@ export const benchmarks: readonly Benchmark[] = [
       "first start, including the import, ms": "firstStartMs",
     },
     goals: [
-      { title: "subsequent starts, median, ms", figure: ["startP50Ms"], atMost: 300 },
-      { title: "heap growth after 100 clusters, MB", figure: ["heapGrowthMegabytes"], atMost: 20 },
+      { title: "subsequent starts, median, ms", metric: ["startP50Ms"], atMost: 300 },
+      { title: "heap growth after 100 clusters, MB", metric: ["heapGrowthMegabytes"], atMost: 20 },
     ],
   },
   {
@@ -331,10 +331,10 @@ export const benchmarks: readonly Benchmark[] = [
     about:
       "Chromium renders without a GPU, and starts with an empty cache. Frame rates are measured with 200 pods. With `--minutes 60`, the benchmark also tracks a busy tab's memory for an hour.",
     goals: [
-      { title: "gzipped scripts, kB", figure: ["scriptKilobytes"], atMost: 1_500 },
-      { title: "page load → three nodes ready, median, ms", figure: ["startP50Ms"], atMost: 2_000 },
-      { title: "frames per second", figure: ["framesPerSecond"], atLeast: 59.5 },
-      { title: "frames per second while all pods are replaced", figure: ["framesPerSecondInRollOut"], atLeast: 59.5 },
+      { title: "gzipped scripts, kB", metric: ["scriptKilobytes"], atMost: 1_500 },
+      { title: "page load → three nodes ready, median, ms", metric: ["startP50Ms"], atMost: 2_000 },
+      { title: "frames per second", metric: ["framesPerSecond"], atLeast: 59.5 },
+      { title: "frames per second while all pods are replaced", metric: ["framesPerSecondInRollOut"], atLeast: 59.5 },
     ],
   },
   {
@@ -347,8 +347,8 @@ export const benchmarks: readonly Benchmark[] = [
       "total time for a move, ms": "moveMaxMs",
     },
     goals: [
-      { title: "pod freeze during a snapshot, ms", figure: ["freezeMaxMs"], atMost: 1_000 },
-      { title: "downtime during a move, ms", figure: ["moveInterruptionMaxMs"], atMost: 5_000 },
+      { title: "pod freeze during a snapshot, ms", metric: ["freezeMaxMs"], atMost: 1_000 },
+      { title: "downtime during a move, ms", metric: ["moveInterruptionMaxMs"], atMost: 5_000 },
     ],
   },
   {
@@ -363,9 +363,9 @@ export const benchmarks: readonly Benchmark[] = [
       "second backup with plain restic, ms": "resticSecondMs",
     },
     goals: [
-      { title: "first backup time, × plain restic", figure: ["firstRatio"], atMost: 1.2 },
-      { title: "first backup time under write load, × plain restic", figure: ["busyFirstRatio"], atMost: 1.2 },
-      { title: "additional memory, MB", figure: ["extraMegabytesOfOneNode"], atMost: 50 },
+      { title: "first backup time, × plain restic", metric: ["firstRatio"], atMost: 1.2 },
+      { title: "first backup time under write load, × plain restic", metric: ["busyFirstRatio"], atMost: 1.2 },
+      { title: "additional memory, MB", metric: ["extraMegabytesOfOneNode"], atMost: 50 },
     ],
   },
   {
@@ -395,22 +395,22 @@ export const benchmarks: readonly Benchmark[] = [
     },
     omitted: ["machine"],
     goals: [
-      { title: "put throughput, 1 client, × etcd", figure: ["ratio", "put1ClientsPerSecond"], atLeast: 1.5 },
-      { title: "put throughput, 64 clients, × etcd", figure: ["ratio", "put64ClientsPerSecond"], atLeast: 1.2 },
-      { title: "put throughput, 1,000 clients, × etcd", figure: ["ratio", "put1000ClientsPerSecond"], atLeast: 1.2 },
+      { title: "put throughput, 1 client, × etcd", metric: ["ratio", "put1ClientsPerSecond"], atLeast: 1.5 },
+      { title: "put throughput, 64 clients, × etcd", metric: ["ratio", "put64ClientsPerSecond"], atLeast: 1.2 },
+      { title: "put throughput, 1,000 clients, × etcd", metric: ["ratio", "put1000ClientsPerSecond"], atLeast: 1.2 },
       { ...inProcessOverEtcd("put throughput, 64 clients", "put64ClientsPerSecond"), atLeast: 5 },
       { ...inProcessOverEtcd("put throughput, 1,000 clients", "put1000ClientsPerSecond"), atLeast: 5 },
       { ...inProcessOverEtcd("p99 put latency, 64 clients", "put64ClientsP99Ms"), atMost: 0.5 },
       { ...inProcessOverEtcd("p99 put latency, 1,000 clients", "put1000ClientsP99Ms"), atMost: 0.5 },
-      { title: "event throughput, 100 watchers, × etcd", figure: ["ratio", "watch100DeliveriesPerSecond"], atLeast: 3 },
+      { title: "event throughput, 100 watchers, × etcd", metric: ["ratio", "watch100DeliveriesPerSecond"], atLeast: 3 },
       {
         title: "event throughput, 1,000 watchers, × etcd",
-        figure: ["ratio", "watch1000DeliveriesPerSecond"],
+        metric: ["ratio", "watch1000DeliveriesPerSecond"],
         atLeast: 3,
       },
-      { title: "put → watch event, p99, ms", figure: ["kubun", "putToEventP99Ms"], atMost: 10 },
-      { title: "leader killed → next write, p50, ms", figure: ["kubun", "killedLeaderP50Ms"], atMost: 300 },
-      { title: "leader killed → next write, p99, ms", figure: ["kubun", "killedLeaderP99Ms"], atMost: 800 },
+      { title: "put → watch event, p99, ms", metric: ["kubun", "putToEventP99Ms"], atMost: 10 },
+      { title: "leader killed → next write, p50, ms", metric: ["kubun", "killedLeaderP50Ms"], atMost: 300 },
+      { title: "leader killed → next write, p99, ms", metric: ["kubun", "killedLeaderP99Ms"], atMost: 800 },
     ],
   },
   {
@@ -418,15 +418,19 @@ export const benchmarks: readonly Benchmark[] = [
     title: "API server",
     about: "The store is in memory. Lists run one at a time, and other requests 32 at a time.",
     measurements: {
-      "GETs per second over HTTP/2": ["requests", { way: "http2", operation: "get" }, "perSecond"],
-      "creates per second over HTTP/2": ["requests", { way: "http2", operation: "create" }, "perSecond"],
-      "patches per second over HTTP/2": ["requests", { way: "http2", operation: "patch" }, "perSecond"],
+      "GETs per second over HTTP/2": ["requests", { transport: "http2", operation: "get" }, "perSecond"],
+      "creates per second over HTTP/2": ["requests", { transport: "http2", operation: "create" }, "perSecond"],
+      "patches per second over HTTP/2": ["requests", { transport: "http2", operation: "patch" }, "perSecond"],
     },
-    goals: Object.entries({ http1: "HTTP/1.1", http2: "HTTP/2" }).flatMap(([way, protocol]) => [
-      { title: `GET over ${protocol}, p99, ms`, figure: ["requests", { way, operation: "get" }, "p99Ms"], atMost: 5 },
+    goals: Object.entries({ http1: "HTTP/1.1", http2: "HTTP/2" }).flatMap(([transport, protocol]) => [
+      {
+        title: `GET over ${protocol}, p99, ms`,
+        metric: ["requests", { transport, operation: "get" }, "p99Ms"],
+        atMost: 5,
+      },
       {
         title: `list of 10,000 pods over ${protocol}, p99, ms`,
-        figure: ["requests", { way, operation: "list10000" }, "p99Ms"],
+        metric: ["requests", { transport, operation: "list10000" }, "p99Ms"],
         atMost: 300,
       },
     ]),
@@ -437,8 +441,8 @@ export const benchmarks: readonly Benchmark[] = [
     about:
       "One user sends small read requests while another user sends large or many requests. For each small read, the benchmark measures how much CPU time the API server's thread used while the read was waiting. Blocking time is the largest of these measurements.",
     goals: [
-      { title: "blocking time from one large request, ms", figure: ["besideOneRequestMs"], atMost: 50 },
-      { title: "blocking time from many requests, ms", figure: ["besideManyMs"], atMost: 100 },
+      { title: "blocking time from one large request, ms", metric: ["besideOneRequestMs"], atMost: 50 },
+      { title: "blocking time from many requests, ms", metric: ["besideManyMs"], atMost: 100 },
     ],
   },
   {
@@ -496,7 +500,7 @@ export const benchmarks: readonly Benchmark[] = [
       "violations",
     ],
     goals: [
-      { title: "SchedulingBasic, pods/s", figure: [{ workload: "SchedulingBasic" }, "podsPerSecond"], atLeast: 5_000 },
+      { title: "SchedulingBasic, pods/s", metric: [{ workload: "SchedulingBasic" }, "podsPerSecond"], atLeast: 5_000 },
       overUpstreamFloor("TopologySpreading", 10),
       overUpstreamFloor("SchedulingNodeAffinity", 10),
       overUpstreamFloor("SchedulingPodAntiAffinity", 10),
@@ -550,9 +554,9 @@ export const benchmarks: readonly Benchmark[] = [
     agentBench: ["million"],
     omitted: ["samples", "violations"],
     goals: [
-      { title: "pods/s", figure: ["podsPerSecond"], atLeast: 3_750 },
-      { title: "peak memory, MB", figure: ["peakRssMegabytes"], atMost: 8_192 },
-      { title: "scheduling one more pod, p99, ms", figure: ["furtherPodBoundP99Ms"], atMost: 50 },
+      { title: "pods/s", metric: ["podsPerSecond"], atLeast: 3_750 },
+      { title: "peak memory, MB", metric: ["peakRssMegabytes"], atMost: 8_192 },
+      { title: "scheduling one more pod, p99, ms", metric: ["furtherPodBoundP99Ms"], atMost: 50 },
     ],
   },
   {
@@ -577,10 +581,10 @@ export const benchmarks: readonly Benchmark[] = [
     chart: { path: "docs/pictures/scale.svg", draw: drawScaleChart },
     measurements: { "upstream: most nodes within the SLOs": ["largest", "upstream"] },
     goals: [
-      { title: "most nodes within the SLOs", figure: ["largest", "kubun"], atLeast: 5_000 },
-      { title: "most nodes, × upstream", figure: ["largest", "kubun"], over: ["largest", "upstream"], atLeast: 5 },
-      { title: "memory with 5,000 nodes, MB", figure: ["runs", { nodes: 5_000 }, "memoryMegabytes"], atMost: 4_096 },
-      { title: "memory of an idle watch, kB", figure: ["watchKilobytes"], atMost: 4 },
+      { title: "most nodes within the SLOs", metric: ["largest", "kubun"], atLeast: 5_000 },
+      { title: "most nodes, × upstream", metric: ["largest", "kubun"], over: ["largest", "upstream"], atLeast: 5 },
+      { title: "memory with 5,000 nodes, MB", metric: ["runs", { nodes: 5_000 }, "memoryMegabytes"], atMost: 4_096 },
+      { title: "memory of an idle watch, kB", metric: ["watchKilobytes"], atMost: 4 },
     ],
     tables: [
       {
@@ -612,7 +616,7 @@ export const benchmarks: readonly Benchmark[] = [
       "disruption budget violations": "brokenBudgets",
       oscillations: "oscillations",
     },
-    goals: [{ title: "scale-up simulation, CPU ms", figure: ["whatIfCpuMs"], atMost: 1_000 }],
+    goals: [{ title: "scale-up simulation, CPU ms", metric: ["whatIfCpuMs"], atMost: 1_000 }],
   },
   {
     name: "autoscaling",
@@ -646,7 +650,7 @@ export const benchmarks: readonly Benchmark[] = [
     goals: [
       {
         title: "one change among 10,000 Services, p50, ms",
-        figure: ["sizes", { services: 10_000 }, "changeP50Ms"],
+        metric: ["sizes", { services: 10_000 }, "changeP50Ms"],
         atMost: 5,
       },
     ],
@@ -655,7 +659,7 @@ export const benchmarks: readonly Benchmark[] = [
     name: "network-scale",
     title: "Many Services, policies and routes",
     about: "Runs one server with 10,000 Services, 1,000 NetworkPolicies and 1,000 HTTPRoutes.",
-    goals: [{ title: "endpoint change takes effect, p50, ms", figure: ["endpointP50Ms"], atMost: 5 }],
+    goals: [{ title: "endpoint change takes effect, p50, ms", metric: ["endpointP50Ms"], atMost: 5 }],
     measurements: {
       "create and apply all objects, s": "fillSeconds",
       "NetworkPolicy change takes effect, p50, ms": "policyP50Ms",
@@ -687,7 +691,7 @@ export const benchmarks: readonly Benchmark[] = [
     ],
     goals: ["cluster", "nxdomain", "cached"].map((question) => ({
       title: `queries/s (${question}), × dnsmasq`,
-      figure: ["queries", { server: "kubun", question }, "perSecond"],
+      metric: ["queries", { server: "kubun", question }, "perSecond"],
       over: ["queries", { server: "dnsmasq", question }, "perSecond"],
       atLeast: 1,
     })),
@@ -708,7 +712,7 @@ export const benchmarks: readonly Benchmark[] = [
       ),
       ...["HTTPRoute", "Ingress"].map((kind) => ({
         title: `CPU time to change one ${kind}, ms`,
-        figure: ["changes", { kind }, "cpuMs"],
+        metric: ["changes", { kind }, "cpuMs"],
         atMost: 20,
       })),
     ],

@@ -10,12 +10,12 @@ const dns: Benchmark = {
   name: "dns",
   title: "DNS",
   about: "Queries.",
-  goals: [{ title: "rate", figure: ["rate"], atLeast: 2 }],
+  goals: [{ title: "rate", metric: ["rate"], atLeast: 2 }],
 };
 const conditions = {
   commit: "abc",
   cores: 2,
-  processor: "EPYC",
+  cpu: "EPYC",
   memoryGiB: 8,
   kernel: "6.1",
   load: 0.04,
@@ -38,10 +38,10 @@ test("every metric in the summary is recorded", () => {
 });
 
 test("a recording fills the benchmark's section and its summary row", () => {
-  const other = { name: "dnsmasq", figure: ["theirs"] };
-  const rows = [{ title: "Queries", benchmark: "dns", unit: "/s", figure: ["rate"], other }];
+  const other = { name: "dnsmasq", metric: ["theirs"] };
+  const rows = [{ title: "Queries", benchmark: "dns", unit: "/s", metric: ["rate"], other }];
   expect(formatResults([dns], rows, {})).toContain("Not recorded yet. Run `npm run bench -- dns --record`");
-  const page = formatResults([dns], rows, { dns: { conditions, figures: { rate: 1, theirs: 3 } } });
+  const page = formatResults([dns], rows, { dns: { conditions, results: { rate: 1, theirs: 3 } } });
   expect(page.replace(/ +/g, " ")).toContain("| [Queries](#dns) | 1/s | 3/s | dnsmasq |");
   expect(page).toContain("**missed**");
   expect(page).toContain("kubun abc; 2 cores of EPYC, 8 GiB, Linux 6.1; load before the run 0.0; 2026-01-31.");

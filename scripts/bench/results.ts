@@ -21,7 +21,7 @@ export interface BenchmarkRecord {
   /** Versions and settings of the systems that kubun was compared with. */
   readonly setup?: string;
   /** The benchmark's JSON output. */
-  readonly figures: unknown;
+  readonly results: unknown;
 }
 
 /** The latest recording of each benchmark, by benchmark name. */
@@ -52,13 +52,13 @@ export function formatResults(
 }
 
 /** Returns a benchmark's tables, followed by a line with the commit, machine and date. */
-export function formatBenchmarkRecord(benchmark: Benchmark, { conditions, setup, figures }: BenchmarkRecord): string {
+export function formatBenchmarkRecord(benchmark: Benchmark, { conditions, setup, results }: BenchmarkRecord): string {
   const { goals, measurements, tables = [], format } = benchmark;
   return [
-    ...(format ? [format(figures)] : []),
-    ...(goals ? [formatGoals(figures, goals)] : []),
-    ...(measurements ? [formatMeasurements(figures, measurements)] : []),
-    ...tables.map((table) => formatTable(figures, table)),
+    ...(format ? [format(results)] : []),
+    ...(goals ? [formatGoals(results, goals)] : []),
+    ...(measurements ? [formatMeasurements(results, measurements)] : []),
+    ...tables.map((table) => formatTable(results, table)),
     `kubun ${conditions.commit}; ${setup ? `${setup}; ` : ""}${describeMachine(conditions)}.`,
   ].join("\n\n");
 }
@@ -68,22 +68,22 @@ function formatSummary(
   summary: readonly SummaryRow[],
   recordings: BenchmarkRecords,
 ): string {
-  const rows = summary.map(({ title, benchmark, unit, figure, other }) => {
+  const rows = summary.map(({ title, benchmark, unit, metric, other }) => {
     const cell = (path: ResultPath): string => {
-      const value = numberAt(recordings[benchmark]?.figures, path);
+      const value = numberAt(recordings[benchmark]?.results, path);
       return Number.isFinite(value) ? `${formatValue(value)}${unit}` : "not measured";
     };
     const heading = benchmarks.find(({ name }) => name === benchmark)!.title;
-    return [`[${title}](#${anchorOf(heading)})`, cell(figure), other ? cell(other.figure) : "", other?.name ?? ""];
+    return [`[${title}](#${anchorOf(heading)})`, cell(metric), other ? cell(other.metric) : "", other?.name ?? ""];
   });
   return markdownTable([["measurement", "kubun", "other system", "compared with"], ...rows]);
 }
 
 /** Returns the README's comparison with upstream, rounded to two significant digits. */
 export function formatReadmeTable(rows: readonly SummaryRow[], recordings: BenchmarkRecords): string {
-  const cells = rows.map(({ title, benchmark, unit, figure, other }) => {
-    const round = (path: ResultPath) => Number(numberAt(recordings[benchmark]?.figures, path).toPrecision(2));
-    return [title, ...[figure, other!.figure].map((path) => `${formatValue(round(path))}${unit}`)];
+  const cells = rows.map(({ title, benchmark, unit, metric, other }) => {
+    const round = (path: ResultPath) => Number(numberAt(recordings[benchmark]?.results, path).toPrecision(2));
+    return [title, ...[metric, other!.metric].map((path) => `${formatValue(round(path))}${unit}`)];
   });
   return markdownTable([["", "kubun", "upstream"], ...cells]);
 }
@@ -92,7 +92,7 @@ export function formatReadmeTable(rows: readonly SummaryRow[], recordings: Bench
 export function formatMissedGoals(benchmarks: readonly Benchmark[], recordings: BenchmarkRecords): string {
   const rows = benchmarks.flatMap(({ name, title, goals = [] }) =>
     goals.flatMap((goal) => {
-      const { value, target, result } = evaluateGoal(recordings[name]?.figures, goal);
+      const { value, target, result } = evaluateGoal(recordings[name]?.results, goal);
       const link = `[${title}](../../${resultsMarkdownPath}#${anchorOf(title)})`;
       return result === "missed" ? [[`${link}: ${goal.title}`, value, target]] : [];
     }),

@@ -8,15 +8,15 @@ export interface SummaryRow {
   readonly benchmark: string;
   /** Appended to the number, including any space. */
   readonly unit: string;
-  readonly figure: ResultPath;
+  readonly metric: ResultPath;
   /** The same measurement for the system that kubun is compared with. */
-  readonly other?: { readonly name: string; readonly figure: ResultPath };
+  readonly other?: { readonly name: string; readonly metric: ResultPath };
 }
 
 function versusUpstream(title: string, name: BenchmarkMetricName, unit: string): SummaryRow {
   const median = (system: string): ResultPath => ["cold", { name }, "values", system, "median"];
-  const other = { name: "Kubernetes", figure: median("upstream") };
-  return { title, benchmark: "upstream", unit, figure: median("kubun"), other };
+  const other = { name: "Kubernetes", metric: median("upstream") };
+  return { title, benchmark: "upstream", unit, metric: median("kubun"), other };
 }
 
 export const summaryRows: readonly SummaryRow[] = [
@@ -26,7 +26,7 @@ export const summaryRows: readonly SummaryRow[] = [
     title: "Disk writes per day of an idle single-node cluster",
     benchmark: "idle",
     unit: " MB",
-    figure: [{ node: "alone" }, "megabytesADay"],
+    metric: [{ node: "alone" }, "megabytesADay"],
   },
   versusUpstream("Cold start until the API is ready", "ready", " s"),
   versusUpstream("Cold start until the first pod runs", "firstPod", " s"),
@@ -37,29 +37,29 @@ export const summaryRows: readonly SummaryRow[] = [
     title: "Store failover after the leader is killed, median",
     benchmark: "store",
     unit: " ms",
-    figure: ["kubun", "killedLeaderP50Ms"],
-    other: { name: "etcd", figure: ["etcd", "killedLeaderP50Ms"] },
+    metric: ["kubun", "killedLeaderP50Ms"],
+    other: { name: "etcd", metric: ["etcd", "killedLeaderP50Ms"] },
   },
   {
     title: "Compose `up` until healthy, the `shop` test project",
     benchmark: "compose",
     unit: " ms",
-    figure: ["rows", { project: "shop" }, "kubunMs"],
-    other: { name: "Docker Compose", figure: ["rows", { project: "shop" }, "dockerMs"] },
+    metric: ["rows", { project: "shop" }, "kubunMs"],
+    other: { name: "Docker Compose", metric: ["rows", { project: "shop" }, "dockerMs"] },
   },
   {
     title: "Ingress requests on keep-alive connections",
     benchmark: "ingress",
     unit: "/s",
-    figure: ["rows", { proxy: "kubun", workload: "HTTP/1.1 keep-alive" }, "rate"],
-    other: { name: "nginx", figure: ["rows", { proxy: "nginx", workload: "HTTP/1.1 keep-alive" }, "rate"] },
+    metric: ["rows", { proxy: "kubun", workload: "HTTP/1.1 keep-alive" }, "rate"],
+    other: { name: "nginx", metric: ["rows", { proxy: "nginx", workload: "HTTP/1.1 keep-alive" }, "rate"] },
   },
   {
     title: "First backup of an idle 2 GB volume",
     benchmark: "backup",
     unit: " ms",
-    figure: ["firstMs"],
-    other: { name: "restic", figure: ["resticFirstMs"] },
+    metric: ["firstMs"],
+    other: { name: "restic", metric: ["resticFirstMs"] },
   },
 ];
 

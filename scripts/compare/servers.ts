@@ -42,11 +42,11 @@ async function startUpstream(stack: AsyncDisposableStack): Promise<void> {
     --disable-admission-plugins=ServiceAccount`;
   const etcdFlags = `--listen-client-urls=http://127.0.0.1:12379 --advertise-client-urls=http://127.0.0.1:12379
     --listen-peer-urls=http://127.0.0.1:12380`;
-  for (const [program, words] of [
+  for (const [binary, words] of [
     ["etcd", etcdFlags],
     ["kube-apiserver", flags],
   ] as const) {
-    const child = Bun.spawn([upstreamBinaryPath(program), ...words.split(/\s+/)], {
+    const child = Bun.spawn([upstreamBinaryPath(binary), ...words.split(/\s+/)], {
       cwd,
       stdout: "ignore",
       stderr: "ignore",

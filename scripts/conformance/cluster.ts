@@ -43,24 +43,24 @@ const builtAgent = resolve(import.meta.dir, "..", "..", "dist", "agent");
 export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   const { nodes, families, results, isInDocker } = options;
   await using stack = new AsyncDisposableStack();
-  const folder = mkdtempSync(join(tmpdir(), "kubun-conformance-"));
-  stack.defer(() => rmSync(folder, { recursive: true, force: true }));
+  const directory = mkdtempSync(join(tmpdir(), "kubun-conformance-"));
+  stack.defer(() => rmSync(directory, { recursive: true, force: true }));
   // The registry and the DNS server support only IPv4.
   const segment = stack.use(
     new NetworkSegment(isInDocker ? 0 : nodes + (options.hasNatWorker ? 1 : 0), {
       families: [...new Set([...families, "IPv4" as const])],
     }),
   );
-  const authorityFile = join(folder, "registry-ca.crt");
+  const authorityFile = join(directory, "registry-ca.crt");
   stack.use(await startRegistry({ address: gatewayAddress, authorityFile }));
   stack.use(await startNameServer(gatewayAddress, new Map(registryNames.map((name) => [name, gatewayAddress]))));
-  await prepareMounts(folder);
+  await prepareMounts(directory);
 
   // Run a copy, so that `dist/agent` can be rebuilt during the run.
-  const binary = join(folder, "agent");
+  const binary = join(directory, "agent");
   copyFileSync(builtAgent, binary);
   const kubeconfig = join(results, "kubeconfig");
-  const site = { stack, folder, binary, authorityFile, kubeconfig };
+  const site = { stack, directory, binary, authorityFile, kubeconfig };
   const crashed = isInDocker ? await startInDocker(site, options) : await startOnSegment(segment, site, options);
   const parts = stack.move();
   return { kubeconfig, crashed, [Symbol.asyncDispose]: () => parts.disposeAsync() };
@@ -70,7 +70,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
 interface Site {
   /** Collects the nodes' cleanup functions. */
   readonly stack: AsyncDisposableStack;
-  readonly folder: string;
+  readonly directory: string;
   readonly binary: string;
   /** CA certificate that signed the registry's certificate. */
   readonly authorityFile: string;
@@ -83,7 +83,7 @@ async function startOnSegment(
   site: Site,
   options: ClusterOptions,
 ): Promise<Cluster["crashed"]> {
-  const { stack, folder, binary, authorityFile, kubeconfig } = site;
+  const { stack, directory, binary, authorityFile, kubeconfig } = site;
   const { families, results } = options;
   // One spec connects to kube-proxy's ports, which are closed by default.
   const agentFlags = ["--external-ips", externalIps, "--proxy-health-address", "127.0.0.1", ...options.agentFlags];
@@ -100,7 +100,7 @@ async function startOnSegment(
   const agentOn = (machine: NetworkSegment["machines"][number]) => {
     const logFile = join(results, `${machine.name}.log`);
     const flags = machine === segment.machines[0] ? [...firstNodeFlags, ...agentFlags] : agentFlags;
-    return new Agent({ world, machine, command, directory: folder, flags, logFile });
+    return new Agent({ world, machine, command, directory: directory, flags, logFile });
   };
   const router = segment.machines[options.nodes];
   const home = router && stack.use(await siteBehind(router, { name: "home" }));
@@ -119,13 +119,13 @@ async function startOnSegment(
 
 /** Uses the normal node image, with the registry's CA added. */
 async function startInDocker(site: Site, { nodes, results }: ClusterOptions): Promise<Cluster["crashed"]> {
-  const { stack, folder, binary, authorityFile, kubeconfig } = site;
-  await writeRunc(folder);
-  process.env.PATH = `${folder}:${process.env.PATH}`;
+  const { stack, directory, binary, authorityFile, kubeconfig } = site;
+  await writeRunc(directory);
+  process.env.PATH = `${directory}:${process.env.PATH}`;
   process.env.DOCKER_HOST = stack.use(await startDocker("--network")).host;
-  const root = join(folder, "root.tar");
+  const root = join(directory, "root.tar");
   await pipeline(Readable.from(agentRootfsTar(binary)), createWriteStream(root));
-  await mustRun(["tar", "-rf", root, "-C", folder, basename(authorityFile)]);
+  await mustRun(["tar", "-rf", root, "-C", directory, basename(authorityFile)]);
   await mustRun(["docker", "import", "--change", `ENV NODE_EXTRA_CA_CERTS=/${basename(authorityFile)}`, root, "node"]);
   rmSync(kubeconfig, { force: true });
   await mustRun([binary, "local", "create", "--nodes", String(nodes), "--image", "node", "--kubeconfig", kubeconfig]);
@@ -142,8 +142,8 @@ async function startInDocker(site: Site, { nodes, results }: ClusterOptions): Pr
 }
 
 /** Gives this mount namespace its own resolv.conf and driver directory, and shared mount propagation, as on a real node. */
-async function prepareMounts(folder: string): Promise<void> {
-  const resolvConf = join(folder, "resolv.conf");
+async function prepareMounts(directory: string): Promise<void> {
+  const resolvConf = join(directory, "resolv.conf");
   writeFileSync(resolvConf, `nameserver ${gatewayAddress}\n`);
   await mustRun(["mount", "--bind", resolvConf, "/etc/resolv.conf"]);
   mkdirSync(driverDirectory, { recursive: true });

@@ -35,10 +35,10 @@ const layers = {
     await root.addBusybox("usr/bin");
   },
   agnhost(root) {
-    root.addProgram("agnhost", "agnhost");
+    root.addBinary("agnhost", "agnhost");
     root.link("agnhost-2", "agnhost");
     for (const file of ["localhost.crt", "localhost.key"]) root.copy(imageFile(`agnhost/porter/${file}`), file);
-    root.addFolder("uploads");
+    root.addDirectory("uploads");
     root.write("etc/passwd", `${users}user-defined-in-image:x:1000:1000::/home:/bin/sh\n`);
     root.write(
       "etc/group",
@@ -59,16 +59,16 @@ const layers = {
     root.write("etc/os-release", 'PRETTY_NAME="Debian, in place of Alpine Linux"\n');
   },
   nautilus: (root) => fs.cpSync(imageFile("nautilus/html"), root.path, { recursive: true }),
-  nonewprivs: (root) => root.addProgram("nnp", "usr/local/bin/nnp", 0o6755),
+  nonewprivs: (root) => root.addBinary("nnp", "usr/local/bin/nnp", 0o6755),
   async consumer(root) {
-    root.addProgram("consumer", "consumer");
-    root.addProgram("consume-cpu", "consume-cpu/consume-cpu");
+    root.addBinary("consumer", "consumer");
+    root.addBinary("consume-cpu", "consume-cpu/consume-cpu");
     root.copy(join(await debian("stress"), "usr/bin/stress"), "usr/bin/stress");
   },
-  "echo-basic": (root) => root.addProgram("echo-basic", "echo-basic"),
-  "cyclonus-worker": (root) => root.addProgram("cyclonus-worker", "worker"),
-  pause: (root) => root.addProgram("pause", "pause"),
-  "sample-apiserver": (root) => root.addProgram("sample-apiserver", "sample-apiserver"),
+  "echo-basic": (root) => root.addBinary("echo-basic", "echo-basic"),
+  "cyclonus-worker": (root) => root.addBinary("cyclonus-worker", "worker"),
+  pause: (root) => root.addBinary("pause", "pause"),
+  "sample-apiserver": (root) => root.addBinary("sample-apiserver", "sample-apiserver"),
   etcd: async (root) => root.copy(join(await debian("etcd"), "usr/bin/etcd"), "usr/local/bin/etcd"),
 } as const satisfies Record<string, (root: Root) => void | Promise<void>>;
 
@@ -102,8 +102,8 @@ const users = "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/home:
 const groups = "root:x:0:\nnogroup:x:65534:\n";
 
 /** Editing this file invalidates the cached layers. */
-const folder = join(suiteCache, "layers", hashOf(fs.readFileSync(import.meta.path)));
-const recordPath = join(folder, "layers.json");
+const directory = join(suiteCache, "layers", hashOf(fs.readFileSync(import.meta.path)));
+const recordPath = join(directory, "layers.json");
 
 /** Returns the layers that `ensureLayers` built. */
 export const cachedLayers = (): Readonly<Record<LayerName, Layer>> => JSON.parse(fs.readFileSync(recordPath, "utf8"));
@@ -112,10 +112,10 @@ export const cachedLayers = (): Readonly<Record<LayerName, Layer>> => JSON.parse
 export async function ensureLayers(): Promise<void> {
   if (fs.existsSync(recordPath)) return;
   console.log("making the images");
-  fs.rmSync(folder, { recursive: true, force: true });
+  fs.rmSync(directory, { recursive: true, force: true });
   const made: Record<string, Layer> = {};
   for (const [name, fill] of Object.entries(layers)) {
-    const root = new Root(join(folder, name));
+    const root = new Root(join(directory, name));
     await fill(root);
     made[name] = await root.pack();
   }
@@ -128,10 +128,10 @@ class Root {
 
   constructor(path: string) {
     this.path = path;
-    this.addFolder(".");
+    this.addDirectory(".");
   }
 
-  addFolder(path: string): void {
+  addDirectory(path: string): void {
     fs.mkdirSync(join(this.path, path), { recursive: true });
   }
 
@@ -149,8 +149,8 @@ class Root {
     if (!fs.lstatSync(full, { throwIfNoEntry: false })) fs.symlinkSync(target, full);
   }
 
-  addProgram(program: UpstreamBinary, path: string, mode = 0o755): void {
-    this.copy(upstreamBinaryPath(program), path);
+  addBinary(binary: UpstreamBinary, path: string, mode = 0o755): void {
+    this.copy(upstreamBinaryPath(binary), path);
     fs.chmodSync(join(this.path, path), mode);
   }
 
@@ -160,7 +160,7 @@ class Root {
     this.copy(busybox, join(bin, "busybox"));
     for (const command of (await mustRun([busybox, "--list"])).trim().split("\n"))
       this.link(join(bin, command), "busybox");
-    for (const path of ["home", "root", "tmp", "var"]) this.addFolder(path);
+    for (const path of ["home", "root", "tmp", "var"]) this.addDirectory(path);
     fs.chmodSync(join(this.path, "tmp"), 0o1777);
     this.write("etc/passwd", users);
     this.write("etc/group", groups);
@@ -176,7 +176,7 @@ class Root {
   }
 
   #prepare(path: string): string {
-    this.addFolder(dirname(path));
+    this.addDirectory(dirname(path));
     return join(this.path, path);
   }
 }

@@ -34,8 +34,8 @@ export async function startLibraryCluster({
  * does.
  */
 const imitation: Image = (container) => {
-  const [program = ""] = container.command;
-  if (/^(\/bin\/)?(sh|sleep|true|false)$/.test(program) || container.image.includes("/busybox:"))
+  const [binary = ""] = container.command;
+  if (/^(\/bin\/)?(sh|sleep|true|false)$/.test(binary) || container.image.includes("/busybox:"))
     return toolboxImage(container);
   // The StatefulSet specs toggle a pod's readiness by moving the probed file to /tmp and back.
   let isMoved = false;

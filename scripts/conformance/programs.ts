@@ -70,11 +70,11 @@ const goEnvironment = {
 };
 
 /** Returns the path at which `ensureUpstreamBinaries` stores a binary. */
-export const upstreamBinaryPath = (program: UpstreamBinary): string => join(suiteCache, "bin", program);
+export const upstreamBinaryPath = (binary: UpstreamBinary): string => join(suiteCache, "bin", binary);
 
 /** Builds the binaries that are not cached. Rejects with the `go` output on failure. */
 export async function ensureUpstreamBinaries(wanted: readonly UpstreamBinary[]): Promise<void> {
-  const missing = wanted.filter((program) => !existsSync(upstreamBinaryPath(program)));
+  const missing = wanted.filter((binary) => !existsSync(upstreamBinaryPath(binary)));
   if (missing.length === 0) return;
   const go = await findGo();
   const module = await ensureModule(go);
@@ -82,15 +82,15 @@ export async function ensureUpstreamBinaries(wanted: readonly UpstreamBinary[]):
     cwd: module,
     env: goEnvironment,
   });
-  for (const program of missing) {
-    console.log(`building ${program}`);
-    const [verb, ...words] = recipes[program] ?? ["build", `k8s.io/kubernetes/cmd/${program}`];
-    const unfinished = `${upstreamBinaryPath(program)}.part`;
+  for (const binary of missing) {
+    console.log(`building ${binary}`);
+    const [verb, ...words] = recipes[binary] ?? ["build", `k8s.io/kubernetes/cmd/${binary}`];
+    const unfinished = `${upstreamBinaryPath(binary)}.part`;
     await mustRun([go, verb, "-o", unfinished, `-ldflags=${linkerFlags()}`, ...words], {
       cwd: module,
       env: goEnvironment,
     });
-    renameSync(unfinished, upstreamBinaryPath(program));
+    renameSync(unfinished, upstreamBinaryPath(binary));
   }
 }
 

@@ -10,16 +10,16 @@ import { waitFor } from "./terminal.ts";
 export interface DockerClusterOptions {
   /** NodePort to publish on the host. */
   readonly nodePort: number;
-  /** On non-Linux hosts, the node image is built from the `base` image and the Linux binary `program`. */
-  readonly image?: { readonly base: string; readonly program: string } | undefined;
+  /** On non-Linux hosts, the node image is built from the `base` image and the Linux binary `binary`. */
+  readonly image?: { readonly base: string; readonly binary: string } | undefined;
 }
 
 export class DockerCluster implements DemoCluster {
   readonly httpsPort = freePort();
   /** Unique, so that cleanup never removes a cluster that an earlier demo left running. */
   readonly #name = `demo-${crypto.randomUUID().slice(0, 6)}`;
-  readonly #folder = mkdtempSync(join(tmpdir(), "kubun-demo-"));
-  readonly #kubeconfig = join(this.#folder, "kubeconfig");
+  readonly #directory = mkdtempSync(join(tmpdir(), "kubun-demo-"));
+  readonly #kubeconfig = join(this.#directory, "kubeconfig");
   readonly #removal = new AbortController();
   readonly nodes = [1, 2, 3].map((number) => nodeIn(`kubun-${this.#name}-${number}`, this.#removal.signal));
   readonly #options: DockerClusterOptions;
@@ -43,15 +43,15 @@ export class DockerCluster implements DemoCluster {
     return agent;
   }
 
-  async #buildImage({ base, program }: NonNullable<DockerClusterOptions["image"]>): Promise<string> {
+  async #buildImage({ base, binary }: NonNullable<DockerClusterOptions["image"]>): Promise<string> {
     const name = "kubun.local/demo";
     console.log(`making the image ${name} from ${base}`);
-    await Bun.write(join(this.#folder, "agent"), Bun.file(program));
+    await Bun.write(join(this.#directory, "agent"), Bun.file(binary));
     await Bun.write(
-      join(this.#folder, "Dockerfile"),
+      join(this.#directory, "Dockerfile"),
       `FROM ${base}\nCOPY agent /usr/bin/\nRUN chmod 755 /usr/bin/agent\n`,
     );
-    await mustRun(["docker", "build", "--tag", name, this.#folder]);
+    await mustRun(["docker", "build", "--tag", name, this.#directory]);
     return name;
   }
 
@@ -76,7 +76,7 @@ export class DockerCluster implements DemoCluster {
     const { code, stderr } = await run(this.#deletion());
     if (code !== 0 && !stderr.includes("there is no cluster"))
       return [`${stderr.trim()}\nTry again with: ${this.#deletion().join(" ")}`];
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.#directory, { recursive: true, force: true });
     return [];
   }
 

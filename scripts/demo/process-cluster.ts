@@ -7,7 +7,7 @@ import { agentPath, AgentCli, type DemoCluster, type DemoNode, type KeptCluster 
 import { dim, waitFor } from "./terminal.ts";
 
 export class ProcessCluster implements DemoCluster {
-  readonly #folder = mkdtempSync(join(tmpdir(), "kubun-demo-"));
+  readonly #directory = mkdtempSync(join(tmpdir(), "kubun-demo-"));
   readonly nodes: ProcessNode[] = [];
   /** Avoids the default ports, because the host may already run a web server or a cluster. */
   readonly httpsPort = freePort();
@@ -44,14 +44,14 @@ export class ProcessCluster implements DemoCluster {
   }
 
   leaveRunning(): KeptCluster {
-    const path = join(this.#folder, "remove.sh");
+    const path = join(this.#directory, "remove.sh");
     const lines = this.nodes.flatMap(({ pid, dataDirectory }) => [
       // The PID may have been reused by the time the script runs.
       `if grep -qsF '${dataDirectory}' /proc/${pid}/cmdline; then kill ${pid}; fi`,
       `while grep -qsF '${dataDirectory}' /proc/${pid}/cmdline; do sleep 0.1; done`,
       `'${agentPath}' reset --yes --delete-volumes --data-dir '${dataDirectory}'`,
     ]);
-    writeFileSync(path, ["set -e", ...lines, `rm -r '${this.#folder}'`, ""].join("\n"));
+    writeFileSync(path, ["set -e", ...lines, `rm -r '${this.#directory}'`, ""].join("\n"));
     for (const node of this.nodes) node.release();
     const { kubeconfig, dataDirectory } = this.nodes[0]!;
     return { kubeconfig, imageFlags: ` --data-dir ${dataDirectory}`, removal: `sh ${path}` };
@@ -61,7 +61,7 @@ export class ProcessCluster implements DemoCluster {
   async remove(): Promise<readonly string[]> {
     this.#removal.abort();
     const failures = (await Promise.all(this.nodes.map((node) => node.remove()))).filter((each) => each !== undefined);
-    if (failures.length === 0) rmSync(this.#folder, { recursive: true, force: true });
+    if (failures.length === 0) rmSync(this.#directory, { recursive: true, force: true });
     return failures;
   }
 
@@ -70,7 +70,7 @@ export class ProcessCluster implements DemoCluster {
     const ports = { "--api-port": this.#apiPort, "--peer-port": freePort(), "--kubelet-port": freePort() };
     const node = new ProcessNode({
       name: `node-${number}`,
-      folder: this.#folder,
+      directory: this.#directory,
       removal: this.#removal.signal,
       flags: [
         `--bind=127.0.0.${number}`,
@@ -88,7 +88,7 @@ const simulated = ["--runtime=simulated", "--disable=proxy,dns"];
 
 interface NodeOptions {
   readonly name: string;
-  readonly folder: string;
+  readonly directory: string;
   readonly flags: readonly string[];
   /** Aborts when cluster removal begins. No process may start after that. */
   readonly removal: AbortSignal;
@@ -107,7 +107,7 @@ class ProcessNode implements DemoNode {
     this.#options = options;
     this.name = options.name;
     this.agent = new AgentCli((words) => this.#command(words), options.removal);
-    this.dataDirectory = join(options.folder, options.name);
+    this.dataDirectory = join(options.directory, options.name);
     this.kubeconfig = join(this.dataDirectory, "admin.kubeconfig");
     this.#logPath = `${this.dataDirectory}.log`;
   }

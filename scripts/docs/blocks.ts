@@ -4,7 +4,7 @@
 
 export interface CodeBlock {
   /** `docs/guides/ingress.md:12` */
-  readonly place: string;
+  readonly location: string;
   /** The first word of the fence; `setup` for the comment `<!-- setup`, which readers do not see. */
   readonly language: string;
   /** The fence's attributes, such as `file=web.yaml not-run="why"`. An attribute without a value maps to "". */
@@ -20,7 +20,7 @@ export function parseCodeBlocks(file: string, markdown: string): readonly CodeBl
     const [, language = "", rest = ""] = /^(\S*)(.*)/.exec(fence ?? setup!)!;
     const marks = [...rest.matchAll(/([^\s=]+)(?:="([^"]*)"|=(\S+))?/g)];
     return {
-      place: `${file}:${markdown.slice(0, match.index).split("\n").length}`,
+      location: `${file}:${markdown.slice(0, match.index).split("\n").length}`,
       language,
       marks: new Map(marks.map(([, name, quoted, plain]) => [name!, quoted ?? plain ?? ""])),
       text: (code ?? commands!).replace(new RegExp(`^${indent}`, "gm"), ""),

@@ -14,7 +14,7 @@ const contentSecurityPolicy =
   "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 const notFound = `# No such page\n\nThis address is not part of the documentation. Try the search, or the [list of all pages](README.md).`;
-const browserFolder = "scripts/docs/browser";
+const browserDirectory = "scripts/docs/browser";
 
 type Files = Map<string, string | Uint8Array>;
 
@@ -26,7 +26,7 @@ export async function buildDocs(): Promise<WebAssets> {
   const render = (file: string, markdown: string) => renderPage(markdown, addressesFrom(file, sources, files));
   const pages = new Map([...sources].map(([file, markdown]) => [file, render(file, markdown)]));
 
-  const asset = (name: string) => addAsset(files, name, readFileSync(`${browserFolder}/${name}`));
+  const asset = (name: string) => addAsset(files, name, readFileSync(`${browserDirectory}/${name}`));
   const search = await bundleSearch(addAsset(files, "parts.json", searchParts(pages)));
   const frame: PageLayoutOptions = {
     navigation,
@@ -95,7 +95,7 @@ function searchWeightOf(file: string): number {
 
 async function bundleSearch(partsAddress: string): Promise<string> {
   const { outputs } = await Bun.build({
-    entrypoints: [`${browserFolder}/search.js`],
+    entrypoints: [`${browserDirectory}/search.js`],
     minify: true,
     define: { PARTS_ADDRESS: JSON.stringify(partsAddress) },
   });

@@ -31,13 +31,13 @@ export async function declarationsOf(entry: string): Promise<ReadonlyMap<string,
   const files = new Map<string, string>();
   const reached = new Set([entry.replace(/\.ts$/, "")]);
   for (const module of reached) {
-    const folder = posix.dirname(module);
+    const directory = posix.dirname(module);
     const text = readFileSync(join(outDir, `${module}.d.ts`), "utf8").replaceAll(
       /"([#.][^"\n]*)\.ts"/g,
       (_, path: string) => {
-        const target = path.startsWith("#") ? path.slice(1) : posix.join(folder, path);
+        const target = path.startsWith("#") ? path.slice(1) : posix.join(directory, path);
         reached.add(target);
-        return `"./${posix.relative(folder, target)}.js"`;
+        return `"./${posix.relative(directory, target)}.js"`;
       },
     );
     // Index files pull in a few internal modules that import Node or Bun types, which users may not have installed.

@@ -24,8 +24,8 @@ export * from "./types/lab/library/public.js";
 export function startCluster(options?: ClusterOptions): Promise<Cluster>;
 `;
 
-/** Replaces the contents of `folder`. */
-export async function buildLibrary(folder: string): Promise<void> {
+/** Replaces the contents of `directory`. */
+export async function buildLibrary(directory: string): Promise<void> {
   const types = await declarationsOf("lab/library/public.ts");
   const files = {
     "package.json": `${JSON.stringify(libraryPackageJson, null, 2)}\n`,
@@ -38,6 +38,6 @@ export async function buildLibrary(folder: string): Promise<void> {
     "index.d.ts": entryTypes,
     ...Object.fromEntries(types.entries().map(([path, text]) => [`types/${path}`, text])),
   };
-  rmSync(folder, { recursive: true, force: true });
-  for (const [name, text] of Object.entries(files)) await Bun.write(join(folder, name), text);
+  rmSync(directory, { recursive: true, force: true });
+  for (const [name, text] of Object.entries(files)) await Bun.write(join(directory, name), text);
 }

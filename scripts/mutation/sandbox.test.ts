@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { cannotRun, noRoot, noTool } from "#test/support/skip.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { createSandbox, type Sandbox } from "./sandbox.ts";
 
 describe.skipIf(cannotRun(noRoot, noTool("bubblewrap")))("a command in the sandbox", () => {
@@ -20,7 +20,7 @@ describe.skipIf(cannotRun(noRoot, noTool("bubblewrap")))("a command in the sandb
   });
 
   test("reaches no directory, process or port of this machine", async () => {
-    const marker = testFolder();
+    const marker = testDirectory();
     using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
     expect((await shell(`rmdir ${marker}`)).stderr).toContain("No such file");
     expect(existsSync(marker)).toBe(true);

@@ -4,7 +4,7 @@ export interface RunConditions {
   /** Ends with `-dirty` if the sources differ from the commit. */
   readonly commit: string;
   readonly cores: number;
-  readonly processor: string;
+  readonly cpu: string;
   readonly memoryGiB: number;
   readonly kernel: string;
   /** How many cores were busy just before the run. */
@@ -13,8 +13,8 @@ export interface RunConditions {
   readonly date: string;
 }
 
-export function describeMachine({ cores, processor, memoryGiB, kernel, load, date }: RunConditions): string {
-  return `${cores} cores of ${processor}, ${memoryGiB} GiB, Linux ${kernel}; load before the run ${load.toFixed(1)}; ${date}`;
+export function describeMachine({ cores, cpu, memoryGiB, kernel, load, date }: RunConditions): string {
+  return `${cores} cores of ${cpu}, ${memoryGiB} GiB, Linux ${kernel}; load before the run ${load.toFixed(1)}; ${date}`;
 }
 
 const busyShareMax = 0.25;

@@ -12,7 +12,7 @@ export async function readRunConditions(): Promise<RunConditions> {
   return {
     commit: await readCommit(),
     cores: cpus().length,
-    processor: cpus()[0]!.model.trim(),
+    cpu: cpus()[0]!.model.trim(),
     memoryGiB: Math.round(totalmem() / 2 ** 30),
     kernel: release().split("-")[0]!,
     load: await measureLoad(),

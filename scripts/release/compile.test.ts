@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { run } from "#scripts/run.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { checkPrebuilt } from "./compile.ts";
 
 test("a prebuilt binary must contain the release's commit, key and image name", async () => {
   const commit = (await run(["git", "rev-parse", "HEAD"])).stdout.trim() || "unknown";
   const release = { publicKey: "MCowBQYDK2Vw", image: "registry.example/kubun:1.2.3" };
   const check = async (...constants: string[]) => {
-    const path = join(testFolder(), "agent");
+    const path = join(testDirectory(), "agent");
     await Bun.write(path, constants.join("\0"));
     await checkPrebuilt(path, release);
   };

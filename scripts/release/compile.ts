@@ -92,18 +92,18 @@ async function codeFlags({ platform, isBytecode }: CompileOptions): Promise<read
 export async function ensureBun({ bunPackage, suffix }: Platform): Promise<string> {
   const locked = (packages as Record<string, { version: string; integrity?: string }>)[`node_modules/${bunPackage}`]!;
   const name = `${bunPackage}@${locked.version}`;
-  const folder = resolve(".cache/bun", `${bunPackage.replace("@oven/", "")}-${locked.version}`);
-  const program = join(folder, `bun${suffix}`);
-  if (existsSync(program)) return program;
-  mkdirSync(folder, { recursive: true });
-  const archive = (await mustRun(["npm", "pack", "--silent", name], { cwd: folder })).trim();
-  if (`sha512-${Bun.SHA512.hash(readFileSync(join(folder, archive)), "base64")}` !== locked.integrity) {
+  const directory = resolve(".cache/bun", `${bunPackage.replace("@oven/", "")}-${locked.version}`);
+  const binary = join(directory, `bun${suffix}`);
+  if (existsSync(binary)) return binary;
+  mkdirSync(directory, { recursive: true });
+  const archive = (await mustRun(["npm", "pack", "--silent", name], { cwd: directory })).trim();
+  if (`sha512-${Bun.SHA512.hash(readFileSync(join(directory, archive)), "base64")}` !== locked.integrity) {
     throw new Error(`${name} does not have the checksum that package-lock.json names`);
   }
-  await mustRun(["tar", "-xzf", archive, `package/bin/bun${suffix}`], { cwd: folder });
-  renameSync(join(folder, `package/bin/bun${suffix}`), program);
-  rmSync(join(folder, archive));
-  return program;
+  await mustRun(["tar", "-xzf", archive, `package/bin/bun${suffix}`], { cwd: directory });
+  renameSync(join(directory, `package/bin/bun${suffix}`), binary);
+  rmSync(join(directory, archive));
+  return binary;
 }
 
 async function must(command: readonly string[]): Promise<void> {

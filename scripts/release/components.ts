@@ -37,12 +37,12 @@ interface Locked {
 /** Lists every installed package that is needed at run time. The compiler leaves out the code of some of them. */
 export function findSbomComponents(): readonly SbomComponent[] {
   const found = new Map<string, SbomComponent>();
-  for (const [folder, { version, license, dev }] of Object.entries<Locked>(packages)) {
-    const name = folder.split("node_modules/").at(-1)!;
-    if (name === "" || dev || name.startsWith("@oven/") || !existsSync(folder)) continue;
+  for (const [directory, { version, license, dev }] of Object.entries<Locked>(packages)) {
+    const name = directory.split("node_modules/").at(-1)!;
+    if (name === "" || dev || name.startsWith("@oven/") || !existsSync(directory)) continue;
     const purl = `pkg:npm/${name.replace("@", "%40")}@${version}`;
-    const notice = name === "bun" ? noticeOfBun(version) : noticeIn(folder);
-    found.set(purl, { type: "library", name, version, purl, notice, license: license ?? olderLicenseIn(folder) });
+    const notice = name === "bun" ? noticeOfBun(version) : noticeIn(directory);
+    found.set(purl, { type: "library", name, version, purl, notice, license: license ?? olderLicenseIn(directory) });
   }
   return [...found.values(), ...data];
 }
@@ -55,11 +55,11 @@ const noticeOfBun = (version: string): string =>
   `The source of this version is at https://github.com/oven-sh/bun/tree/bun-v${version}.\n\n` +
   readFileSync("node_modules/bun-types/docs/project/license.mdx", "utf8").replace(/^---[^]*?---\s*/, "");
 
-function noticeIn(folder: string): string {
-  const files = readdirSync(folder, { withFileTypes: true })
+function noticeIn(directory: string): string {
+  const files = readdirSync(directory, { withFileTypes: true })
     .filter((each) => each.isFile() && /^(licen[cs]e|copying|notice|copyright)/i.test(each.name))
     .map(({ name }) => name);
-  const texts = files.toSorted().map((name) => readFileSync(join(folder, name), "utf8").trim());
+  const texts = files.toSorted().map((name) => readFileSync(join(directory, name), "utf8").trim());
   return texts.join("\n\n") || "The package names its license, but includes no license file.";
 }
 
@@ -67,11 +67,11 @@ function noticeIn(folder: string): string {
  * Reads the deprecated `licenses` field. Throws if it is missing, because code without a known license must not be
  * published.
  */
-function olderLicenseIn(folder: string): string {
-  const { licenses } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as {
+function olderLicenseIn(directory: string): string {
+  const { licenses } = JSON.parse(readFileSync(join(directory, "package.json"), "utf8")) as {
     licenses?: { type: string }[];
   };
-  if (!licenses?.length) throw new Error(`${folder} names no licence`);
+  if (!licenses?.length) throw new Error(`${directory} names no licence`);
   return licenses.map(({ type }) => type).join(" OR ");
 }
 

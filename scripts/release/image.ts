@@ -16,16 +16,16 @@ export async function makeReleaseImage(plan: ReleasePlan): Promise<void> {
   const images: ImageToWrite[] = [];
   for (const platform of plan.platforms) if (platform.os === "linux") images.push(await imageFor(platform, plan));
   const archive = writeArchive(images, { indexName: plan.image });
-  await pipeline(Readable.from(archive), createWriteStream(join(plan.folder, `kubun-${plan.version}-image.tar`)));
+  await pipeline(Readable.from(archive), createWriteStream(join(plan.directory, `kubun-${plan.version}-image.tar`)));
 }
 
 async function imageFor(platform: Platform, plan: ReleasePlan): Promise<ImageToWrite> {
   const { architecture } = platform;
-  const { work, folder, version, repository } = plan;
+  const { work, directory, version, repository } = plan;
   const files = new Map([
-    ["/usr/bin/agent", join(folder, binaryNameOf(platform))],
+    ["/usr/bin/agent", join(directory, binaryNameOf(platform))],
     ["/usr/share/doc/kubun/LICENSE", "LICENSE"],
-    [`/usr/share/doc/kubun/${noticesName}`, join(folder, noticesName)],
+    [`/usr/share/doc/kubun/${noticesName}`, join(directory, noticesName)],
   ]);
   const layers = [
     await layerOf(await libraryTar(architecture, work), join(work, `libc-${architecture}.tar.gz`)),

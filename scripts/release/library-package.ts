@@ -9,6 +9,6 @@ export async function makeLibraryPackage(plan: ReleasePlan): Promise<void> {
   await buildLibrary(built);
   await packNpmPackage(plan, {
     manifest: libraryPackageJson,
-    files: { ".": built, [noticesName]: join(plan.folder, noticesName) },
+    files: { ".": built, [noticesName]: join(plan.directory, noticesName) },
   });
 }

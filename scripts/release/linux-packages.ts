@@ -20,7 +20,7 @@ fi
 
 export async function makeLinuxPackages({
   platforms,
-  folder,
+  directory,
   work,
   version,
   repository,
@@ -48,15 +48,15 @@ export async function makeLinuxPackages({
       overrides: { deb: { depends: ["libc6 (>= 2.17)"] }, rpm: { depends: ["glibc >= 2.17"] } },
       rpm: { buildhost: "localhost" },
       contents: [
-        file(join(folder, binaryNameOf(platform)), "/usr/bin/agent", 0o755),
+        file(join(directory, binaryNameOf(platform)), "/usr/bin/agent", 0o755),
         { src: "agent", dst: "/usr/bin/kubun", type: "symlink" },
         { dst: "/usr/share/doc/kubun", type: "dir" },
         file("LICENSE", "/usr/share/doc/kubun/LICENSE"),
-        file(join(folder, noticesName), `/usr/share/doc/kubun/${noticesName}`),
+        file(join(directory, noticesName), `/usr/share/doc/kubun/${noticesName}`),
       ],
     };
     writeFileSync(configPath, JSON.stringify(config));
     for (const format of ["deb", "rpm"])
-      await mustRun([nfpm, "package", "--config", configPath, "--packager", format, "--target", folder]);
+      await mustRun([nfpm, "package", "--config", configPath, "--packager", format, "--target", directory]);
   }
 }

@@ -13,7 +13,7 @@ import { type Platform, binaryNameOf } from "./platforms.ts";
 const packageOf = ({ os, cpu }: Platform): string => `@kubun/${os}-${cpu}`;
 
 export async function makeNpmPackages(plan: ReleasePlan): Promise<void> {
-  const { platforms, folder, version } = plan;
+  const { platforms, directory, version } = plan;
   for (const platform of platforms) {
     const { os, cpu, suffix } = platform;
     await packNpmPackage(plan, {
@@ -26,7 +26,10 @@ export async function makeNpmPackages(plan: ReleasePlan): Promise<void> {
         // Yarn cannot execute a binary inside its zip archives.
         preferUnplugged: true,
       },
-      files: { [`agent${suffix}`]: join(folder, binaryNameOf(platform)), [noticesName]: join(folder, noticesName) },
+      files: {
+        [`agent${suffix}`]: join(directory, binaryNameOf(platform)),
+        [noticesName]: join(directory, noticesName),
+      },
     });
   }
   await packNpmPackage(plan, {
@@ -49,7 +52,7 @@ interface Package {
 
 /** Adds one package's tarball to the release directory. */
 export async function packNpmPackage(
-  { work, folder, version, repository }: ReleasePlan,
+  { work, directory, version, repository }: ReleasePlan,
   { manifest, files }: Package,
 ): Promise<void> {
   const cwd = join(work, "npm", manifest.name);
@@ -59,5 +62,5 @@ export async function packNpmPackage(
   const origin = repository && { homepage: repository, repository: { type: "git", url: `git+${repository}.git` } };
   const common = { version, license, ...origin, publishConfig: { access: "public" } };
   writeFileSync(join(cwd, "package.json"), `${JSON.stringify({ ...manifest, ...common }, null, 2)}\n`);
-  await mustRun(["npm", "pack", "--silent", "--pack-destination", resolve(folder)], { cwd });
+  await mustRun(["npm", "pack", "--silent", "--pack-destination", resolve(directory)], { cwd });
 }

@@ -5,7 +5,7 @@ export interface ReleasePlan {
   readonly version: string;
   readonly platforms: readonly Platform[];
   /** Output directory, which already contains the binaries and notices. */
-  readonly folder: string;
+  readonly directory: string;
   /** Temporary directory. */
   readonly work: string;
   /** Fully qualified image name, with a tag. */

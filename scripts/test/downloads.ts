@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { debianSkipReason } from "../debian.ts";
 import { ensureFutureReleases, gitSkipReason } from "../other-versions.ts";
-import { ensureGoModule, ensureGoProgram, findGo } from "../go-programs.ts";
+import { ensureGoModule, ensureGoBinary, findGo } from "../go-programs.ts";
 import { ensurePythonPackages, type PythonPackages } from "../python-packages.ts";
 import { ensureInstalled, ensureRuntime, ensureTool, type ToolName } from "../tools.ts";
 
@@ -19,16 +19,16 @@ const fromPyPi = (name: PythonPackages): Source => ({
   ensure: () => ensurePythonPackages(name),
 });
 
-const installed = (program: string, debianPackage: string): Source => ({
+const installed = (binary: string, debianPackage: string): Source => ({
   skipReason: () => {
-    if (Bun.which(program)) return undefined;
-    return process.getuid?.() === 0 ? debianSkipReason() : `${program} is not installed`;
+    if (Bun.which(binary)) return undefined;
+    return process.getuid?.() === 0 ? debianSkipReason() : `${binary} is not installed`;
   },
-  ensure: () => ensureInstalled(program, debianPackage),
+  ensure: () => ensureInstalled(binary, debianPackage),
 });
 
 /** Debian package names by command. */
-const hostPrograms = {
+const hostBinaries = {
   ufw: "ufw",
   nft: "nftables",
   dnsmasq: "dnsmasq-base",
@@ -42,17 +42,17 @@ const hostPrograms = {
   strace: "strace",
 };
 
-const programsOfHosts: Source = {
+const binariesOfHosts: Source = {
   skipReason() {
     // Under systemd, apt would start these services on the contributor's machine.
     const missing = existsSync("/run/systemd/system") && ["firewalld", "dockerd"].find((each) => !Bun.which(each));
     if (missing) return `${missing} is not installed`;
-    return Object.entries(hostPrograms)
-      .map(([program, name]) => installed(program, name).skipReason())
+    return Object.entries(hostBinaries)
+      .map(([binary, name]) => installed(binary, name).skipReason())
       .find(Boolean);
   },
   async ensure() {
-    for (const [program, name] of Object.entries(hostPrograms)) await ensureInstalled(program, name);
+    for (const [binary, name] of Object.entries(hostBinaries)) await ensureInstalled(binary, name);
     // The installed package would take over /etc/resolv.conf.
     await ensureTool("resolved");
     await ensureTool("nginx");
@@ -88,7 +88,7 @@ export const downloads = {
   bindfs: installed("bindfs", "bindfs"),
   restic: installed("restic", "restic"),
   docker: installed("dockerd", "docker.io"),
-  "programs of hosts": programsOfHosts,
+  "host binaries": binariesOfHosts,
   "virtual machine": {
     skipReason: () => (process.arch === "x64" ? debianSkipReason() : "the virtual machine needs x86-64"),
     ensure: () => ensureTool("qemu").then(() => ensureTool("guest")),
@@ -99,11 +99,11 @@ export const downloads = {
   "guest-nfs": fromDebian("guest-nfs"),
   deno: { skipReason: () => undefined, ensure: () => ensureRuntime("deno") },
   node: { skipReason: () => undefined, ensure: () => ensureRuntime("node") },
-  "client-go": { skipReason: goSkipReason, ensure: () => ensureGoProgram("client-go") },
-  "device-driver": { skipReason: goSkipReason, ensure: () => ensureGoProgram("device-driver") },
-  "etcd-robustness": { skipReason: goSkipReason, ensure: () => ensureGoProgram("etcd-robustness") },
-  "slow-server": { skipReason: goSkipReason, ensure: () => ensureGoProgram("slow-server") },
-  "yaml-reader": { skipReason: goSkipReason, ensure: () => ensureGoProgram("yaml-reader") },
+  "client-go": { skipReason: goSkipReason, ensure: () => ensureGoBinary("client-go") },
+  "device-driver": { skipReason: goSkipReason, ensure: () => ensureGoBinary("device-driver") },
+  "etcd-robustness": { skipReason: goSkipReason, ensure: () => ensureGoBinary("etcd-robustness") },
+  "slow-server": { skipReason: goSkipReason, ensure: () => ensureGoBinary("slow-server") },
+  "yaml-reader": { skipReason: goSkipReason, ensure: () => ensureGoBinary("yaml-reader") },
   "future releases": { skipReason: gitSkipReason, ensure: ensureFutureReleases },
   python: fromPyPi("clients"),
   "python servers": fromPyPi("servers"),

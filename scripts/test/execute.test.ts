@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { executeJob } from "./execute.ts";
 import type { JobAction } from "./plan.ts";
 
@@ -12,7 +12,7 @@ async function outcomeOf(work: JobAction) {
 }
 
 function outcomeOfFile(body: string) {
-  const file = relative(".", join(testFolder(), "sample.test.ts"));
+  const file = relative(".", join(testDirectory(), "sample.test.ts"));
   const imports = `import { describe, expect, test } from "bun:test";
     import { cannotRun } from "${join(import.meta.dir, "../../test/support/skip.ts")}";`;
   writeFileSync(file, `${imports}\n${body}`);

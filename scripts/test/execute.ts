@@ -31,7 +31,7 @@ export interface ExecuteJobOptions {
 export interface JobExecution {
   readonly outcome: TestJobOutcome;
   readonly output: string;
-  readonly processorSeconds: number;
+  readonly cpuSeconds: number;
 }
 
 /** Only guards against hangs. */
@@ -53,11 +53,11 @@ export async function executeJob({ name, work }: TestJob, options: ExecuteJobOpt
     case "download":
       return executionFromOutcome(await download(name, work.download));
     case "command": {
-      const { exitCode, output, processorSeconds } = await spawn(work.command, {}, options);
+      const { exitCode, output, cpuSeconds } = await spawn(work.command, {}, options);
       return {
         outcome: exitCode === 0 ? passedOutcome : failedOutcome(name, outputTail(output)),
         output,
-        processorSeconds,
+        cpuSeconds,
       };
     }
     case "tests":
@@ -68,7 +68,7 @@ export async function executeJob({ name, work }: TestJob, options: ExecuteJobOpt
 export const executionFromOutcome = (outcome: TestJobOutcome): JobExecution => ({
   outcome,
   output: "",
-  processorSeconds: 0,
+  cpuSeconds: 0,
 });
 
 async function download(name: string, what: Download): Promise<TestJobOutcome> {
@@ -88,9 +88,9 @@ async function runTests(
   options: ExecuteJobOptions,
 ): Promise<JobExecution> {
   const { testArguments, isVerbose, coverageDirectory } = options;
-  const folder = mkdtempSync(join(tmpdir(), "kubun-report-"));
+  const directory = mkdtempSync(join(tmpdir(), "kubun-report-"));
   try {
-    const reportFile = Bun.file(join(folder, "junit.xml"));
+    const reportFile = Bun.file(join(directory, "junit.xml"));
     const command = [
       ...prefixOf(environment),
       process.execPath,
@@ -100,7 +100,7 @@ async function runTests(
       `--reporter-outfile=${reportFile.name}`,
       ...(isVerbose ? [] : ["--only-failures"]),
       ...(coverageDirectory
-        ? ["--coverage-reporter=lcov", `--coverage-dir=${join(coverageDirectory, basename(folder))}`]
+        ? ["--coverage-reporter=lcov", `--coverage-dir=${join(coverageDirectory, basename(directory))}`]
         : []),
       ...testArguments,
       ...files.map((file) => `./${file}`),
@@ -108,11 +108,11 @@ async function runTests(
     const env: Record<string, string> = usesBinary(environment)
       ? { KUBUN_E2E: "1", KUBUN_KUBECTL: cachedTool("kubectl") ?? "" }
       : delayedJitEnv;
-    const { exitCode, output, processorSeconds } = await spawn(command, env, options);
+    const { exitCode, output, cpuSeconds } = await spawn(command, env, options);
     const report = (await reportFile.exists()) ? await reportFile.text() : undefined;
-    return { outcome: readTestRun({ name, files, exitCode, output, report }), output, processorSeconds };
+    return { outcome: readTestRun({ name, files, exitCode, output, report }), output, cpuSeconds };
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
@@ -146,5 +146,5 @@ async function spawn(
     }
   };
   const [exitCode] = await Promise.all([child.exited, collect(child.stdout), collect(child.stderr)]);
-  return { exitCode, output, processorSeconds: Number(child.resourceUsage()?.cpuTime.total ?? 0) / 1e6 };
+  return { exitCode, output, cpuSeconds: Number(child.resourceUsage()?.cpuTime.total ?? 0) / 1e6 };
 }

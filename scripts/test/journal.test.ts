@@ -2,13 +2,13 @@ import { describe, expect, test } from "bun:test";
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cannotRun } from "#test/support/skip.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { openTestResultCache } from "./journal.ts";
 import { failedOutcome, skippedOutcome, passedOutcome } from "./outcome.ts";
 
 /** Creates a repository in which a.test.ts has passed. */
 function repository(): string {
-  const root = testFolder();
+  const root = testDirectory();
   Bun.spawnSync(["git", "init", root]);
   writeFileSync(join(root, ".gitignore"), ".cache/\n");
   writeFileSync(join(root, "a.ts"), "1");

@@ -52,16 +52,16 @@ interface Group {
 export function groupTestFiles(files: readonly string[]): readonly Group[] {
   const groups = Map.groupBy(
     files.toSorted((a, b) => tierRuleIndexOf(a) - tierRuleIndexOf(b)),
-    (file) => `${tierRuleIndexOf(file)} ${testFileConfigOf(file).environment === "shared" ? folderOf(file) : file}`,
+    (file) => `${tierRuleIndexOf(file)} ${testFileConfigOf(file).environment === "shared" ? directoryOf(file) : file}`,
   );
   return [...groups.values()].map((group) => ({
-    name: group.length === 1 ? group[0]! : `${folderOf(group[0]!)} (${group.length} files)`,
+    name: group.length === 1 ? group[0]! : `${directoryOf(group[0]!)} (${group.length} files)`,
     files: group,
   }));
 }
 
 /** Such as `src/api`, `test/raft` and `test/integration/kubelet`. */
-function folderOf(file: string): string {
+function directoryOf(file: string): string {
   const depth = file.startsWith("test/integration/") ? 3 : 2;
   return file.split("/").slice(0, -1).slice(0, depth).join("/");
 }

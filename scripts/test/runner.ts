@@ -38,10 +38,10 @@ export async function runJobs(jobs: readonly TestJob[], options: RunOptions): Pr
   async function run(job: TestJob): Promise<void> {
     const start = now();
     const broken = results.find((other) => job.needs.includes(other.job.name) && other.outcome.failures.length > 0);
-    const { outcome, output, processorSeconds } = broken
+    const { outcome, output, cpuSeconds } = broken
       ? executionFromOutcome(failedOutcome(job.name, `the job did not run, because "${broken.job.name}" has failed`))
       : await executeJob(job, { ...options, signal: termination.signal });
-    const result = { job, outcome, start, end: now(), processorSeconds };
+    const result = { job, outcome, start, end: now(), cpuSeconds };
     results.push(result);
     if (job.work.type === "tests") options.journal?.record(job.work.files, outcome);
     if (outcome.failures.length > 0 && !options.isVerbose) console.log(output.trimEnd());

@@ -5,7 +5,7 @@ import { type JobResult, summarizeJobs } from "./summary.ts";
 
 function result(stage: JobStage, start: number, end: number, outcome: TestJobOutcome): JobResult {
   const job = { name: stage, stage, needs: [], isExclusive: false, work: { type: "command", command: [] } } as const;
-  return { job, outcome, start, end, processorSeconds: 1 };
+  return { job, outcome, start, end, cpuSeconds: 1 };
 }
 
 const options = { isCi: false, notes: [], paint: (_: string, text: string) => text };

@@ -10,7 +10,7 @@ export interface JobResult {
   readonly start: number;
   readonly end: number;
   /** CPU time of the job's process and its reaped descendants. */
-  readonly processorSeconds: number;
+  readonly cpuSeconds: number;
 }
 
 /** Colors text, or returns it unchanged if colors are disabled. */
@@ -22,9 +22,9 @@ const lineLengthMax = 200;
 const subjectsMax = 3;
 
 export function progressLine(result: JobResult, position: { done: number; total: number }, paint: Colorize): string {
-  const { job, outcome, start, end, processorSeconds } = result;
+  const { job, outcome, start, end, cpuSeconds } = result;
   const counter = `${position.done}/${position.total}`.padStart(7);
-  const times = `${seconds(end - start)} ${seconds(processorSeconds)} CPU`;
+  const times = `${seconds(end - start)} ${seconds(cpuSeconds)} CPU`;
   return `${counter} ${verdictOf(outcome, paint)} ${times}  ${job.name}`;
 }
 
@@ -83,7 +83,7 @@ function stageLines(results: readonly JobResult[]): readonly string[] {
   const stages = [...Map.groupBy(results, ({ job }) => job.stage), ["all", results] as const];
   return stages.map(([stage, own]) => {
     const elapsed = Math.max(...own.map(({ end }) => end)) - Math.min(...own.map(({ start }) => start));
-    return `${seconds(elapsed)} ${seconds(sum(own.map((result) => result.processorSeconds)))} CPU  ${stage}`;
+    return `${seconds(elapsed)} ${seconds(sum(own.map((result) => result.cpuSeconds)))} CPU  ${stage}`;
   });
 }
 

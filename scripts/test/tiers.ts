@@ -36,7 +36,7 @@ type Row = readonly [glob: string, tier: Tier, environment: TestEnvironment, ...
 export const tierRules: readonly Row[] = [
   // Emulated VMs, soak tests and resource budgets.
   ["test/vm/local", "long", "binary", "virtual machine", "guest-docker"],
-  ["test/vm/wireguard", "long", "binary", "virtual machine", "guest-network", "programs of hosts"],
+  ["test/vm/wireguard", "long", "binary", "virtual machine", "guest-network", "host binaries"],
   ["test/vm/node", "long", "binary", "virtual machine", "guest-apparmor"],
   ["test/vm/shutdown", "long", "binary", "virtual machine"],
   ["test/vm/nfs", "long", "binary", "virtual machine", "guest-nfs"],
@@ -57,13 +57,13 @@ export const tierRules: readonly Row[] = [
 
   // Other end-to-end tests.
   ["test/e2e/chaos-maintenance", "full", "binary", "restic"],
-  ["test/e2e/chaos", "full", "alone", "programs of hosts"],
-  ["test/hosts/pod-network", "full", "binary", "programs of hosts"],
+  ["test/e2e/chaos", "full", "alone", "host binaries"],
+  ["test/hosts/pod-network", "full", "binary", "host binaries"],
   ["test/e2e/docs", "full", "binary", "etcdctl", "docker", "restic"],
-  ["test/hosts/cni", "full", "binary", "cni-plugins", "programs of hosts"],
-  ["test/hosts/{nft-listing,mesh/*}", "full", "root", "programs of hosts"],
-  ["test/hosts/{health,reverse-tunnel}", "full", "binary", "programs of hosts", "restic"],
-  ["test/{hosts/*,e2e/{simulated,failover}}", "full", "binary", "programs of hosts"],
+  ["test/hosts/cni", "full", "binary", "cni-plugins", "host binaries"],
+  ["test/hosts/{nft-listing,mesh/*}", "full", "root", "host binaries"],
+  ["test/hosts/{health,reverse-tunnel}", "full", "binary", "host binaries", "restic"],
+  ["test/{hosts/*,e2e/{simulated,failover}}", "full", "binary", "host binaries"],
   ["test/e2e/backup/disaster", "full", "binary", "restic", "faketime"],
   ["test/e2e/{backup,power}/*", "full", "binary", "restic"],
   ["test/e2e/{faults,users,local-volumes,node-loss,upgrade,install}", "full", "binary"],

@@ -30,7 +30,7 @@ export function bootstrapNodeFile(config: NodeConfig): NodeFile {
     clusterId,
     role: "server",
     memberId: config.datastore === undefined ? memberId : 0,
-    isFounder: true,
+    clusterInit: true,
     settings: {
       podCidr,
       serviceCidr,
@@ -79,7 +79,7 @@ export async function joinAsNewNode(
     clusterId,
     role,
     memberId,
-    isFounder: false,
+    clusterInit: false,
     settings,
     ...located,
     ...thisMachine(),
@@ -153,8 +153,8 @@ async function askToJoin({ world, config: given, paths, proveFormerKeys }: JoinC
   const { peer, token = "" } = given.join!;
   const dialedAddress = (await lookup(peer.address).catch(() => undefined))?.address;
   const config = withAddressTowardsPeer(given, dialedAddress);
-  const folder = openPkiDirectory(paths.pki);
-  const keys = joiningKeys(folder);
+  const directory = openPkiDirectory(paths.pki);
+  const keys = joiningKeys(directory);
   const describeNode = (families: readonly IpFamily[]): JoinRequest["node"] => {
     const address = nodeAddress(config, families);
     return {
@@ -171,7 +171,7 @@ async function askToJoin({ world, config: given, paths, proveFormerKeys }: JoinC
   try {
     return await joinCluster({ world, peer, token, keys, proveFormerKeys, version: kubernetesVersion, describeNode });
   } catch (error) {
-    if (keys.areNew && !(error instanceof JoinNoResponseError)) removeWorkerKeys(folder);
+    if (keys.areNew && !(error instanceof JoinNoResponseError)) removeWorkerKeys(directory);
     throw error;
   }
 }

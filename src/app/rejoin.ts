@@ -81,7 +81,7 @@ async function finish(paths: DataPaths, print: (text: string) => void): Promise<
   const setAside = await finishRejoin(paths, createFileDisk());
   if (setAside === undefined) return;
   print(
-    `This node has joined again, with its volumes, images and backups. Its former keys, settings and log are in ${setAside.folder}; ` +
+    `This node has joined again, with its volumes, images and backups. Its former keys, settings and log are in ${setAside.directory}; ` +
       "delete that directory when you no longer need them.\n",
   );
   if (setAside.encryptionKeys === undefined) return;

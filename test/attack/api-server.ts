@@ -21,7 +21,7 @@ export const actors = {
   /** Has the `admin` role in one namespace. */
   owner: { username: "olga", groups: ["team"] },
   /** May only use discovery and review their own permissions. */
-  stranger: { username: "sam", groups: [] },
+  outsider: { username: "sam", groups: [] },
   /** Worker n1's certificates. */
   kubelet: { username: "system:node:n1", groups: ["system:nodes", "kubun:node:n1"] },
   proxy: { username: "system:kube-proxy", groups: ["kubun:node:n1"] },

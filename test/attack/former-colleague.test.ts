@@ -28,7 +28,7 @@ import { admin, startServer, type TestServer } from "../integration/apiserver/ha
 import { pki as ownPki, settings } from "../integration/cluster/harness.ts";
 import { until } from "../support/eventually.ts";
 import { openStream, type TestStream } from "../support/open-stream.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { aggregateClusterRoles } from "./api-server.ts";
 
 // Handshakes use the real clock, and certificates are backdated by five minutes. Only the last test advances further.
@@ -38,7 +38,7 @@ const otherCa = await createCa({ commonName: "other", ...validity });
 const pki = { ...ownPki, ca: { ...ownPki.ca, trusted: ownPki.ca.trusted + otherCa.certificate } };
 const tls = { key: pki.apiServer.key, cert: pki.apiServer.certificate, clientCa: pki.ca.trusted };
 const storage = createMemoryStorage(world);
-const file = `${testFolder()}/revocations.json`;
+const file = `${testDirectory()}/revocations.json`;
 const users = new CredentialRegistry({ world, storage, pki, revocations: new RevocationList(file) });
 const stack = new AsyncDisposableStack();
 let api: TestServer;

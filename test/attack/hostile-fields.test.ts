@@ -11,7 +11,7 @@ import { capacityConsumptionOf } from "#control/scheduler/devices/capacity.ts";
 import { DevicePool } from "#control/scheduler/devices/pools.ts";
 import { parseDuration } from "#lib/base/index.ts";
 import { pod } from "../integration/apiserver/fixtures.ts";
-import { measureProcessorTime } from "../support/processor-time.ts";
+import { measureCpuTime } from "../support/processor-time.ts";
 import { type AttackedServer, attackerNamespace } from "./api-server.ts";
 import { type Attack, type AttackSteps, get, patch, post, testAttacks } from "./attack.ts";
 import { forbiddenRejection } from "./refusal.ts";
@@ -86,7 +86,7 @@ function withCpuLimit([what, actor, request, expected, steps]: Attack): Attack {
     ...steps,
     async before(api) {
       await steps?.before?.(api);
-      cpuMs = measureProcessorTime();
+      cpuMs = measureCpuTime();
     },
     async after(api, answer) {
       await steps?.after?.(api, answer);
@@ -168,7 +168,7 @@ async function warmUp(api: AttackedServer): Promise<void> {
 testAttacks("a client with hostile fields", { omissions, backtracking: backtracking.map(withCpuLimit) }, warmUp);
 
 test("long durations are rejected without backtracking", () => {
-  const cpuMs = measureProcessorTime();
+  const cpuMs = measureCpuTime();
   expect(parseDuration(digits)).toBeUndefined();
   expect(parseGoDuration(digits)).toBeUndefined();
   expect(matchesFormat("duration", `${digits}!`)).toBe(false);
@@ -180,7 +180,7 @@ test("a kubelet's metrics are parsed without backtracking", () => {
     (name) => `container_${name}{${digits},namespace="a",pod="b"} 1 1\n`,
   );
   const unclosed = "node_start_time_seconds{\n".repeat(100_000);
-  const cpuMs = measureProcessorTime();
+  const cpuMs = measureCpuTime();
   expect([...parseMetricsSample(lines.join("") + unclosed).pods.keys()]).toEqual(["a/b"]);
   expect(cpuMs()).toBeLessThan(cpuMsMax);
 });

@@ -87,7 +87,7 @@ const everything = { apiGroups: ["*"], resources: ["*"], verbs: ["*"] };
 
 const hundred = Array.from({ length: 100 }, (_, index) => `x${index}`);
 
-const rights: readonly Attack[] = [
+const permissions: readonly Attack[] = [
   [
     "binds itself to cluster-admin",
     "editor",
@@ -354,7 +354,7 @@ const reading: readonly Attack[] = [
     get(`${theirs}/secrets/s`, { authorization: "Bearer x" }),
     unauthorizedRejection,
   ],
-  ["reads Secrets without any role", "stranger", get(`${core}/secrets`), forbiddenRejection("list", "secrets")],
+  ["reads Secrets without any role", "outsider", get(`${core}/secrets`), forbiddenRejection("list", "secrets")],
 ];
 
 function continueToken(start: string): string {
@@ -1096,6 +1096,6 @@ function batch(...items: readonly object[]) {
 
 testAttacks(
   "a namespace editor",
-  { rights, tokens, reading, pods, names, shared, network, connections, cluster, objects },
+  { permissions, tokens, reading, pods, names, shared, network, connections, cluster, objects },
   prepare,
 );

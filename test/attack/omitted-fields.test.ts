@@ -25,13 +25,13 @@ import { noDevices, noStorage, testNode, testPod, testState } from "#control/sch
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
 import {
   gatewayControllerName,
-  type GatewayFacts,
+  type GatewayInput,
   planRouting,
   RouteTable,
 } from "#features/ingress/api/routing/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 import { PolicyPlanner } from "#node/policy/planner.ts";
-import { podFactsOf } from "#node/policy/pod-facts.ts";
+import { podInfoOf } from "#node/policy/pod-facts.ts";
 import { planService } from "#node/proxy/plan.ts";
 import { ago, hour, KindTester, type UntypedJson, nowMs } from "../conformance/kinds/harness.ts";
 
@@ -187,7 +187,7 @@ const listOf = (...objects: UntypedJson[]) => ({
   list: () => objects,
   get: (key: string) => objects.find((each) => keyOf(each) === key),
 });
-const gatewayFacts = {
+const gatewayInput = {
   ...Object.fromEntries(
     Object.entries(gatewaySpecs).map(([key, [kind, spec]]) => [
       key,
@@ -202,7 +202,7 @@ const gatewayFacts = {
   userOfPort: () => undefined,
   isSharedPort: () => true,
   problemOfData: () => undefined,
-} as unknown as GatewayFacts;
+} as unknown as GatewayInput;
 
 function schedule(pod: UntypedJson, listers: Partial<Listers> = {}): void {
   const neighbour = testPod("neighbour", { on: "n1", labels });
@@ -219,7 +219,7 @@ const validPod = stored(kinds.pods, runningPod);
 
 function enforce(pod: UntypedJson, policy?: UntypedJson): void {
   const planner = new PolicyPlanner("IPv4");
-  planner.setPod(podFactsOf(pod, { nodeName: "n1", family: "IPv4" }));
+  planner.setPod(podInfoOf(pod, { nodeName: "n1", family: "IPv4" }));
   planner.setPolicy("default", "a", policy);
   planner.takeAll();
 }
@@ -335,7 +335,7 @@ const samples: readonly Sample[] = [
     kind,
     gatewayKind(kind),
     { metadata, spec },
-    (object) => planRouting([], { ...gatewayFacts, [key]: listOf(object) }),
+    (object) => planRouting([], { ...gatewayInput, [key]: listOf(object) }),
   ]),
 ];
 

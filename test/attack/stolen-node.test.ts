@@ -414,7 +414,7 @@ const requestFor = async (name: string, subject: Subject, signer: string) =>
 const nodeSubject = (name: string): Subject => [{ O: ["system:nodes"] }, { CN: [`system:node:${name}`] }];
 const ownRequest = await requestFor("own", nodeSubject("n1"), "kube-apiserver-client-kubelet");
 
-const rights: readonly Attack[] = [
+const permissions: readonly Attack[] = [
   [
     "binds itself to cluster-admin",
     "kubelet",
@@ -532,4 +532,4 @@ function containerStatus(index: number) {
   return { name: `c${index}`, image: "x", imageID: "", ready: false, restartCount: 0 };
 }
 
-testAttacks("a stolen node", { secrets, tokens, pods, itself, others, rights, time }, prepare);
+testAttacks("a stolen node", { secrets, tokens, pods, itself, others, permissions, time }, prepare);

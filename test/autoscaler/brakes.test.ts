@@ -58,15 +58,15 @@ class Site {
   #step(): void {
     const outcomes = new Map([...(this.#given.outcomes ?? []), ...this.#outcomes]);
     const nodes = [...this.nodes.values()];
-    const facts = scalingInputOf({ ...this.#given, pools: [this.pool], nodes, outcomes, nowMs: this.#nowMs });
-    const plan = planScaling(facts);
+    const input = scalingInputOf({ ...this.#given, pools: [this.pool], nodes, outcomes, nowMs: this.#nowMs });
+    const plan = planScaling(input);
     for (const { machine: changed, to } of plan.changes) {
       if (to === "Gone") this.nodes.delete(changed.name);
       const name = changed.name.startsWith("a-") ? "new" : changed.name;
       if (to === "Starting" || to === "Deleting" || (to === "Running" && name === "new"))
         this.log.push(`${to} ${name}`);
     }
-    this.pool = { ...this.pool, status: planNodePoolStatus(this.pool, plan, facts) };
+    this.pool = { ...this.pool, status: planNodePoolStatus(this.pool, plan, input) };
     for (const each of machinesOf(this.pool)) {
       const known = this.nodes.get(each.name);
       if (known) this.nodes.set(each.name, desiredNodeFor(this.pool, each, known));

@@ -84,15 +84,15 @@ class Day {
     this.#followLoad();
     this.#boot();
     this.#schedule();
-    const facts = scalingInputOf({
+    const input = scalingInputOf({
       pools: this.#pools,
       nodes: [...this.#nodes.values()],
       pods: [...this.#pods.values()],
       outcomes: this.#outcomes,
       nowMs: startMs + this.seconds * 1000,
     });
-    const plan = planScaling(facts);
-    this.#pools = this.#pools.map((each) => ({ ...each, status: poolStatusAfter(each, plan.changes, facts) }));
+    const plan = planScaling(input);
+    this.#pools = this.#pools.map((each) => ({ ...each, status: poolStatusAfter(each, plan.changes, input) }));
     this.#carryOut(plan);
     this.#check();
   }

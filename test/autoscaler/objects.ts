@@ -4,7 +4,7 @@ import type { Node, Pod } from "#api/types/core.v1.ts";
 import { SchedulingSimulator } from "#control/scheduler/index.ts";
 import { noDevices, noStorage } from "#control/scheduler/test-objects.ts";
 import type { Machine, NodePool, NodePoolSpec } from "#features/autoscaler/api/index.ts";
-import type { ScalingFacts } from "#features/autoscaler/controllers/facts.ts";
+import type { ScalingInput } from "#features/autoscaler/controllers/facts.ts";
 
 export const startMs = Date.parse("2027-01-01T00:00:00Z");
 
@@ -65,8 +65,8 @@ export const whatIfOf = (nodes: Iterable<Node>, pods: Iterable<Pod>): Scheduling
 let suffix = 0;
 
 export function scalingInputOf(
-  given: Partial<Omit<ScalingFacts, "nodes">> & { readonly nodes?: readonly Node[]; readonly pods?: readonly Pod[] },
-): ScalingFacts {
+  given: Partial<Omit<ScalingInput, "nodes">> & { readonly nodes?: readonly Node[]; readonly pods?: readonly Pod[] },
+): ScalingInput {
   const { nodes = [], pods = [], ...others } = given;
   return {
     pools: [],

@@ -77,10 +77,10 @@ describe("scale-up", () => {
 
   test("trusts the last real node's capacity over the pool's spec", () => {
     const lying = pool("a", {}, [machine("m", "Starting")]);
-    const facts = scalingInputOf({ pools: [lying], nodes: [node("m", 1)], pods: pods(1, "3") });
-    const plan = planScaling(facts);
+    const input = scalingInputOf({ pools: [lying], nodes: [node("m", 1)], pods: pods(1, "3") });
+    const plan = planScaling(input);
     expect([plan.changes.map(({ to }) => to), plan.unhelped.length]).toEqual([["Running"], 1]);
-    expect(poolStatusAfter(lying, plan.changes, facts).allocatable?.["cpu"]).toBe("1");
+    expect(poolStatusAfter(lying, plan.changes, input).allocatable?.["cpu"]).toBe("1");
   });
 });
 
@@ -98,8 +98,8 @@ describe("a provider", () => {
 
   test("waits twice as long after each failure", () => {
     const failing = { ...cheap(0), status: { ...cheap(0).status, failures: 2 } };
-    const facts = scalingInputOf({ pools: [failing], outcomes: refused });
-    expect(poolStatusAfter(failing, planScaling(facts).changes, facts)).toMatchObject({
+    const input = scalingInputOf({ pools: [failing], outcomes: refused });
+    expect(poolStatusAfter(failing, planScaling(input).changes, input)).toMatchObject({
       failures: 3,
       retryTime: "2027-01-01T00:02:00Z",
       conditions: [{ type: "Ready", status: "False", reason: "ProviderFailed" }],

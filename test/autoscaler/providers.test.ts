@@ -11,26 +11,26 @@ import {
   stopScript,
 } from "#features/autoscaler/controllers/providers/join.ts";
 import { until } from "../support/eventually.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { machine, pool } from "./objects.ts";
 
 const { signal } = new AbortController();
 const joining = "join 192.0.2.1:6443 --role worker --node-name m --taint gpu=:NoSchedule";
 
 function start(provider: NodePoolSpec["provider"], script = "") {
-  const folder = testFolder();
-  const program = join(folder, "cloud");
+  const directory = testDirectory();
+  const program = join(directory, "cloud");
   writeFileSync(program, `#!/bin/sh\n${script}`);
   chmodSync(program, 0o755);
   return {
-    folder,
+    directory,
     program,
-    ...createProviders({ folder, server: "192.0.2.1:6443", agentCommand: [] }),
+    ...createProviders({ directory, server: "192.0.2.1:6443", agentCommand: [] }),
     poolMachine: {
       pool: pool("p", { provider, taints: [{ key: "gpu", effect: "NoSchedule" }] }),
       machine: machine("m"),
     },
-    read: (name: string) => readFileSync(join(folder, name), "utf8"),
+    read: (name: string) => readFileSync(join(directory, name), "utf8"),
   };
 }
 
@@ -46,7 +46,7 @@ test("a command that hangs is killed", async () => {
   const cloud = start({ command: { name: "cloud" } }, `touch "$0.out"; exec sleep 600`);
   const limit = new AbortController();
   const creating = cloud.create(cloud.poolMachine, "secret", limit.signal);
-  await until(() => existsSync(join(cloud.folder, "cloud.out")));
+  await until(() => existsSync(join(cloud.directory, "cloud.out")));
   limit.abort();
   await expect(creating).rejects.toThrow("SIGKILL");
 });
@@ -63,7 +63,7 @@ test("a webhook gets JSON and the bearer token, and no redirect is followed", as
     },
   });
   const cloud = start({ webhook: { url: server.url.href, tokenFile: "token" } });
-  writeFileSync(join(cloud.folder, "token"), "key\n");
+  writeFileSync(join(cloud.directory, "token"), "key\n");
   await cloud.create(cloud.poolMachine, "secret", signal);
   await expect(cloud.delete(cloud.poolMachine, signal)).rejects.toThrow("returned 403: quota");
   await expect(cloud.delete(cloud.poolMachine, signal)).rejects.toThrow();
@@ -76,36 +76,36 @@ test("a webhook gets JSON and the bearer token, and no redirect is followed", as
 
 test("the scripts start one agent however often they run, and remove it", async () => {
   const script = `echo "$1 $KUBUN_TOKEN" >>"$0.out"; [ $1 = join ] || exec rm -r data; mkdir data; touch data/node.json; echo is ready; exec sleep 600`;
-  const { folder, program, read } = start({ local: {} }, script);
-  const agent = { agent: [program], folder: join(folder, "it's here") };
+  const { directory, program, read } = start({ local: {} }, script);
+  const agent = { agent: [program], directory: join(directory, "it's here") };
   const starting = startScript(agent, ["join"], "secret");
   await runProviderCommand(["sh", "-e"], { input: starting + starting + stopScript(agent) + stopScript(agent) });
-  expect([read("cloud.out"), existsSync(agent.folder)]).toEqual(["join secret\nreset \n", false]);
+  expect([read("cloud.out"), existsSync(agent.directory)]).toEqual(["join secret\nreset \n", false]);
 });
 
 test.each(["volumes", "snapshots"])("a machine with files in its directory of %s is not wiped", async (kind) => {
-  const { folder, program } = start({ local: {} }, "rm -r data");
-  const agent = { agent: [program], folder: join(folder, "it's here") };
-  const data = join(agent.folder, "data/kubelet", kind, "pvc-1");
+  const { directory, program } = start({ local: {} }, "rm -r data");
+  const agent = { agent: [program], directory: join(directory, "it's here") };
+  const data = join(agent.directory, "data/kubelet", kind, "pvc-1");
   mkdirSync(data, { recursive: true });
   const input = failIfVolumesScript(agent) + stopScript(agent);
   await expect(runProviderCommand(["sh", "-e"], { input })).rejects.toThrow(`${kind}; move or delete it`);
   rmSync(data, { recursive: true });
   await runProviderCommand(["sh", "-e"], { input });
-  expect(existsSync(agent.folder)).toBe(false);
+  expect(existsSync(agent.directory)).toBe(false);
 });
 
 test("if the agent exits, the start fails with its final output", async () => {
-  const { folder, program } = start({ local: {} }, "echo the token has expired; exit 1");
-  const input = startScript({ agent: [program], folder: join(folder, "m") }, ["join"], "secret");
+  const { directory, program } = start({ local: {} }, "echo the token has expired; exit 1");
+  const input = startScript({ agent: [program], directory: join(directory, "m") }, ["join"], "secret");
   await expect(runProviderCommand(["sh", "-e"], { input })).rejects.toThrow("the token has expired");
 });
 
 test("the directory of a machine stays when the reset has kept something", async () => {
-  const { folder, program } = start({ local: {} }, "rm data/node.json");
-  const agent = { agent: [program], folder: join(folder, "machine") };
-  mkdirSync(join(agent.folder, "data/backups"), { recursive: true });
-  writeFileSync(join(agent.folder, "data/node.json"), "{}");
+  const { directory, program } = start({ local: {} }, "rm data/node.json");
+  const agent = { agent: [program], directory: join(directory, "machine") };
+  mkdirSync(join(agent.directory, "data/backups"), { recursive: true });
+  writeFileSync(join(agent.directory, "data/node.json"), "{}");
   await runProviderCommand(["sh", "-e"], { input: stopScript(agent) });
-  expect(readdirSync(join(agent.folder, "data"))).toEqual(["backups"]);
+  expect(readdirSync(join(agent.directory, "data"))).toEqual(["backups"]);
 });

@@ -6,7 +6,7 @@ import { mustRun } from "#scripts/run.ts";
 import { agentPath, Cluster, run, skipReason } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { writeBusyboxImages } from "./images.ts";
 
 const server = { image: "server:1" };
@@ -16,14 +16,14 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
 
   beforeAll(async () => {
     cluster = new Cluster();
-    const [archive] = await Promise.all([writeBusyboxImages(testFolder()), cluster.start()]);
+    const [archive] = await Promise.all([writeBusyboxImages(testDirectory()), cluster.start()]);
     await mustRun([agentPath, "image", "load", archive, "--data-dir", cluster.dataDirectory]);
   });
 
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   function project(name: string) {
-    const cwd = join(testFolder(), name);
+    const cwd = join(testDirectory(), name);
     mkdirSync(cwd);
     const attempt = (line: string, kubeconfig = cluster.kubeconfig) =>
       run(["sh", "-c", `${agentPath} compose ${line}`], { cwd, env: { KUBECONFIG: kubeconfig } });

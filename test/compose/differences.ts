@@ -17,7 +17,7 @@ export interface ComposeComparison {
 
 export interface ComposeDifference {
   readonly service: string;
-  readonly fact: string;
+  readonly item: string;
   readonly docker: string | undefined;
   readonly kubun: string | undefined;
   /** The entry of the list that explains the difference, if any. */
@@ -28,21 +28,21 @@ type Recognizer = (difference: Omit<ComposeDifference, "entry">, comparison: Com
 
 /** Keyed by the bold beginning of the entry. */
 export const knownDifferenceMatchers: Readonly<Record<string, Recognizer>> = {
-  "A restarted container loses changes to its file system": ({ fact, docker = "", kubun = "" }) =>
-    fact === "/tmp" && docker.endsWith(kubun),
+  "A restarted container loses changes to its file system": ({ item, docker = "", kubun = "" }) =>
+    item === "/tmp" && docker.endsWith(kubun),
 
-  "A stopped service has no container.": ({ fact, kubun }) => fact === "exit code" && kubun === "null",
+  "A stopped service has no container.": ({ item, kubun }) => item === "exit code" && kubun === "null",
 
-  "A small read-only file is copied.": ({ service, fact, kubun }, { step, hasSucceeded, before, ...now }) => {
+  "A small read-only file is copied.": ({ service, item, kubun }, { step, hasSucceeded, before, ...now }) => {
     const old = before.kubun[`${service} configuration`];
-    if (fact === "is new") return kubun === "true" && old !== now.kubun[`${service} configuration`];
-    return fact === "configuration" && kubun === old && !(hasSucceeded && readsFilesOf(step, service));
+    if (item === "is new") return kubun === "true" && old !== now.kubun[`${service} configuration`];
+    return item === "configuration" && kubun === old && !(hasSucceeded && readsFilesOf(step, service));
   },
 
-  "A reboot changes nothing about which services run.": ({ service, fact }, { step, before, docker, kubun }) => {
+  "A reboot changes nothing about which services run.": ({ service, item }, { step, before, docker, kubun }) => {
     const differs = (name: string) =>
       isRunning(kubun, name) === isRunning(before.kubun, name) && isRunning(docker, name) !== isRunning(kubun, name);
-    return step.type === "reboot" && (differs(service) || differs(fact.replace("answer of ", "")));
+    return step.type === "reboot" && (differs(service) || differs(item.replace("answer of ", "")));
   },
 };
 
@@ -73,7 +73,7 @@ export function composeDifferencesOf(comparison: ComposeComparison): readonly Co
     .filter((key) => docker[key] !== kubun[key])
     .map((key) => {
       const [service = "", ...words] = key.split(" ");
-      const difference = { service, fact: words.join(" "), docker: docker[key], kubun: kubun[key] };
+      const difference = { service, item: words.join(" "), docker: docker[key], kubun: kubun[key] };
       return {
         ...difference,
         entry: Object.keys(knownDifferenceMatchers).find((title) =>

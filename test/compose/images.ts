@@ -54,11 +54,11 @@ function configsOf(root: string): Readonly<Record<string, object>> {
   };
 }
 
-/** Writes a `docker save` archive into `folder`, and returns its path. Needs root and the `applications` tool. */
-export async function writeImages(folder: string): Promise<string> {
+/** Writes a `docker save` archive into `directory`, and returns its path. Needs root and the `applications` tool. */
+export async function writeImages(directory: string): Promise<string> {
   const root = resolve(cachedTool("applications")!, "../../..");
-  const own = join(folder, "own");
-  const content = join(folder, "content");
+  const own = join(directory, "own");
+  const content = join(directory, "content");
   for (const path of ["tmp", "data", "var/lib/postgresql/data"]) mkdirSync(join(own, path), { recursive: true });
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(own, path)), { recursive: true });
@@ -67,31 +67,31 @@ export async function writeImages(folder: string): Promise<string> {
   chmodSync(join(own, "tmp"), 0o1777);
   chownSync(join(own, "var/lib/postgresql/data"), postgresId, postgresId);
   mkdirSync(content);
-  return writeArchive(folder, [await writeLayer(root, content), await writeLayer(own, content)], configsOf(root));
+  return writeArchive(directory, [await writeLayer(root, content), await writeLayer(own, content)], configsOf(root));
 }
 
 /**
  * Writes an archive of two busybox images, and returns its path. `server:1` serves `$VERSION` on port 80, and exits with
  * 3 on SIGUSR1. `stateful:1` also has the `VOLUME` /data.
  */
-export async function writeBusyboxImages(folder: string): Promise<string> {
+export async function writeBusyboxImages(directory: string): Promise<string> {
   const layer = await busyboxTar();
   const hex = Bun.SHA256.hash(layer, "hex");
-  await Bun.write(join(folder, "content", `${hex}.tar`), layer);
+  await Bun.write(join(directory, "content", `${hex}.tar`), layer);
   const script = `trap 'exit 0' TERM; trap 'exit 3' USR1; trap 'touch /tmp/reloaded' HUP
 mkdir -p /tmp/www; echo "$VERSION" > /tmp/www/index.html; cat /proc/sys/kernel/random/uuid > /tmp/instance
 httpd -p 80 -h /tmp/www; while :; do sleep 3600 & wait; done`;
   const config = { Env: ["PATH=/bin"], Cmd: ["sh", "-c", script] };
-  return writeArchive(folder, [hex], { "server:1": config, "stateful:1": { ...config, Volumes: { "/data": {} } } });
+  return writeArchive(directory, [hex], { "server:1": config, "stateful:1": { ...config, Volumes: { "/data": {} } } });
 }
 
 /** `layers` are the digests of the files in the subdirectory `content`. */
 async function writeArchive(
-  folder: string,
+  directory: string,
   layers: readonly string[],
   configs: Readonly<Record<string, object>>,
 ): Promise<string> {
-  const content = join(folder, "content");
+  const content = join(directory, "content");
   const manifest = Object.entries(configs).map(([name, config]) => {
     const rootfs = { type: "layers", diff_ids: layers.map((hex) => `sha256:${hex}`) };
     const text = JSON.stringify({ os: "linux", architecture: process.arch.replace("x64", "amd64"), config, rootfs });
@@ -100,16 +100,16 @@ async function writeArchive(
     return { Config, RepoTags: [name], Layers: layers.map((hex) => `${hex}.tar`) };
   });
   writeFileSync(join(content, "manifest.json"), JSON.stringify(manifest));
-  await mustRun(["tar", "-C", content, "-cf", join(folder, "images.tar"), ...readdirSync(content)]);
-  return join(folder, "images.tar");
+  await mustRun(["tar", "-C", content, "-cf", join(directory, "images.tar"), ...readdirSync(content)]);
+  return join(directory, "images.tar");
 }
 
 /** Returns the layer's digest in hex. */
-async function writeLayer(root: string, folder: string): Promise<string> {
+async function writeLayer(root: string, directory: string): Promise<string> {
   const unused = ["libLLVM*", "libz3*", "perl*", "bitcode", "./usr/share/doc", "./usr/share/man", "./usr/share/locale"];
-  const path = join(folder, "layer");
+  const path = join(directory, "layer");
   await mustRun(["tar", "-C", root, ...unused.map((pattern) => `--exclude=${pattern}`), "-cf", path, "."]);
   const hex = Bun.SHA256.hash(await Bun.file(path).bytes(), "hex");
-  renameSync(path, join(folder, `${hex}.tar`));
+  renameSync(path, join(directory, `${hex}.tar`));
   return hex;
 }

@@ -7,7 +7,7 @@ import { mustRun } from "#scripts/run.ts";
 import { agentPath, Cluster, run, skipReason } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { writeImages } from "./images.ts";
 
 /** The node checks its Ingress only at an address that pods can reach. */
@@ -28,7 +28,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("the network of a
 
   async function start(flags: readonly string[] = []): Promise<void> {
     cluster = new Cluster(flags, { bind: nodeAddress });
-    const [path] = await Promise.all([(archive ??= writeImages(testFolder())), cluster.start()]);
+    const [path] = await Promise.all([(archive ??= writeImages(testDirectory())), cluster.start()]);
     await mustRun([agentPath, "image", "load", path, "--data-dir", cluster.dataDirectory]);
   }
 
@@ -42,7 +42,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("the network of a
 
   /** Starts the project. Returns the warnings, and a function that runs further commands. */
   async function up(name: string, file: object) {
-    const cwd = testFolder();
+    const cwd = testDirectory();
     writeFileSync(join(cwd, "compose.yaml"), JSON.stringify({ name, ...file }));
     const attempt = async (...words: string[]) => {
       const result = await run([agentPath, "compose", ...words], { cwd, env: { KUBECONFIG: cluster.kubeconfig } });

@@ -6,7 +6,7 @@ import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { Cluster, skipReason } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 
 const file = `name: shop
 services:
@@ -34,7 +34,7 @@ test.skipIf(cannotRun(skipReason))(
     await worker.join(segment.machines[0]!.address, token);
     await server.must(["wait", "--for=condition=Ready", "--timeout=90s", "node", "m1", "m2"]);
 
-    const directory = testFolder();
+    const directory = testDirectory();
     const path = join(directory, "compose.yaml");
     mkdirSync(join(directory, "certs"));
     writeFileSync(join(directory, "nginx.conf"), "events {}");

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mustRun } from "#scripts/run.ts";
 import { agentPath, Cluster, skipReason } from "../e2e/harness.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { writeImages } from "./images.ts";
 import { projectNames, runProject } from "./projects.ts";
 
@@ -12,7 +12,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("Compose projects
 
   beforeAll(async () => {
     cluster = new Cluster();
-    const [archive] = await Promise.all([writeImages(testFolder()), cluster.start()]);
+    const [archive] = await Promise.all([writeImages(testDirectory()), cluster.start()]);
     await mustRun([agentPath, "image", "load", archive, "--data-dir", cluster.dataDirectory]);
   });
 
@@ -20,6 +20,6 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("Compose projects
 
   test.each([...projectNames])("the project %s passes its checks", async (name) => {
     const engine = { command: [agentPath, "compose"], env: { KUBECONFIG: cluster.kubeconfig } };
-    expect((await runProject(name, engine, testFolder())).wrong).toEqual([]);
+    expect((await runProject(name, engine, testDirectory())).wrong).toEqual([]);
   });
 });

@@ -15,7 +15,7 @@ import { eventually } from "../support/eventually.ts";
 import { isLongRun } from "../support/long-run.ts";
 import { firstSeed } from "../support/seed.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import {
   type ComposeComparison,
   composeDifferencesOf,
@@ -50,7 +50,7 @@ describe.skipIf(cannotRun(skipReason, noDocker, noTool("docker-compose")))("kubu
     const machine = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", '"$@"; exit', "sh"];
     cluster = new Cluster([], { wrap: (command) => (command[1] === "up" ? [...machine, ...command] : command) });
     daemon = await startDocker("--network");
-    const [archive] = await Promise.all([writeBusyboxImages(testFolder()), cluster.start()]);
+    const [archive] = await Promise.all([writeBusyboxImages(testDirectory()), cluster.start()]);
     await mustRun(["docker", "load", "--input", archive], { env: { DOCKER_HOST: daemon.host } });
     await mustRun([agentPath, "image", "load", archive, "--data-dir", cluster.dataDirectory]);
   });
@@ -79,11 +79,11 @@ describe.skipIf(cannotRun(skipReason, noDocker, noTool("docker-compose")))("kubu
         env: { DOCKER_HOST: daemon.host, PORT: "8081" },
         reboot: daemon.restart,
       },
-      join(testFolder(), `life${seed}`),
+      join(testDirectory(), `life${seed}`),
     );
     const kubun = new ProjectUnderTest(
       { command: [agentPath, "compose"], env: { KUBECONFIG: cluster.kubeconfig, PORT: "8082" }, reboot: rebootNode },
-      join(testFolder(), `life${seed}`),
+      join(testDirectory(), `life${seed}`),
     );
     try {
       await compareSequence(generateSteps(seed, stepsPerSequence), { docker, kubun });

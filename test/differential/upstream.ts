@@ -8,7 +8,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { type Cluster, comparedResources, databaseCrd, disabledAdmissionPlugins } from "./cluster.ts";
 
 export const upstreamBinaries = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
-type Program = (typeof upstreamBinaries)[number];
+type Binary = (typeof upstreamBinaries)[number];
 
 const server = "https://127.0.0.1:6443";
 const sampleMs = 125;
@@ -21,7 +21,7 @@ const clientFlags = [
   "--kube-api-qps=1000",
   "--kube-api-burst=1000",
 ];
-const flags: Record<Program, readonly string[]> = {
+const flags: Record<Binary, readonly string[]> = {
   etcd: ["--unsafe-no-fsync", "--log-level=error"],
   "kube-apiserver": [
     "--etcd-servers=http://127.0.0.1:2379",
@@ -56,12 +56,12 @@ export async function startUpstream(binDirectory: string): Promise<Cluster & Asy
   const cwd = mkdtempSync(join(tmpdir(), "kubun-differential-"));
   writeCredentials(cwd);
   const children: Bun.Subprocess[] = [];
-  const start = (program: Program) =>
+  const start = (binary: Binary) =>
     children.push(
-      Bun.spawn([join(binDirectory, program), ...flags[program]], {
+      Bun.spawn([join(binDirectory, binary), ...flags[binary]], {
         cwd,
         stdout: "ignore",
-        stderr: Bun.file(join(cwd, `${program}.log`)),
+        stderr: Bun.file(join(cwd, `${binary}.log`)),
       }),
     );
 

@@ -9,27 +9,27 @@ import { hasCommands, invocationsOf, pages, shellCommandsOf } from "./pages.ts";
 import { matchesDocumentedOutput } from "./shown-output.ts";
 
 const blocks = pages.flatMap((page) => page.blocks);
-const places = (wrong: typeof blocks) => wrong.map(({ place }) => place);
+const locations = (wrong: typeof blocks) => wrong.map(({ location }) => location);
 const otherLanguages = ["text", "yaml", "json", "ts", "go", "diff", "dockerfile", "html", "ini"];
 const marks = ["not-run", "new-machine", "with", "file", "part-of", "causes"];
 
 describe("blocks", () => {
   test("every block names a known language, so that no commands escape the tests", () => {
-    expect(places(blocks.filter((block) => !hasCommands(block) && !otherLanguages.includes(block.language)))).toEqual(
-      [],
-    );
+    expect(
+      locations(blocks.filter((block) => !hasCommands(block) && !otherLanguages.includes(block.language))),
+    ).toEqual([]);
     const hidesCommands = ({ language, text }: (typeof blocks)[number]) => language === "text" && /^\w*\$ /m.test(text);
-    expect(places(blocks.filter(hidesCommands))).toEqual([]);
+    expect(locations(blocks.filter(hidesCommands))).toEqual([]);
   });
 
   test("marks are known, and a block that is not run says why", () => {
-    expect(places(blocks.filter((block) => block.marks.keys().some((name) => !marks.includes(name))))).toEqual([]);
-    expect(places(blocks.filter((block) => /^\S*$/.test(block.marks.get("not-run") ?? "is run")))).toEqual([]);
+    expect(locations(blocks.filter((block) => block.marks.keys().some((name) => !marks.includes(name))))).toEqual([]);
+    expect(locations(blocks.filter((block) => /^\S*$/.test(block.marks.get("not-run") ?? "is run")))).toEqual([]);
   });
 
   test("YAML and JSON can be parsed", () => {
     const parsers: Record<string, (text: string) => unknown> = { yaml: Bun.YAML.parse, json: JSON.parse };
-    for (const { place, language, text } of blocks) expect(() => parsers[language]?.(text), place).not.toThrow();
+    for (const { location, language, text } of blocks) expect(() => parsers[language]?.(text), location).not.toThrow();
   });
 });
 
@@ -42,15 +42,15 @@ describe("commands of agent", () => {
   test("exist with their flags, in blocks and in the text", () => {
     const inBlocks = blocks
       .filter(hasCommands)
-      .flatMap((block) => shellCommandsOf(block).map(({ command }) => [block.place, command]));
+      .flatMap((block) => shellCommandsOf(block).map(({ command }) => [block.location, command]));
     const inText = pages.flatMap(({ file, markdown }) =>
       [...replaceCodeBlocks(markdown, () => "").matchAll(/`([^`]+)`/g)].map(([, code]) => [
         file,
         code!.replace(/\s+/g, " "),
       ]),
     );
-    const wrong = [...inBlocks, ...inText].flatMap(([place, command]) =>
-      mistakes(command!).map((each) => `${place}: ${each}`),
+    const wrong = [...inBlocks, ...inText].flatMap(([location, command]) =>
+      mistakes(command!).map((each) => `${location}: ${each}`),
     );
     expect(wrong).toEqual([]);
   });
@@ -90,8 +90,8 @@ describe("Markdown parsing", () => {
       '- a\n  ```sh not-run="no GPU" new-machine\n  ls\n  ```\n\n<!-- setup\nrun_web\n-->\n',
     );
     expect(found.map((block) => ({ ...block, marks: Object.fromEntries(block.marks) }))).toEqual([
-      { place: "a.md:2", language: "sh", marks: { "not-run": "no GPU", "new-machine": "" }, text: "ls\n" },
-      { place: "a.md:6", language: "setup", marks: {}, text: "run_web\n" },
+      { location: "a.md:2", language: "sh", marks: { "not-run": "no GPU", "new-machine": "" }, text: "ls\n" },
+      { location: "a.md:6", language: "setup", marks: {}, text: "run_web\n" },
     ]);
   });
 

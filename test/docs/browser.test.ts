@@ -6,7 +6,7 @@ import { cachedTool } from "#scripts/tools.ts";
 import { accessibilityViolations, type Browser, launchBrowser, type Page } from "../support/browser.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 
 const chromium = cachedTool("chromium");
 const phone = { width: 360, height: 740 };
@@ -16,9 +16,9 @@ describe.skipIf(cannotRun(noTool("chromium")))("the documentation in a browser",
   let browser: Browser;
   let server: Bun.Server<undefined>;
   beforeAll(async () => {
-    const folder = testFolder();
-    await writeWebAssets(folder, await buildDocs());
-    const serve = openWebAssets(folder);
+    const directory = testDirectory();
+    await writeWebAssets(directory, await buildDocs());
+    const serve = openWebAssets(directory);
     server = Bun.serve({
       hostname: "127.0.0.1",
       port: 0,

@@ -3,14 +3,14 @@
 #
 #   bash machine.sh FOLDER [NAME=PROGRAM]...
 set -e
-folder=$1
+directory=$1
 shift
-mkdir -p "$folder"/{bin,home,tmp,srv,var/lib,var/log}
+mkdir -p "$directory"/{bin,home,tmp,srv,var/lib,var/log}
 for program in "$@"; do
-  touch "$folder/bin/${program%%=*}"
-  mount -n --bind "${program#*=}" "$folder/bin/${program%%=*}"
+  touch "$directory/bin/${program%%=*}"
+  mount -n --bind "${program#*=}" "$directory/bin/${program%%=*}"
 done
-mount -n --rbind "$folder" /mnt
+mount -n --rbind "$directory" /mnt
 for path in /tmp /srv /var/lib /var/log; do mount -n --bind "/mnt$path" "$path"; done
 mount -n -t tmpfs run /run
 for path in /etc /usr/local; do

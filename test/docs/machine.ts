@@ -23,7 +23,7 @@ export interface ShellResult {
 const commandMsMax = 120_000;
 
 export class Machine {
-  readonly #folder = mkdtempSync(join(tmpdir(), "kubun-machine-"));
+  readonly #directory = mkdtempSync(join(tmpdir(), "kubun-machine-"));
   readonly #shell: Bun.Subprocess<"pipe", "pipe", "pipe">;
   readonly #answers: AsyncIterator<Uint8Array, undefined>;
   #commands = 0;
@@ -36,7 +36,7 @@ export class Machine {
     const namespaces = ["--mount", "--net", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc"];
     const script = [
       join(import.meta.dir, "machine.sh"),
-      this.#folder,
+      this.#directory,
       ...Object.entries(programs).map((pair) => pair.join("=")),
     ];
     this.#shell = Bun.spawn(["unshare", ...namespaces, "bash", ...script], {
@@ -85,7 +85,7 @@ export class Machine {
     } finally {
       await this.#shell.stdin.end();
       await this.#shell.exited;
-      rmSync(this.#folder, { recursive: true, force: true, maxRetries: 10 });
+      rmSync(this.#directory, { recursive: true, force: true, maxRetries: 10 });
     }
   }
 
@@ -111,6 +111,6 @@ export class Machine {
   }
 
   #path(name: string): string {
-    return join(this.#folder, name);
+    return join(this.#directory, name);
   }
 }

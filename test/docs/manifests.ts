@@ -2,7 +2,7 @@
 import type { CodeBlock } from "#scripts/docs/blocks.ts";
 
 export interface Manifest {
-  readonly place: string;
+  readonly location: string;
   readonly object: object;
   /** A fragment lacks required fields, so only its field names and types can be checked. */
   readonly isPart: boolean;
@@ -13,7 +13,7 @@ const configurationGroups = /^(audit|[\w.-]+\.config)\.k8s\.io\//;
 
 /** `versions` maps each kind to its `apiVersion`. */
 export function manifestsOf(
-  { place, language, marks, text }: CodeBlock,
+  { location, language, marks, text }: CodeBlock,
   versions: ReadonlyMap<string, string>,
 ): readonly Manifest[] {
   // A block that is not run has kinds of another product.
@@ -23,11 +23,11 @@ export function manifestsOf(
   if (kind !== undefined) {
     const nested = path.reduceRight<object>(nest, documents[0]!) as { readonly metadata?: object };
     const object = { apiVersion: versions.get(kind), kind, ...nested, metadata: { name: "part", ...nested.metadata } };
-    return [{ place, object, isPart: true }];
+    return [{ location, object, isPart: true }];
   }
   return documents
     .filter(({ apiVersion }) => apiVersion !== undefined && !configurationGroups.test(apiVersion))
-    .map((object) => ({ place, object, isPart: false }));
+    .map((object) => ({ location, object, isPart: false }));
 }
 
 /** `containers[]` is a list with one item. */

@@ -19,7 +19,7 @@ export async function runPageCommands(blocks: readonly CodeBlock[], options: Mac
       const file = block.marks.get("file");
       if (file) await machine.writeFile(file, block.text);
       if (isRunnableBlock(block))
-        for (const step of shellCommandsOf(block)) await followStep(machine, step, block.place);
+        for (const step of shellCommandsOf(block)) await followStep(machine, step, block.location);
     }
     await expectNoFalseAlarm(machine, part);
   }
@@ -33,7 +33,7 @@ async function expectNoFalseAlarm(machine: Machine, blocks: readonly CodeBlock[]
     const alarms = node?.agent ? problems.filter(({ code }) => !intended.includes(code)) : [];
     return alarms.length === 0 || Promise.reject(new Error(JSON.stringify(alarms, undefined, 2)));
   };
-  await eventually(`no problem after ${blocks.at(-1)!.place}`, check, timeoutMs, 1_000);
+  await eventually(`no problem after ${blocks.at(-1)!.location}`, check, timeoutMs, 1_000);
 }
 
 /** Splits the blocks at each `new-machine` mark. */
@@ -54,15 +54,19 @@ async function startCluster(machine: Machine, blocks: readonly CodeBlock[]): Pro
   await followStep(machine, { prompt: "", command: "agent up", output: "" }, "the first start");
 }
 
-async function followStep(machine: Machine, { command, output: shown }: DocShellCommand, place: string): Promise<void> {
+async function followStep(
+  machine: Machine,
+  { command, output: shown }: DocShellCommand,
+  location: string,
+): Promise<void> {
   const attempt = async () => {
     const outcome = await (startsNode(command) ? machine.startNode(command) : machine.run(command));
     if (isAsShown(shown, outcome)) return true;
     const expected = shown.trim() === "" ? "" : `\n── the page shows:\n${shown}`;
-    throw new Error(`${place}: ${command}\n── exit code ${outcome.code}, output:\n${outcome.output}${expected}`);
+    throw new Error(`${location}: ${command}\n── exit code ${outcome.code}, output:\n${outcome.output}${expected}`);
   };
   // The cluster converges shortly after a change, and a reader would rerun the command.
-  await (onlyLooks(command, shown) ? eventually(`${place}: ${command}`, attempt, timeoutMs, 200) : attempt());
+  await (onlyLooks(command, shown) ? eventually(`${location}: ${command}`, attempt, timeoutMs, 200) : attempt());
 }
 
 const timeoutMs = Number(process.env.KUBUN_DOCS_PATIENCE_MS ?? 90_000);

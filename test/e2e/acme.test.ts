@@ -11,7 +11,7 @@ import { builtGoModule } from "#scripts/go-programs.ts";
 import { cachedTool, debianArchitecture } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { agentPath, Cluster, run, skipReason } from "./harness.ts";
 
 const pebble = builtGoModule("pebble");
@@ -22,13 +22,13 @@ const patienceMs = 120_000;
 
 describe.skipIf(cannotRun(skipReason, !(pebble && knot) && "Pebble or Knot could not be fetched"))("ACME", () => {
   const stack = new AsyncDisposableStack();
-  let folder: string;
+  let directory: string;
   let cluster: Cluster;
   let root: string;
 
   const write = (name: string, text: string): string => {
-    writeFileSync(join(folder, name), text);
-    return join(folder, name);
+    writeFileSync(join(directory, name), text);
+    return join(directory, name);
   };
   const start = (command: string[], env: Readonly<Record<string, string>>): void => {
     const child = Bun.spawn(command, { env, stdout: "ignore", stderr: "ignore" });
@@ -36,7 +36,7 @@ describe.skipIf(cannotRun(skipReason, !(pebble && knot) && "Pebble or Knot could
   };
 
   beforeAll(async () => {
-    folder = testFolder();
+    directory = testDirectory();
     const common = { commonName: "pebble", nowMs: Date.now(), validDays: 1 };
     const authority = await createCa({ ...common, commonName: "test" });
     const pair = await issueCertificate(authority, { ...common, ipAddresses: [address], usages: ["server"] });
@@ -67,8 +67,8 @@ describe.skipIf(cannotRun(skipReason, !(pebble && knot) && "Pebble or Knot could
       return `  - domain: ${name}\n    file: ${file}\n    acl: update`;
     });
     const settings = [
-      `server:\n  listen: ${address}@${dnsPort}\n  rundir: ${folder}`,
-      `database:\n  storage: ${folder}`,
+      `server:\n  listen: ${address}@${dnsPort}\n  rundir: ${directory}`,
+      `database:\n  storage: ${directory}`,
       `key:\n  - id: kubun\n    algorithm: hmac-sha256\n    secret: ${secret}`,
       "acl:\n  - id: update\n    key: kubun\n    action: update",
       "zone:",
@@ -88,8 +88,8 @@ describe.skipIf(cannotRun(skipReason, !(pebble && knot) && "Pebble or Knot could
       managementListenAddress: `${address}:${port + 1}`,
       httpPort,
       tlsPort: 443,
-      certificate: join(folder, "tls.crt"),
-      privateKey: join(folder, "tls.key"),
+      certificate: join(directory, "tls.crt"),
+      privateKey: join(directory, "tls.key"),
       profiles: { default: { description: "short", validityPeriod: 6 * 86_400 } },
       ...more,
     };

@@ -6,16 +6,16 @@ import { gatewayAddress, NetworkSegment } from "#lab/chaos/segment.ts";
 import { cachedTool } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { Cluster, skipReason } from "./harness.ts";
 
 const waitMs = 180_000;
 const alertmanager = `http://${gatewayAddress}:9093`;
 
 function startAlertmanager(): AsyncDisposable {
-  const folder = testFolder();
-  writeFileSync(join(folder, "config.yml"), "{ route: { receiver: none }, receivers: [{ name: none }] }");
-  const flags = [`--config.file=${folder}/config.yml`, `--storage.path=${folder}`, "--cluster.listen-address="];
+  const directory = testDirectory();
+  writeFileSync(join(directory, "config.yml"), "{ route: { receiver: none }, receivers: [{ name: none }] }");
+  const flags = [`--config.file=${directory}/config.yml`, `--storage.path=${directory}`, "--cluster.listen-address="];
   const program = cachedTool("alertmanager")!;
   // Debian's build reads its templates from /usr/share.
   const script = 'mount --bind "${0%/bin/*}/share" /usr/share && exec "$0" "$@"';

@@ -51,14 +51,14 @@ describe.skipIf(cannotRun(skipReason))("API-only mode", () => {
   });
 
   test("the envtest binaries work with its certificates and flags", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "kubun-envtest-"));
+    const directory = mkdtempSync(join(tmpdir(), "kubun-envtest-"));
     using stack = new DisposableStack();
-    stack.defer(() => rmSync(folder, { recursive: true }));
-    const assets = (await run([agentPath, "envtest", join(folder, "bin")])).stdout.trim();
-    const kubeconfig = await writeCredentials(folder);
-    const start = async (program: string, health: string, flags: Readonly<Record<string, string>>) => {
+    stack.defer(() => rmSync(directory, { recursive: true }));
+    const assets = (await run([agentPath, "envtest", join(directory, "bin")])).stdout.trim();
+    const kubeconfig = await writeCredentials(directory);
+    const start = async (binary: string, health: string, flags: Readonly<Record<string, string>>) => {
       const child = Bun.spawn([
-        join(assets, program),
+        join(assets, binary),
         ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`),
       ]);
       stack.defer(() => child.kill());
@@ -77,11 +77,11 @@ describe.skipIf(cannotRun(skipReason))("API-only mode", () => {
       "etcd-servers": "http://127.0.0.1:12379",
       "authorization-mode": "RBAC",
       "disable-admission-plugins": "ServiceAccount",
-      "cert-dir": folder,
-      "client-ca-file": join(folder, "ca.crt"),
+      "cert-dir": directory,
+      "client-ca-file": join(directory, "ca.crt"),
       "service-cluster-ip-range": "10.0.0.0/24",
       "service-account-issuer": server,
-      "service-account-signing-key-file": join(folder, "sa.key"),
+      "service-account-signing-key-file": join(directory, "sa.key"),
     });
     await expectApiAlone(kubeconfig);
     const own = await run([
@@ -101,7 +101,7 @@ describe.skipIf(cannotRun(skipReason))("API-only mode", () => {
 const server = "https://127.0.0.1:16443";
 
 /** Returns the path of an administrator's kubeconfig. */
-async function writeCredentials(folder: string): Promise<string> {
+async function writeCredentials(directory: string): Promise<string> {
   const validity = { nowMs: Date.now(), validDays: 1 };
   const ca = await createCa({ commonName: "envtest", ...validity });
   const serving = await issueCertificate(ca, {
@@ -123,6 +123,6 @@ async function writeCredentials(folder: string): Promise<string> {
     "sa.key": generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey.export({ type: "pkcs8", format: "pem" }),
     kubeconfig: formatKubeconfig({ server, ca: ca.certificate, client, user: "admin", context: "envtest", others: [] }),
   };
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
-  return join(folder, "kubeconfig");
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
+  return join(directory, "kubeconfig");
 }

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { type IssuerServer, startIssuer } from "../integration/apiserver/issuer-server.ts";
 import { startReviewWebhook } from "../integration/apiserver/review-webhook.ts";
 import { eventually } from "../support/eventually.ts";
@@ -10,10 +10,10 @@ import { newKeyAndCsr } from "../support/certificate-request.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
 
-const folder = testFolder();
+const directory = testDirectory();
 const files = {
-  authentication: join(folder, "authentication.yaml"),
-  authorization: join(folder, "authorization.yaml"),
+  authentication: join(directory, "authentication.yaml"),
+  authorization: join(directory, "authorization.yaml"),
 };
 
 /** JSON is YAML. */
@@ -64,7 +64,7 @@ describe.skipIf(cannotRun(skipReason))("users and permissions by configuration",
 
   test("a deny-all webhook locks out no administrator, and can be removed by editing its file", async () => {
     using webhook = await startReviewWebhook(() => ({ allowed: false, denied: true, reason: "never" }));
-    const kubeconfig = join(folder, "webhook.yaml");
+    const kubeconfig = join(directory, "webhook.yaml");
     const { url, trust } = webhook.server;
     const clusters = [{ name: "hook", cluster: { server: url, "certificate-authority-data": trust.caBundle } }];
     const contexts = [{ name: "hook", context: { cluster: "hook" } }];
@@ -107,7 +107,7 @@ describe.skipIf(cannotRun(skipReason))("users and permissions by configuration",
     const signer = "kube-apiserver-client-kubelet";
     const made = await newKeyAndCsr({ name: "machine", subject: names as never, signer });
     const request = { apiVersion: "certificates.k8s.io/v1", kind: "CertificateSigningRequest", ...made.request };
-    const file = join(folder, "request.json");
+    const file = join(directory, "request.json");
     writeFileSync(file, JSON.stringify(request));
     const created = await withToken("abcdef.0123456789abcdef", "create", "--validate=false", "-f", file);
     expect(created.stderr).toBe("");

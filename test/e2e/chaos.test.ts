@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { ChaosReport } from "#lab/chaos/index.ts";
 import { noLongRun } from "../support/long-run.ts";
 import { agentPath, skipReason, run } from "./harness.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 import { firstSeed } from "../support/seed.ts";
 
@@ -36,8 +36,8 @@ async function chaosRun(faults: readonly string[], flags: readonly string[]): Pr
 
 describe.skipIf(cannotRun(skipReason))("chaos", () => {
   const soakTest = test.skipIf(cannotRun(noLongRun));
-  const folder = testFolder();
-  const history = join(folder, "run.history");
+  const directory = testDirectory();
+  const history = join(directory, "run.history");
 
   test(`three agents for ${seconds} s, seed ${seed}: no invariant is violated`, async () => {
     const report = await chaosRun(shortFaults, ["--for", `${seconds}s`, "--seed", `${seed}`, "--history", history]);

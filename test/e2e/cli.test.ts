@@ -6,12 +6,12 @@ import { join, resolve } from "node:path";
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { buildAgentImage, busyboxImage, importBusybox, selfImage } from "./images.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 
 describe.skipIf(cannotRun(skipReason))("agent", () => {
   let cluster: Cluster;
-  const scratch = testFolder();
+  const scratch = testDirectory();
 
   beforeAll(async () => {
     cluster = new Cluster();
@@ -108,7 +108,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
     }
 
     test("without root: says that the embedded runtime needs root, and leaves nothing behind", async () => {
-      const directory = join(testFolder(), "data");
+      const directory = join(testDirectory(), "data");
       const user = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "--"];
       await run(["chmod", "0777", join(directory, "..")]);
       const namespace = ["unshare", "--net", "sh", "-c", 'ip link set lo up; exec "$@"', "sh"];
@@ -121,7 +121,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
 
   test("the binary needs no file of the repository", async () => {
     const repository = resolve(import.meta.dir, "../..");
-    const copy = join(testFolder(), "agent");
+    const copy = join(testDirectory(), "agent");
     copyFileSync(agentPath, copy);
     const hide = ["unshare", "--mount", "sh", "-c", `mount -t tmpfs none "$0" && cd / && exec "$@"`, repository];
     const wrap = ([, ...command]: readonly string[]): readonly string[] => [...hide, copy, ...command];
@@ -326,24 +326,24 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
     });
 
     test("accepts directories and -R, and continues after an error", async () => {
-      const folder = join(scratch, "manifests");
-      mkdirSync(join(folder, "inner"), { recursive: true });
-      writeFileSync(join(folder, "1.yaml"), configMap("folder-1", "x"));
-      writeFileSync(join(folder, "2.yaml"), "apiVersion: v1\nkind: Nonsense\nmetadata: {name: x}\n");
-      writeFileSync(join(folder, "3.json"), '{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"folder-3"}}');
-      writeFileSync(join(folder, "inner", "4.yaml"), configMap("folder-4", "x"));
-      const { code, stderr, stdout } = await cli(["apply", "-R", "-f", folder]);
+      const directory = join(scratch, "manifests");
+      mkdirSync(join(directory, "inner"), { recursive: true });
+      writeFileSync(join(directory, "1.yaml"), configMap("folder-1", "x"));
+      writeFileSync(join(directory, "2.yaml"), "apiVersion: v1\nkind: Nonsense\nmetadata: {name: x}\n");
+      writeFileSync(join(directory, "3.json"), '{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"folder-3"}}');
+      writeFileSync(join(directory, "inner", "4.yaml"), configMap("folder-4", "x"));
+      const { code, stderr, stdout } = await cli(["apply", "-R", "-f", directory]);
       expect({ code, stdout }).toEqual({
         code: 1,
         stdout: "configmap/folder-1 created\nconfigmap/folder-3 created\nconfigmap/folder-4 created\n",
       });
       expect(stderr).toContain('no matches for kind "Nonsense"');
-      rmSync(join(folder, "2.yaml"));
-      expect(await must(["delete", "-R", "-f", folder])).toBe(
+      rmSync(join(directory, "2.yaml"));
+      expect(await must(["delete", "-R", "-f", directory])).toBe(
         [1, 3, 4].map((n) => `configmap "folder-${n}" deleted from default namespace\n`).join(""),
       );
-      expect(await refused(["delete", "-f", join(folder, "1.yaml")])).toContain("NotFound");
-      expect(await must(["delete", "-f", join(folder, "1.yaml"), "--ignore-not-found"])).toBe("");
+      expect(await refused(["delete", "-f", join(directory, "1.yaml")])).toContain("NotFound");
+      expect(await must(["delete", "-f", join(directory, "1.yaml"), "--ignore-not-found"])).toBe("");
     });
 
     test("delete waits until the object is gone, or says that it still exists", async () => {

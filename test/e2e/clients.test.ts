@@ -3,13 +3,13 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { builtGoProgram } from "#scripts/go-programs.ts";
+import { builtGoBinary } from "#scripts/go-programs.ts";
 import { installedPythonPackages } from "#scripts/python-packages.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 import { importBusybox } from "./images.ts";
 import { cannotRun } from "../support/skip.ts";
 
-const clientGo = skipReason ? undefined : builtGoProgram("client-go");
+const clientGo = skipReason ? undefined : builtGoBinary("client-go");
 const node = Bun.which("node");
 const python = skipReason ? undefined : installedPythonPackages("clients");
 
@@ -34,13 +34,13 @@ describe.skipIf(cannotRun(skipReason))("clients", () => {
 });
 
 describe.skipIf(cannotRun(skipReason, !python && "the clients in Python are not installed"))("python", () => {
-  const folder = join(import.meta.dir, "../clients");
+  const directory = join(import.meta.dir, "../clients");
 
   beforeAll(async () => {
     cluster = new Cluster();
     await cluster.start();
     await importBusybox(cluster);
-    await cluster.must(["apply", "-f", join(folder, "target.yaml")]);
+    await cluster.must(["apply", "-f", join(directory, "target.yaml")]);
     await cluster.must(["wait", "pod/target", "--for=condition=Ready", "--timeout=50s"]);
   });
 
@@ -52,7 +52,7 @@ describe.skipIf(cannotRun(skipReason, !python && "the clients in Python are not 
     "the %s library works against the cluster",
     async (library) => {
       const env = { PYTHONPATH: python!, PYTHONPYCACHEPREFIX: join(python!, "compiled") };
-      await judge(["python3", join(folder, "python", `with_${library}.py`)], env);
+      await judge(["python3", join(directory, "python", `with_${library}.py`)], env);
     },
   );
 });

@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 
@@ -28,7 +28,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   function project(name: string) {
-    const cwd = join(testFolder(), name);
+    const cwd = join(testDirectory(), name);
     mkdirSync(cwd);
     const attempt = (...words: string[]) =>
       run([agentPath, "compose", ...words], { cwd, env: { KUBECONFIG: cluster.kubeconfig } });
@@ -49,7 +49,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
       write({ services: { web: web(text, { "x-kubun": { host: "site.localhost" } }) } });
     version("one");
     expect((await must("up", "--wait")).stderr).toContain("web is at https://site.localhost/");
-    const authority = join(testFolder(), "ca.crt");
+    const authority = join(testDirectory(), "ca.crt");
     writeFileSync(authority, (await cluster.cli(["certs", "ingress-ca"])).stdout);
     const curl = ["curl", "-sS", "--noproxy", "*", "--cacert", authority, "--resolve", "site.localhost:443:127.0.0.1"];
     const get = async () =>

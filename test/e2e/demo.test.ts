@@ -4,20 +4,20 @@ import { readdirSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { run } from "#scripts/run.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { skipReason } from "./harness.ts";
 
 /** Without capabilities, root can do no more than an ordinary user, but can still read this repository. */
 const unprivileged = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"];
 
 async function demo(prefix: readonly string[], ...flags: readonly string[]) {
-  const folder = testFolder();
+  const directory = testDirectory();
   const command = [...prefix, process.execPath, "scripts/demo.ts", "--no-build", ...flags];
-  const { code, stdout, stderr } = await run(command, { env: { TMPDIR: folder } });
+  const { code, stdout, stderr } = await run(command, { env: { TMPDIR: directory } });
   expect({ code, output: code === 0 ? "" : stdout + stderr }).toEqual({ code: 0, output: "" });
   return {
     stdout,
-    leftovers: () => [...readdirSync(folder), ...Object.keys(networkInterfaces()).filter((name) => name !== "lo")],
+    leftovers: () => [...readdirSync(directory), ...Object.keys(networkInterfaces()).filter((name) => name !== "lo")],
   };
 }
 

@@ -7,14 +7,14 @@ import { cachedTool } from "#scripts/tools.ts";
 import { type Browser, launchBrowser, type Page } from "../support/browser.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { skipReason } from "./harness.ts";
 import { processes } from "./node-facts.ts";
 
 const waitMs = 300_000;
 
 describe.skipIf(cannotRun(skipReason, noTool("chromium")))("npm run dev", () => {
-  const cwd = testFolder();
+  const cwd = testDirectory();
   const log = join(cwd, "dev.log");
   let dev: Bun.Subprocess;
   let browser: Browser;

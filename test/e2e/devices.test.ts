@@ -2,13 +2,13 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { builtGoProgram } from "#scripts/go-programs.ts";
+import { builtGoBinary } from "#scripts/go-programs.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 
-const driver = skipReason ? undefined : builtGoProgram("device-driver");
+const driver = skipReason ? undefined : builtGoBinary("device-driver");
 
 const objects = `
 apiVersion: resource.k8s.io/v1

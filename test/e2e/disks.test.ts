@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Problem } from "#api/problems/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { agentPath, skipReason } from "./harness.ts";
 import { busyboxImage, busyboxTar } from "./images.ts";
 import { noSystemd, SystemdMachine } from "./systemd-machine.ts";
@@ -18,10 +18,10 @@ const [stopAndCopy = "", mountCopy = "", installCopy = "", acceptDisk = ""] = Ar
 
 describe.skipIf(cannotRun(skipReason, noSystemd))("disk changes", () => {
   const machine = new SystemdMachine();
-  const folder = testFolder();
+  const directory = testDirectory();
   const sh = (script: string) => machine.must("sh", "-ec", script);
   const until = <T>(what: string, check: () => Promise<T | undefined>) => eventually(what, check, 60_000, 1_000);
-  const backUp = () => sh(`agent backup create --to ${folder}/backups --password-file ${folder}/key`);
+  const backUp = () => sh(`agent backup create --to ${directory}/backups --password-file ${directory}/key`);
   const inPod = (pod: string, script: string) =>
     until(`${pod} runs`, () => sh(`agent exec ${pod} -- sh -ec '${script}'`));
   const problems = async () => {
@@ -37,8 +37,8 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("disk changes", () => {
   }
 
   async function apply(object: object): Promise<void> {
-    writeFileSync(join(folder, "object.json"), JSON.stringify({ apiVersion: "v1", ...object }));
-    await until("the object is accepted", () => sh(`agent apply -f ${folder}/object.json`));
+    writeFileSync(join(directory, "object.json"), JSON.stringify({ apiVersion: "v1", ...object }));
+    await until("the object is accepted", () => sh(`agent apply -f ${directory}/object.json`));
   }
 
   function createPod(name: string, volume: object): Promise<void> {
@@ -49,14 +49,14 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("disk changes", () => {
 
   let usb: string;
   beforeAll(async () => {
-    writeFileSync(join(folder, "key"), "correct horse");
-    writeFileSync(join(folder, "busybox.tar"), await busyboxTar());
+    writeFileSync(join(directory, "key"), "correct horse");
+    writeFileSync(join(directory, "busybox.tar"), await busyboxTar());
     await machine.boot();
     await machine.mountAtBoot(await machine.addDisk(), "/mnt/ssd");
     usb = await machine.addDisk(64);
     await sh(`mount --mkdir ${usb} /mnt/usb
       ${agentPath} install --no-check --node-name m1 --bind 127.0.0.1 --disable ingress
-      agent image import ${folder}/busybox.tar --name ${busyboxImage}
+      agent image import ${directory}/busybox.tar --name ${busyboxImage}
       agent volume include /mnt/usb/files`);
     const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "10Mi" } } };
     await apply({ kind: "PersistentVolumeClaim", metadata: { name: "db" }, spec });

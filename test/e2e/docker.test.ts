@@ -6,7 +6,7 @@ import { type DockerDaemon, startDocker } from "../support/docker.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 
 const why = skipReason ?? (Bun.which("dockerd") ? undefined : "no dockerd (apt could not install docker.io)");
@@ -14,7 +14,7 @@ const why = skipReason ?? (Bun.which("dockerd") ? undefined : "no dockerd (apt c
 const image = "kubun.local/busybox:docker";
 
 describe.skipIf(cannotRun(why))("docker", () => {
-  const folder = testFolder();
+  const directory = testDirectory();
   let daemon: DockerDaemon;
   let cluster: Cluster;
 
@@ -22,8 +22,8 @@ describe.skipIf(cannotRun(why))("docker", () => {
     daemon = await startDocker();
     const { host } = daemon;
     process.env.DOCKER_HOST = host;
-    writeFileSync(join(folder, "busybox.tar"), await busyboxTar());
-    const imported = await run(["docker", "-H", host, "import", join(folder, "busybox.tar"), image]);
+    writeFileSync(join(directory, "busybox.tar"), await busyboxTar());
+    const imported = await run(["docker", "-H", host, "import", join(directory, "busybox.tar"), image]);
     if (imported.code !== 0) throw new Error(imported.stderr);
     cluster = new Cluster(["--runtime", "docker"]);
     await cluster.start();

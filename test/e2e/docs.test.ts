@@ -56,7 +56,7 @@ describe.skipIf(cannotRun(skipReason))("the documentation", () => {
       machines.run(async () => {
         const follow = (text: string) =>
           runPageCommands(
-            [{ place: "page.md:1", language: "console", marks: new Map([["new-machine", ""]]), text }],
+            [{ location: "page.md:1", language: "console", marks: new Map([["new-machine", ""]]), text }],
             options,
           );
         await follow("$ name=m1\n$ echo $name\nm1");
@@ -86,9 +86,9 @@ describe.skipIf(cannotRun(skipReason))("the documentation", () => {
     const versions = new Map(rows.map((row) => [row.at(-1)!, row.at(-3)!]));
     const manifests = pages.flatMap(({ blocks }) => blocks.flatMap((block) => manifestsOf(block, versions)));
     // Each file is named after its block, and kubectl puts that name into its errors.
-    for (const [index, { place, object, isPart }] of manifests.entries())
+    for (const [index, { location, object, isPart }] of manifests.entries())
       await machine.writeFile(
-        `${isPart ? "parts" : "whole"}/${place.replace(/\W/g, "-")}-${index}.json`,
+        `${isPart ? "parts" : "whole"}/${location.replace(/\W/g, "-")}-${index}.json`,
         JSON.stringify(object),
       );
     await machine.writeFile(
@@ -96,8 +96,8 @@ describe.skipIf(cannotRun(skipReason))("the documentation", () => {
       JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "a" }, spec: { volume: [] } }),
     );
     await machine.run("kubectl create namespace team");
-    const dryRun = (folder: string) =>
-      machine.run(`kubectl create --dry-run=server --validate=strict -f ${folder} >/dev/null`);
+    const dryRun = (directory: string) =>
+      machine.run(`kubectl create --dry-run=server --validate=strict -f ${directory} >/dev/null`);
     expect(await dryRun("whole")).toMatchObject({ code: 0 });
     const refused = (await dryRun("parts")).output
       .split("\n")

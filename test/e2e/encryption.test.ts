@@ -7,7 +7,7 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
 import { directoriesContaining } from "../support/folders-with.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
 import * as node from "./node-facts.ts";
@@ -19,7 +19,7 @@ const secretText = "c2VjcmV0LXRleHQtb2YtdGhpcy10ZXN0";
 const openText = "b3Blbi10ZXh0LW9mLXRoaXMtdGVzdCEh";
 
 describe.skipIf(cannotRun(skipReason))("encryption at rest", () => {
-  const folder = testFolder();
+  const directory = testDirectory();
   const first = new Cluster([...flags, "--node-name", "m1"]);
   const local = ["--data-dir", first.dataDirectory];
   beforeAll(() => first.start());
@@ -54,7 +54,7 @@ describe.skipIf(cannotRun(skipReason))("encryption at rest", () => {
     expect(imported).toMatchObject({ code: 0 });
     expect(await dataOf(restored)).toEqual({ text: secretText });
     expect(readFileSync(file).includes(readFileSync(keys, "utf8").trim().split("\n").at(-1)!)).toBe(false);
-    expect(directoriesContaining(folder, secretText)).toEqual([]);
+    expect(directoriesContaining(directory, secretText)).toEqual([]);
   });
 
   test("a server that joins can read it, also with the keys that come later", async () => {

@@ -5,12 +5,12 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
-import { builtGoProgram } from "#scripts/go-programs.ts";
+import { builtGoBinary } from "#scripts/go-programs.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
 
-const checker = builtGoProgram("etcd-robustness");
+const checker = builtGoBinary("etcd-robustness");
 const waitMs = 300_000;
 /** How long the traffic runs under each fault, and between faults. */
 const phaseMs = 3_000;

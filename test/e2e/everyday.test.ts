@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { probeHttpsHost } from "#features/ingress/cli/https.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 
 describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
-  const scratch = testFolder();
+  const scratch = testDirectory();
   const kubeconfig = join(scratch, "written.kubeconfig");
   let cluster: Cluster;
   let deployed: string;

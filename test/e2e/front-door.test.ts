@@ -11,7 +11,7 @@ import { nginxPrefix } from "#features/ingress/api/routing/index.ts";
 import { basicAuthHeader, sendRawRequest } from "../integration/ingress/raw-http.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { buildAgentImage } from "./images.ts";
 import { processes } from "./node-facts.ts";
@@ -22,9 +22,9 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
   let cluster: Cluster;
 
   beforeAll(async () => {
-    const program = join(testFolder(), "agent");
-    copyFileSync(agentPath, program);
-    cluster = new Cluster([], { program });
+    const binary = join(testDirectory(), "agent");
+    copyFileSync(agentPath, binary);
+    cluster = new Cluster([], { binary });
     await cluster.start();
     await buildAgentImage(cluster);
     await cluster.must(["apply", "-f", "examples/web.yaml"]);
@@ -245,7 +245,7 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
   test(
     "no request fails during an upgrade",
     async () => {
-      const release = testFolder();
+      const release = testDirectory();
       const name = `agent-linux-${architecture}`;
       copyFileSync(agentPath, join(release, name));
       appendFileSync(join(release, name), "next");

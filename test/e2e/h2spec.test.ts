@@ -8,9 +8,9 @@ import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 import { buildAgentImage } from "./images.ts";
 
-const folder = builtGoModule("h2spec");
+const directory = builtGoModule("h2spec");
 
-describe.skipIf(cannotRun(skipReason, !folder && "h2spec could not be built"))("h2spec", () => {
+describe.skipIf(cannotRun(skipReason, !directory && "h2spec could not be built"))("h2spec", () => {
   let cluster: Cluster;
 
   beforeAll(async () => {
@@ -30,7 +30,7 @@ describe.skipIf(cannotRun(skipReason, !folder && "h2spec could not be built"))("
     ["the API server", "6443", "/version"],
   ])("passes all cases at %s", async (_, port, path) => {
     const flags = ["--tls", "--insecure", "--strict", "--timeout", "10", "--port", port, "--path", path];
-    const { stdout } = await run([join(folder!, "h2spec"), ...flags]);
+    const { stdout } = await run([join(directory!, "h2spec"), ...flags]);
     const summary = stdout.slice(stdout.search(/^(Failures|Finished)/m));
     expect(summary).toMatch(/^Finished.*\n(\d+) tests, \1 passed, 0 skipped, 0 failed/);
   });

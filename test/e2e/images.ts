@@ -43,13 +43,13 @@ export const importBun = (cluster: Cluster): Promise<void> =>
   });
 
 async function importImage(cluster: Cluster, name: string, write: (archive: string) => Promise<void>): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "kubun-image-"));
+  const directory = mkdtempSync(join(tmpdir(), "kubun-image-"));
   try {
-    const archive = join(folder, "image.tar");
+    const archive = join(directory, "image.tar");
     await write(archive);
     await must([agentPath, "image", "import", archive, "--name", name, "--data-dir", cluster.dataDirectory]);
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
@@ -57,8 +57,8 @@ async function importImage(cluster: Cluster, name: string, write: (archive: stri
 export async function busyboxTar(files: Readonly<Record<string, string>> = {}): Promise<Uint8Array<ArrayBuffer>> {
   const busybox = cachedTool("busybox");
   if (!busybox) throw new Error("busybox-static could not be fetched");
-  const folder = mkdtempSync(join(tmpdir(), "kubun-busybox-"));
-  const root = join(folder, "root");
+  const directory = mkdtempSync(join(tmpdir(), "kubun-busybox-"));
+  const root = join(directory, "root");
   try {
     for (const name of ["bin", "etc", "tmp", "root", "home"]) mkdirSync(join(root, name), { recursive: true });
     chmodSync(join(root, "tmp"), 0o1777);
@@ -71,11 +71,11 @@ export async function busyboxTar(files: Readonly<Record<string, string>> = {}): 
     );
     writeFileSync(join(root, "etc/group"), "root:x:0:\nnogroup:x:65534:\n");
     for (const [path, text] of Object.entries(files)) await Bun.write(join(root, path), text);
-    const archive = join(folder, "root.tar");
+    const archive = join(directory, "root.tar");
     await must(["tar", "-C", root, "-cf", archive, "."]);
     return new Uint8Array(await Bun.file(archive).arrayBuffer());
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 

@@ -5,7 +5,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect, type PeerCertificate } from "node:tls";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
@@ -48,7 +48,7 @@ describe.skipIf(cannotRun(skipReason))("Ingress", () => {
   let accessLog: string;
 
   beforeAll(async () => {
-    accessLog = join(testFolder(), "access.log");
+    accessLog = join(testDirectory(), "access.log");
     cluster = new Cluster(["--access-log-path", accessLog]);
     await cluster.start();
     await buildAgentImage(cluster);
@@ -117,20 +117,20 @@ describe.skipIf(cannotRun(skipReason))("Ingress", () => {
     await cluster.must(["create", "ingress", "safe", "--rule=safe.test/*=web:80,tls=safe-tls"]);
     await eventually("a redirect", async () => (await get("safe.test", "/a?b")).status === 308);
     expect((await get("safe.test", "/a?b")).location).toBe("https://safe.test/a?b");
-    const folder = testFolder();
+    const directory = testDirectory();
     const nowMs = Date.now();
     const authority = await createCa({ commonName: "test", nowMs, validDays: 2 });
     for (const commonName of ["first", "second"]) {
       const dnsNames = ["safe.test"];
       const pair = await issueCertificate(authority, { commonName, dnsNames, usages: ["server"], nowMs, validDays: 1 });
-      const cert = join(folder, "tls.crt");
-      const key = join(folder, "tls.key");
+      const cert = join(directory, "tls.crt");
+      const key = join(directory, "tls.key");
       writeFileSync(cert, pair.certificate);
       writeFileSync(key, pair.key);
       const secret = ["create", "secret", "tls", "safe-tls", `--cert=${cert}`, `--key=${key}`];
       const yaml = await cluster.must([...secret, "--dry-run=client", "-o", "yaml"]);
-      writeFileSync(join(folder, "secret.yaml"), yaml);
-      await cluster.must(["apply", "-f", join(folder, "secret.yaml")]);
+      writeFileSync(join(directory, "secret.yaml"), yaml);
+      await cluster.must(["apply", "-f", join(directory, "secret.yaml")]);
       await eventually(`the ${commonName} certificate`, async () => {
         return (await certificateFor("safe.test")).subject.CN === commonName;
       });

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { architecture } from "#app/index.ts";
 import { sha256OfFile } from "#cluster/upgrade/binaries.ts";
 import { eventually } from "../support/eventually.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 import { agentPath, Cluster, skipReason } from "./harness.ts";
 import { busyboxImage, busyboxTar } from "./images.ts";
@@ -15,11 +15,11 @@ const timeoutMs = 400_000;
 
 describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
   const machine = new SystemdMachine();
-  const folder = testFolder();
+  const directory = testDirectory();
   // The test machine's clock and disk can be in any state.
   /** The test release is unsigned. */
   const installed = { code: 0, stderr: expect.stringMatching(/^No signature was verified.*\nThis is kubun .*\n$/) };
-  const install = (...flags: string[]) => machine.run("sh", join(folder, "install.sh"), "--no-check", ...flags);
+  const install = (...flags: string[]) => machine.run("sh", join(directory, "install.sh"), "--no-check", ...flags);
   const agent = (...words: string[]) => machine.must("agent", ...words);
   const mainPid = () => machine.must("systemctl", "show", "--property=MainPID", "--value", "kubun");
   /** Returns the containers' PIDs. */
@@ -29,15 +29,15 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
   beforeAll(async () => {
     await machine.boot();
     const name = `agent-linux-${architecture}`;
-    copyFileSync("scripts/install.sh", join(folder, "install.sh"));
-    symlinkSync(agentPath, join(folder, name));
-    writeFileSync(join(folder, "SHA256SUMS"), `${await sha256OfFile(agentPath)}  ${name}\n`);
+    copyFileSync("scripts/install.sh", join(directory, "install.sh"));
+    symlinkSync(agentPath, join(directory, name));
+    writeFileSync(join(directory, "SHA256SUMS"), `${await sha256OfFile(agentPath)}  ${name}\n`);
   });
   afterAll(() => machine[Symbol.asyncDispose](), timeoutMs);
 
   test("an unsuitable machine is rejected with the reason, and nothing is installed", async () => {
     using _taken = Bun.listen({ hostname: "127.0.0.1", port: 6443, socket: { data() {} } });
-    const { code, stdout } = await machine.run("sh", join(folder, "install.sh"), "--bind", "127.0.0.1");
+    const { code, stdout } = await machine.run("sh", join(directory, "install.sh"), "--bind", "127.0.0.1");
     expect({ code, stdout }).toEqual({ code: 1, stdout: expect.stringMatching(/FAILED .*6443/) });
     expect(await machine.must("ls", "/usr/local/bin")).toBe("");
   });
@@ -58,10 +58,10 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
   test(
     "pods survive a stop, a restart, a crash and an upgrade",
     async () => {
-      writeFileSync(join(folder, "busybox.tar"), await busyboxTar());
-      writeFileSync(join(folder, "pod.json"), JSON.stringify(pod));
-      await agent("image", "import", join(folder, "busybox.tar"), "--name", busyboxImage);
-      await eventually("the pod is accepted", () => agent("apply", "-f", join(folder, "pod.json")));
+      writeFileSync(join(directory, "busybox.tar"), await busyboxTar());
+      writeFileSync(join(directory, "pod.json"), JSON.stringify(pod));
+      await agent("image", "import", join(directory, "busybox.tar"), "--name", busyboxImage);
+      await eventually("the pod is accepted", () => agent("apply", "-f", join(directory, "pod.json")));
       await agent("wait", "--for=condition=Ready", "pod/sleeper", "--timeout=2m");
       const before = await sleepers();
       expect(before).toHaveLength(1);
@@ -75,7 +75,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
       await eventually("the node runs again", () => agent("exec", "sleeper", "--", "true"), 120_000, 250);
 
       const pid = await mainPid();
-      const next = join(folder, "next");
+      const next = join(directory, "next");
       copyFileSync(agentPath, next);
       appendFileSync(next, "next");
       await eventually("the node is ready", () => agent("upgrade", next, "--dry-run"), 120_000, 250);
@@ -126,8 +126,8 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
     async () => {
       await agent("uninstall", "--yes");
       expect(await sleepers()).toEqual([]);
-      const places = ["/etc/kubun", "/etc/systemd/system", "/usr/local/bin", "/var/lib/kubun"];
-      const { stdout } = await machine.run("find", ...places, "-name", "*kubun*", "-o", "-name", "agent*");
+      const locations = ["/etc/kubun", "/etc/systemd/system", "/usr/local/bin", "/var/lib/kubun"];
+      const { stdout } = await machine.run("find", ...locations, "-name", "*kubun*", "-o", "-name", "agent*");
       expect(stdout).toBe("");
     },
     timeoutMs,
@@ -141,11 +141,11 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
       expect(await install(...flags)).toMatchObject(installed);
       await agent("create", "namespace", "kept");
       // This systemctl kills the installation after it has saved the settings, and before it restarts the service.
-      writeFileSync(join(folder, "systemctl"), '#!/bin/sh\n[ "$1" != daemon-reload ] || kill -9 $PPID\n', {
+      writeFileSync(join(directory, "systemctl"), '#!/bin/sh\n[ "$1" != daemon-reload ] || kill -9 $PPID\n', {
         mode: 0o755,
       });
       const change = ["install", "--no-check", "--tls-san", "api.example"];
-      await machine.run("env", `PATH=${folder}:/usr/local/bin`, "agent", ...change);
+      await machine.run("env", `PATH=${directory}:/usr/local/bin`, "agent", ...change);
       expect(await machine.must("cat", "/etc/kubun/config.yaml")).toContain("api.example");
       await agent(...change);
       expect(await agent("kubeconfig")).toContain("api.example");
@@ -175,10 +175,10 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
     "another node joins; an invalid token is explained, and the valid token is not stored",
     async () => {
       const simulated = ["--runtime", "simulated", "--disable", "proxy,dns"];
-      await using founder = new Cluster(["--node-name", "n1", ...simulated], { bind: "127.0.0.2" });
-      await founder.start();
-      const token = (await founder.cli(["token", "create"])).stdout.trim();
-      const file = join(folder, "token");
+      await using firstMember = new Cluster(["--node-name", "n1", ...simulated], { bind: "127.0.0.2" });
+      await firstMember.start();
+      const token = (await firstMember.cli(["token", "create"])).stdout.trim();
+      const file = join(directory, "token");
       const flags = ["--join", "127.0.0.2", "--token-file", file, "--bind", "127.0.0.1", ...simulated];
 
       writeFileSync(file, `${token.slice(0, -8)}AAAAAAAA`);
@@ -200,7 +200,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
       // The same command is a no-op on a member, and rejoins a node that has left.
       expect((await install(...flags, "--node-name", "n2")).stdout).toContain("installed already");
       await agent("leave", "--yes");
-      writeFileSync(file, (await founder.cli(["token", "create"])).stdout.trim());
+      writeFileSync(file, (await firstMember.cli(["token", "create"])).stdout.trim());
       expect(await install(...flags, "--node-name", "n2")).toMatchObject(installed);
       expect(await agent("member", "list")).toMatch(/n1 .*\nn2 /);
     },

@@ -160,11 +160,11 @@ describe.skipIf(cannotRun(skipReason, noIpv6)).each([...clusters])("$name", ({ f
       for (const family of ipFamilies) {
         using rules = new NftSocket(family);
         expect(rules.tables()).toEqual([]);
-        const places = [
+        const locations = [
           ...route.addresses(family).map(({ address }) => address),
           ...route.routes(family).map(({ destination }) => destination),
         ];
-        expect(places.filter((place) => /^(10\.4|fd00:)/.test(place))).toEqual([]);
+        expect(locations.filter((location) => /^(10\.4|fd00:)/.test(location))).toEqual([]);
       }
     });
   });

@@ -246,12 +246,12 @@ describe.skipIf(cannotRun(skipReason))("a joining node", () => {
   afterAll(() => cluster[Symbol.asyncDispose]());
 
   const refused = async (n: number, secret: string, more: readonly string[] = []) => {
-    const stranger = node(n, more);
-    const flags = ["--bind", `127.0.0.${n}`, "--data-dir", stranger.dataDirectory, ...stranger.flags];
+    const outsider = node(n, more);
+    const flags = ["--bind", `127.0.0.${n}`, "--data-dir", outsider.dataDirectory, ...outsider.flags];
     const { code, stderr } = await run([agentPath, "join", "127.0.0.1", "--token-file", "-", ...flags], {
       stdin: secret,
     });
-    expect([code, existsSync(join(stranger.dataDirectory, "node.json"))]).toEqual([1, false]);
+    expect([code, existsSync(join(outsider.dataDirectory, "node.json"))]).toEqual([1, false]);
     return stderr;
   };
 

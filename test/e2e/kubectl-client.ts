@@ -20,10 +20,10 @@ const newestMinor = kubernetesRelease.minor;
 /** Finds kubectl in KUBUN_KUBECTL and on the PATH, plus any `kubectl.1.<minor>` in the same directory. */
 export async function findKubectls(): Promise<{ readonly found: readonly KubectlVersion[]; readonly absent: string }> {
   const onPath = Bun.which("kubectl");
-  const folder = onPath ? dirname(realpathSync(onPath)) : undefined;
+  const directory = onPath ? dirname(realpathSync(onPath)) : undefined;
   const candidates = [kubectlPath, onPath ? realpathSync(onPath) : undefined];
   for (let minor = oldestMinor; minor <= newestMinor; minor++) {
-    if (folder) candidates.push(join(folder, `kubectl.1.${minor}`));
+    if (directory) candidates.push(join(directory, `kubectl.1.${minor}`));
   }
   const byMinor = new Map<number, KubectlVersion>();
   for (const path of candidates) {
@@ -78,15 +78,15 @@ interface RunOptions {
 export class Kubectl {
   readonly version: KubectlVersion;
   readonly namespace: string;
-  readonly folder: string;
+  readonly directory: string;
   readonly #home = mkdtempSync(join(tmpdir(), "kubun-kubectl-"));
   readonly #kubeconfig = join(this.#home, "kubeconfig");
 
   constructor(cluster: Cluster, version: KubectlVersion) {
     this.version = version;
     this.namespace = `k${version.minor}`;
-    this.folder = join(this.#home, "files");
-    mkdirSync(this.folder);
+    this.directory = join(this.#home, "files");
+    mkdirSync(this.directory);
     writeFileSync(this.#kubeconfig, readFileSync(cluster.kubeconfig), { mode: 0o600 });
   }
 
@@ -139,7 +139,7 @@ export class Kubectl {
   }
 
   file(name: string, text: string, mode = 0o644): string {
-    const path = join(this.folder, name);
+    const path = join(this.directory, name);
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, text, { mode });
     return path;

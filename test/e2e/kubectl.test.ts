@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, kubectlPath, skipReason, request, run } from "./harness.ts";
 import { buildAgentImage, busyboxImage, importBusybox, selfImage } from "./images.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 
 describe.skipIf(cannotRun(skipReason))("kubectl", () => {
   let cluster: Cluster;
-  const scratch = testFolder();
+  const scratch = testDirectory();
 
   beforeAll(async () => {
     cluster = new Cluster();

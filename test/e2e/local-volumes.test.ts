@@ -83,7 +83,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
       300,
     );
   const pathOf = ({ node, directory }: Listed) => join(nodes[node]!.dataDirectory, "kubelet/volumes", directory);
-  const foldersOn = (node: string) => readdirSync(join(nodes[node]!.dataDirectory, "kubelet/volumes"));
+  const directoriesOn = (node: string) => readdirSync(join(nodes[node]!.dataDirectory, "kubelet/volumes"));
   const journalOf = (volume: Listed) =>
     readFileSync(join(pathOf(volume), "journal"), "utf8")
       .trim()
@@ -173,30 +173,30 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     expect(readdirSync(pathOf(empty))).toEqual(["journal"]);
 
     renameSync(aside, pathOf(old));
-    const place = `m2/${old.directory}`;
+    const location = `m2/${old.directory}`;
     expect(await problem("VolumeUnknown")).toMatchObject({
-      parameters: { directory: place, claim: "default/data-db-0" },
+      parameters: { directory: location, claim: "default/data-db-0" },
     });
-    expect(await server.cli(["volume", "restore", "data-db-0", "--directory", place])).toMatchObject({
+    expect(await server.cli(["volume", "restore", "data-db-0", "--directory", location])).toMatchObject({
       code: 1,
       stderr: expect.stringContaining("--yes"),
     });
-    expect(await agent("volume", "restore", "data-db-0", "--directory", place, "--yes")).toContain(
+    expect(await agent("volume", "restore", "data-db-0", "--directory", location, "--yes")).toContain(
       `kept in m2/${empty.directory}`,
     );
     expect(readdirSync(pathOf(await writesOn("m2")))).toContain("mark");
 
-    expect((await server.cli(["volume", "delete", place, "--yes"])).stderr).toContain("belongs to the volume");
+    expect((await server.cli(["volume", "delete", location, "--yes"])).stderr).toContain("belongs to the volume");
     expect((await server.cli(["volume", "delete", `m2/${empty.directory}`])).code).toBe(1);
     await agent("volume", "delete", `m2/${empty.directory}`, "--yes");
-    expect(foldersOn("m2").toSorted()).toEqual([`.${old.directory}.label`, old.directory]);
+    expect(directoriesOn("m2").toSorted()).toEqual([`.${old.directory}.label`, old.directory]);
   });
 
   test("move with every write that their pod has made", async () => {
     const before = journalOf(await writesOn("m2")).length;
     expect(await agent("volume", "move", "data-db-0", "--to", "m3")).toContain("moved to m3");
     expect(readdirSync(pathOf(await writesOn("m3", before)))).toContain("mark");
-    expect([await podField(".spec.nodeName"), foldersOn("m2")]).toEqual(["m3", []]);
+    expect([await podField(".spec.nodeName"), directoriesOn("m2")]).toEqual(["m3", []]);
   });
 
   test("cannot be fetched by another worker", async () => {
@@ -239,7 +239,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     expect((await moving).code).toBe(1);
     await server.must(["delete", "pdb", "db"]);
     await writesOn("m3");
-    expect([await podField(".metadata.uid"), foldersOn("m2")]).toEqual([uid, []]);
+    expect([await podField(".metadata.uid"), directoriesOn("m2")]).toEqual([uid, []]);
   });
 
   test.each([

@@ -3,20 +3,20 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { chmodSync, copyFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { finishReleaseFolder } from "#scripts/release/folder.ts";
+import { finishReleaseDirectory } from "#scripts/release/folder.ts";
 import { mustRun } from "#scripts/run.ts";
 import { architecture } from "#app/index.ts";
 import { formatPublicKey } from "#cli/arguments/release-signature.ts";
 import { writeRunc } from "../support/docker.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { agentPath, skipReason, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
 
 describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not installed"))("agent local", () => {
-  const folder = testFolder();
-  const home = testFolder();
+  const directory = testDirectory();
+  const home = testDirectory();
   const socket = join(home, "docker.sock");
   const env = { HOME: home, KUBECONFIG: "", DOCKER_HOST: `unix://${socket}`, PATH: `${home}:${process.env.PATH}` };
   let daemon: Bun.Subprocess;
@@ -29,11 +29,16 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
 
   /** scripts/with-docker.sh cannot restart the daemon with the same data. */
   async function startDocker(): Promise<void> {
-    const places = ["data-root", "exec-root", "pidfile"].map((flag) => `--${flag}=${join(folder, flag)}`);
-    const flags = [`--host=${env.DOCKER_HOST}`, "--group=65534", "--exec-opt=native.cgroupdriver=cgroupfs", ...places];
+    const locations = ["data-root", "exec-root", "pidfile"].map((flag) => `--${flag}=${join(directory, flag)}`);
+    const flags = [
+      `--host=${env.DOCKER_HOST}`,
+      "--group=65534",
+      "--exec-opt=native.cgroupdriver=cgroupfs",
+      ...locations,
+    ];
     daemon = Bun.spawn(["dockerd", ...flags], {
       stdio: ["ignore", "ignore", "ignore"],
-      env: { PATH: `${folder}:${process.env.PATH}` },
+      env: { PATH: `${directory}:${process.env.PATH}` },
     });
     await eventually("Docker", () => must("docker version"));
   }
@@ -60,7 +65,7 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
       join(home, "shop/compose.yaml"),
       JSON.stringify({ services: { web: { ...web, "x-kubun": { host: "shop.localhost" } } } }),
     );
-    await writeRunc(folder);
+    await writeRunc(directory);
     await startDocker();
   });
 
@@ -110,11 +115,11 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
   });
 
   test("the GitHub Action verifies a release, and gives the later steps a cluster", async () => {
-    const release = testFolder();
-    const runner = testFolder();
+    const release = testDirectory();
+    const runner = testDirectory();
     const { privateKey } = generateKeyPairSync("ed25519");
     copyFileSync(agentPath, join(release, `agent-linux-${architecture}`));
-    await finishReleaseFolder(release, privateKey);
+    await finishReleaseDirectory(release, privateKey);
     const files = Object.fromEntries(["PATH", "ENV", "OUTPUT"].map((name) => [`GITHUB_${name}`, join(runner, name)]));
     const inputs = { INPUT_RELEASE: release, INPUT_SHA256: "", INPUT_NODES: "1", INPUT_FLAGS: "--api-port 7443" };
     const job = {
@@ -134,7 +139,7 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
   });
 
   test("the demo uses Docker where it has no privileges, also with an image as on a Mac", async () => {
-    const temporary = testFolder();
+    const temporary = testDirectory();
     // The earlier clusters' image has glibc. Add a shell for the Dockerfile.
     const [own] = (await must("docker images --format '{{.Repository}}:{{.Tag}}' kubun.local/node")).split("\n");
     await must(`printf 'FROM ${own}\\nCOPY --from=busybox:1 /bin/ /usr/bin/' | docker build --tag base -`);

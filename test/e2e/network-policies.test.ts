@@ -38,7 +38,7 @@ describe.skipIf(cannotRun(skipReason))("NetworkPolicies", () => {
     await create(
       podOf("web", { labels: web, script: "httpd -p 9090 -h /etc; exec httpd -f -p 8080 -h /etc", ports }),
       podOf("friend", { labels: friend, script: "sleep 1000000", nodeName: "m2" }),
-      podOf("stranger", { script: "sleep 1000000" }),
+      podOf("outsider", { script: "sleep 1000000" }),
     );
     await cluster.must(["wait", "pod", "--all", "--for=condition=Ready", "--timeout=60s"]);
     await cluster.must(["expose", "pod", "web", "--port=80", "--target-port=http"]);
@@ -79,14 +79,14 @@ describe.skipIf(cannotRun(skipReason))("NetworkPolicies", () => {
     eventually(`${pod} no longer reaches ${address}`, async () => !(await reaches(pod, address)));
 
   test("deny by default, then allow by label and named port, including through a Service", async () => {
-    await opens("stranger", `${webIp}:8080`);
+    await opens("outsider", `${webIp}:8080`);
     await apply("default-deny", { podSelector: {}, policyTypes: ["Ingress"] });
-    await closes("stranger", `${webIp}:8080`);
+    await closes("outsider", `${webIp}:8080`);
     await apply("friends", friendsOnly);
     await opens("friend", `${webIp}:8080`);
     await opens("friend", "web");
     expect(await reaches("friend", `${webIp}:9090`)).toBe(false);
-    expect(await reaches("stranger", "web")).toBe(false);
+    expect(await reaches("outsider", "web")).toBe(false);
   });
 
   test("nodes reach pods of other nodes, and outside clients do not reach them through a node", async () => {
@@ -142,18 +142,18 @@ describe.skipIf(cannotRun(skipReason))("NetworkPolicies", () => {
     process.kill(Number(kubelet), "SIGKILL");
     expect(ownTables()).not.toEqual([]);
     await opens("friend", `${webIp}:8080`);
-    expect(await reaches("stranger", `${webIp}:8080`)).toBe(false);
+    expect(await reaches("outsider", `${webIp}:8080`)).toBe(false);
     await apply("friends", { podSelector: { matchLabels: web }, ingress: [{ ports: [{ port: "http" }] }] });
-    await opens("stranger", `${webIp}:8080`);
+    await opens("outsider", `${webIp}:8080`);
     await apply("friends", friendsOnly);
-    await closes("stranger", `${webIp}:8080`);
+    await closes("outsider", `${webIp}:8080`);
   });
 
   test("rules that other software removed are restored, and are deleted with the last policy", async () => {
     for (const name of ownTables()) nft.commit(new NftBatch().deleteTable(name));
-    await closes("stranger", `${webIp}:8080`);
+    await closes("outsider", `${webIp}:8080`);
     await cluster.must(["delete", "networkpolicy", "--all"]);
-    await opens("stranger", `${webIp}:8080`);
+    await opens("outsider", `${webIp}:8080`);
     expect(ownTables()).toEqual([]);
   });
 

@@ -110,10 +110,10 @@ describe.skipIf(cannotRun(skipReason))("node agents", () => {
   });
 
   test("find nothing after agent reset, which keeps the files of the volumes", async () => {
-    const folder = join(cluster.dataDirectory, "kubelet/volumes", await field("pvc/data", ".spec.volumeName"));
+    const directory = join(cluster.dataDirectory, "kubelet/volumes", await field("pvc/data", ".spec.volumeName"));
     await cluster.crash();
     expect(await cluster.cli(["reset", "--yes", "--data-dir", cluster.dataDirectory])).toMatchObject({ code: 0 });
     expect(readdirSync(usualPods)).toEqual([]);
-    expect(readFileSync(join(folder, "text"), "utf8")).toBe("restored\n");
+    expect(readFileSync(join(directory, "text"), "utf8")).toBe("restored\n");
   });
 });

@@ -159,8 +159,10 @@ function runDirectory({ dataDirectory }: Cluster): string | undefined {
 
 function cgroupNames(): readonly string[] {
   const roots = ["/sys/fs/cgroup", ...readdirSync("/sys/fs/cgroup").map((name) => join("/sys/fs/cgroup", name))];
-  const folders = roots.flatMap((root) => ["", "besteffort", "burstable"].map((qos) => join(root, "kubepods", qos)));
-  return folders.filter((path) => existsSync(path)).flatMap((path) => readdirSync(path));
+  const directories = roots.flatMap((root) =>
+    ["", "besteffort", "burstable"].map((qos) => join(root, "kubepods", qos)),
+  );
+  return directories.filter((path) => existsSync(path)).flatMap((path) => readdirSync(path));
 }
 
 /** Returns the UIDs of all pods mentioned in Events, including deleted pods. */

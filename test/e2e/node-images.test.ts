@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
 
@@ -18,7 +18,7 @@ describe.skipIf(cannotRun(skipReason))("a server with a worker", () => {
     await server.start();
     const { stdout: token } = await server.cli(["token", "create", "--role", "worker"]);
     await worker.join(segment.machines[0]!.address, token.trim());
-    const tar = join(testFolder(), "root.tar");
+    const tar = join(testDirectory(), "root.tar");
     await Bun.write(tar, await busyboxTar());
     const importOn = (node: Cluster, name: string, word: string) =>
       node.cli(["image", "import", tar, name, "-c", `CMD ["echo", "${word}"]`, "--data-dir", node.dataDirectory]);
@@ -47,7 +47,7 @@ describe.skipIf(cannotRun(skipReason))("a server with a worker", () => {
     await importOn(server, "unused:1", "unused");
     const listed = /library\/unused:1 .* m1,m2\n/;
     await eventually("a second copy", async () => listed.test((await on(server, "image", "list")).stdout));
-    const file = join(testFolder(), "images.tar");
+    const file = join(testDirectory(), "images.tar");
     const save = ["image", "save", "unused:1", "web:1"];
     expect(await on(worker, ...save, "-o", file)).toMatchObject({ code: 0, stderr: "" });
     expect((await on(worker, ...save, "-o", file)).stderr).toContain("pass --force");

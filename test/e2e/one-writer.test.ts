@@ -12,7 +12,7 @@ import { destroyEmbeddedRuntime } from "#node/runtime/io.ts";
 import { driverName, startFakeAttacher, TestCsiDriver } from "../support/csi-driver.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { Cluster, skipReason } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 
@@ -77,7 +77,7 @@ function objectsOf({ kind, name, spec, accessMode = "ReadWriteOnce", fsType, has
 }
 
 describe.skipIf(cannotRun(skipReason)).each([false, true])("a driver with attachRequired: %p", (attachRequired) => {
-  const disks = testFolder();
+  const disks = testDirectory();
   const stack = new AsyncDisposableStack();
   const drivers = [new TestCsiDriver(), new TestCsiDriver()] as const;
   let segment: NetworkSegment;

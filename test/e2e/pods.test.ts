@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
@@ -30,7 +30,7 @@ describe.skipIf(cannotRun(skipReason))("pods on a node", () => {
     );
 
   beforeAll(async () => {
-    manifests = testFolder();
+    manifests = testDirectory();
     cluster = new Cluster(["--node-name", "n1", "--pod-manifest-path", manifests]);
     await cluster.start();
     await importBusybox(cluster);

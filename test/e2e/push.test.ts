@@ -6,7 +6,7 @@ import { mustRun } from "#scripts/run.ts";
 import { type DockerDaemon, startDocker } from "../support/docker.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
 
@@ -14,13 +14,13 @@ const missing = ["dockerd", "skopeo"].find((program) => !Bun.which(program));
 const host = "127.0.0.1:6443";
 
 describe.skipIf(cannotRun(skipReason, missing && `${missing} is not installed`))("the registry of a server", () => {
-  const folder = testFolder();
-  const laptop = join(folder, "laptop.yaml");
-  const env: Record<string, string> = { KUBECONFIG: laptop, DOCKER_CONFIG: join(folder, "docker") };
+  const directory = testDirectory();
+  const laptop = join(directory, "laptop.yaml");
+  const env: Record<string, string> = { KUBECONFIG: laptop, DOCKER_CONFIG: join(directory, "docker") };
   let daemon: DockerDaemon;
   let cluster: Cluster;
 
-  const shell = (line: string) => mustRun(["sh", "-ec", line], { env, cwd: folder });
+  const shell = (line: string) => mustRun(["sh", "-ec", line], { env, cwd: directory });
   const outputOf = async (name: string, image: string) => {
     await cluster.must(["run", name, "--image", image, "--restart=Never", "--", "cat", "/version"]);
     await cluster.must(["wait", `pod/${name}`, "--for=jsonpath={.status.phase}=Succeeded", "--timeout=60s"]);
@@ -36,12 +36,12 @@ describe.skipIf(cannotRun(skipReason, missing && `${missing} is not installed`))
         "skopeo",
         "copy",
         "--dest-tls-verify=false",
-        `--dest-cert-dir=${testFolder()}`,
+        `--dest-cert-dir=${testDirectory()}`,
         `--dest-creds=token:${token}`,
         from,
         `docker://${host}/${name}`,
       ],
-      { cwd: folder },
+      { cwd: directory },
     );
 
   beforeAll(async () => {
@@ -53,7 +53,7 @@ describe.skipIf(cannotRun(skipReason, missing && `${missing} is not installed`))
     env["DOCKER_HOST"] = daemon.host;
     // An identical file would be recognized as the local node's kubeconfig.
     writeFileSync(laptop, `${readFileSync(cluster.kubeconfig, "utf8")}\n# of a laptop\n`);
-    writeFileSync(join(folder, "base.tar"), await busyboxTar({ version: "one" }));
+    writeFileSync(join(directory, "base.tar"), await busyboxTar({ version: "one" }));
     await shell("docker import base.tar base:1; docker save base:1 > saved.tar");
   });
 
@@ -104,16 +104,16 @@ describe.skipIf(cannotRun(skipReason, missing && `${missing} is not installed`))
   });
 
   test("agent image load sends only what the cluster lacks", async () => {
-    const load = () => run([agentPath, "image", "load", join(folder, "saved.tar")], { env });
+    const load = () => run([agentPath, "image", "load", join(directory, "saved.tar")], { env });
     expect(await load()).toMatchObject({ code: 0, stdout: expect.stringContaining("base:1") });
     expect((await load()).stderr).toStartWith("0.0 kB were sent");
     expect(await outputOf("loaded", "base:1")).toBe("one");
   });
 
   test("agent compose builds with Docker, and a new build replaces the pod", async () => {
-    mkdirSync(join(folder, "built"));
-    writeFileSync(join(folder, "built/Dockerfile"), 'FROM base:1\nCOPY version /\nCMD ["sleep", "3600"]\n');
-    writeFileSync(join(folder, "built/compose.yaml"), "services: { app: { build: ., init: true } }");
+    mkdirSync(join(directory, "built"));
+    writeFileSync(join(directory, "built/Dockerfile"), 'FROM base:1\nCOPY version /\nCMD ["sleep", "3600"]\n');
+    writeFileSync(join(directory, "built/compose.yaml"), "services: { app: { build: ., init: true } }");
     for (const version of ["two", "three"]) {
       const line = `cd built; echo ${version} > version; ${agentPath} compose up -d --build; ${agentPath} compose exec -T app cat /version`;
       expect(await shell(line)).toBe(`${version}\n`);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { StatusReport } from "#features/health/cli/status.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { agentPath, run, skipReason } from "./harness.ts";
 import {
   podsSeenBy,
@@ -19,7 +19,7 @@ import {
 import { noSystemd, type SystemdMachine } from "./systemd-machine.ts";
 
 describe.skipIf(cannotRun(skipReason, noSystemd))("a shutdown", () => {
-  const notes = testFolder();
+  const notes = testDirectory();
   let cluster: SystemdCluster;
   let m1: SystemdMachine, m2: SystemdMachine, m3: SystemdMachine;
   let original: readonly (string | undefined)[];

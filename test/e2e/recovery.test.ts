@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 import { get, ThreeMachines } from "./three-machines.ts";
 
@@ -36,7 +36,7 @@ const token = async (of: Cluster, ...flags: string[]): Promise<string> =>
 const workerToken = (of: Cluster): Promise<string> => token(of, "--role", "worker");
 
 async function save(of: Cluster): Promise<string> {
-  const file = join(testFolder(), "cluster.db");
+  const file = join(testDirectory(), "cluster.db");
   await local(of, "snapshot", "save", file);
   return file;
 }
@@ -349,21 +349,21 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
     await expect(worker.join("127.0.0.1", "rubbish")).rejects.toThrow("is not a join token");
     expect(readdirSync(worker.dataDirectory).filter((name) => name !== "pki")).toEqual(["kubelet"]);
     await worker.join("127.0.0.1", secret);
-    const formerFolders = () =>
+    const formerDirectories = () =>
       readdirSync(worker.dataDirectory)
         .filter((name) => /^(former|rejoin)/.test(name))
         .sort();
 
     await worker.stop();
     await worker.join("127.0.0.1", "a token that is of no use any more");
-    expect(formerFolders()).toEqual([]);
+    expect(formerDirectories()).toEqual([]);
 
     await worker.stop();
     await server.cli(["member", "remove", "n2"]);
     await expect(worker.join("127.0.0.1", await token(server, "--ttl", "1ms"))).rejects.toThrow(
       "the token has expired",
     );
-    expect(formerFolders()).toEqual([]);
+    expect(formerDirectories()).toEqual([]);
     // Its Node still exists, and the token is a worker token.
     await worker.join("127.0.0.1", secret);
     await runOn(server, "n2", "after-removal");
@@ -372,7 +372,10 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
     await worker.agent!.exited;
     await worker.join("127.0.0.1", await token(server));
     await runOn(server, "n2", "after-leaving");
-    expect([await roles(server), formerFolders()]).toEqual([{ n1: "leader", n2: "learner" }, ["former-1", "former-2"]]);
+    expect([await roles(server), formerDirectories()]).toEqual([
+      { n1: "leader", n2: "learner" },
+      ["former-1", "former-2"],
+    ]);
     expectVolumes(server, worker);
   });
 });

@@ -7,14 +7,14 @@ import { registryPassword, type Registry, startRegistry, registryUser } from "..
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 
 const why = skipReason ?? (cachedTool("registry") ? undefined : "docker-registry could not be fetched");
 
 describe.skipIf(cannotRun(why))("registry", () => {
-  const folder = testFolder();
-  const registries = join(folder, "registries.yaml");
+  const directory = testDirectory();
+  const registries = join(directory, "registries.yaml");
   const mirror = `
 mirrors: { example.com: { endpoint: ["127.0.0.1:5002"], rewrite: { "^": tools/ } } }
 configs: { "127.0.0.1:5002": { auth: { username: ${registryUser}, password: ${registryPassword} } } }`;
@@ -25,8 +25,8 @@ configs: { "127.0.0.1:5002": { auth: { username: ${registryUser}, password: ${re
   beforeAll(async () => {
     writeFileSync(registries, mirror);
     cluster = new Cluster(["--private-registry", registries, "--disable-default-registry-endpoint", "true"]);
-    open = await startRegistry({ port: 5000, folder: join(folder, "open") });
-    locked = await startRegistry({ port: 5001, folder: join(folder, "locked"), htpasswd: true });
+    open = await startRegistry({ port: 5000, directory: join(directory, "open") });
+    locked = await startRegistry({ port: 5001, directory: join(directory, "locked"), htpasswd: true });
     await cluster.start();
     const tar = await busyboxTar();
     for (const registry of [open, locked]) await registry.push("tools/busybox", "1", tar);
@@ -76,7 +76,7 @@ configs: { "127.0.0.1:5002": { auth: { username: ${registryUser}, password: ${re
       const waiting = await cluster.must(["get", "pod", "mirrored", "-o", "jsonpath={..waiting.message}"]);
       return /mirror 127.0.0.1:5002: .*connection refused/.test(waiting);
     });
-    await using _back = await startRegistry({ port: 5002, folder: join(folder, "locked"), htpasswd: true });
+    await using _back = await startRegistry({ port: 5002, directory: join(directory, "locked"), htpasswd: true });
     expect(await finished("mirrored")).toBe("pulled and run\n");
   });
 
@@ -92,10 +92,10 @@ configs: { "127.0.0.1:5002": { auth: { username: ${registryUser}, password: ${re
 
   test("agent compose pull finds a new image, and only the next up replaces the pod", async () => {
     const compose = (...words: string[]) =>
-      run([agentPath, "compose", "-p", "shop", ...words], { cwd: folder, env: { KUBECONFIG: cluster.kubeconfig } });
+      run([agentPath, "compose", "-p", "shop", ...words], { cwd: directory, env: { KUBECONFIG: cluster.kubeconfig } });
     const write = (tag: string) => {
       const app = { image: `127.0.0.1:5000/shop:${tag}`, command: "sleep 3600", init: true };
-      writeFileSync(join(folder, "compose.yaml"), JSON.stringify({ services: { app } }));
+      writeFileSync(join(directory, "compose.yaml"), JSON.stringify({ services: { app } }));
     };
     const versionAfter = async (...words: string[]) => {
       expect(await compose(...words)).toMatchObject({ code: 0 });

@@ -6,7 +6,7 @@ import { scanDataDirectory } from "#app/config/data-directory/ownership.ts";
 import { bindPrivately, mountPointsBelow, unmount } from "#lib/linux/io.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 
@@ -55,7 +55,7 @@ function plant(path: string): void {
 
 /** Bind-mounts a directory from the same device, which a comparison of device numbers would not notice. */
 async function mountDisk(target: string): Promise<Disposable & { readonly file: string }> {
-  const file = join(testFolder(), "file");
+  const file = join(testDirectory(), "file");
   plant(file);
   mkdirSync(target, { recursive: true });
   bindPrivately(dirname(file), target);
@@ -129,14 +129,14 @@ describe.skipIf(cannotRun(skipReason))("agent reset", () => {
 test.skipIf(cannotRun(skipReason))(
   "agent up does not bootstrap a cluster under an unmounted /etc/fstab mount point",
   async () => {
-    const folder = testFolder();
-    writeFileSync(join(folder, "fstab"), `# disks\nUUID=1234 ${folder}/ssd ext4 defaults,nofail 0 2\n`);
-    const script = `mount --bind ${folder}/fstab /etc/fstab && exec timeout 60 "$@"`;
-    const up = [agentPath, "up", "--data-dir", `${folder}/ssd/kubun`];
+    const directory = testDirectory();
+    writeFileSync(join(directory, "fstab"), `# disks\nUUID=1234 ${directory}/ssd ext4 defaults,nofail 0 2\n`);
+    const script = `mount --bind ${directory}/fstab /etc/fstab && exec timeout 60 "$@"`;
+    const up = [agentPath, "up", "--data-dir", `${directory}/ssd/kubun`];
     expect(await run(["unshare", "--mount", "sh", "-c", script, "sh", ...up])).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining(`run "mount ${folder}/ssd"`),
+      stderr: expect.stringContaining(`run "mount ${directory}/ssd"`),
     });
-    expect(readdirSync(folder)).toEqual(["fstab"]);
+    expect(readdirSync(directory)).toEqual(["fstab"]);
   },
 );

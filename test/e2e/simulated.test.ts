@@ -3,23 +3,23 @@ import { expect, test } from "bun:test";
 import { mustRun } from "#scripts/run.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { Cluster, skipReason } from "./harness.ts";
 
 const storage = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } };
 const objectOf = (kind: string, name: string, spec: object) => ({ apiVersion: "v1", kind, metadata: { name }, spec });
 
 /** Returns objects that trigger every change that a real node makes to its host. */
-function demandsOn(folder: string): readonly object[] {
+function demandsOn(directory: string): readonly object[] {
   const onAnyNode = [{ matchExpressions: [{ key: "kubernetes.io/os", operator: "Exists" }] }];
   const prepared = {
-    "host-path": { hostPath: { path: `${folder}/prepared`, type: "DirectoryOrCreate" } },
-    disk: { local: { path: `${folder}/disk` }, nodeAffinity: { required: { nodeSelectorTerms: onAnyNode } } },
+    "host-path": { hostPath: { path: `${directory}/prepared`, type: "DirectoryOrCreate" } },
+    disk: { local: { path: `${directory}/disk` }, nodeAffinity: { required: { nodeSelectorTerms: onAnyNode } } },
   };
   const volumes = [
-    { name: "folder", hostPath: { path: `${folder}/new` } },
-    { name: "file", hostPath: { path: `${folder}/file`, type: "FileOrCreate" } },
-    { name: "existing", hostPath: { path: folder } },
+    { name: "folder", hostPath: { path: `${directory}/new` } },
+    { name: "file", hostPath: { path: `${directory}/file`, type: "FileOrCreate" } },
+    { name: "existing", hostPath: { path: directory } },
     { name: "memory", emptyDir: { medium: "Memory" } },
     { name: "nfs", nfs: { server: "127.0.0.1", path: "/" } },
     ...["local", ...Object.keys(prepared)].map((name) => ({ name, persistentVolumeClaim: { claimName: name } })),
@@ -54,20 +54,20 @@ function demandsOn(folder: string): readonly object[] {
 }
 
 test.skipIf(cannotRun(skipReason))("a simulated node changes no rule, route, setting, mount or file", async () => {
-  const folder = testFolder();
+  const directory = testDirectory();
   // Other tests use these directories too.
   const covered = "/run /var/lib /var/log";
-  await mustRun(["sh", "-ec", `for path in ${covered}; do mount -t tmpfs tmpfs $path; done; mkdir ${folder}/disk`]);
+  await mustRun(["sh", "-ec", `for path in ${covered}; do mount -t tmpfs tmpfs $path; done; mkdir ${directory}/disk`]);
   const script = `
     cat /proc/self/mountinfo; nft list ruleset; ip address; ip route show table all
     grep -rs . /proc/sys/net/ipv4/conf /proc/sys/net/ipv4/ip_forward /proc/sys/net/netfilter/*timeout*
-    find ${folder} ${covered} -printf '%p %m %g\\n'`;
+    find ${directory} ${covered} -printf '%p %m %g\\n'`;
   const machine = () => mustRun(["sh", "-c", script]);
   const before = await machine();
   {
     await using node = new Cluster(["--runtime", "simulated"]);
     await node.start();
-    const stdin = JSON.stringify({ apiVersion: "v1", kind: "List", items: demandsOn(folder) });
+    const stdin = JSON.stringify({ apiVersion: "v1", kind: "List", items: demandsOn(directory) });
     await eventually("the objects", () => node.must(["apply", "-f", "-"], { stdin }));
     await node.must(["wait", "--for=condition=Ready", "pod/app", "--timeout=2m"]);
     await node.must(["wait", "--for=jsonpath={.status.readyToUse}=true", "volumesnapshot/local", "--timeout=2m"]);

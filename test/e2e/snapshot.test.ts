@@ -9,14 +9,14 @@ import { eventually } from "../support/eventually.ts";
 import { Cluster, skipReason, run, agentPath } from "./harness.ts";
 import * as node from "./node-facts.ts";
 import { serveS3 } from "./s3-server.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 
 const flags = ["--runtime", "simulated", "--disable", "proxy,dns"];
 const configMaps = "/api/v1/namespaces/default/configmaps";
 
 describe.skipIf(cannotRun(skipReason))("agent snapshot", () => {
-  const folder = testFolder();
+  const directory = testDirectory();
   const cluster = new Cluster(flags);
   beforeAll(() => cluster.start());
   afterAll(async () => {
@@ -37,7 +37,7 @@ describe.skipIf(cannotRun(skipReason))("agent snapshot", () => {
     })();
     await eventually("some writes", async () => acknowledged > 30);
     const before = acknowledged;
-    const file = join(folder, "loaded.db");
+    const file = join(directory, "loaded.db");
     const saved = await snapshot("save", file, "-o", "json", ...local);
     const after = acknowledged;
     isDone = true;
@@ -82,7 +82,7 @@ describe.skipIf(cannotRun(skipReason))("agent snapshot", () => {
   });
 
   test("refuses existing data directories and damaged backups", async () => {
-    const file = join(folder, "good.db");
+    const file = join(directory, "good.db");
     await snapshot("save", file, ...local);
     const first = statSync(file).ino;
     expect(await snapshot("save", file, ...local)).toMatchObject({
@@ -94,18 +94,18 @@ describe.skipIf(cannotRun(skipReason))("agent snapshot", () => {
     expect(statSync(file).ino).not.toBe(first);
     const occupied = await snapshot("restore", file, ...local);
     expect([occupied.code, occupied.stderr]).toEqual([1, expect.stringContaining("is not empty")]);
-    const damaged = join(folder, "damaged.db");
+    const damaged = join(directory, "damaged.db");
     const bytes = readFileSync(file);
     bytes[5000]! ^= 1;
     writeFileSync(damaged, bytes);
-    const empty = mkdtempSync(join(folder, "empty-"));
+    const empty = mkdtempSync(join(directory, "empty-"));
     const refused = await snapshot("restore", damaged, "--data-dir", empty);
     expect([refused.code, refused.stderr, readdirSync(empty)]).toEqual([
       1,
       expect.stringContaining("it is damaged"),
       [],
     ]);
-    const absent = await snapshot("verify", join(folder, "absent.db"));
+    const absent = await snapshot("verify", join(directory, "absent.db"));
     expect([absent.code, absent.stderr]).toEqual([1, expect.stringContaining("does not exist")]);
     const s3 = await snapshot("list", "s3://bucket");
     expect([s3.code, s3.stderr]).toEqual([1, expect.stringContaining("AWS_ACCESS_KEY_ID")]);
@@ -128,7 +128,7 @@ describe.skipIf(cannotRun(skipReason))("agent snapshot", () => {
       path.split("/").at(-1),
     ]);
     expect((await remote("verify", path)).stdout).toContain("is complete");
-    const target = mkdtempSync(join(folder, "from-s3-"));
+    const target = mkdtempSync(join(directory, "from-s3-"));
     expect(await remote("restore", path, "--data-dir", target)).toMatchObject({ code: 0 });
     // The temporary copy is deleted.
     expect((await snapshot("list", "-o", "json", ...local)).stdout).toBe("[]\n");

@@ -27,8 +27,8 @@ interface Sample extends node.HostResourceCounts {
   readonly fds: number;
   readonly threads: number;
   readonly rssMb: number;
-  readonly podFolders: number;
-  readonly logFolders: number;
+  readonly podDirectories: number;
+  readonly logDirectories: number;
   readonly watchers: number;
 }
 
@@ -109,21 +109,21 @@ async function deployAndDelete(cluster: Cluster, name: string): Promise<void> {
 async function sample(cluster: Cluster): Promise<Sample> {
   const take = async (): Promise<Sample> => {
     const count = (...path: string[]) => {
-      const folder = join(cluster.dataDirectory, ...path);
-      return existsSync(folder) ? readdirSync(folder).length : 0;
+      const directory = join(cluster.dataDirectory, ...path);
+      return existsSync(directory) ? readdirSync(directory).length : 0;
     };
     return {
       ...node.traces(cluster, await node.podUidsEver(cluster)),
       ...node.agentCosts(cluster),
-      podFolders: count("kubelet", "pods"),
-      logFolders: count("kubelet", "logs"),
+      podDirectories: count("kubelet", "pods"),
+      logDirectories: count("kubelet", "logs"),
       watchers: await gauge(cluster, "apiserver_watch_cache_watchers"),
     };
   };
   return eventually("no trace of pods is left", async () => {
-    const { pauses, monitors, devices, sandboxes, cgroups, podFolders, fds } = await take();
+    const { pauses, monitors, devices, sandboxes, cgroups, podDirectories, fds } = await take();
     // The connections of aborted watches take a moment to close.
-    expect({ pauses, monitors, devices, sandboxes, cgroups: cgroups.length, podFolders }).toSatisfy((counts) =>
+    expect({ pauses, monitors, devices, sandboxes, cgroups: cgroups.length, podDirectories }).toSatisfy((counts) =>
       Object.values(counts).every((count) => count === 0),
     );
     expect(fds).toBeLessThan(fdsAtRestMax);

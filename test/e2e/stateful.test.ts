@@ -63,8 +63,8 @@ describe.skipIf(cannotRun(skipReason))("workloads other than Deployments", () =>
 
   /** Lists the claim directories on the node. */
   const entries = () => {
-    const folder = join(cluster.dataDirectory, "kubelet", "volumes");
-    return existsSync(folder) ? readdirSync(folder).map((name) => join(folder, name)) : [];
+    const directory = join(cluster.dataDirectory, "kubelet", "volumes");
+    return existsSync(directory) ? readdirSync(directory).map((name) => join(directory, name)) : [];
   };
 
   /** Each volume has a label in a dotfile next to it. */

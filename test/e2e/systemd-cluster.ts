@@ -5,7 +5,7 @@ import { isConditionTrue } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { agentPath } from "./harness.ts";
 import { busyboxImage, busyboxTar } from "./images.ts";
 import { SystemdMachine } from "./systemd-machine.ts";
@@ -16,7 +16,7 @@ export const until = <T>(what: string, probe: () => Promise<T | undefined | fals
 export class SystemdCluster implements AsyncDisposable {
   readonly machines: readonly SystemdMachine[];
   readonly #segment: NetworkSegment;
-  readonly #directory = testFolder();
+  readonly #directory = testDirectory();
 
   constructor(count: number) {
     this.#segment = new NetworkSegment(count);

@@ -1,13 +1,13 @@
 /**
  * Machines that run a real systemd in namespaces. Each has its own ext4 root, host name, machine ID and boot ID, and
- * cannot change its host's settings. Directories from `testFolder` and this repository have the same paths inside.
+ * cannot change its host's settings. Directories from `testDirectory` and this repository have the same paths inside.
  */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { SegmentMachine } from "#lab/chaos/segment.ts";
 import { runProgram } from "#lib/base/io.ts";
 import { eventually } from "../support/eventually.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { run } from "./harness.ts";
 import { processes } from "./node-facts.ts";
 
@@ -20,7 +20,7 @@ const waitMs = 300_000;
 
 export class SystemdMachine implements AsyncDisposable {
   readonly name: string;
-  readonly #directory = testFolder();
+  readonly #directory = testDirectory();
   readonly #network: SegmentMachine | undefined;
   /** The first disk is the root. The kernel detaches a loop device when its descriptor is closed. */
   readonly #disks: { readonly device: string; readonly fd: number }[] = [];

@@ -17,14 +17,14 @@ export class ThreeMachines implements AsyncDisposable {
   readonly first: Cluster;
 
   /** Every agent gets `flags`. */
-  constructor(flags: readonly string[] = [], program = agentPath) {
+  constructor(flags: readonly string[] = [], binary = agentPath) {
     this.nodes = this.machines.map(
       ({ name, inside }) =>
         new Cluster(["--node-name", name, "--log-level", "warn", ...flags], {
           bind: "0.0.0.0",
           wrap: inside,
-          program,
-          cliProgram: program,
+          binary,
+          cliBinary: binary,
         }),
     );
     this.first = this.nodes[0]!;

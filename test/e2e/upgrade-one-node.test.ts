@@ -5,13 +5,13 @@ import { join } from "node:path";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { agentPath, Cluster, run, skipReason } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 import { ask, monitors, type Process, settled } from "./node-facts.ts";
 
 describe.skipIf(cannotRun(skipReason))("an upgrade of the only node", () => {
-  const directory = testFolder();
+  const directory = testDirectory();
   const installed = join(directory, "agent");
   /** The same code, with another size and checksum. */
   const next = join(directory, "next");
@@ -23,7 +23,7 @@ describe.skipIf(cannotRun(skipReason))("an upgrade of the only node", () => {
     for (const path of [installed, next]) copyFileSync(agentPath, path);
     appendFileSync(next, "next");
     writeFileSync(config, "");
-    node = new Cluster(["--config", config], { program: installed });
+    node = new Cluster(["--config", config], { binary: installed });
     await node.start();
     await importBusybox(node);
     await node.must(["create", "secret", "generic", "kept", "--from-literal=word=hello"]);

@@ -6,7 +6,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { futureReleaseBinaryPath, futureReleases, gitSkipReason } from "#scripts/other-versions.ts";
-import { finishReleaseFolder } from "#scripts/release/folder.ts";
+import { finishReleaseDirectory } from "#scripts/release/folder.ts";
 import { kubernetesRelease } from "#api/index.ts";
 import { architecture } from "#app/index.ts";
 import { formatPublicKey } from "#cli/arguments/release-signature.ts";
@@ -15,7 +15,7 @@ import { sha256OfFile } from "#cluster/upgrade/io.ts";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 import { monitors } from "./node-facts.ts";
@@ -29,13 +29,13 @@ describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded
   let podProcesses: readonly number[];
 
   beforeAll(async () => {
-    const folder = testFolder();
+    const directory = testDirectory();
     segment = new NetworkSegment(3);
     for (const { name, inside } of segment.machines) {
-      const program = join(folder, name, "agent");
-      mkdirSync(join(folder, name));
-      copyFileSync(agentPath, program);
-      nodes.push(new Cluster(["--node-name", name], { bind: "0.0.0.0", wrap: inside, program }));
+      const binary = join(directory, name, "agent");
+      mkdirSync(join(directory, name));
+      copyFileSync(agentPath, binary);
+      nodes.push(new Cluster(["--node-name", name], { bind: "0.0.0.0", wrap: inside, binary }));
     }
     await first().start();
     const token = (await first().cli(["token", "create", "--uses", "2"])).stdout.trim();
@@ -60,7 +60,7 @@ describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded
       return status.nodes.every(({ unhealthyReason }) => !unhealthyReason);
     };
     await eventually("all nodes are healthy", isHealthy, 120_000, 250);
-    const command = [first().program, "upgrade", "--yes", "--min-healthy-time", "500ms", "--timeout", "5m", ...words];
+    const command = [first().binary, "upgrade", "--yes", "--min-healthy-time", "500ms", "--timeout", "5m", ...words];
     return run(segment.machines[0]!.inside(command), {
       env: { KUBECONFIG: first().kubeconfig },
       timeoutMs,
@@ -68,11 +68,11 @@ describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded
   }
 
   /** Returns the command's output. */
-  async function upgradeTo(program: string, minor: number, words: readonly string[] = [program]): Promise<string> {
+  async function upgradeTo(binary: string, minor: number, words: readonly string[] = [binary]): Promise<string> {
     const result = await upgrade(words);
     expect(result).toMatchObject({ code: 0, stderr: "" });
     const running = await Promise.all(nodes.map(({ agent }) => sha256OfFile(`/proc/${agent!.pid}/exe`)));
-    expect(new Set(running)).toEqual(new Set([await sha256OfFile(program)]));
+    expect(new Set(running)).toEqual(new Set([await sha256OfFile(binary)]));
     await eventually("the kubelets have the version", async () => {
       const versions = await first().must([
         "get",
@@ -106,13 +106,13 @@ describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded
   });
 
   step("to a signed release of the next minor version", async () => {
-    const folder = testFolder();
+    const directory = testDirectory();
     const { privateKey } = generateKeyPairSync("ed25519");
-    copyFileSync(futureReleaseBinaryPath(next), join(folder, `agent-linux-${architecture}`));
-    await finishReleaseFolder(folder, privateKey);
+    copyFileSync(futureReleaseBinaryPath(next), join(directory, `agent-linux-${architecture}`));
+    await finishReleaseDirectory(directory, privateKey);
     const key = formatPublicKey(privateKey);
     expect(
-      await upgradeTo(futureReleaseBinaryPath(next), next.kubernetesMinor, [folder, "--public-key", key]),
+      await upgradeTo(futureReleaseBinaryPath(next), next.kubernetesMinor, [directory, "--public-key", key]),
     ).toContain(`signed by the key ${key}`);
   });
 

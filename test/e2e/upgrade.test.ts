@@ -7,7 +7,7 @@ import type { UpgradeStatus } from "#cluster/api/index.ts";
 import { sha256OfFile } from "#cluster/upgrade/binaries.ts";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
@@ -28,20 +28,20 @@ describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
     kubeconfig: first().kubeconfig,
     url: `https://${segment.machines[at]!.address}:6443`,
   });
-  const configOf = (node: Cluster) => join(dirname(node.program), "config.yaml");
+  const configOf = (node: Cluster) => join(dirname(node.binary), "config.yaml");
 
   beforeAll(async () => {
-    const folder = testFolder();
+    const directory = testDirectory();
     segment = new NetworkSegment(4);
     for (const { name, inside } of segment.machines) {
-      const program = join(folder, name, "agent");
-      const config = join(folder, name, "config.yaml");
-      mkdirSync(dirname(program));
-      copyFileSync(agentPath, program);
+      const binary = join(directory, name, "agent");
+      const config = join(directory, name, "config.yaml");
+      mkdirSync(dirname(binary));
+      copyFileSync(agentPath, binary);
       writeFileSync(config, "");
-      nodes.push(new Cluster(["--node-name", name, "--config", config], { bind: "0.0.0.0", wrap: inside, program }));
+      nodes.push(new Cluster(["--node-name", name, "--config", config], { bind: "0.0.0.0", wrap: inside, binary }));
     }
-    release = join(folder, "release");
+    release = join(directory, "release");
     mkdirSync(release);
     // The same code with another checksum.
     const next = join(release, `agent-linux-${architecture}`);
@@ -97,8 +97,8 @@ describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
   const podProcesses = () => nodes.map((node) => [...pauses(node), ...monitors(node)].map(({ pid }) => pid));
 
   /** Checks each node's installed binary, and the binary that runs under its original PID. */
-  async function expectProgram(expected: string): Promise<void> {
-    const paths = nodes.flatMap(({ agent, program }) => [`/proc/${agent!.pid}/exe`, program]);
+  async function expectBinary(expected: string): Promise<void> {
+    const paths = nodes.flatMap(({ agent, binary }) => [`/proc/${agent!.pid}/exe`, binary]);
     expect(await Promise.all(paths.map(sha256OfFile))).toEqual(paths.map(() => expected));
   }
 
@@ -126,7 +126,7 @@ describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
       expect(stderr).toContain("The upgrade was rolled back: all nodes run their old binary");
       expect(stderr).toMatch(/m3: the new binary exited \(exit code 1\): .*unknown setting "formerSetting"/);
       expect(code).toBe(1);
-      await expectProgram(sha256.old);
+      await expectBinary(sha256.old);
       expect(podProcesses()).toEqual(before);
     },
     timeoutMs,
@@ -154,7 +154,7 @@ describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
       } finally {
         await writer.stop();
       }
-      await expectProgram(sha256.new);
+      await expectBinary(sha256.new);
       expect(podProcesses()).toEqual(before);
       const names = await first().must(["get", "configmaps", "-o", "jsonpath={.items[*].metadata.name}"]);
       expect(writer.written.length).toBeGreaterThan(10);
@@ -167,10 +167,13 @@ describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
   );
 
   test("afterwards each node keeps only its previous binary, and exposes no token", async () => {
-    for (const { program, dataDirectory, agent } of nodes) {
-      const folder = join(dataDirectory, "upgrade");
-      await eventually("the files are removed", async () => !existsSync(folder) || readdirSync(folder).length === 0);
-      expect(readdirSync(dirname(program)).sort()).toEqual(["agent", "config.yaml"]);
+    for (const { binary, dataDirectory, agent } of nodes) {
+      const directory = join(dataDirectory, "upgrade");
+      await eventually(
+        "the files are removed",
+        async () => !existsSync(directory) || readdirSync(directory).length === 0,
+      );
+      expect(readdirSync(dirname(binary)).sort()).toEqual(["agent", "config.yaml"]);
       expect(await sha256OfFile(join(dataDirectory, "agent.previous"))).toBe(sha256.old);
       expect(readFileSync(`/proc/${agent!.pid}/cmdline`, "utf8")).not.toContain("kubun1.");
     }

@@ -8,7 +8,7 @@ import { newCsr } from "../support/certificate-request.ts";
 import { eventually } from "../support/eventually.ts";
 import { openStream } from "../support/open-stream.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { Cluster, skipReason } from "./harness.ts";
 
 describe.skipIf(cannotRun(skipReason))("agent user", () => {
@@ -16,7 +16,7 @@ describe.skipIf(cannotRun(skipReason))("agent user", () => {
   const nodes = [1, 2, 3].map((n) => new Cluster(["--node-name", `n${n}`, ...flags], { bind: `127.0.0.${n}` }));
   const [n1, n2, worker] = nodes as [Cluster, Cluster, Cluster];
   afterAll(() => Promise.all(nodes.map((each) => each[Symbol.asyncDispose]())));
-  const directory = testFolder();
+  const directory = testDirectory();
   const fileOf = (name: string) => join(directory, name);
 
   async function agent(command: string, { saveAs = "output", on = n1 } = {}): Promise<string> {

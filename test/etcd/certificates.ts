@@ -10,7 +10,7 @@ export interface TestCertificates extends AsyncDisposable {
   readonly server: KeyPair;
   readonly client: KeyPair;
   /** Signed by another CA. */
-  readonly stranger: KeyPair;
+  readonly outsider: KeyPair;
   /** Valid, but for another server name. */
   readonly misnamed: KeyPair;
   /** Returns the path of one of these files, such as `ca.pem`, `server.pem` or `server.key`. */
@@ -24,14 +24,14 @@ export async function createTestCertificates(): Promise<TestCertificates> {
     createCa({ commonName: "other-ca", ...times }),
   ]);
   const names = { dnsNames: ["localhost"], ipAddresses: ["127.0.0.1"] };
-  const [server, client, stranger, misnamed] = await Promise.all([
+  const [server, client, outsider, misnamed] = await Promise.all([
     issueCertificate(ca, { commonName: "server", ...names, usages: ["server", "client"], ...times }),
     issueCertificate(ca, { commonName: "client", usages: ["client"], ...times }),
     issueCertificate(otherCa, { commonName: "client", usages: ["client"], ...times }),
     issueCertificate(ca, { commonName: "server", dnsNames: ["elsewhere"], usages: ["server"], ...times }),
   ]);
   const directory = await mkdtemp(join(tmpdir(), "kubun-etcd-pki-"));
-  for (const [name, pair] of Object.entries({ ca, server, client, stranger, misnamed })) {
+  for (const [name, pair] of Object.entries({ ca, server, client, outsider, misnamed })) {
     await writeFile(join(directory, `${name}.pem`), pair.certificate);
     await writeFile(join(directory, `${name}.key`), pair.key, { mode: 0o600 });
   }
@@ -39,7 +39,7 @@ export async function createTestCertificates(): Promise<TestCertificates> {
     ca,
     server,
     client,
-    stranger,
+    outsider,
     misnamed,
     file: (name) => join(directory, name),
     [Symbol.asyncDispose]: () => rm(directory, { recursive: true }),

@@ -12,7 +12,7 @@ import { cachedTool } from "#scripts/tools.ts";
 import { EtcdProcess } from "./etcd-process.ts";
 import { createLeasedStorage } from "./memory.ts";
 import { etcdStatus } from "./status.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 
 const etcdctl = cachedTool("etcdctl");
@@ -22,7 +22,7 @@ const world = { ...createSystemWorld({ level: "error" }), log: createTestWorld()
 let certificates: TestCertificates;
 let storage: ReturnType<typeof createLeasedStorage>;
 let server: EtcdServer;
-const directory = testFolder();
+const directory = testDirectory();
 
 beforeAll(async () => {
   certificates = await createTestCertificates();
@@ -251,8 +251,8 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
 
   test("clients without a certificate from the CA are refused", async () => {
     await serve();
-    const stranger = await run(["get", "a", "--command-timeout", "2s"], { as: "stranger" });
-    expect(stranger).toStartWith("exit 1: Error: context deadline exceeded");
+    const outsider = await run(["get", "a", "--command-timeout", "2s"], { as: "outsider" });
+    expect(outsider).toStartWith("exit 1: Error: context deadline exceeded");
     expect(await run(["get", "a"])).toBe("");
   });
 

@@ -21,7 +21,7 @@ beforeAll(async () => {
 });
 afterAll(() => certificates[Symbol.asyncDispose]());
 
-type Pair = "client" | "stranger";
+type Pair = "client" | "outsider";
 
 /** Returns the revision of a write, or the error message. */
 async function reach(
@@ -42,12 +42,12 @@ async function reach(
 }
 
 /** Runs concurrently, because each rejected client retries until it times out. */
-async function reachInAllWays(endpoint: string): Promise<readonly (number | string)[]> {
+async function reachByAllPaths(endpoint: string): Promise<readonly (number | string)[]> {
   return Promise.all([
     reach(endpoint, "client"),
-    reach(endpoint, "stranger"),
+    reach(endpoint, "outsider"),
     reach(endpoint, undefined),
-    reach(endpoint, "client", certificates.stranger.certificate),
+    reach(endpoint, "client", certificates.outsider.certificate),
     reach(endpoint.replace("127.0.0.1", "127.0.0.2"), "client"),
   ]);
 }
@@ -71,7 +71,7 @@ describe("TLS", () => {
       clientCa: certificates.file("ca.pem"),
     };
     await using etcd = await EtcdProcess.start({ binary: binary!, tls });
-    expectOnlyTheFirst(await reachInAllWays(etcd.endpoint));
+    expectOnlyTheFirst(await reachByAllPaths(etcd.endpoint));
   });
 
   test("kubun's server requires a client certificate; a server certificate for another name is refused", async () => {
@@ -88,13 +88,13 @@ describe("TLS", () => {
       });
     const server = await serve(certificates.server, "0.0.0.0");
     const misnamed = await serve(certificates.misnamed, "127.0.0.1");
-    const [ways, other] = await Promise.all([
-      reachInAllWays(`https://127.0.0.1:${server.port}`),
+    const [methods, other] = await Promise.all([
+      reachByAllPaths(`https://127.0.0.1:${server.port}`),
       reach(`https://127.0.0.1:${misnamed.port}`, "client"),
     ]);
-    expectOnlyTheFirst(ways);
+    expectOnlyTheFirst(methods);
     // The certificate is valid, but not for this name.
-    expect(ways[4]).toContain("does not match certificate's altnames");
+    expect(methods[4]).toContain("does not match certificate's altnames");
     expect(other).toContain("does not match certificate's altnames");
     expect(storage.revision).toBe(2);
     await server.close();

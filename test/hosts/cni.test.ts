@@ -12,7 +12,7 @@ import {
 import { kubectlPath, skipReason } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { waitForHostProblem, waitMs } from "./expectations.ts";
 import type { Host } from "./host.ts";
 import { testWithSites, type Sites } from "./sites.ts";
@@ -59,7 +59,7 @@ async function withOwnConfiguration(machine: SegmentMachine): Promise<SegmentMac
 async function installPlugin(host: Host, subnet: string): Promise<void> {
   await host.sh(`
     mount -t tmpfs tmpfs ${configDirectory}
-    echo '${configListOf(bridgePlugins(testFolder(), subnet))}' > ${configDirectory}/10-bridge.conflist`);
+    echo '${configListOf(bridgePlugins(testDirectory(), subnet))}' > ${configDirectory}/10-bridge.conflist`);
 }
 
 /** Checks that a node without kubun's Service proxy attracts the traffic for an address that another proxy serves. */

@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { mustRun } from "#scripts/run.ts";
 import { eventually } from "../support/eventually.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import type { Host } from "./host.ts";
 import { diagnosesText, withConsequences } from "../support/problems.ts";
 
@@ -12,9 +12,9 @@ export const waitMs = 120_000;
 
 /** Mounts over the host's /etc and /run, because firewalls and DHCP clients write there. */
 export async function overlayHostConfig(): Promise<AsyncDisposable> {
-  const folder = testFolder();
-  for (const name of ["upper", "work"]) mkdirSync(join(folder, name));
-  const layers = `lowerdir=/etc,upperdir=${folder}/upper,workdir=${folder}/work`;
+  const directory = testDirectory();
+  for (const name of ["upper", "work"]) mkdirSync(join(directory, name));
+  const layers = `lowerdir=/etc,upperdir=${directory}/upper,workdir=${directory}/work`;
   await mustRun(["mount", "-t", "overlay", "-o", layers, "overlay", "/etc"]);
   await mustRun(["mount", "-t", "tmpfs", "tmpfs", "/run"]);
   return {

@@ -8,7 +8,7 @@ import { busyboxTar } from "../e2e/images.ts";
 import { run } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { overlayHostConfig, waitForHealthyHost, waitMs } from "./expectations.ts";
 import { Host } from "./host.ts";
 import { startDocker } from "./programs.ts";
@@ -16,7 +16,7 @@ import { startDocker } from "./programs.ts";
 /** Starts Docker and a container, and publishes its port 80 as 8088. Returns the container's PID. */
 async function startContainer(host: Host): Promise<string> {
   await startDocker(host);
-  const archive = join(testFolder(), "busybox.tar");
+  const archive = join(testDirectory(), "busybox.tar");
   writeFileSync(archive, await busyboxTar({ "www/index.html": "container\n" }));
   await host.sh(`docker import ${archive} busybox`);
   await host.sh("docker run --detach --init --name web --publish 8088:80 busybox httpd -f -h /www");

@@ -10,7 +10,7 @@ import { importBusybox } from "../e2e/images.ts";
 import { eventually } from "../support/eventually.ts";
 import { withConsequences } from "../support/problems.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { overlayHostConfig, waitForHealthyHost, waitMs } from "./expectations.ts";
 import { Host, podOf } from "./host.ts";
 
@@ -61,7 +61,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
     async () => {
       await using hosts = await startHosts(2);
       const { first, second } = hosts;
-      const file = join(testFolder(), "cluster.db");
+      const file = join(testDirectory(), "cluster.db");
       expect(await first.agent("snapshot", "save", file)).toMatchObject({ code: 0 });
       await first.node.stop();
 
@@ -158,7 +158,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
       const { first } = hosts;
       const pathOf = (name: string) => join(first.node.dataDirectory, name);
       await first.node.must(["create", "secret", "generic", "password", "--from-literal=value=1"]);
-      const copy = join(testFolder(), "keys");
+      const copy = join(testDirectory(), "keys");
       copyFileSync(pathOf("encryption.keys"), copy);
 
       // A running server has the keys in its memory.
@@ -210,7 +210,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
 
       // The limit is host-wide, so the test fills its own namespace's table instead of lowering it.
       const flows = Number(await second.sh("cat /proc/sys/net/netfilter/nf_conntrack_max"));
-      const flood = join(testFolder(), "flood.js");
+      const flood = join(testDirectory(), "flood.js");
       writeFileSync(
         flood,
         `const socket = await Bun.udpSocket({ port: 9 });
@@ -276,7 +276,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
     async () => {
       await using hosts = await startHosts(1);
       const { first } = hosts;
-      const directory = testFolder();
+      const directory = testDirectory();
       const [disk, key, target] = ["disk", "key", "backups"].map((name) => join(directory, name)) as [
         string,
         string,

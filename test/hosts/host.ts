@@ -129,8 +129,8 @@ export class Host implements AsyncDisposable {
 
   /** Runs an agent command against this host's node. */
   agent(...words: readonly string[]): Promise<RunResult> {
-    const { program, dataDirectory } = this.node;
-    return run(this.machine.inside(["env", ...this.variables, program, ...words, "--data-dir", dataDirectory]));
+    const { binary, dataDirectory } = this.node;
+    return run(this.machine.inside(["env", ...this.variables, binary, ...words, "--data-dir", dataDirectory]));
   }
 
   async status(): Promise<StatusReport> {

@@ -65,7 +65,7 @@ describe.skipIf(cannotRun(skipReason))("a host with", () => {
     }
     if (rules === undefined) return;
     await host.node.stop();
-    await host.sh(`${host.node.program} reset --yes --delete-volumes --data-dir ${host.node.dataDirectory}`);
+    await host.sh(`${host.node.binary} reset --yes --delete-volumes --data-dir ${host.node.dataDirectory}`);
     // The administrator has opened kubun's ports.
     const lines = (await host.sh(rules)).split("\n").filter((line) => !/6443|8472|80, ?443/.test(line));
     expect(lines).toEqual(rulesBefore!.split("\n"));

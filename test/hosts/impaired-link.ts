@@ -66,13 +66,13 @@ function relay(from: number, to: number, { roundTripMs, loss }: Impairment): Dis
   const arena = new Arena();
   const packet = new Uint8Array(2048);
   const packetAt = arena.bytes(packet);
-  const underWay: { readonly dueMs: number; readonly bytes: Uint8Array }[] = [];
+  const inProgress: { readonly dueMs: number; readonly bytes: Uint8Array }[] = [];
   const timer = setInterval(() => {
     const nowMs = performance.now();
     for (let length; (length = trySystemCall("read", from, packetAt, packet.length)) > 0;) {
-      if (Math.random() >= loss) underWay.push({ dueMs: nowMs + roundTripMs / 2, bytes: packet.slice(0, length) });
+      if (Math.random() >= loss) inProgress.push({ dueMs: nowMs + roundTripMs / 2, bytes: packet.slice(0, length) });
     }
-    while (underWay[0] !== undefined && underWay[0].dueMs <= nowMs) writeSync(to, underWay.shift()!.bytes);
+    while (inProgress[0] !== undefined && inProgress[0].dueMs <= nowMs) writeSync(to, inProgress.shift()!.bytes);
   }, 2);
   return {
     [Symbol.dispose]() {

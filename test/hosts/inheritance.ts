@@ -24,10 +24,10 @@ grep -E ' /(scratch|data|scripts) ' /proc/mounts | grep -cE 'noexec|nosuid'
 ls /host/later
 `;
 
-const usualReport = (processors: string) => `0022
+const usualReport = (cpus: string) => `0022
 1000
 8192 unlimited unlimited unlimited 1 1
-SigBlk: 0000000000000000 NoNewPrivs: 0 Cpus_allowed_list: ${processors}
+SigBlk: 0000000000000000 NoNewPrivs: 0 Cpus_allowed_list: ${cpus}
 SigIgn: 0000000000000000
 nice and policy 0 0 none: prio 0
 1000
@@ -87,8 +87,8 @@ async function expectUsualPod(host: Host): Promise<void> {
   await host.node.must(["create", "-f", "-"], { stdin });
   await eventually("the pod", () => host.node.must(["exec", "witness", "--", "true"]));
   await host.sh("cd /run/witness; mkdir later; mount -t tmpfs tmpfs later; touch later/mounted");
-  const processors = (await host.sh("grep Cpus_allowed_list /proc/1/status | cut -f 2")).trim();
-  expect(await host.node.must(["exec", "witness", "--", "/scripts/report"])).toBe(usualReport(processors));
+  const cpus = (await host.sh("grep Cpus_allowed_list /proc/1/status | cut -f 2")).trim();
+  expect(await host.node.must(["exec", "witness", "--", "/scripts/report"])).toBe(usualReport(cpus));
 }
 
 const strictShell = `
@@ -141,8 +141,8 @@ export const inheritanceProfiles: Readonly<Record<string, HostProfile>> = {
         // Volumes, layers and pod shared memory have the modes that pods request. The cache belongs to kubectl.
         const ofPods =
           "-name kubectl-cache -o -name volumes -o -name layers -o -name upper -o -name '*.shm' -o -name containers";
-        const places = `${host.node.dataDirectory} /run/kubun`;
-        expect(await host.sh(`find ${places} \\( ${ofPods} \\) -prune -o ! -type l -perm /022 -print`)).toBe("");
+        const locations = `${host.node.dataDirectory} /run/kubun`;
+        expect(await host.sh(`find ${locations} \\( ${ofPods} \\) -prune -o ! -type l -perm /022 -print`)).toBe("");
       },
       {
         cause: (host) => restart(host, "setpriv", "--no-new-privs"),

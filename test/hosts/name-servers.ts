@@ -36,9 +36,9 @@ const podOf = (name: string, command: string, spec: object, container: object = 
 
 /** The pod runs the host's dnsmasq, which Pi-hole is based on. It listens on 0.0.0.0:53. */
 function piHole(name: string, flags: string, { hostNetwork = false, ports = [] as readonly object[] } = {}) {
-  const folders = ["/usr", "/lib", "/lib64"].filter((path) => existsSync(path));
-  const volumes = folders.map((path) => ({ name: path.slice(1), hostPath: { path } }));
-  const volumeMounts = folders.map((mountPath) => ({ name: mountPath.slice(1), mountPath, readOnly: true }));
+  const directories = ["/usr", "/lib", "/lib64"].filter((path) => existsSync(path));
+  const volumes = directories.map((path) => ({ name: path.slice(1), hostPath: { path } }));
+  const volumeMounts = directories.map((mountPath) => ({ name: mountPath.slice(1), mountPath, readOnly: true }));
   return podOf(name, `${dnsmasq} --user=root --group=root ${flags}`, { hostNetwork, volumes }, { ports, volumeMounts });
 }
 

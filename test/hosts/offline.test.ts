@@ -16,7 +16,7 @@ import { importBusybox } from "../e2e/images.ts";
 import { eventually } from "../support/eventually.ts";
 import { isLongRun } from "../support/long-run.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { overlayHostConfig, waitForHostProblem, waitMs } from "./expectations.ts";
 import { Host } from "./host.ts";
 import { offlineApplication, secretText, virtualIp } from "./offline-application.ts";
@@ -116,7 +116,7 @@ describe.skipIf(cannotRun(skipReason))("offline mode", () => {
 class Shop implements AsyncDisposable {
   readonly server: Host;
   readonly edge: Host;
-  readonly shared = testFolder();
+  readonly shared = testDirectory();
   readonly #stack = new AsyncDisposableStack();
   readonly #acknowledged: string[] = [];
 
@@ -226,8 +226,8 @@ class Shop implements AsyncDisposable {
     return readFileSync(join(this.shared, name), "utf8").trim().split("\n");
   }
 
-  filesIn(folder: string): readonly string[] {
-    const path = join(this.edge.node.dataDirectory, folder);
+  filesIn(directory: string): readonly string[] {
+    const path = join(this.edge.node.dataDirectory, directory);
     return existsSync(path) ? readdirSync(path) : [];
   }
 

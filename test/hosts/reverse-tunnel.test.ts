@@ -8,7 +8,7 @@ import { skipReason } from "../e2e/harness.ts";
 import { kubectlPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { waitForHealthyHost, waitForHostProblem, waitMs } from "./expectations.ts";
 import { type Host, podOf } from "./host.ts";
 import { testWithSites } from "./sites.ts";
@@ -38,10 +38,10 @@ describe.skipIf(cannotRun(skipReason))("reverse tunnels", () => {
     await waitForHostProblem(server, /UDP/i);
 
     const kubectl = `${kubectlPath} --kubeconfig ${server.node.kubeconfig}`;
-    const folder = testFolder();
+    const directory = testDirectory();
     // The reader consumes small chunks, so EOF arrives while much of the stream is still unread.
     await server.sh(`
-      cd ${folder}; head -c 30000000 /dev/urandom > sent
+      cd ${directory}; head -c 30000000 /dev/urandom > sent
       ${kubectl} exec -i east1 -- cat < sent | dd bs=64 status=none > back; cmp sent back`);
     server.serve(`${kubectl} port-forward pod/west1 18080:8080`);
     const forwarded = () => server.sh("curl --silent --noproxy '*' --max-time 5 http://127.0.0.1:18080/");
@@ -49,16 +49,16 @@ describe.skipIf(cannotRun(skipReason))("reverse tunnels", () => {
 
     await expectWebhookOn(sites, "west1");
 
-    writeFileSync(join(folder, "key"), "secret");
+    writeFileSync(join(directory, "key"), "secret");
     const sum = await sites.kubectl("exec", "east1", "--", "md5sum", "/data/large");
     await must(
       server,
       "backup",
       "create",
       "--to",
-      `node:west1:${folder}/backups`,
+      `node:west1:${directory}/backups`,
       "--password-file",
-      join(folder, "key"),
+      join(directory, "key"),
     );
     await must(server, "backup", "verify");
     await sites.kubectl("delete", "pod", "east1");

@@ -7,7 +7,7 @@ import { skipReason } from "../e2e/harness.ts";
 import { kubectlPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { waitForHealthyHost, waitForHostProblem, waitMs } from "./expectations.ts";
 import { type Host, podOf } from "./host.ts";
 import { testWithSites, type Sites } from "./sites.ts";
@@ -28,7 +28,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster works across sites with", () =
     await sites.deploy();
     await sites.expectAll();
 
-    const kubeconfig = join(testFolder(), "kubeconfig");
+    const kubeconfig = join(testDirectory(), "kubeconfig");
     writeFileSync(kubeconfig, (await server.agent("kubeconfig")).stdout);
     const fromOutside = (...flags: readonly string[]) =>
       mustRun([kubectlPath!, "--kubeconfig", kubeconfig, ...flags, "get", "--raw", "/api/v1/nodes/cloud1"]);
@@ -152,19 +152,19 @@ describe.skipIf(cannotRun(skipReason))("a cluster works across sites with", () =
 
 /** Each end allows only its peer's address, as WireGuard and Tailscale do by default. */
 async function connectByVpn(server: Host, other: Host): Promise<void> {
-  const folder = testFolder();
-  await server.sh(`cd ${folder}; umask 077; for n in 1 2; do wg genkey | tee key$n | wg pubkey > public$n; done`);
+  const directory = testDirectory();
+  await server.sh(`cd ${directory}; umask 077; for n in 1 2; do wg genkey | tee key$n | wg pubkey > public$n; done`);
   for (const [host, own, peer] of [
     [server, 1, 2],
     [other, 2, 1],
   ] as const) {
     host.serve(`wireguard-go --foreground vpn${own} 2>/dev/null`);
     await eventually("the device of the VPN", () =>
-      host.sh(`wg set vpn${own} listen-port 41641 private-key ${folder}/key${own}`),
+      host.sh(`wg set vpn${own} listen-port 41641 private-key ${directory}/key${own}`),
     );
     const endpoint = host === other ? `endpoint ${server.address}:41641 persistent-keepalive 25` : "";
     await host.sh(`
       ip address add 10.77.45.${own}/24 dev vpn${own}; ip link set vpn${own} mtu 1280 up
-      wg set vpn${own} peer $(cat ${folder}/public${peer}) allowed-ips 10.77.45.${peer}/32 ${endpoint}`);
+      wg set vpn${own} peer $(cat ${directory}/public${peer}) allowed-ips 10.77.45.${peer}/32 ${endpoint}`);
   }
 }

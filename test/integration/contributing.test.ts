@@ -6,11 +6,11 @@ import { resolveConfig } from "#app/config/config.ts";
 import { dataPaths } from "#app/config/data-directory/paths.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 
 const root = join(import.meta.dir, "../..");
 const bun = join(root, "node_modules/.bin/bun");
-const copy = testFolder();
+const copy = testDirectory();
 const harnesses = ["integration/apiserver/harness", "integration/controllers/cluster", "support/test-authority"].map(
   (name) => `test/${name}.ts`,
 );

@@ -3,15 +3,15 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { finishReleaseFolder } from "#scripts/release/folder.ts";
+import { finishReleaseDirectory } from "#scripts/release/folder.ts";
 import { run } from "#scripts/run.ts";
 import { architecture } from "#app/index.ts";
 import { readRelease, type ReleaseOptions } from "#cli/arguments/release.ts";
 import { formatPublicKey } from "#cli/arguments/release-signature.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 
-const root = testFolder();
+const root = testDirectory();
 const server = Bun.serve({
   hostname: "127.0.0.1",
   port: 0,
@@ -28,34 +28,32 @@ writeFileSync(join(root, "endless/SHA256SUMS"), new Uint8Array(1e6));
 const sumOf = (content: string | Uint8Array): string => Bun.SHA256.hash(content, "hex");
 
 /** Creates a release with these binaries, keyed by architecture. `sha256` is the checksum of its SHA256SUMS. */
-function makeRelease(name: string, programs: Readonly<Record<string, string | Uint8Array>>) {
-  const folder = join(root, name);
-  mkdirSync(folder);
-  const entries = Object.entries(programs).map(
-    ([processor, content]) => [`agent-linux-${processor}`, content] as const,
-  );
-  for (const [file, content] of entries) writeFileSync(join(folder, file), content);
+function makeRelease(name: string, binaries: Readonly<Record<string, string | Uint8Array>>) {
+  const directory = join(root, name);
+  mkdirSync(directory);
+  const entries = Object.entries(binaries).map(([arch, content]) => [`agent-linux-${arch}`, content] as const);
+  for (const [file, content] of entries) writeFileSync(join(directory, file), content);
   const sums = entries.map(([file, content]) => `${sumOf(content)}  ${file}\n`).join("");
-  writeFileSync(join(folder, "SHA256SUMS"), sums);
-  return { folder, url: `${server.url.origin}/${name}`, sha256: sumOf(sums) };
+  writeFileSync(join(directory, "SHA256SUMS"), sums);
+  return { directory, url: `${server.url.origin}/${name}`, sha256: sumOf(sums) };
 }
 
 describe("install.sh", () => {
   const echo = "#!/bin/sh\nprintf '[%s]' \"$@\"\n";
   const good = makeRelease("script", { s390x: "other", [architecture]: echo });
   const damaged = makeRelease("damaged", { [architecture]: echo });
-  writeFileSync(join(damaged.folder, `agent-linux-${architecture}`), `${echo}#`);
-  const program = join(good.folder, `agent-linux-${architecture}`);
+  writeFileSync(join(damaged.directory, `agent-linux-${architecture}`), `${echo}#`);
+  const binary = join(good.directory, `agent-linux-${architecture}`);
   const install = (...words: string[]) =>
     run(["sh", "scripts/install.sh", ...words], { env: { TMPDIR: root, no_proxy: "127.0.0.1" } });
 
   test("passes all other flags on, unchanged", async () => {
-    const { stdout } = await install("--label", "a=b c", `--from=${good.folder}/`, "*", "--sha256", good.sha256, "");
+    const { stdout } = await install("--label", "a=b c", `--from=${good.directory}/`, "*", "--sha256", good.sha256, "");
     expect(stdout).toBe("[install][--label][a=b c][*][]");
   });
 
   test("accepts a single binary", async () => {
-    expect((await install("--from", program, "--sha256", sumOf(echo))).stdout).toBe("[install]");
+    expect((await install("--from", binary, "--sha256", sumOf(echo))).stdout).toBe("[install]");
   });
 
   test.skipIf(cannotRun(!Bun.which("curl") && "curl is not installed"))("downloads a release", async () => {
@@ -64,7 +62,7 @@ describe("install.sh", () => {
   });
 
   test("does not mistake a URL for a file that another user has planted in the working directory", async () => {
-    const cwd = testFolder();
+    const cwd = testDirectory();
     const url = `${good.url}/agent-linux-${architecture}`;
     await Bun.write(join(cwd, url), "");
     const command = ["sh", join(process.cwd(), "scripts/install.sh"), "--from", url];
@@ -73,25 +71,25 @@ describe("install.sh", () => {
   });
 
   test("explains a CPU on which the binary dies of an illegal instruction", async () => {
-    const { folder } = makeRelease("old-processor", { [architecture]: "#!/bin/sh\nulimit -c 0; kill -ILL $$\n" });
+    const { directory } = makeRelease("old-processor", { [architecture]: "#!/bin/sh\nulimit -c 0; kill -ILL $$\n" });
     const stderr = expect.stringMatching(
       /^No signature was verified.*\nerror: this processor lacks .*SSE 4\.2.*"host".*\n$/,
     );
-    expect(await install("--from", folder)).toEqual({ code: 1, stdout: "", stderr });
+    expect(await install("--from", directory)).toEqual({ code: 1, stdout: "", stderr });
   });
 
   test.each([
-    ["it is corrupt", ["--from", damaged.folder]],
-    ["SHA256SUMS has the checksum", ["--from", good.folder, "--sha256", sumOf("")]],
-    ["or the wrong file", ["--from", program, "--sha256", sumOf("")]],
+    ["it is corrupt", ["--from", damaged.directory]],
+    ["SHA256SUMS has the checksum", ["--from", good.directory, "--sha256", sumOf("")]],
+    ["or the wrong file", ["--from", binary, "--sha256", sumOf("")]],
     ["knows no key", ["--from", good.url]],
-    ["does not list", ["--from", makeRelease("foreign", { s390x: echo }).folder]],
-    ["does not run here", ["--from", makeRelease("failing", { [architecture]: "#!/bin/sh\nexit 1\n" }).folder]],
+    ["does not list", ["--from", makeRelease("foreign", { s390x: echo }).directory]],
+    ["does not run here", ["--from", makeRelease("failing", { [architecture]: "#!/bin/sh\nexit 1\n" }).directory]],
     ["is no release", []],
     ["needs a value", ["--from"]],
-    ["--sha256 needs a value", ["--from", program, "--sha256", ""]],
+    ["--sha256 needs a value", ["--from", binary, "--sha256", ""]],
     ["too large", ["--from", `${server.url.origin}/endless`, "--sha256", sumOf("")]],
-    ["use --token-file", ["--from", good.folder, "--token", "secret"]],
+    ["use --token-file", ["--from", good.directory, "--token", "secret"]],
   ])("installs nothing, and says: %s", async (message, words) => {
     expect(await install(...words)).toEqual({ code: 1, stdout: "", stderr: expect.stringContaining(message) });
   });
@@ -101,24 +99,24 @@ const elf = (machine: number) => Uint8Array.of(0x7f, ...Buffer.from("ELF"), ...n
 
 describe("the release of agent upgrade", () => {
   const both = makeRelease("both", { amd64: elf(62), arm64: elf(183) });
-  const programUrl = `${both.url}/agent-linux-arm64`;
+  const binaryUrl = `${both.url}/agent-linux-arm64`;
   const read = async (release: string, sha256?: string, architectures?: ReadonlySet<string>) => {
-    const rest = { folder: testFolder(), signal: new AbortController().signal, onProgress: () => undefined };
+    const rest = { directory: testDirectory(), signal: new AbortController().signal, onProgress: () => undefined };
     return (await readRelease(release, { sha256, architectures, ...rest })).binaries.map(
       (binary) => binary.architecture,
     );
   };
 
   test("contains the binaries that the nodes need", async () => {
-    expect(await read(both.folder)).toEqual(["amd64", "arm64"]);
+    expect(await read(both.directory)).toEqual(["amd64", "arm64"]);
     expect(await read(`${both.url}/`, both.sha256, new Set(["arm64"]))).toEqual(["arm64"]);
-    expect(await read(programUrl, sumOf(elf(183)))).toEqual(["arm64"]);
+    expect(await read(binaryUrl, sumOf(elf(183)))).toEqual(["arm64"]);
   });
 
   test.each<[string, string, string | undefined]>([
     ["knows no key", both.url, undefined],
-    ["pass --sha256 with the checksum of the binary", programUrl, undefined],
-    ["it is corrupt", programUrl, both.sha256],
+    ["pass --sha256 with the checksum of the binary", binaryUrl, undefined],
+    ["it is corrupt", binaryUrl, both.sha256],
     ["SHA256SUMS has the checksum", both.url, sumOf("")],
     ["HTTP 404", `${both.url}/none`, both.sha256],
     ["is not a Linux binary", "package.json", undefined],
@@ -133,28 +131,28 @@ describe("the release of agent upgrade", () => {
 const owner = generateKeyPairSync("ed25519").privateKey;
 const forger = generateKeyPairSync("ed25519").privateKey;
 
-async function signedRelease(name: string, program: string | Uint8Array, key: KeyObject | undefined) {
-  const folder = join(root, name);
-  mkdirSync(folder);
-  writeFileSync(join(folder, `agent-linux-${architecture}`), program);
-  await finishReleaseFolder(folder, key);
-  return { folder, url: `${server.url.origin}/${name}`, sha256: sumOf(readFileSync(join(folder, "SHA256SUMS"))) };
+async function signedRelease(name: string, binary: string | Uint8Array, key: KeyObject | undefined) {
+  const directory = join(root, name);
+  mkdirSync(directory);
+  writeFileSync(join(directory, `agent-linux-${architecture}`), binary);
+  await finishReleaseDirectory(directory, key);
+  return { directory, url: `${server.url.origin}/${name}`, sha256: sumOf(readFileSync(join(directory, "SHA256SUMS"))) };
 }
 
 interface Verifier {
   readonly name: string;
-  readonly program: string | Uint8Array;
+  readonly binary: string | Uint8Array;
   /** Throws the user-facing message. The verifier itself comes from a release signed by `owner`. */
   accept(source: string, flags: Pick<ReleaseOptions, "sha256" | "publicKey">): Promise<unknown>;
 }
 
-const ownScript = join((await signedRelease("own", "", owner)).folder, "install.sh");
+const ownScript = join((await signedRelease("own", "", owner)).directory, "install.sh");
 const verifiers: readonly Verifier[] = [
   {
     name: "install.sh",
-    program: "#!/bin/sh\n",
+    binary: "#!/bin/sh\n",
     async accept(source, { sha256, publicKey }) {
-      const saved = join(testFolder(), "agent");
+      const saved = join(testDirectory(), "agent");
       const flags = [
         "--from",
         source,
@@ -170,36 +168,36 @@ const verifiers: readonly Verifier[] = [
   },
   {
     name: "agent upgrade",
-    program: elf(62),
+    binary: elf(62),
     accept: (source, flags) =>
       readRelease(source, {
         ...flags,
         ownKey: formatPublicKey(owner),
         architectures: undefined,
-        folder: testFolder(),
+        directory: testDirectory(),
         signal: new AbortController().signal,
         onProgress: () => undefined,
       }),
   },
 ];
 
-const noTools = ["curl", "openssl"].map((program) => !Bun.which(program) && `${program} is not installed`);
+const noTools = ["curl", "openssl"].map((binary) => !Bun.which(binary) && `${binary} is not installed`);
 
-describe.skipIf(cannotRun(...noTools)).each([...verifiers])("the signature for $name", ({ name, program, accept }) => {
-  const make = (kind: string, key: KeyObject | undefined) => signedRelease(`${name.at(0)}-${kind}`, program, key);
+describe.skipIf(cannotRun(...noTools)).each([...verifiers])("the signature for $name", ({ name, binary, accept }) => {
+  const make = (kind: string, key: KeyObject | undefined) => signedRelease(`${name.at(0)}-${kind}`, binary, key);
 
   test("by the built-in key is sufficient, even over plain HTTP", async () => {
-    const { folder, url } = await make("good", owner);
-    for (const source of [folder, url]) await accept(source, {});
+    const { directory, url } = await make("good", owner);
+    for (const source of [directory, url]) await accept(source, {});
     await expect(accept(url, { publicKey: formatPublicKey(forger) })).rejects.toThrow("may be forged");
     await expect(accept(url, { publicKey: "key.pem" })).rejects.toThrow("begin with MCow");
-    const single = join(folder, `agent-linux-${architecture}`);
+    const single = join(directory, `agent-linux-${architecture}`);
     await expect(accept(single, { publicKey: formatPublicKey(owner) })).rejects.toThrow("needs a release directory");
   });
 
   test("of another key is refused, until the user names that key or the checksum", async () => {
-    const { folder, url, sha256 } = await make("forged", forger);
-    for (const source of [folder, url]) await expect(accept(source, {})).rejects.toThrow("may be forged");
+    const { directory, url, sha256 } = await make("forged", forger);
+    for (const source of [directory, url]) await expect(accept(source, {})).rejects.toThrow("may be forged");
     await accept(url, { publicKey: formatPublicKey(forger) });
     await accept(url, { sha256 });
     await expect(accept(url, { sha256, publicKey: formatPublicKey(owner) })).rejects.toThrow("may be forged");
@@ -208,16 +206,16 @@ describe.skipIf(cannotRun(...noTools)).each([...verifiers])("the signature for $
   test("cannot be stripped, cut, or kept for other checksums", async () => {
     await expect(accept((await make("stripped", undefined)).url, {})).rejects.toThrow("is not signed.");
     const cut = await make("cut", owner);
-    writeFileSync(join(cut.folder, "SHA256SUMS.sig"), "");
+    writeFileSync(join(cut.directory, "SHA256SUMS.sig"), "");
     await expect(accept(cut.url, {})).rejects.toThrow("may be forged");
     const changed = await make("changed", owner);
-    appendFileSync(join(changed.folder, "SHA256SUMS"), "\n");
+    appendFileSync(join(changed.directory, "SHA256SUMS"), "\n");
     await expect(accept(changed.url, {})).rejects.toThrow("may be forged");
   });
 
   test("does not cover a modified binary", async () => {
-    const { folder } = await make("patched", owner);
-    appendFileSync(join(folder, `agent-linux-${architecture}`), "#");
-    await expect(accept(folder, {})).rejects.toThrow("it is corrupt");
+    const { directory } = await make("patched", owner);
+    appendFileSync(join(directory, `agent-linux-${architecture}`), "#");
+    await expect(accept(directory, {})).rejects.toThrow("it is corrupt");
   });
 });

@@ -4,9 +4,9 @@ import { mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } fr
 import { join } from "node:path";
 import { openSnapshotLocation, writeFileDurably } from "#store/cluster-snapshot/index.ts";
 import { serveS3 } from "../e2e/s3-server.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 
-const root = testFolder();
+const root = testDirectory();
 const bytes = (text: string) => Buffer.from(text);
 const newFile = () => join(mkdtempSync(join(root, "f")), "a.db");
 const filesBeside = (path: string) => readdirSync(join(path, "..")).sort();

@@ -6,9 +6,9 @@ import { buildLibrary } from "#scripts/library/package.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureRuntime, ensureTool } from "#scripts/tools.ts";
 import { launchBrowser } from "../support/browser.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 
-const cwd = testFolder();
+const cwd = testDirectory();
 const timeoutMs = 300_000;
 const outcome = {
   errors: [],
@@ -22,7 +22,7 @@ const outcome = {
 beforeAll(async () => {
   await buildLibrary(join(cwd, "node_modules/@kubun/cluster"));
   symlinkSync(resolve("node_modules/@kubernetes"), join(cwd, "node_modules/@kubernetes"));
-  for (const folder of ["test/library/consumer", "examples/operator"]) cpSync(folder, cwd, { recursive: true });
+  for (const directory of ["test/library/consumer", "examples/operator"]) cpSync(directory, cwd, { recursive: true });
   writeFileSync(join(cwd, "package.json"), JSON.stringify({ type: "module", dependencies: { "@kubun/cluster": "*" } }));
 }, timeoutMs);
 
@@ -38,7 +38,7 @@ test.each([
     expect(JSON.parse(output)).toEqual({
       ...outcome,
       exec: "you said hello",
-      stranger: expect.stringContaining("logged in"),
+      outsider: expect.stringContaining("logged in"),
       isFileLeft: false,
     });
   },
@@ -74,9 +74,9 @@ test(
       join(cwd, "node_modules/@kubun/cluster/node.js"),
       "10",
     ];
-    const figures = JSON.parse(await mustRun([await ensureRuntime("node"), "--expose-gc", ...script]));
+    const results = JSON.parse(await mustRun([await ensureRuntime("node"), "--expose-gc", ...script]));
     // Each leaked cluster would retain 6 MB.
-    expect(figures.heapGrowthMegabytes).toBeLessThan(20);
+    expect(results.heapGrowthMegabytes).toBeLessThan(20);
   },
   timeoutMs,
 );

@@ -25,9 +25,9 @@ export class MemberCluster implements AsyncDisposable {
     const ids = Array.from({ length: options.count }, (_, i) => i + 1);
     const ports = freePorts(2 * options.count);
     const addresses = Object.fromEntries(ids.map((id, i) => [id, `127.0.0.1:${ports[i]}`]));
-    const founders = { voters: [ids], learners: [], addresses };
+    const initialMembers = { voters: [ids], learners: [], addresses };
     const members = ids.map(async (memberId, i) => {
-      const origin = { clusterId: "test", memberId, founders };
+      const origin = { clusterId: "test", memberId, initialMembers };
       return new MemberProcess({
         directory: join(directory, `member-${memberId}`),
         origin,

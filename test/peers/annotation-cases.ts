@@ -3,7 +3,7 @@ import { basicAuthHeader, type RawRequest } from "../integration/ingress/raw-htt
 
 export interface CaseRequest extends RawRequest {
   /** Selects a client certificate from the route's CA, or from another CA. */
-  readonly as?: "ada" | "bob" | "stranger";
+  readonly as?: "ada" | "bob" | "outsider";
 }
 
 /**
@@ -52,7 +52,7 @@ const question = (more = "", method = "GET", back = "$request_uri") => `
 const asksService = "auth_request /_auth; auth_request_set $cookie $upstream_http_set_cookie;";
 const tellsCertificate = `proxy_set_header ssl-client-verify $ssl_client_verify;
   proxy_set_header ssl-client-subject-dn $ssl_client_s_dn; proxy_set_header ssl-client-issuer-dn $ssl_client_i_dn;`;
-const certificates: readonly CaseRequest[] = [{ as: "ada" }, { as: "bob" }, { as: "stranger" }, { tls: {} }];
+const certificates: readonly CaseRequest[] = [{ as: "ada" }, { as: "bob" }, { as: "outsider" }, { tls: {} }];
 const toHttps = "if ($scheme = http) { return 308 https://$host$request_uri; }";
 const cors = (origin: string, values: Readonly<Record<string, string>>): string =>
   Object.entries({ "allow-origin": origin, ...values })

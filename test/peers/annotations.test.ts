@@ -22,7 +22,7 @@ const authority = await createTestCa();
 const pairs = {
   ada: await createTestKeyPair("ada", authority),
   bob: await createTestKeyPair("bob", authority),
-  stranger: await createTestKeyPair("ada", await createTestCa("other")),
+  outsider: await createTestKeyPair("ada", await createTestCa("other")),
   front: await createTestKeyPair("a.test", authority),
   inner: await createTestKeyPair("inner.test", authority),
 };

@@ -4,12 +4,12 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 
-const program = cachedTool("nginx");
+const binary = cachedTool("nginx");
 const streamModule = cachedTool("nginx-stream");
 
-export const noNginx = !(program && streamModule) && "nginx could not be fetched";
+export const noNginx = !(binary && streamModule) && "nginx could not be fetched";
 
 export interface NginxOptions {
   /** nginx is ready when this port accepts connections. */
@@ -22,8 +22,8 @@ export interface NginxOptions {
 }
 
 export async function startNginx({ port, http, stream, files = {} }: NginxOptions): Promise<AsyncDisposable> {
-  const folder = testFolder();
-  chmodSync(folder, 0o755);
+  const directory = testDirectory();
+  chmodSync(directory, 0o755);
   const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
   const settings = `
     load_module ${streamModule};
@@ -31,8 +31,8 @@ export async function startNginx({ port, http, stream, files = {} }: NginxOption
     http { access_log off; ${temporary.join(" ")} ${http} }
     stream { ${stream ?? ""} }`;
   for (const [name, text] of Object.entries({ ...files, "nginx.conf": settings }))
-    writeFileSync(join(folder, name), text);
-  return serve([program!, "-p", folder, "-c", "nginx.conf", "-e", "stderr"], port);
+    writeFileSync(join(directory, name), text);
+  return serve([binary!, "-p", directory, "-c", "nginx.conf", "-e", "stderr"], port);
 }
 
 /** Starts a process, and waits until it listens on the port. */

@@ -7,7 +7,7 @@ import { cachedTool } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { serve } from "./nginx.ts";
 import { backendPort, caddyCases, type LabelCase, splitRawUrl, traefikCases } from "./proxy-label-cases.ts";
 
@@ -96,11 +96,11 @@ function caddyfileOf({ services }: LabelCase, port: number): string {
 describe.skipIf(cannotRun(noTool("caddy")))("Caddy", () => {
   test.each([...caddyCases])("routes as the test case expects: $name", async (each) => {
     const [http = 0] = freePorts(1);
-    const folder = testFolder();
-    writeFileSync(join(folder, "Caddyfile"), caddyfileOf(each, http));
+    const directory = testDirectory();
+    writeFileSync(join(directory, "Caddyfile"), caddyfileOf(each, http));
     using _backends = startBackends(each);
-    const home = [`XDG_CONFIG_HOME=${folder}`, `XDG_DATA_HOME=${folder}`];
-    const command = ["env", ...home, cachedTool("caddy")!, "run", "--config", join(folder, "Caddyfile")];
+    const home = [`XDG_CONFIG_HOME=${directory}`, `XDG_DATA_HOME=${directory}`];
+    const command = ["env", ...home, cachedTool("caddy")!, "run", "--config", join(directory, "Caddyfile")];
     await using _caddy = await serve(command, http);
     expect(await answersOf(each, { http, https: 0 })).toEqual(each.answers);
   });

@@ -8,7 +8,7 @@ import { sendRawRequest } from "../integration/ingress/raw-http.ts";
 import { startTestProxy } from "../integration/ingress/test-proxy.ts";
 import { freePort } from "../support/free-ports.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { noNginx, serve, startNginx } from "./nginx.ts";
 
 const source = (extension: string): string => join(import.meta.dir, "backends", `paths.${extension}`);
@@ -19,9 +19,9 @@ const backends: Readonly<Record<string, (port: number) => Promise<AsyncDisposabl
   "Node.js": (port) => serve(["node", source("mjs"), String(port)], port),
   Python: (port) => serve(["python3", source("py"), String(port)], port),
   async Go(port) {
-    const program = join(testFolder(), "paths");
-    await mustRun([await findGo(), "build", "-o", program, source("go")]);
-    return serve([program, String(port)], port);
+    const binary = join(testDirectory(), "paths");
+    await mustRun([await findGo(), "build", "-o", binary, source("go")]);
+    return serve([binary, String(port)], port);
   },
 };
 

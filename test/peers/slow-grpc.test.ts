@@ -5,11 +5,11 @@ import type { Clock } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { callSocket, connectGrpc, message } from "#lib/grpc/index.ts";
 import { CriConnection } from "#node/runtime/cri/connection.ts";
-import { builtGoProgram } from "#scripts/go-programs.ts";
+import { builtGoBinary } from "#scripts/go-programs.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 
-const program = builtGoProgram("slow-server");
+const binary = builtGoBinary("slow-server");
 const method = { path: "/csi.v1.Node/NodePublishVolume", request: message({}), response: message({}) };
 
 /** The client's timers run five times as fast, so the server's 16 s are 80 s for the client. */
@@ -18,13 +18,13 @@ const clock: Clock = { ...system, after: (ms, action) => system.after(ms / 5, ac
 const delay = "16s";
 const timeoutMs = 600_000;
 
-describe.skipIf(cannotRun(!program && "slow-server is not built"))("a call that takes 80 s", () => {
-  const path = join(testFolder(), "slow.sock");
+describe.skipIf(cannotRun(!binary && "slow-server is not built"))("a call that takes 80 s", () => {
+  const path = join(testDirectory(), "slow.sock");
   let server: Bun.Subprocess<"ignore", "pipe">;
   let port: number;
 
   beforeAll(async () => {
-    server = Bun.spawn([program!, path, delay]);
+    server = Bun.spawn([binary!, path, delay]);
     port = Number(new TextDecoder().decode((await server.stdout.getReader().read()).value));
   });
   afterAll(() => server.kill());

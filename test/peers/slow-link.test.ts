@@ -14,7 +14,7 @@ import { address, startTestProxy } from "../integration/ingress/test-proxy.ts";
 import { freePort } from "../support/free-ports.ts";
 import { isLongRun } from "../support/long-run.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { serve } from "./nginx.ts";
 
 const uploads = isLongRun ? 200 : 5;
@@ -33,12 +33,12 @@ async function throughProxy(port: number, upload: (host: string, round: number) 
 }
 
 describe.skipIf(cannotRun(skipReason, noTool("registry")))("on a slow link, no upload stalls", () => {
-  const folder = testFolder();
+  const directory = testDirectory();
   const shell = (script: string, stdin = "") =>
-    mustRun(["sh", "-ec", script], { cwd: folder, stdin, timeoutMs: stallMs, env: { no_proxy: "*" } });
+    mustRun(["sh", "-ec", script], { cwd: directory, stdin, timeoutMs: stallMs, env: { no_proxy: "*" } });
 
   beforeAll(async () => {
-    await mustRun([await findGo(), "build", "-o", join(folder, "upload"), source("go")]);
+    await mustRun([await findGo(), "build", "-o", join(directory, "upload"), source("go")]);
     await shell(
       "ip link set lo mtu 1500 gso_max_segs 1; tc qdisc add dev lo root tbf rate 50mbit burst 3000 latency 1s",
     );
@@ -72,7 +72,7 @@ describe.skipIf(cannotRun(skipReason, noTool("registry")))("on a slow link, no u
       await using backend = Bun.serve({
         hostname: address,
         port: 0,
-        fetch: (request) => receivePack(request, join(folder, "remote")),
+        fetch: (request) => receivePack(request, join(directory, "remote")),
       });
       await throughProxy(backend.port!, async (host, round) => {
         // A small buffer makes Git use chunked encoding, as it does for any large push.
@@ -93,12 +93,12 @@ describe.skipIf(cannotRun(skipReason, noTool("registry")))("on a slow link, no u
       const port = freePort();
       const settings = {
         version: "0.1",
-        storage: { filesystem: { rootdirectory: join(folder, "blobs") } },
+        storage: { filesystem: { rootdirectory: join(directory, "blobs") } },
         http: { addr: `${address}:${port}` },
         log: { level: "error" },
       };
-      writeFileSync(join(folder, "registry.json"), JSON.stringify(settings));
-      await using _registry = await serve([cachedTool("registry")!, "serve", join(folder, "registry.json")], port);
+      writeFileSync(join(directory, "registry.json"), JSON.stringify(settings));
+      await using _registry = await serve([cachedTool("registry")!, "serve", join(directory, "registry.json")], port);
       await throughProxy(port, async (host, round) => {
         const copy = `skopeo --insecure-policy copy --dest-tls-verify=false tarball:layer.tar docker://${host}/app:${round}`;
         await shell(`cat > file; tar -cf layer.tar file; exec ${copy}`, textOf(round));

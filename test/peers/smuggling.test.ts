@@ -12,7 +12,7 @@ import { sendRawRequest } from "../integration/ingress/raw-http.ts";
 import { address, startTestProxy } from "../integration/ingress/test-proxy.ts";
 import { freePort } from "../support/free-ports.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { serve } from "./nginx.ts";
 
 const sources = join(import.meta.dir, "backends");
@@ -31,7 +31,7 @@ const commands: Readonly<Record<string, (port: number) => readonly string[] | Pr
     python(`gunicorn echo:wsgi --threads 32 --keep-alive 600 --no-control-socket --bind ${address}:${port}`),
   "Node.js": (port) => ["node", join(sources, "echo.mjs"), String(port)],
   async Go(port) {
-    const binary = join(testFolder(), "echo");
+    const binary = join(testDirectory(), "echo");
     await mustRun([await findGo(), "build", "-o", binary, join(sources, "echo.go")]);
     return [binary, String(port)];
   },
@@ -132,7 +132,7 @@ describe.skipIf(cannotRun(!packages && "uvicorn and gunicorn are not installed")
     "reaches no protected path and swaps no response, with %s",
     async (_, commandFor) => {
       const port = freePort();
-      const log = join(testFolder(), "requests");
+      const log = join(testDirectory(), "requests");
       await using _backend = await serve(["env", `REQUEST_LOG=${log}`, ...(await commandFor(port))], port);
       await using front = await startTestProxy();
       front.service("app", [port]);

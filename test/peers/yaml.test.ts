@@ -3,16 +3,16 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { dumpYaml, parseYaml } from "#api/codec/yaml.ts";
 import { errorMessage, parseJson } from "#lib/base/index.ts";
-import { builtGoProgram } from "#scripts/go-programs.ts";
+import { builtGoBinary } from "#scripts/go-programs.ts";
 import { cannotRun } from "../support/skip.ts";
 
-const program = builtGoProgram("yaml-reader");
+const binary = builtGoBinary("yaml-reader");
 
 type Result = { readonly value: unknown } | { readonly error: string };
 
 function readWithGo(documents: readonly string[]): readonly Result[] {
   const stdin = Buffer.from(documents.map((document) => JSON.stringify(document)).join("\n"));
-  const lines = Bun.spawnSync([program!], { stdin }).stdout.toString().trimEnd().split("\n");
+  const lines = Bun.spawnSync([binary!], { stdin }).stdout.toString().trimEnd().split("\n");
   // The second pass turns -0 into 0.
   return lines.map((line) => parseJson(JSON.stringify(parseJson(line))) as Result);
 }
@@ -46,7 +46,7 @@ const literals = joined([..."0018_.-+eExXoOf:~y", "0b1", "99999999", "inf", "No"
 /** Listed in docs/reference/differences.md. */
 const hasTaggedEmptyKey = (text: string): boolean => /!t (&x|\s)*:/.test(text);
 
-describe.skipIf(cannotRun(!program && "yaml-reader is not built"))("sigs.k8s.io/yaml", () => {
+describe.skipIf(cannotRun(!binary && "yaml-reader is not built"))("sigs.k8s.io/yaml", () => {
   test.each([
     ["syntax", syntax],
     ["literals", literals],

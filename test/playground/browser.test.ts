@@ -13,8 +13,8 @@ import { serveStaticFiles, PlaygroundTab } from "./tab.ts";
 const timeoutMs = 180_000;
 
 async function keepPicture({ page }: PlaygroundTab, name: string): Promise<void> {
-  const folder = process.env["KUBUN_SCREENSHOTS"];
-  if (folder) await page.screenshot({ path: `${folder}/${name}.png`, animations: "disabled" });
+  const directory = process.env["KUBUN_SCREENSHOTS"];
+  if (directory) await page.screenshot({ path: `${directory}/${name}.png`, animations: "disabled" });
 }
 
 describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {

@@ -5,11 +5,11 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { ensureRuntime } from "#scripts/tools.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 
 const cluster = join(import.meta.dir, "cluster.ts");
 const pod = { node: "node-1", phase: "Running" };
-const folder = testFolder();
+const directory = testDirectory();
 
 async function run(command: readonly string[]): Promise<unknown> {
   const child = Bun.spawn([...command], { stdin: "ignore", stdout: "pipe", stderr: "pipe" });
@@ -30,8 +30,8 @@ test("the portable code runs on Deno from source", async () => {
 test("the portable code runs on Node.js as a bundle, because Node.js cannot import text files", async () => {
   const [node, built] = await Promise.all([
     ensureRuntime("node"),
-    Bun.build({ entrypoints: [cluster], target: "node", format: "esm", outdir: folder, naming: "cluster.mjs" }),
+    Bun.build({ entrypoints: [cluster], target: "node", format: "esm", outdir: directory, naming: "cluster.mjs" }),
   ]);
   expect(built.success).toBe(true);
-  expect(await run([node, join(folder, "cluster.mjs")])).toEqual([pod, pod, pod]);
+  expect(await run([node, join(directory, "cluster.mjs")])).toEqual([pod, pod, pod]);
 });

@@ -74,7 +74,7 @@ const usualWeights = {
   read: 4,
   lose: 0.3,
   cut: 0.3,
-  mend: 2,
+  heal: 2,
   crash: 1,
   forget: 0.4,
   compact: 2,
@@ -181,7 +181,7 @@ export class RandomHistory {
       case "cut":
         this.#cut = new Set([...this.#nodes.keys()].filter(() => this.#random() < 0.4));
         break;
-      case "mend":
+      case "heal":
         this.#cut.clear();
         break;
       case "crash":

@@ -15,21 +15,21 @@ import { mustRun, run } from "#scripts/run.ts";
 import { architecture } from "#app/index.ts";
 import { dependencies } from "../../package.json";
 import { cannotRun, noRoot } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 
 const slowMs = 300_000;
-const missing = (program: string) => !Bun.which(program) && `${program} is not installed`;
+const missing = (binary: string) => !Bun.which(binary) && `${binary} is not installed`;
 
 /** Each program prints its platform and its arguments. With the argument `wait`, it waits for SIGTERM. */
 function planRelease(): ReleasePlan {
-  const folder = testFolder();
+  const directory = testDirectory();
   for (const platform of platforms) {
     const script = `#!/bin/sh\ntrap 'exit 7' TERM\nprintf '[%s]' ${platform.name} "$@"\n[ "$1" != wait ] || for _ in $(seq 600); do sleep 0.1; done\nexit 3\n`;
-    writeFileSync(join(folder, binaryNameOf(platform)), script, { mode: 0o755 });
+    writeFileSync(join(directory, binaryNameOf(platform)), script, { mode: 0o755 });
   }
-  writeFileSync(join(folder, noticesName), "notices\n");
+  writeFileSync(join(directory, noticesName), "notices\n");
   const names = { version: "1.2.3", image: "registry.example/kubun:1.2.3", publicKey: "", repository: undefined };
-  return { ...names, platforms, folder, work: testFolder(), time: new Date("2027-01-01") };
+  return { ...names, platforms, directory, work: testDirectory(), time: new Date("2027-01-01") };
 }
 
 test("the license notices list every library in the binary, and no test tool", () => {
@@ -47,7 +47,7 @@ test(
   async () => {
     const plan = planRelease();
     await makeLibraryPackage(plan);
-    const names = (await mustRun(["tar", "-tzf", join(plan.folder, "kubun-cluster-1.2.3.tgz")])).split("\n");
+    const names = (await mustRun(["tar", "-tzf", join(plan.directory, "kubun-cluster-1.2.3.tgz")])).split("\n");
     const expected = [
       "node.js",
       "browser.js",
@@ -72,7 +72,7 @@ describe("the npm packages", () => {
       const name = decodeURIComponent(new URL(url).pathname.slice(1));
       if (name.endsWith(".tgz")) {
         downloads.push(name);
-        return new Response(Bun.file(join(plan.folder, name)));
+        return new Response(Bun.file(join(plan.directory, name)));
       }
       const manifest = manifests.get(name);
       if (!manifest) return new Response(null, { status: 404 });
@@ -83,17 +83,17 @@ describe("the npm packages", () => {
 
   beforeAll(async () => {
     await makeNpmPackages(plan);
-    for (const file of readdirSync(plan.folder).filter((each) => each.endsWith(".tgz"))) {
-      const manifest = JSON.parse(await mustRun(["tar", "-xzOf", join(plan.folder, file), "package/package.json"]));
+    for (const file of readdirSync(plan.directory).filter((each) => each.endsWith(".tgz"))) {
+      const manifest = JSON.parse(await mustRun(["tar", "-xzOf", join(plan.directory, file), "package/package.json"]));
       manifests.set(manifest.name, { ...manifest, dist: { tarball: `${registry.url}${file}` } });
     }
   }, slowMs);
 
   /** Returns the directory that contains the installed commands. */
   async function install(command: readonly string[]): Promise<string> {
-    const cwd = testFolder();
+    const cwd = testDirectory();
     writeFileSync(join(cwd, "package.json"), "{}");
-    const env = { npm_config_cache: testFolder(), BUN_INSTALL_CACHE_DIR: testFolder(), no_proxy: "127.0.0.1" };
+    const env = { npm_config_cache: testDirectory(), BUN_INSTALL_CACHE_DIR: testDirectory(), no_proxy: "127.0.0.1" };
     downloads.length = 0;
     await mustRun([...command, "--ignore-scripts", `--registry=${registry.url}`, "kubun"], { cwd, env });
     return join(cwd, "node_modules/.bin");
@@ -139,17 +139,17 @@ test.skipIf(cannotRun(noNfpm, missing("rpm")))(
   async () => {
     const plan = planRelease();
     await makeLinuxPackages(plan);
-    const root = testFolder();
-    await mustRun(["dpkg", "-x", join(plan.folder, "kubun_1.2.3_arm64.deb"), root]);
+    const root = testDirectory();
+    await mustRun(["dpkg", "-x", join(plan.directory, "kubun_1.2.3_arm64.deb"), root]);
     expect((await run([join(root, "usr/bin/kubun")])).stdout).toBe("[linux-arm64]");
     const query = [
       "rpm",
       "-qp",
       "--qf",
       "%{ARCH}[ %{FILENAMES}=%{FILEDIGESTS}]",
-      join(plan.folder, "kubun-1.2.3-1.x86_64.rpm"),
+      join(plan.directory, "kubun-1.2.3-1.x86_64.rpm"),
     ];
-    const sum = Bun.SHA256.hash(readFileSync(join(plan.folder, "agent-linux-amd64")), "hex");
+    const sum = Bun.SHA256.hash(readFileSync(join(plan.directory, "agent-linux-amd64")), "hex");
     expect(await mustRun(query)).toStartWith(`x86_64 /usr/bin/agent=${sum} /usr/bin/kubun=`);
   },
 );
@@ -158,21 +158,21 @@ test.skipIf(cannotRun(noRoot, debianSkipReason(), missing("skopeo")))(
   "the image has both architectures, and a binary that needs glibc runs in it",
   async () => {
     const plan = planRelease();
-    copyFileSync(process.execPath, join(plan.folder, `agent-linux-${architecture}`));
+    copyFileSync(process.execPath, join(plan.directory, `agent-linux-${architecture}`));
     await makeReleaseImage(plan);
-    const archive = `oci-archive:${join(plan.folder, "kubun-1.2.3-image.tar")}`;
+    const archive = `oci-archive:${join(plan.directory, "kubun-1.2.3-image.tar")}`;
     const machines = { amd64: "x86_64", arm64: "aarch64" };
-    for (const [processor, machine] of Object.entries(machines)) {
-      const copy = testFolder();
-      const root = testFolder();
-      await mustRun(["skopeo", "--insecure-policy", "--override-arch", processor, "copy", archive, `dir:${copy}`]);
+    for (const [arch, machine] of Object.entries(machines)) {
+      const copy = testDirectory();
+      const root = testDirectory();
+      await mustRun(["skopeo", "--insecure-policy", "--override-arch", arch, "copy", archive, `dir:${copy}`]);
       const { layers } = JSON.parse(readFileSync(join(copy, "manifest.json"), "utf8")) as {
         layers: { digest: string }[];
       };
       for (const { digest } of layers) await mustRun(["tar", "-xzf", join(copy, digest.split(":")[1]!), "-C", root]);
       expect(readdirSync(join(root, "lib"))).toContain(`${machine}-linux-gnu`);
-      expect(readFileSync(join(root, "var/lib/dpkg/status.d/libc6"), "utf8")).toContain(`Architecture: ${processor}`);
-      if (processor !== architecture) continue;
+      expect(readFileSync(join(root, "var/lib/dpkg/status.d/libc6"), "utf8")).toContain(`Architecture: ${arch}`);
+      if (arch !== architecture) continue;
       mkdirSync(join(root, "proc"));
       const start = ["unshare", "--root", root, "--mount-proc", "--pid", "--fork", "/usr/bin/agent", "--version"];
       expect(await mustRun(start)).toBe(`${Bun.version}\n`);

@@ -43,8 +43,8 @@ export function randomDevices(
   const shared = devices(2).map((each) => {
     return testSlice("shared", each, { nodeSelector: { nodeSelectorTerms: [{ matchExpressions: [isNear] }] } });
   });
-  const place = fc.option(fc.constantFrom(...nodeNames));
-  const claims = fc.tuple(...claimNames.map(() => fc.record({ request, place, isUsed: fc.boolean() })));
+  const nodeName = fc.option(fc.constantFrom(...nodeNames));
+  const claims = fc.tuple(...claimNames.map(() => fc.record({ request, nodeName, isUsed: fc.boolean() })));
   return fc.record({ local, shared, claims }).map((drawn) => ({
     slices: [...drawn.local, drawn.shared],
     claims: drawn.claims.flatMap((each, at) => {
@@ -56,11 +56,11 @@ export function randomDevices(
 
 function allocated(
   claim: ResourceClaim,
-  { place, isUsed }: { readonly place: string | null; readonly isUsed: boolean },
+  { nodeName, isUsed }: { readonly nodeName: string | null; readonly isUsed: boolean },
 ): ResourceClaim {
-  if (place === null) return claim;
-  const results = [{ request: "r", driver: testDriver, pool: place, device: "d0" }];
-  const isThere = { key: "metadata.name", operator: "In" as const, values: [place] };
+  if (nodeName === null) return claim;
+  const results = [{ request: "r", driver: testDriver, pool: nodeName, device: "d0" }];
+  const isThere = { key: "metadata.name", operator: "In" as const, values: [nodeName] };
   const allocation = { devices: { results }, nodeSelector: { nodeSelectorTerms: [{ matchFields: [isThere] }] } };
   const reservedFor = isUsed ? [{ resource: "pods", name: "other", uid: "other" }] : [];
   return { ...claim, status: { allocation, reservedFor } };

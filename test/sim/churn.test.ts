@@ -16,7 +16,7 @@ const roundsOfADay = (24 * 60) / roundMinutes;
 /** The two samples catch Events, timers and caches at slightly different points in their life cycles. */
 const mayBe = (first: number): number => first * 1.1 + 32;
 /** A histogram has fewer than 300 buckets, and takes more than a day to see the rare durations. */
-const fillsSlowly = (place: string): boolean => place.startsWith("src/lib/metrics/native-histogram.ts:");
+const fillsSlowly = (location: string): boolean => location.startsWith("src/lib/metrics/native-histogram.ts:");
 
 test(
   "no collection is larger after a week than after its first day",
@@ -39,8 +39,10 @@ test(
       await restUntil(life, round * roundMinutes * 60_000);
       if (round === roundsOfADay) first = look();
     }
-    const grown = [...look()].filter(([place, size]) => !fillsSlowly(place) && size > mayBe(first.get(place) ?? 0));
-    expect(grown.map(([place, size]) => `${place}: ${first.get(place) ?? 0} → ${size}`)).toEqual([]);
+    const grown = [...look()].filter(
+      ([location, size]) => !fillsSlowly(location) && size > mayBe(first.get(location) ?? 0),
+    );
+    expect(grown.map(([location, size]) => `${location}: ${first.get(location) ?? 0} → ${size}`)).toEqual([]);
     expect(life.nodes.stats.started).toBeGreaterThan(7 * roundsOfADay * 5);
     expect(first.size).toBeGreaterThan(10);
   },

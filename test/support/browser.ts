@@ -11,10 +11,10 @@ export type { Browser, Page };
 /** `executablePath` is the path of the `chromium` tool. The browser uses the same fonts on every machine. */
 export function launchBrowser(executablePath: string, flags: readonly string[] = []): Promise<Browser> {
   const root = resolve(executablePath, "../../../..");
-  const folders = ["lib", "usr/lib"].map((folder) => join(folder, debianArchitecture));
+  const directories = ["lib", "usr/lib"].map((directory) => join(directory, debianArchitecture));
   // The machine's libraries come first, because its libc must match its loader.
   const libraries = ["/", root].flatMap((base) =>
-    folders.flatMap((folder) => [join(base, folder), join(base, folder, "pulseaudio")]),
+    directories.flatMap((directory) => [join(base, directory), join(base, directory, "pulseaudio")]),
   );
   const fonts = join(mkdtempSync(join(tmpdir(), "kubun-fonts-")), "fonts.conf");
   writeFileSync(fonts, fontConfiguration(root));
@@ -31,8 +31,8 @@ function fontConfiguration(root: string): string {
   const aliases = Object.entries(families).map(
     ([generic, family]) => `<alias><family>${generic}</family><prefer><family>${family}</family></prefer></alias>`,
   );
-  const folders = `<dir>${root}/usr/share/fonts</dir><cachedir>${root}/var/cache/fontconfig</cachedir>`;
-  return `<fontconfig>${folders}${aliases.join("")}</fontconfig>`;
+  const directories = `<dir>${root}/usr/share/fonts</dir><cachedir>${root}/var/cache/fontconfig</cachedir>`;
+  return `<fontconfig>${directories}${aliases.join("")}</fontconfig>`;
 }
 
 /** Returns one line for each element that violates WCAG 2.2 AA or an axe best practice. */

@@ -14,9 +14,9 @@ export const run = (command: readonly string[], options: RunOptions = {}): Promi
 export interface ClusterOptions {
   readonly bind?: string;
   /** The binary of this node. Default: dist/agent. */
-  readonly program?: string;
+  readonly binary?: string;
   /** The binary for `cli` and the final reset. Default: dist/agent. */
-  readonly cliProgram?: string;
+  readonly cliBinary?: string;
   readonly wrap?: (command: readonly string[]) => readonly string[];
 }
 
@@ -26,8 +26,8 @@ export class Cluster {
   readonly #kubectlCache = `${this.dataDirectory}-kubectl`;
   readonly flags: readonly string[];
   readonly bind: string;
-  program: string;
-  readonly #cliProgram: string;
+  binary: string;
+  readonly #cliBinary: string;
   /** Wraps a command so that it runs on the agent's host. */
   readonly #wrap: (command: readonly string[]) => readonly string[];
   agent: Bun.Subprocess<"ignore", "pipe", "pipe"> | undefined;
@@ -38,8 +38,8 @@ export class Cluster {
     this.flags = flags;
     this.#wrap = options.wrap ?? ((command) => command);
     this.bind = options.bind ?? "127.0.0.1";
-    this.program = options.program ?? agentPath;
-    this.#cliProgram = options.cliProgram ?? agentPath;
+    this.binary = options.binary ?? agentPath;
+    this.#cliBinary = options.cliBinary ?? agentPath;
   }
 
   /** Waits until the agent is ready, and returns the milliseconds since its exec. */
@@ -60,7 +60,7 @@ export class Cluster {
   async #run(command: readonly string[]): Promise<number> {
     const started = performance.now();
     const flags = ["--data-dir", this.dataDirectory, "--bind", this.bind, ...this.flags];
-    const child = Bun.spawn([...this.#wrap([this.program, ...command, ...flags])], {
+    const child = Bun.spawn([...this.#wrap([this.binary, ...command, ...flags])], {
       env: process.env,
       stdin: "ignore",
       stdout: "pipe",
@@ -102,7 +102,7 @@ export class Cluster {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
     const reset = await run(
-      this.#wrap([this.#cliProgram, "reset", "--yes", "--delete-volumes", "--data-dir", this.dataDirectory]),
+      this.#wrap([this.#cliBinary, "reset", "--yes", "--delete-volumes", "--data-dir", this.dataDirectory]),
     );
     for (const path of [this.dataDirectory, this.#kubectlCache]) rmSync(path, { recursive: true, force: true });
     if (reset.code !== 0) throw new Error(`agent reset failed: ${reset.stderr}`);
@@ -129,6 +129,6 @@ export class Cluster {
   }
 
   cli(args: readonly string[], options: { readonly stdin?: string } = {}): Promise<RunResult> {
-    return run(this.#wrap([this.#cliProgram, ...args]), { ...options, env: { KUBECONFIG: this.kubeconfig } });
+    return run(this.#wrap([this.#cliBinary, ...args]), { ...options, env: { KUBECONFIG: this.kubeconfig } });
   }
 }

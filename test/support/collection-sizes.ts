@@ -9,12 +9,12 @@ export function trackCollectionSizes(): Disposable & { sizes(): ReadonlyMap<stri
   const { set } = Map.prototype;
   const { add } = Set.prototype;
   const known = new WeakSet<Collection>();
-  let noted: { readonly place: string; readonly collection: WeakRef<Collection> }[] = [];
+  let noted: { readonly location: string; readonly collection: WeakRef<Collection> }[] = [];
   const note = (collection: Collection): void => {
     if (collection.size !== sizeMin || known.has(collection)) return;
     known.add(collection);
-    const place = /\/(src\/[^)\s]+?:\d+)/.exec(new Error("where").stack!)?.[1];
-    if (place !== undefined) noted.push({ place, collection: new WeakRef(collection) });
+    const location = /\/(src\/[^)\s]+?:\d+)/.exec(new Error("where").stack!)?.[1];
+    if (location !== undefined) noted.push({ location, collection: new WeakRef(collection) });
   };
   Map.prototype.set = function (key, value) {
     note(this);
@@ -32,7 +32,8 @@ export function trackCollectionSizes(): Disposable & { sizes(): ReadonlyMap<stri
       // Records of dead collections must not count as the program's objects.
       Bun.gc(true);
       const sizes = new Map<string, number>();
-      for (const { place, collection } of noted) sizes.set(place, (sizes.get(place) ?? 0) + collection.deref()!.size);
+      for (const { location, collection } of noted)
+        sizes.set(location, (sizes.get(location) ?? 0) + collection.deref()!.size);
       return sizes;
     },
     [Symbol.dispose]() {

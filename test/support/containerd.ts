@@ -6,26 +6,26 @@ import { run } from "#scripts/run.ts";
 import { kill, unmountTree } from "#lib/linux/io.ts";
 import { fileEntry, writeTar } from "#lib/tar/index.ts";
 import { eventually } from "./eventually.ts";
-import { testFolder } from "./test-folder.ts";
+import { testDirectory } from "./test-folder.ts";
 
 export class Containerd implements AsyncDisposable {
-  readonly directory = testFolder("/var/tmp");
+  readonly directory = testDirectory("/var/tmp");
   readonly socketPath = join(this.directory, "containerd.sock");
-  readonly #program: string;
+  readonly #binary: string;
   readonly #env: Readonly<Record<string, string>>;
   #daemon: Bun.Subprocess | undefined;
 
   /**
-   * `program` comes from `ensureTool("containerd")`. KUBUN_CONTAINERD overrides it, for example with a newer version.
+   * `binary` comes from `ensureTool("containerd")`. KUBUN_CONTAINERD overrides it, for example with a newer version.
    * The busybox root file system in `rootTar` is imported as `image`.
    */
   static async start(
-    program: string,
+    binary: string,
     image: string,
     rootTar: Uint8Array,
     { hasStandardCni = false } = {},
   ): Promise<Containerd> {
-    const containerd = new Containerd(program, hasStandardCni);
+    const containerd = new Containerd(binary, hasStandardCni);
     await containerd.restart();
     // The sandbox image has the same layer.
     await containerd.import(rootTar, {
@@ -35,10 +35,10 @@ export class Containerd implements AsyncDisposable {
     return containerd;
   }
 
-  private constructor(program: string, hasStandardCni: boolean) {
-    this.#program = process.env.KUBUN_CONTAINERD ?? program;
+  private constructor(binary: string, hasStandardCni: boolean) {
+    this.#binary = process.env.KUBUN_CONTAINERD ?? binary;
     // runc is in `sbin`.
-    this.#env = { PATH: [join(program, "../../sbin"), dirname(this.#program), process.env.PATH].join(":") };
+    this.#env = { PATH: [join(binary, "../../sbin"), dirname(this.#binary), process.env.PATH].join(":") };
     const cni = hasStandardCni
       ? "{}"
       : `{ bin_dir = "${this.directory}/cni/bin", conf_dir = "${this.directory}/cni/net.d" }`;
@@ -50,7 +50,7 @@ export class Containerd implements AsyncDisposable {
   async restart(): Promise<void> {
     await this.kill();
     const log = openSync(join(this.directory, "containerd.log"), "a");
-    const command = [this.#program, "--config", join(this.directory, "config.toml")];
+    const command = [this.#binary, "--config", join(this.directory, "config.toml")];
     this.#daemon = Bun.spawn(command, { env: this.#env, stdout: log, stderr: log });
     await eventually("containerd answers", async () => existsSync(this.socketPath) && (await this.ctr("version")));
   }
@@ -61,7 +61,7 @@ export class Containerd implements AsyncDisposable {
   }
 
   async ctr(...words: readonly string[]): Promise<string> {
-    const command = [join(this.#program, "../ctr"), "--address", this.socketPath, "--namespace", "k8s.io", ...words];
+    const command = [join(this.#binary, "../ctr"), "--address", this.socketPath, "--namespace", "k8s.io", ...words];
     const { code, stdout, stderr } = await run(command);
     if (code === 0) return stdout;
     throw new Error(

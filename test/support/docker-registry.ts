@@ -15,11 +15,11 @@ export interface Registry extends AsyncDisposable {
 
 export async function startRegistry(options: {
   readonly port: number;
-  readonly folder: string;
+  readonly directory: string;
   readonly htpasswd?: boolean;
 }): Promise<Registry> {
-  const authFile = `${options.folder}.htpasswd`;
-  const configFile = `${options.folder}.yml`;
+  const authFile = `${options.directory}.htpasswd`;
+  const configFile = `${options.directory}.yml`;
   const auth = options.htpasswd ? `auth: { htpasswd: { realm: test, path: ${authFile} } }\n` : "";
   if (options.htpasswd) {
     const hash = await Bun.password.hash(registryPassword, { algorithm: "bcrypt", cost: 5 });
@@ -27,18 +27,18 @@ export async function startRegistry(options: {
   }
   writeFileSync(
     configFile,
-    `version: 0.1\nlog: { level: error }\nstorage: { filesystem: { rootdirectory: ${options.folder} } }\n` +
+    `version: 0.1\nlog: { level: error }\nstorage: { filesystem: { rootdirectory: ${options.directory} } }\n` +
       `http: { addr: "127.0.0.1:${options.port}" }\n${auth}`,
   );
   const child = Bun.spawn([cachedTool("registry")!, "serve", configFile], {
     stdin: "ignore",
     stdout: "ignore",
-    stderr: Bun.file(`${options.folder}.log`),
+    stderr: Bun.file(`${options.directory}.log`),
   });
   const base = `http://127.0.0.1:${options.port}/v2`;
   const headers = { Authorization: `Basic ${btoa(`${registryUser}:${registryPassword}`)}` };
   await eventually("the registry answers", async () => {
-    if (child.exitCode !== null) throw new Error(readFileSync(`${options.folder}.log`, "utf8"));
+    if (child.exitCode !== null) throw new Error(readFileSync(`${options.directory}.log`, "utf8"));
     return (await fetch(`${base}/`, { headers })).ok;
   });
   let digest = "";

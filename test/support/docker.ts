@@ -39,9 +39,9 @@ async function restart(host: string): Promise<void> {
 
 /**
  * Docker 20 gives a privileged container every capability, and fails if the host's root lacks one. A daemon with
- * `folder` first on its PATH omits the missing capabilities.
+ * `directory` first on its PATH omits the missing capabilities.
  */
-export async function writeRunc(folder: string): Promise<void> {
+export async function writeRunc(directory: string): Promise<void> {
   const own = /bounding set: (.*)/.exec(await mustRun(["setpriv", "--dump"]))![1]!.split(",");
   const lacking = (await mustRun(["setpriv", "--list-caps"])).split("\n").filter((name) => name && !own.includes(name));
   const edit = lacking.map((name) => `s/"CAP_${name.toUpperCase()}",//g`).join(";");
@@ -52,5 +52,5 @@ for word; do
 done
 exec ${Bun.which("runc")} "$@"
 `;
-  writeFileSync(join(folder, "runc"), script, { mode: 0o755 });
+  writeFileSync(join(directory, "runc"), script, { mode: 0o755 });
 }

@@ -2,10 +2,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
-import { testFolder } from "./test-folder.ts";
+import { testDirectory } from "./test-folder.ts";
 
 export class MovableClock {
-  readonly #path = join(testFolder(), "time");
+  readonly #path = join(testDirectory(), "time");
 
   constructor(days = 0) {
     this.setDays(days);

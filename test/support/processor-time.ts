@@ -2,7 +2,7 @@
  * Starts measuring this process's CPU time, and returns a function that reads it in milliseconds. Unlike wall time, it
  * does not grow while other processes use the CPU.
  */
-export function measureProcessorTime(): () => number {
+export function measureCpuTime(): () => number {
   const start = process.cpuUsage();
   return () => {
     const { user, system } = process.cpuUsage(start);

@@ -6,7 +6,7 @@ import { agentPath, skipReason } from "../e2e/harness.ts";
 import { busyboxImage, busyboxTar } from "../e2e/images.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { emulationMsMax, noVirtualMachine, VirtualMachine } from "./virtual-machine.ts";
 
 const pod = {
@@ -23,7 +23,7 @@ const pod = {
 test.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-docker")))(
   "a pod of a local cluster has its memory limit",
   async () => {
-    const image = join(testFolder(), "busybox.tar");
+    const image = join(testDirectory(), "busybox.tar");
     writeFileSync(image, await busyboxTar());
     const files = { "/usr/bin/agent": agentPath, "/busybox.tar": image };
     await using machine = await VirtualMachine.boot({ files, tools: ["guest-docker"], memoryMebibytes: 2048 });

@@ -10,7 +10,7 @@ import { busyboxImage, busyboxTar } from "../e2e/images.ts";
 import { agentPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { emulationMsMax, noVirtualMachine, VirtualMachine } from "./virtual-machine.ts";
 
 const share = { server: "192.0.2.2", path: "/srv/share" };
@@ -82,7 +82,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-nfs")))(
   const setServer = (state: "up" | "down") => machine.sh(`ip -netns nas link set eth0 ${state}`);
 
   beforeAll(async () => {
-    const tar = join(testFolder(), "busybox.tar");
+    const tar = join(testDirectory(), "busybox.tar");
     writeFileSync(tar, await busyboxTar());
     const files = { "/root/agent": agentPath, "/root/busybox.tar": tar };
     machine = await VirtualMachine.boot({ files, memoryMebibytes: 1536, tools: ["guest-nfs"] });

@@ -13,7 +13,7 @@ import { busyboxImage, busyboxTar } from "../e2e/images.ts";
 import { agentPath, kubectlPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { emulationMsMax, noVirtualMachine, VirtualMachine } from "./virtual-machine.ts";
 
 const mebibyte = 2 ** 20;
@@ -66,8 +66,8 @@ const application = [
 ];
 
 describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-apparmor")))("with cgroup v2", () => {
-  const folder = testFolder();
-  const kubeconfig = join(folder, "kubeconfig");
+  const directory = testDirectory();
+  const kubeconfig = join(directory, "kubeconfig");
   let machine: VirtualMachine;
 
   const step = (title: string, body: () => Promise<void>) => test(title, body, emulationMsMax);
@@ -76,7 +76,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-apparmor
   const kubectl = (words: readonly string[], stdin = "") =>
     mustRun([kubectlPath!, `--server=https://127.0.0.1:${machine.outsidePort(6443)}`, ...words], {
       stdin,
-      env: { KUBECONFIG: kubeconfig, KUBECACHEDIR: folder },
+      env: { KUBECONFIG: kubeconfig, KUBECACHEDIR: directory },
     });
   const raw = (path: string) => kubectl(["get", "--raw", path]);
   const create = (...items: readonly object[]) =>
@@ -99,10 +99,10 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-apparmor
   }
 
   beforeAll(async () => {
-    writeFileSync(join(folder, "busybox.tar"), await busyboxTar());
+    writeFileSync(join(directory, "busybox.tar"), await busyboxTar());
     const files = {
       "/root/agent": agentPath,
-      "/root/busybox.tar": join(folder, "busybox.tar"),
+      "/root/busybox.tar": join(directory, "busybox.tar"),
       ...Object.fromEntries(sources.map((path) => [`/kubun/${path}`, path])),
     };
     machine = await VirtualMachine.boot({ files, ports: [6443], memoryMebibytes: 1024, tools: ["guest-apparmor"] });

@@ -7,13 +7,13 @@ import { busyboxImage, busyboxTar } from "../e2e/images.ts";
 import { lifecycleLoggingPodSpec } from "../e2e/systemd-cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { emulationMsMax, noVirtualMachine, VirtualMachine } from "./virtual-machine.ts";
 
 test.skipIf(cannotRun(skipReason, noVirtualMachine()))(
   "a reboot stops a pod with its hook, leaves nothing for the final kill, and resumes the pod",
   async () => {
-    const directory = testFolder();
+    const directory = testDirectory();
     const spec = { ...lifecycleLoggingPodSpec("work", "/root"), restartPolicy: "OnFailure" };
     writeFileSync(
       join(directory, "pod.json"),

@@ -8,13 +8,13 @@ import { agentPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { buildImage, fakeRegistry, serveImage, tarOf } from "../support/registry.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testFolder } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-folder.ts";
 import { emulationMsMax, noVirtualMachine, VirtualMachine } from "./virtual-machine.ts";
 
 const replicas = 30;
 /** The address of the host's loopback interface, as the guest sees it. */
 const hostAddress = "10.0.2.2";
-const directory = testFolder();
+const directory = testDirectory();
 
 test.skipIf(cannotRun(skipReason, noVirtualMachine(), !Bun.which("restic") && "restic is not installed"))(
   `a server with 512 MiB runs ${replicas} pods behind an Ingress, pulls an image and makes a backup`,

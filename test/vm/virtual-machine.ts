@@ -49,22 +49,22 @@ export class VirtualMachine implements AsyncDisposable {
   /** Boots a VM, and waits until it accepts commands. */
   static async boot(options: VirtualMachineOptions): Promise<VirtualMachine> {
     // The disk's files are hard links, so the directory must be on the same file system as the tools.
-    const folder = mkdtempSync(join(rootOf("guest"), "..", "..", "machine-"));
+    const directory = mkdtempSync(join(rootOf("guest"), "..", "..", "machine-"));
     try {
-      await makeDisk(folder, options);
+      await makeDisk(directory, options);
       await using stack = new AsyncDisposableStack();
-      const machine = stack.use(new VirtualMachine(folder, options));
+      const machine = stack.use(new VirtualMachine(directory, options));
       await machine.#untilBoot(1);
       stack.move();
       return machine;
     } finally {
       // QEMU keeps the disk open, so the space is freed however it exits.
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
     }
   }
 
   private constructor(
-    folder: string,
+    directory: string,
     { board = vmMachineTypes.x64, ports = [], memoryMebibytes }: VirtualMachineOptions,
   ) {
     const outside = freePorts(ports.length + 1);
@@ -81,7 +81,12 @@ export class VirtualMachine implements AsyncDisposable {
       ["-accel", "tcg", "-cpu", board.cpu, "-icount", "shift=1"],
       // The NVMe and ext4 drivers are built into the kernel, so it needs no initrd.
       ["-kernel", kernel, "-append", kernelFlags],
-      ["-drive", `file=${folder}/disk,format=raw,if=none,id=disk,cache=unsafe`, "-device", "nvme,drive=disk,serial=1"],
+      [
+        "-drive",
+        `file=${directory}/disk,format=raw,if=none,id=disk,cache=unsafe`,
+        "-device",
+        "nvme,drive=disk,serial=1",
+      ],
       ["-netdev", `user,id=net,ipv6=off,${forwards.join()}`, "-device", "virtio-net-pci,netdev=net,romfile="],
     ].flat();
     const env = { QEMU_MODULE_DIR: `${root}/usr/lib/x86_64-linux-gnu/qemu` };
@@ -184,9 +189,9 @@ const maskedUnits = [
   .map((name) => `${name}.service`)
   .concat("getty.target", "timers.target", "systemd-udevd-control.socket", "systemd-udevd-kernel.socket");
 
-async function makeDisk(folder: string, options: VirtualMachineOptions): Promise<void> {
+async function makeDisk(directory: string, options: VirtualMachineOptions): Promise<void> {
   const { board = vmMachineTypes.x64, files = {}, tools = [] } = options;
-  const root = join(folder, "root");
+  const root = join(directory, "root");
   /** An existing file is a hard link into the tools, and must not be overwritten. */
   const vacant = (path: string) => {
     mkdirSync(dirname(root + path), { recursive: true });
@@ -204,7 +209,7 @@ async function makeDisk(folder: string, options: VirtualMachineOptions): Promise
   for (const unit of maskedUnits) symlinkSync("/dev/null", vacant(`/etc/systemd/system/${unit}`));
   symlinkSync("/lib/systemd/systemd", vacant("/sbin/init"));
   await mustRun([...unpacked("guest", "bin/kmod", "depmod"), "--basedir", root, kernelVersion(board.guest)]);
-  const format = ["-q", "-t", "ext4", "-E", "assume_storage_prezeroed=1", "-d", root, join(folder, "disk"), "8G"];
+  const format = ["-q", "-t", "ext4", "-E", "assume_storage_prezeroed=1", "-d", root, join(directory, "disk"), "8G"];
   const env = { MKE2FS_CONFIG: `${rootOf("qemu")}/etc/mke2fs.conf` };
   await mustRun([...unpacked("qemu", "sbin/mke2fs"), ...format], { env });
 }

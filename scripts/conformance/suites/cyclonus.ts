@@ -4,7 +4,7 @@ import type { SpecResult } from "../report.ts";
 import { suiteLogPath, runSuiteBinary, type ConformanceSuite } from "./suite.ts";
 
 export const cyclonusSuite: ConformanceSuite = {
-  programs: ["cyclonus-batches"],
+  binaries: ["cyclonus-batches"],
   select:
     ({ focus = "", skip = "" }) =>
     async (run) => {

@@ -15,7 +15,7 @@ const pool = {
 };
 
 export const gatewaySuite: ConformanceSuite = {
-  programs: ["gateway.test"],
+  binaries: ["gateway.test"],
   select:
     ({ focus = ".", skip }) =>
     async (run) => {

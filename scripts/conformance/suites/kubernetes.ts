@@ -9,7 +9,7 @@ import { type SpecSelection, selectSpecs } from "../selections.ts";
 import { junitPath, type SuiteResult, type SuiteRunOptions, runSuiteBinary, type ConformanceSuite } from "./suite.ts";
 
 export const kubernetesSuite: ConformanceSuite = {
-  programs: ["e2e.test", "ginkgo"],
+  binaries: ["e2e.test", "ginkgo"],
   select(options) {
     const selection = selectSpecs(options);
     return async (run) => {

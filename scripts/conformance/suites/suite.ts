@@ -7,7 +7,7 @@ import type { SpecSelectionOptions } from "../selections.ts";
 
 export interface ConformanceSuite {
   /** Binaries that the suite needs in addition to the images. */
-  readonly programs: readonly UpstreamBinary[];
+  readonly binaries: readonly UpstreamBinary[];
   /**
    * Returns a function that runs the selected specs, or throws if the selection is invalid. Called before the previous
    * run's results are deleted.
@@ -37,13 +37,13 @@ export const junitPath = (results: string): string => join(results, "junit_01.xm
 
 /** Runs a test binary, logging its output to `e2e.log`. Returns whether it exited with 0. */
 export async function runSuiteBinary(
-  program: UpstreamBinary,
+  binary: UpstreamBinary,
   flags: readonly string[],
   run: SuiteRunOptions,
 ): Promise<boolean> {
   const { kubeconfig, results, signal } = run;
   const log = openSync(suiteLogPath(results), "w");
-  const child = Bun.spawn([upstreamBinaryPath(program), ...flags], {
+  const child = Bun.spawn([upstreamBinaryPath(binary), ...flags], {
     cwd: results,
     env: {
       ...process.env,

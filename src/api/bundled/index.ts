@@ -36,8 +36,8 @@ export {
   type DNSConfigSpec,
 } from "./dns-config.ts";
 export {
-  inventoryFoldersMax,
-  type LocalFolder,
+  inventoryDirectoriesMax,
+  type LocalDirectory,
   localVolumeInventories,
   type LocalVolumeInventory,
 } from "./local-volume-inventory.ts";

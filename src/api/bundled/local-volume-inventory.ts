@@ -5,10 +5,10 @@ import { countProperty, defineBundledKind, objectProperty } from "./own-kind.ts"
 
 /** Named after its node and written by that node's kubelet. Does not exist until the node has had a directory. */
 export interface LocalVolumeInventory extends KubeObject {
-  readonly spec: { readonly directories: readonly LocalFolder[] };
+  readonly spec: { readonly directories: readonly LocalDirectory[] };
 }
 
-export interface LocalFolder {
+export interface LocalDirectory {
   readonly kind: LocalStorageKind;
   readonly name: string;
   /** `namespace/name` of the claim through which a pod last mounted the directory. */
@@ -17,9 +17,9 @@ export interface LocalFolder {
 }
 
 /** Keeps the object well below the store's size limit. */
-export const inventoryFoldersMax = 5_000;
+export const inventoryDirectoriesMax = 5_000;
 
-const folder = objectProperty(
+const directory = objectProperty(
   {
     kind: { type: "string", enum: ["localVolumes", "localSnapshots"] },
     name: { type: "string", maxLength: 255, description: "Directory name under kubelet/volumes or kubelet/snapshots." },
@@ -36,7 +36,7 @@ export const { reference: localVolumeInventories, definition: localVolumeInvento
     namespaced: false,
     description: "The local volume and snapshot directories on one node, as reported by its kubelet.",
     columns: [],
-    spec: objectProperty({ directories: { type: "array", maxItems: inventoryFoldersMax, items: folder } }, [
+    spec: objectProperty({ directories: { type: "array", maxItems: inventoryDirectoriesMax, items: directory } }, [
       "directories",
     ]),
   });

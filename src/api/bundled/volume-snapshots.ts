@@ -168,7 +168,7 @@ function contentDefinition(): CustomResourceDefinition {
   });
 }
 
-interface KindFacts {
+interface KindInput {
   readonly shortNames: string[];
   readonly description: string;
   readonly schema: JSONSchemaProps;
@@ -177,7 +177,7 @@ interface KindFacts {
 
 function definitionOf(
   { kind, plural, namespaced }: ReturnType<typeof reference>,
-  { shortNames, description, schema, columns }: KindFacts,
+  { shortNames, description, schema, columns }: KindInput,
 ): CustomResourceDefinition {
   const annotations = {
     "api-approved.kubernetes.io": "https://github.com/kubernetes-csi/external-snapshotter/pull/814",

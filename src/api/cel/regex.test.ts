@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { measureProcessorTime } from "#test/support/processor-time.ts";
+import { measureCpuTime } from "#test/support/processor-time.ts";
 import { CostBudget } from "./values.ts";
 import { Regex } from "./regex.ts";
 
@@ -113,9 +113,9 @@ test.each([
   ["(?i)" + "[b-\u{10fff}]".repeat(1000)],
   ["[^\\pL\\pN]".repeat(1000)],
 ])("quickly rejects a pattern that would take seconds to compile: %.40s", (pattern) => {
-  const processorMs = measureProcessorTime();
+  const cpuMs = measureCpuTime();
   expect(problem(pattern)).toStartWith("expression too large");
-  expect(processorMs()).toBeLessThan(1000);
+  expect(cpuMs()).toBeLessThan(1000);
 });
 
 test("matches texts that need more states than the table can hold", () => {

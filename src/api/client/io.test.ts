@@ -9,7 +9,7 @@ import { resourceReferences } from "./resources.ts";
 
 const validity = { nowMs: Date.now(), validDays: 1 };
 const authority = await createCa({ commonName: "test-ca", ...validity });
-const stranger = await createCa({ commonName: "stranger", ...validity });
+const outsider = await createCa({ commonName: "outsider", ...validity });
 const serverPair = await issueCertificate(authority, {
   commonName: "server",
   ipAddresses: ["127.0.0.1"],
@@ -64,7 +64,7 @@ test("rejects a server with another CA, and is rejected without a client certifi
       resourceReferences.nodes,
     );
   const { certificate: cert, key } = clientPair;
-  await expect(ask({ ca: stranger.certificate, cert, key })).rejects.toThrow();
+  await expect(ask({ ca: outsider.certificate, cert, key })).rejects.toThrow();
   await expect(ask({ ca: authority.certificate })).rejects.toThrow();
   expect(server.seen).toEqual([]);
 });

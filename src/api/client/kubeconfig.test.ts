@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { loadKubeconfig } from "./io.ts";
 import { parseKubeconfig } from "./kubeconfig.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 
 const text = `
 apiVersion: v1
@@ -69,14 +69,14 @@ describe("parseKubeconfig", () => {
   }
 });
 
-const folder = testFolder();
+const directory = testDirectory();
 
 test("loadKubeconfig reads files beside the kubeconfig, and names the one it cannot read", async () => {
-  const path = join(folder, "config");
+  const path = join(directory, "config");
   await writeFile(path, text);
   await expect(loadKubeconfig(path, { context: "other" })).rejects.toThrow(/cannot read .*(ca\.crt|token)/);
-  await writeFile(join(folder, "ca.crt"), "CA");
-  await writeFile(join(folder, "token"), "secret\n");
+  await writeFile(join(directory, "ca.crt"), "CA");
+  await writeFile(join(directory, "token"), "secret\n");
   const { connection } = await loadKubeconfig(path, { context: "other" });
   expect(connection.server).toBe("https://there:6443");
 });

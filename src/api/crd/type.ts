@@ -18,21 +18,21 @@ export function typeOfSchema(of: KindName, schema: Schema): StructType {
   return structOf(schema, name, { isKind: true, kindName: of });
 }
 
-interface KindFacts {
+interface KindInput {
   readonly isKind?: boolean;
   readonly kindName?: KindName;
 }
 
-function structOf(schema: Schema, name: string, facts: KindFacts = {}): StructType {
+function structOf(schema: Schema, name: string, input: KindInput = {}): StructType {
   return new StructType({
     name,
     isCustom: true,
-    ...facts,
+    ...input,
     mapType: schema["x-kubernetes-map-type"],
     ...(preservesUnknown(schema) ? { rest: anyType } : {}),
     members: () => {
       const own = Object.entries(schema.properties ?? {}).map(([key, each]) => fieldOf(schema, key, each, name));
-      if (!facts.isKind && !isEmbeddedResource(schema)) return own;
+      if (!input.isKind && !isEmbeddedResource(schema)) return own;
       const common = new Set(commonFields().map((field) => field.name));
       return [...commonFields(), ...own.filter((field) => !common.has(field.name))];
     },

@@ -5,7 +5,7 @@ import type { Service, ServicePort } from "../types/core.v1.ts";
 
 export type MetricsComponent = "kube-scheduler" | "kube-controller-manager" | "etcd" | "kube-proxy" | "kube-dns";
 
-interface ComponentFacts {
+interface ComponentInput {
   /** The pod labels and the metrics port that kubeadm uses for the component. */
   readonly labels: Readonly<Record<string, string>>;
   readonly port: number;
@@ -14,7 +14,7 @@ interface ComponentFacts {
 
 const tier = "control-plane";
 
-export const metricsComponents: Readonly<Record<MetricsComponent, ComponentFacts>> = {
+export const metricsComponents: Readonly<Record<MetricsComponent, ComponentInput>> = {
   "kube-scheduler": { labels: { tier, component: "kube-scheduler" }, port: 10259, hasTls: true },
   "kube-controller-manager": { labels: { tier, component: "kube-controller-manager" }, port: 10257, hasTls: true },
   etcd: { labels: { tier, component: "etcd" }, port: 2381, hasTls: false },

@@ -159,25 +159,25 @@ function buildDocument(
 
 /** Hashes the definitions instead of the document, so that the index can be built without building every document. */
 function hashOf({ resources, discovery }: Contents, version: string): string {
-  const facts = resources.map(factsOf);
-  facts.push(...discovery.map(({ path }) => path));
+  const input = resources.map(inputOf);
+  input.push(...discovery.map(({ path }) => path));
   const common = `${FORMAT} ${version} ${sourcesHash()}`;
-  const forward = fnv1a32(`${common} ${facts.join()}`);
-  const backward = fnv1a32(`${facts.toReversed().join()} ${common}`);
+  const forward = fnv1a32(`${common} ${input.join()}`);
+  const backward = fnv1a32(`${input.toReversed().join()} ${common}`);
   return [forward, backward].map((each) => each.toString(16).padStart(8, "0").toUpperCase()).join("");
 }
 
-const knownFacts = new WeakMap<ResourceDefinition, string>();
+const knownInput = new WeakMap<ResourceDefinition, string>();
 
-function factsOf(resource: ResourceDefinition): string {
-  let facts = knownFacts.get(resource);
-  if (facts === undefined) {
+function inputOf(resource: ResourceDefinition): string {
+  let input = knownInput.get(resource);
+  if (input === undefined) {
     const { plural, kind, namespaced, verbs, subresources, custom } = resource;
     const path = groupVersionPath(resource);
-    facts = canonicalJson({ path, plural, kind, namespaced, type: custom?.id ?? resource.type, verbs, subresources });
-    knownFacts.set(resource, facts);
+    input = canonicalJson({ path, plural, kind, namespaced, type: custom?.id ?? resource.type, verbs, subresources });
+    knownInput.set(resource, input);
   }
-  return facts;
+  return input;
 }
 
 const sourcesHash = once(() => `${fnv1a32(typeDataText)} ${fnv1a32(descriptionsText())}`);

@@ -146,23 +146,23 @@ describe("OpenAPI paths", () => {
   });
 
   test("operations have their kind, action and the same id as upstream", () => {
-    const facts = (path: string, method: string, from = core): unknown[] => {
+    const input = (path: string, method: string, from = core): unknown[] => {
       const operation = from.paths[path]![method]!;
       return [operation.operationId, operation["x-kubernetes-action"], operation["x-kubernetes-group-version-kind"]];
     };
     const pod = { group: "", kind: "Pod", version: "v1" };
     const pods = "/api/v1/namespaces/{namespace}/pods";
-    expect(facts(pods, "get")).toEqual(["listCoreV1NamespacedPod", "list", pod]);
-    expect(facts("/api/v1/pods", "get")).toEqual(["listCoreV1PodForAllNamespaces", "list", pod]);
-    expect(facts(pods, "delete")).toEqual(["deleteCoreV1CollectionNamespacedPod", "deletecollection", pod]);
-    expect(facts(`${pods}/{name}/status`, "put")).toEqual(["replaceCoreV1NamespacedPodStatus", "put", pod]);
+    expect(input(pods, "get")).toEqual(["listCoreV1NamespacedPod", "list", pod]);
+    expect(input("/api/v1/pods", "get")).toEqual(["listCoreV1PodForAllNamespaces", "list", pod]);
+    expect(input(pods, "delete")).toEqual(["deleteCoreV1CollectionNamespacedPod", "deletecollection", pod]);
+    expect(input(`${pods}/{name}/status`, "put")).toEqual(["replaceCoreV1NamespacedPodStatus", "put", pod]);
     const options = { group: "", kind: "PodExecOptions", version: "v1" };
-    expect(facts(`${pods}/{name}/exec`, "post")).toEqual(["connectCoreV1PostNamespacedPodExec", "connect", options]);
+    expect(input(`${pods}/{name}/exec`, "post")).toEqual(["connectCoreV1PostNamespacedPodExec", "connect", options]);
     const eviction = { group: "policy", kind: "Eviction", version: "v1" };
-    expect(facts(`${pods}/{name}/eviction`, "post")).toEqual(["createCoreV1NamespacedPodEviction", "post", eviction]);
+    expect(input(`${pods}/{name}/eviction`, "post")).toEqual(["createCoreV1NamespacedPodEviction", "post", eviction]);
     const scale = { group: "autoscaling", kind: "Scale", version: "v1" };
     const path = "/apis/apps/v1/namespaces/{namespace}/deployments/{name}/scale";
-    expect(facts(path, "patch", document("apis/apps/v1"))).toEqual([
+    expect(input(path, "patch", document("apis/apps/v1"))).toEqual([
       "patchAppsV1NamespacedDeploymentScale",
       "patch",
       scale,

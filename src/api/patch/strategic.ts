@@ -168,12 +168,12 @@ function mergeObjects(existing: readonly JsonObject[], patch: readonly JsonObjec
   if (replaced) return plain.map((each) => withoutDirectives(each) ?? {});
   const element = elementType(rule.type);
   const merged = existing.filter((each) => !deleted.has(identity(each, key)));
-  const places = new Map(ranks(merged, key));
+  const positions = new Map(ranks(merged, key));
   for (const change of plain) {
     const id = idOf(change, key);
-    const place = places.get(id);
-    if (place === undefined) places.set(id, merged.push(withoutDirectives(change) as JsonObject) - 1);
-    else merged[place] = applyStrategicMergePatch(merged[place]!, change, element);
+    const position = positions.get(id);
+    if (position === undefined) positions.set(id, merged.push(withoutDirectives(change) as JsonObject) - 1);
+    else merged[position] = applyStrategicMergePatch(merged[position]!, change, element);
   }
   return sortElements({ merged, order: plain, serverOrder: existing, mergeKey: key });
 }

@@ -147,7 +147,7 @@ export interface QuotaRequest {
 
 export type QuotaResult =
   | { readonly type: "notApplicable" }
-  | { readonly type: "room"; readonly used: ResourceAmounts }
+  | { readonly type: "fits"; readonly used: ResourceAmounts }
   | { readonly type: "refused"; readonly why: string };
 
 /** Checks whether a write exceeds the quota, and returns the new usage. */
@@ -183,7 +183,7 @@ export function checkQuota({ metadata, spec, status }: ResourceQuota, request: Q
   if (requested.size === 0) return { type: "notApplicable" };
   const next = addAmounts(used, requested);
   const exceeded = exceededResourceNames(maskAmounts(next, growing), hard);
-  if (exceeded.size === 0) return { type: "room", used: next };
+  if (exceeded.size === 0) return { type: "fits", used: next };
   const text = (amounts: ResourceAmounts) => amountsText(maskAmounts(amounts, exceeded));
   const why = `exceeded quota: ${metadata.name}, requested: ${text(requested)}, used: ${text(used)}, limited: ${text(hard)}`;
   return { type: "refused", why };

@@ -185,7 +185,7 @@ describe("a quota", () => {
   });
   const ask = (of: ResourceQuota, counted: CountedObject, old?: CountedObject) => {
     const answer = checkQuota(of, { counted, old: old?.object, nowMs });
-    return answer.type === "room" ? formatAmounts(answer.used) : answer.type === "refused" ? answer.why : answer.type;
+    return answer.type === "fits" ? formatAmounts(answer.used) : answer.type === "refused" ? answer.why : answer.type;
   };
 
   test.each<[string, ReturnType<typeof ask>, unknown]>([

@@ -137,12 +137,12 @@ describe("an existing built-in role", () => {
 
 describe("an existing built-in binding", () => {
   const wanted = policy.clusterRoleBindings.find(({ metadata }) => metadata.name === "system:discovery")!;
-  const stranger = { kind: "User", apiGroup: rbacGroup, name: "stranger" };
+  const outsider = { kind: "User", apiGroup: rbacGroup, name: "outsider" };
 
   test("gets missing subjects", () => {
-    const present: ClusterRoleBinding = { ...structuredClone(wanted), subjects: [stranger] };
+    const present: ClusterRoleBinding = { ...structuredClone(wanted), subjects: [outsider] };
     const step = reconciledBinding(present, wanted);
-    expect(step).toMatchObject({ type: "update", object: { subjects: [stranger, ...wanted.subjects!] } });
+    expect(step).toMatchObject({ type: "update", object: { subjects: [outsider, ...wanted.subjects!] } });
   });
 
   test("to another role is replaced", () => {

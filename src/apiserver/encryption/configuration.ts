@@ -155,8 +155,8 @@ interface ProviderContext {
   readonly kmsNames: Set<string>;
 }
 
-function readProvider(provider: JsonObject, place: ProviderContext): ProviderConfiguration | undefined {
-  const { at, errors } = place;
+function readProvider(provider: JsonObject, context: ProviderContext): ProviderConfiguration | undefined {
+  const { at, errors } = context;
   checkNames(provider, providerTypes, at, errors);
   const present = providerTypes.filter((type) => provider[type] !== undefined);
   const [type] = present;
@@ -168,7 +168,7 @@ function readProvider(provider: JsonObject, place: ProviderContext): ProviderCon
   }
   if (type === "identity") return { type };
   const settings = provider[type];
-  if (type === "kms") return readKms(isJsonObject(settings) ? settings : {}, { ...place, at: `${at}.kms` });
+  if (type === "kms") return readKms(isJsonObject(settings) ? settings : {}, { ...context, at: `${at}.kms` });
   const keys = listOf(isJsonObject(settings) ? settings["keys"] : undefined, `${at}.${type}.keys`, errors);
   return {
     type,

@@ -130,13 +130,13 @@ class WorkerThread implements TaskRunner {
     this.#state = state;
     const { idleMs, taskMsMax } = this.#options;
     if (state.type === "idle") this.#timer = setTimeout(() => this.#stop(), idleMs).unref();
-    if (state.type === "busy") this.#giveUpAt(state.thread, processorMsOf(state.thread) + taskMsMax);
+    if (state.type === "busy") this.#giveUpAt(state.thread, cpuMsOf(state.thread) + taskMsMax);
   }
 
-  #giveUpAt(thread: RunningThread, processorMs: number): void {
-    const leftMs = processorMs - processorMsOf(thread);
+  #giveUpAt(thread: RunningThread, cpuMs: number): void {
+    const leftMs = cpuMs - cpuMsOf(thread);
     if (leftMs > 0) {
-      this.#timer = setTimeout(() => this.#giveUpAt(thread, processorMs), leftMs).unref();
+      this.#timer = setTimeout(() => this.#giveUpAt(thread, cpuMs), leftMs).unref();
       return;
     }
     const [first, ...others] = this.#stop();
@@ -163,7 +163,7 @@ function resultOf(outcome: OffloadResult): unknown {
 }
 
 /** Returns the CPU time that the thread has used since it started. */
-function processorMsOf({ procPath }: RunningThread): number {
+function cpuMsOf({ procPath }: RunningThread): number {
   if (procPath === undefined) return 0;
   try {
     return parseProcessUsage(readFileSync(`${procPath}/stat`, "latin1"), 0).cpuSeconds * 1000;

@@ -40,10 +40,10 @@ export function reviewSender(world: World, transport: Transport): SendReview {
 type Request = Omit<Parameters<typeof sendBuffered>[2], "timeoutMs">;
 
 function requestOf({ url, trust, serverName, token }: ReviewServer, review: object): Request {
-  const { target, ...place } = urlRequestFields(url);
+  const { target, ...location } = urlRequestFields(url);
   const credentials = token === undefined ? [] : [["authorization", `Bearer ${token}`] as const];
   return {
-    ...place,
+    ...location,
     target: { ...target, serverName: serverName ?? target.serverName },
     method: "POST",
     trust,

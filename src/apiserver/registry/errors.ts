@@ -28,7 +28,7 @@ export function statusOfStorageError(error: unknown, of: ResourceName, operation
     case "OutcomeUnknown":
       // The write may have happened, so the message must not say that it failed.
       return timeout("request did not complete within the allotted timeout; its outcome is unknown");
-    case "ArchiveTooLargeError":
+    case "TooLarge":
       return requestEntityTooLarge(storeValueBytesMax);
     case "NoSpace":
       return serviceUnavailable("the store is out of space");

@@ -14,8 +14,8 @@ export async function fetchNodeMembership(
   { peer, token }: JoinConfig,
   starting: Pick<MembershipRequest, "instance" | "address"> = {},
 ): ReturnType<typeof queryMembership> {
-  const folder = openPkiDirectory(paths.pki);
-  const trusted = folder.has("ca.crt") ? folder.read("ca.crt") : "";
-  const proofs = proveIdentity(folder, membershipProofPayload(name));
+  const directory = openPkiDirectory(paths.pki);
+  const trusted = directory.has("ca.crt") ? directory.read("ca.crt") : "";
+  const proofs = proveIdentity(directory, membershipProofPayload(name));
   return queryMembership({ peer, token, trusted, request: { name, role, memberId, proofs, ...starting } });
 }

@@ -24,12 +24,12 @@ export const nodeConnections = defineHostComponent({
   onError: "log",
   start({ world, config: { nodeName }, paths, identity, subprocesses, own }) {
     const { clock } = world;
-    const folder = openPkiDirectory(paths.pki);
+    const directory = openPkiDirectory(paths.pki);
     const direct = new DirectPaths({
       clock,
       accepts: acceptsTcp,
       isKubeletOf: (name, endpoint) =>
-        presentsCertificateFor(endpoint, { name, ca: folder.read("kubelet-client-ca.crt") }),
+        presentsCertificateFor(endpoint, { name, ca: directory.read("kubelet-client-ca.crt") }),
     });
     const tunnels = new TunnelServer(world);
     const sockets = new LocalSockets(world, paths.tunnels);

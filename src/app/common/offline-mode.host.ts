@@ -23,7 +23,12 @@ export const offlineMode = defineHostComponent({
       const needsOthers = servers.some(({ name }) => name !== config.nodeName);
       return hasRealPods(config) && needsOthers && !hasLeft ? `${clusterId}/${config.nodeName}` : undefined;
     };
-    const mode = new OfflineMode({ world, folder: new CacheDirectory(paths), pace: { patienceMs, retryMs }, ownerOf });
+    const mode = new OfflineMode({
+      world,
+      directory: new CacheDirectory(paths),
+      pace: { patienceMs, retryMs },
+      ownerOf,
+    });
     return startedComponent(mode, () => mode.stop());
   },
 });

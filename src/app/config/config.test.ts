@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { ConfigError } from "./config-error.ts";
 import { resolveConfig } from "./config.ts";
 import { bindAddress, chooseAddresses } from "./network/addresses.ts";
@@ -9,7 +9,7 @@ import type { NodeSettings } from "./node-config.ts";
 import { sampleNodeFile } from "./node-file.fixture.ts";
 import { readConfigFile } from "./user-files/config-file.ts";
 
-const folder = testFolder();
+const directory = testDirectory();
 
 describe("settings", () => {
   test("a simulated node has no Service proxy, and no directories outside the default data directory", () => {
@@ -22,7 +22,7 @@ describe("settings", () => {
   });
 
   test("a node keeps its name when its machine is renamed", () => {
-    const dataDir = testFolder();
+    const dataDir = testDirectory();
     writeFileSync(join(dataDir, "node.json"), JSON.stringify({ ...sampleNodeFile, nodeName: "former-name" }));
     expect(resolveConfig({ dataDir }).nodeName).toBe("former-name");
     expect(resolveConfig({ dataDir, nodeName: "given" }).nodeName).toBe("given");
@@ -127,7 +127,7 @@ describe("settings", () => {
 });
 
 describe("the configuration file", () => {
-  const path = join(folder, "config.yaml");
+  const path = join(directory, "config.yaml");
   const read = (text: string) => {
     writeFileSync(path, text);
     return readConfigFile(path);
@@ -161,7 +161,7 @@ describe("the configuration file", () => {
     });
   }
   test("thresholds are a list, or a map as in upstream's configuration", () => {
-    const path = join(folder, "thresholds.yaml");
+    const path = join(directory, "thresholds.yaml");
     writeFileSync(path, "evictionHard:\n  memory.available: 1Gi\n  nodefs.available: 0%\ncontainerLogMaxSize: 1Mi\n");
     const { kubelet, containerLogs } = resolveConfig({ config: path });
     const memory = {
@@ -181,5 +181,5 @@ describe("the configuration file", () => {
     expect([config.labels, config.maxPods]).toEqual([{ disk: "ssd" }, 8]);
   });
   test("is reported if it is missing", () =>
-    expect(() => readConfigFile(join(folder, "none"))).toThrow("does not exist"));
+    expect(() => readConfigFile(join(directory, "none"))).toThrow("does not exist"));
 });

@@ -8,10 +8,10 @@ import type { NodeConfig } from "./node-config.ts";
  * namespace and the data directory are included too.
  */
 export function readInstanceId({ dataDirectory }: Pick<NodeConfig, "dataDirectory">): string {
-  const facts = [
+  const input = [
     readFileSync("/proc/sys/kernel/random/boot_id", "utf8"),
     readlinkSync("/proc/self/ns/net"),
     dataDirectory,
   ];
-  return createHash("sha256").update(facts.join("\n")).digest("hex").slice(0, 16);
+  return createHash("sha256").update(input.join("\n")).digest("hex").slice(0, 16);
 }

@@ -16,7 +16,7 @@ export const sampleNodeFile: NodeFile = {
     clusterId: "c",
     role: "server",
     memberId: 7,
-    isFounder: true,
+    clusterInit: true,
     servers: [],
     settings: {
       podCidr: "10.42.0.0/16",

@@ -27,7 +27,7 @@ const system = process.platform === "win32" ? "windows" : process.platform;
  * Builds a User-Agent header. The API server uses the name at its start as the field manager of writes, so callers pass
  * the name of the corresponding upstream component.
  */
-export const userAgentOf = (program: string): string => `${program}/${kubunVersion} (${system}/${architecture})`;
+export const userAgentOf = (binary: string): string => `${binary}/${kubunVersion} (${system}/${architecture})`;
 export const userAgent = userAgentOf("agent");
 
 /** The `/version` response (k8s.io/apimachinery/pkg/version.Info). */

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { aliasPathOf, createAlias, removeAlias } from "./command-alias.ts";
 
 function installedBinary(): string {
-  const binary = join(testFolder(), "agent");
+  const binary = join(testDirectory(), "agent");
   writeFileSync(binary, "binary");
   return binary;
 }

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { mergeSettings } from "./install.ts";
-import { formatUnit, programOfUnit } from "./unit.ts";
+import { formatUnit, binaryOfUnit } from "./unit.ts";
 
 test("flags override the config file, and both override saved settings; paths become absolute, and no token is saved", () => {
-  const config = join(testFolder(), "config.yaml");
+  const config = join(testDirectory(), "config.yaml");
   writeFileSync(config, "nodeName: file\nmaxPods: 5\ntoken: secret\n");
   const saved = { nodeName: "saved", maxPods: 1, label: ["a=b"] };
   const flags = { config, nodeName: "flag", label: [], dataDir: "data", tokenFile: "token" };
@@ -28,11 +28,11 @@ test('the log paths "off" and "-" are not treated as file names', () => {
 
 test.each(["/usr/local/bin/agent", '/opt/my "own" 100%/agent'])(
   "the binary path %s round-trips through the unit",
-  (program) => {
-    expect(programOfUnit(formatUnit({ program, command: "up", dataDirectory: "/data" }))).toBe(program);
+  (binary) => {
+    expect(binaryOfUnit(formatUnit({ binary, command: "up", dataDirectory: "/data" }))).toBe(binary);
   },
 );
 
 test("a unit written by another tool yields no binary to remove", () => {
-  expect(programOfUnit("[Service]\nExecStart=/bin/sh -c agent\n")).toBeUndefined();
+  expect(binaryOfUnit("[Service]\nExecStart=/bin/sh -c agent\n")).toBeUndefined();
 });

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { dumpYaml } from "#api/index.ts";
-import { copyProgram, sha256OfFile } from "#cluster/upgrade/io.ts";
+import { copyBinary, sha256OfFile } from "#cluster/upgrade/io.ts";
 import { equalJson, errorMessage } from "#lib/base/index.ts";
 import { makeDirectorySync, removeDurablySync, replaceFileSync, syncDirectorySync } from "#lib/base/io.ts";
 import { mergeServerAddresses } from "#store/cluster/index.ts";
@@ -23,7 +23,7 @@ import { hasSystemd, isServiceActive, readJournal, systemctl, unitName } from ".
 import { readConfigFile } from "../config/user-files/config-file.ts";
 import { existingClusterError, planRejoin } from "../maintenance/rejoin-plan.ts";
 import { aliasPathOf, createAlias } from "./command-alias.ts";
-import { formatJoinOverride, formatUnit, installedFiles, joinFiles, programOfUnit } from "./unit.ts";
+import { formatJoinOverride, formatUnit, installedFiles, joinFiles, binaryOfUnit } from "./unit.ts";
 
 export interface InstallRequest {
   /** The `agent up` and `agent join` flags. They are merged into the settings of an earlier installation. */
@@ -42,7 +42,7 @@ export interface InstallRequest {
 
 export interface InstallationPlan {
   readonly config: NodeConfig;
-  readonly program: string;
+  readonly binary: string;
   /** Present only if the node still has to join. A worker that only switches servers needs no token. */
   readonly joining: { readonly peer: string; readonly token: string | undefined } | undefined;
   readonly isNewNode: boolean;
@@ -79,18 +79,18 @@ export async function planInstallation(request: InstallRequest): Promise<Install
       `an agent is running on ${paths.root} outside of the service; stop it first (its pods keep running)`,
     );
   }
-  const installed = existsSync(installedFiles.unit) && programOfUnit(readFileSync(installedFiles.unit, "utf8"));
-  const program = request.binDirectory ? join(resolve(request.binDirectory), "agent") : installed || usualProgram;
-  const command = joining || node?.cluster.isFounder === false ? "join" : "up";
+  const installed = existsSync(installedFiles.unit) && binaryOfUnit(readFileSync(installedFiles.unit, "utf8"));
+  const binary = request.binDirectory ? join(resolve(request.binDirectory), "agent") : installed || usualBinary;
+  const command = joining || node?.cluster.clusterInit === false ? "join" : "up";
   const files = new Map<string, string>([
-    [installedFiles.unit, formatUnit({ program, command, dataDirectory: paths.root })],
+    [installedFiles.unit, formatUnit({ binary, command, dataDirectory: paths.root })],
   ]);
   // Leave an unchanged file alone, to preserve its comments.
   if (!Bun.deepEquals(saved, settings)) files.set(installedFiles.config, formatSettings(settings));
-  return { config, program, joining, isNewNode: node === undefined, files };
+  return { config, binary, joining, isNewNode: node === undefined, files };
 }
 
-const usualProgram = "/usr/local/bin/agent";
+const usualBinary = "/usr/local/bin/agent";
 
 function joiningOf({ peer, token }: InstallRequest): InstallationPlan["joining"] {
   if (peer !== undefined && token !== undefined) return { peer, token };
@@ -120,7 +120,7 @@ async function rejoiningOf(
   checkNodeFile(paths.node, node, { ...config, ...node.cluster.settings, join });
   const plan = await planRejoin(node.cluster, join, (question) => fetchNodeMembership(node, paths, question));
   if (plan.type === "restart" && plan.why !== undefined) {
-    if (node.cluster.isFounder && node.cluster.servers.length === 0) throw existingClusterError();
+    if (node.cluster.clusterInit && node.cluster.servers.length === 0) throw existingClusterError();
     warn(`Ignoring the peer ${peer}: ${plan.why}.\n`);
   }
   const { servers: known, entry = join.peer } = node.cluster;
@@ -163,19 +163,18 @@ export async function install(
   onStep: (what: string) => void,
   warn: (text: string) => void,
 ): Promise<boolean> {
-  const { config, program, isNewNode } = installation;
+  const { config, binary, isNewNode } = installation;
   process.umask(0o022);
   let isChanged = existsSync(unfinishedMarker);
   replaceFileSync(unfinishedMarker, "");
-  if (!existsSync(program) || (await sha256OfFile(program)) !== (await sha256OfFile(process.execPath))) {
-    onStep(`copying the binary to ${program}`);
-    makeDirectorySync(dirname(program), 0o755);
-    await copyProgram(process.execPath, program);
+  if (!existsSync(binary) || (await sha256OfFile(binary)) !== (await sha256OfFile(process.execPath))) {
+    onStep(`copying the binary to ${binary}`);
+    makeDirectorySync(dirname(binary), 0o755);
+    await copyBinary(process.execPath, binary);
     isChanged = true;
   }
   // A new symlink does not count as a change, because it needs no restart of the service.
-  if (!createAlias(program))
-    warn(`Warning: ${aliasPathOf(program)} already exists, so it was not linked to "agent".\n`);
+  if (!createAlias(binary)) warn(`Warning: ${aliasPathOf(binary)} already exists, so it was not linked to "agent".\n`);
   for (const [path, text] of installation.files) {
     if (existsSync(path) && readFileSync(path, "utf8") === text) continue;
     replaceFileSync(path, text, { mode: path === installedFiles.unit ? unitMode : 0o600 });
@@ -204,13 +203,13 @@ const unfinishedMarker = "/run/kubun/installing";
 const startMsMax = 120_000;
 const enabledUnits = join(dirname(installedFiles.unit), "multi-user.target.wants");
 
-async function start({ config, program, joining }: InstallationPlan, mustRestart: boolean): Promise<void> {
+async function start({ config, binary, joining }: InstallationPlan, mustRestart: boolean): Promise<void> {
   // An interrupted join leaves these files behind.
   removeJoinFiles();
   try {
     if (joining) {
       replaceFileSync(joinFiles.token, joining.token ?? "");
-      replaceFileSync(joinFiles.override, formatJoinOverride(program, joining.peer), { mode: unitMode });
+      replaceFileSync(joinFiles.override, formatJoinOverride(binary, joining.peer), { mode: unitMode });
     }
     await systemctl("daemon-reload");
     await systemctl("enable", unitName);

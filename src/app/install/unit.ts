@@ -12,13 +12,13 @@ export const joinFiles = {
 } as const;
 
 export interface UnitOptions {
-  readonly program: string;
+  readonly binary: string;
   /** A node that has joined must never run `up`, which would create a new cluster on an empty disk. */
   readonly command: "up" | "join";
   readonly dataDirectory: string;
 }
 
-export function formatUnit({ program, command, dataDirectory }: UnitOptions): string {
+export function formatUnit({ binary, command, dataDirectory }: UnitOptions): string {
   return `# Written by "agent install". Settings of the node are in ${installedFiles.config}.
 # To change this unit, use "systemctl edit kubun".
 [Unit]
@@ -30,7 +30,7 @@ StartLimitIntervalSec=0
 
 [Service]
 Type=notify
-ExecStart=${commandLine(program, command)}
+ExecStart=${commandLine(binary, command)}
 # For HTTPS_PROXY and S3 credentials.
 EnvironmentFile=-/etc/kubun/environment
 SyslogIdentifier=kubun
@@ -52,14 +52,14 @@ WantedBy=multi-user.target
 }
 
 /** Returns a drop-in that passes the peer and the token for a joining node's first start. */
-export const formatJoinOverride = (program: string, peer: string): string =>
-  `[Service]\nExecStart=\nExecStart=${commandLine(program, "join", peer, "--token-file", joinFiles.token)}\n`;
+export const formatJoinOverride = (binary: string, peer: string): string =>
+  `[Service]\nExecStart=\nExecStart=${commandLine(binary, "join", peer, "--token-file", joinFiles.token)}\n`;
 
 const commandLine = (...words: readonly string[]): string =>
   [...words, "--config", installedFiles.config].map(quoteSystemdArgument).join(" ");
 
 /** Returns the binary path from a unit written by `formatUnit`, or undefined for any other unit. */
-export function programOfUnit(text: string): string | undefined {
+export function binaryOfUnit(text: string): string | undefined {
   const [, quoted, plain] = /^# Written by "agent install".*^ExecStart=(?:("[^\n]*?[^\\]")|(\S+)) /ms.exec(text) ?? [];
   return plain ?? (quoted && (JSON.parse(quoted) as string).replaceAll("%%", "%"));
 }

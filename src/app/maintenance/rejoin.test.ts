@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import type { NodeFile, NodeFileCluster } from "../config/data-directory/node-file.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 import { planRejoin } from "./rejoin-plan.ts";
@@ -71,7 +71,7 @@ describe("the files of a former membership", () => {
     const untouched = { "kubelet/volumes/v/data": "rows", "runtime/images/i": "image", "backups/b.db": "backup" };
     let step = 0;
     for (let hasCrashed = true; hasCrashed; step++) {
-      const paths = dataPaths(testFolder());
+      const paths = dataPaths(testDirectory());
       write(paths.root, {
         ...untouched,
         "node.json": "old",
@@ -103,7 +103,7 @@ describe("the files of a former membership", () => {
   });
 
   test("are kept for up to ten memberships, after which the user must delete some", () => {
-    const paths = dataPaths(testFolder());
+    const paths = dataPaths(testDirectory());
     for (let n = 1; n <= 10; n++) {
       checkArchivedStateLimit(paths);
       write(paths.root, { [`former-${n}/node.json`]: "" });

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { createFileDisk } from "#store/member/index.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { startingNode } from "../admin-socket/methods.ts";
 import { serveAdminSocket } from "../admin-socket/socket.ts";
 import { writeNodeFile } from "../config/data-directory/node-file.ts";
@@ -30,7 +30,7 @@ const nodeFiles = [
 ];
 
 function dataDirectoryWith(files: readonly string[]): string {
-  const root = join(testFolder(), "data");
+  const root = join(testDirectory(), "data");
   for (const path of files.map((file) => join(root, file))) {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, JSON.stringify({ claim: "shop/db", capacityBytes: 1 }));
@@ -135,7 +135,7 @@ test("without a node, directories named like kubun's are treated as foreign", as
 
 test("without a node, a reset changes something only if it deletes volumes", async () => {
   const reset = (dataDirectory: string) => resetNode({ dataDirectory, keepData: false, deleteVolumes: true });
-  const empty = testFolder();
+  const empty = testDirectory();
   expect([(await reset(empty)).isChanged, existsSync(empty)]).toEqual([false, true]);
   expect(await reset(dataDirectoryWith(userFiles))).toEqual({ hadNode: false, isChanged: true, left: [] });
 });
@@ -177,7 +177,7 @@ test.each([
 );
 
 test("a reset removes the empty socket directories of drivers", async () => {
-  const dataDirectory = testFolder();
+  const dataDirectory = testDirectory();
   const driverDir = dataDirectoryWith(["plugins/driver/state"]);
   mkdirSync(join(driverDir, "device-plugins"));
   writeNodeFile(join(dataDirectory, "node.json"), { ...sampleNodeFile, driverDir });
@@ -215,7 +215,7 @@ test.each<[string, string[], string[], string[]]>([
 });
 
 test("a first start that fails before it has joined leaves nothing behind", async () => {
-  const root = testFolder();
+  const root = testDirectory();
   const found = scanDataDirectory(root);
   const podLogsDir = addNode(root);
   await undoFirstStart(root, { found, made: undefined });

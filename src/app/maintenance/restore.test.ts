@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { replaceFileSync } from "#lib/base/io.ts";
 import type { ClusterSnapshot } from "#store/cluster-snapshot/index.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { readMachineId, readNodeFile } from "../config/data-directory/node-file.ts";
 import { scanDataDirectory } from "../config/data-directory/ownership.ts";
 import { sampleNodeFile } from "../config/node-file.fixture.ts";
@@ -29,8 +29,8 @@ function snapshotOf(nodes: readonly string[], nodeFile = JSON.stringify(sampleNo
 
 const listing = (root: string) => readdirSync(root, { recursive: true, encoding: "utf8" }).sort();
 
-function folderWithKeptData(): string {
-  const root = testFolder();
+function directoryWithKeptData(): string {
+  const root = testDirectory();
   const kept = ["kubelet/volumes/v/data", "kubelet/snapshots/s/data", "backups/b.db", "encryption.keys.kept-1"];
   for (const path of kept) replaceFileSync(join(root, path), "data");
   return root;
@@ -38,25 +38,25 @@ function folderWithKeptData(): string {
 
 describe("data left over from a previous node", () => {
   test("does not block a restore, but a node's files do", async () => {
-    const dataDirectory = folderWithKeptData();
+    const dataDirectory = directoryWithKeptData();
     const before = listing(dataDirectory);
     await restoreNode(snapshotOf(["a"]), { dataDirectory });
     expect(listing(dataDirectory)).toEqual(expect.arrayContaining([...before, "node.json"]));
-    const other = folderWithKeptData();
+    const other = directoryWithKeptData();
     replaceFileSync(join(other, "kubelet/pods/p"), "");
     await expect(restoreNode(snapshotOf(["a"]), { dataDirectory: other })).rejects.toThrow("contains kubelet/pods");
   });
 
   test("survives a restore that fails", async () => {
-    const dataDirectory = folderWithKeptData();
+    const dataDirectory = directoryWithKeptData();
     const before = listing(dataDirectory);
     await expect(restoreNode(snapshotOf(["a"], "rubbish"), { dataDirectory })).rejects.toThrow("is damaged");
     expect(listing(dataDirectory)).toEqual(before);
   });
 
   test("survives a restore that is killed, and then repeated", async () => {
-    const dataDirectory = testFolder();
-    const killed = folderWithKeptData();
+    const dataDirectory = testDirectory();
+    const killed = directoryWithKeptData();
     const before = listing(killed);
     await restoreNode(snapshotOf(["a"]), {
       dataDirectory,
@@ -67,7 +67,7 @@ describe("data left over from a previous node", () => {
   });
 
   test("survives a first start that fails, and so do the keys with which the node has joined", async () => {
-    const root = folderWithKeptData();
+    const root = directoryWithKeptData();
     const before = listing(root);
     const found = scanDataDirectory(root);
     for (const path of ["kubelet/pods/p/file", "member/1.log", "pki/ca.key", "pki/kubelet.key"])
@@ -80,17 +80,17 @@ describe("data left over from a previous node", () => {
 });
 
 test("a forged snapshot cannot write outside the data directory", async () => {
-  const folder = testFolder();
+  const directory = testDirectory();
   const genuine = snapshotOf(["a"]);
   const files = new Map([...genuine.files, ["pki/../../planted", new Uint8Array(1)]]);
-  await expect(restoreNode({ ...genuine, files }, { dataDirectory: join(folder, "data") })).rejects.toThrow(
+  await expect(restoreNode({ ...genuine, files }, { dataDirectory: join(directory, "data") })).rejects.toThrow(
     "is forged",
   );
-  expect(listing(folder)).toEqual([]);
+  expect(listing(directory)).toEqual([]);
 });
 
 describe("the other nodes in a snapshot", () => {
-  const dataDirectory = join(testFolder(), "new");
+  const dataDirectory = join(testDirectory(), "new");
 
   test.each<[readonly string[], MissingNodePolicy, readonly string[]]>([
     [["a"], {}, []],
@@ -118,7 +118,7 @@ describe("the other nodes in a snapshot", () => {
 
 describe("a restored data directory", () => {
   test("gets only the snapshot's keys, gets node.json last, and is never overwritten", async () => {
-    const dataDirectory = testFolder();
+    const dataDirectory = testDirectory();
     const genuine = snapshotOf(["a"]);
     const snapshot = { ...genuine, files: new Map([...genuine.files, ["agent.previous", bytes("planted")]]) };
     const early: string[] = [];
@@ -145,7 +145,7 @@ describe("a restored data directory", () => {
     ["becomes private", [], 0o700],
     ["keeps its mode if it has the user's files", ["report.pdf"], 0o755],
   ])("%s", async (_, files, mode) => {
-    const dataDirectory = testFolder();
+    const dataDirectory = testDirectory();
     chmodSync(dataDirectory, 0o755);
     for (const name of files) replaceFileSync(join(dataDirectory, name), "");
     await restoreNode(snapshotOf(["a"]), { dataDirectory });
@@ -153,7 +153,7 @@ describe("a restored data directory", () => {
   });
 
   test("needs the node's settings", async () => {
-    const restore = restoreNode({ ...snapshotOf(["a"]), files: new Map() }, { dataDirectory: testFolder() });
+    const restore = restoreNode({ ...snapshotOf(["a"]), files: new Map() }, { dataDirectory: testDirectory() });
     await expect(restore).rejects.toThrow("the backup contains no node settings (node.json)");
   });
 
@@ -161,13 +161,13 @@ describe("a restored data directory", () => {
     ["n1", "10.42.7.0/24"],
     ["renamed", undefined],
   ])("bootstraps a new cluster as %s, with the pod CIDR %p", (nodeName, nodePodCidr) => {
-    const cluster = { ...sampleNodeFile.cluster, isFounder: false, machineId: "old" };
+    const cluster = { ...sampleNodeFile.cluster, clusterInit: false, machineId: "old" };
     const identity = { clusterId: "new", memberId: 9 };
     expect(restoredNodeFile({ ...sampleNodeFile, cluster, nodePodCidr: "10.42.7.0/24" }, identity, nodeName)).toEqual({
       ...sampleNodeFile,
       nodeName,
       nodePodCidr,
-      cluster: { ...cluster, ...identity, isFounder: true, isRestored: true, machineId: readMachineId() },
+      cluster: { ...cluster, ...identity, clusterInit: true, isRestored: true, machineId: readMachineId() },
     });
   });
 });

@@ -137,7 +137,7 @@ export function restoredNodeFile(
       clusterId,
       memberId,
       role: "server",
-      isFounder: true,
+      clusterInit: true,
       isRestored: true,
       servers: [],
       settings: cluster.settings,

@@ -23,18 +23,18 @@ type Moves = Pick<Disk, "rename" | "syncDirectory">;
 
 export interface ArchivedNodeState {
   /** Directory with the old log, keys and `node.json`. */
-  readonly folder: string;
+  readonly directory: string;
   /** File with the old encryption keys. Workers have none. */
   readonly encryptionKeys: string | undefined;
 }
 
-const formerFoldersMax = 10;
+const formerDirectoriesMax = 10;
 
 /** Throws ConfigError if too many former memberships are already kept. */
 export function checkArchivedStateLimit({ root }: DataPaths): void {
-  if (readdirSync(root).filter((name) => /^former-\d+$/.test(name)).length < formerFoldersMax) return;
+  if (readdirSync(root).filter((name) => /^former-\d+$/.test(name)).length < formerDirectoriesMax) return;
   throw new ConfigError(
-    `${root} holds the logs and keys of ${formerFoldersMax} former memberships; delete the former-N directories that you no longer need, and try again`,
+    `${root} holds the logs and keys of ${formerDirectoriesMax} former memberships; delete the former-N directories that you no longer need, and try again`,
   );
 }
 
@@ -42,7 +42,7 @@ export function checkArchivedStateLimit({ root }: DataPaths): void {
 export async function commitRejoin(paths: DataPaths, file: NodeFile, disk: Moves): Promise<void> {
   const staged = dataPaths(paths.rejoin);
   mkdirSync(join(staged.root, "old"), { recursive: true, mode: 0o700 });
-  for (const folder of [staged.pki, staged.root, paths.root]) await disk.syncDirectory(folder);
+  for (const directory of [staged.pki, staged.root, paths.root]) await disk.syncDirectory(directory);
   writeNodeFile(staged.node, file);
   await disk.syncDirectory(staged.root);
 }
@@ -70,9 +70,9 @@ async function moveOldFiles(paths: DataPaths, old: string, disk: Moves): Promise
   // delete.
   const keys = existsSync(paths.encryptionKeys) ? firstUnusedPath(`${paths.encryptionKeys}.kept`) : undefined;
   if (keys !== undefined) await move(paths.encryptionKeys, keys, disk);
-  const folder = firstUnusedPath(join(root, "former"));
-  await move(old, folder, disk);
-  return { folder, encryptionKeys: keys };
+  const directory = firstUnusedPath(join(root, "former"));
+  await move(old, directory, disk);
+  return { directory, encryptionKeys: keys };
 }
 
 /** Does nothing if the file does not exist, for example because an earlier attempt moved it. */

@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { lockDataplane } from "./dataplane-claim.ts";
 
 test("only one agent holds the dataplane lock, until it releases it", async () => {
-  const folder = testFolder();
-  const claim = await lockDataplane(folder);
-  expect(await lockDataplane(folder)).toBeUndefined();
+  const directory = testDirectory();
+  const claim = await lockDataplane(directory);
+  expect(await lockDataplane(directory)).toBeUndefined();
   claim!.release();
-  const next = await lockDataplane(folder);
+  const next = await lockDataplane(directory);
   expect(next).toBeDefined();
   next!.release();
 });

@@ -12,11 +12,11 @@ export interface DataplaneLock {
  * can open the lock file, so other users cannot block a node from starting. The file is never deleted, because another
  * agent may already have it open.
  */
-export async function lockDataplane(folder = "/run/kubun"): Promise<DataplaneLock | undefined> {
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+export async function lockDataplane(directory = "/run/kubun"): Promise<DataplaneLock | undefined> {
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
   const namespace = statSync("/proc/self/ns/net").ino;
   try {
-    const lock = await createFileDisk().lock(join(folder, `network-${namespace}.lock`));
+    const lock = await createFileDisk().lock(join(directory, `network-${namespace}.lock`));
     return { release: () => void lock.release() };
   } catch (error) {
     if (error instanceof DiskError && error.type === "Locked") return undefined;

@@ -15,7 +15,7 @@ import { createKey } from "#lib/pki/index.ts";
 import { createFileDisk } from "#store/member/index.ts";
 import { freePort } from "#test/support/free-ports.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { callAdminSocket } from "../admin-socket/client.ts";
 import { serveAdminSocket } from "../admin-socket/socket.ts";
 import { resolveConfig } from "../config/config.ts";
@@ -45,7 +45,7 @@ const check = (dataDir: string, more: NodeSettings = {}) =>
 
 describe("a start that can succeed", () => {
   test("makes its data directory, which other users cannot read", async () => {
-    const directory = join(testFolder(), "a", "b");
+    const directory = join(testDirectory(), "a", "b");
     const cleared = await check(directory);
     expect({ ...cleared, release: undefined }).toEqual({
       isFirstStart: true,
@@ -59,13 +59,13 @@ describe("a start that can succeed", () => {
     });
   });
   test("removes other users' write access from the directory", async () => {
-    const directory = testFolder();
+    const directory = testDirectory();
     chmodSync(directory, 0o1777);
     await check(directory);
     expect(statSync(directory).mode & 0o7777).toBe(0o1755);
   });
   test.skipIf(cannotRun(noRoot))("rejects a directory that another user prepared", async () => {
-    const directory = testFolder();
+    const directory = testDirectory();
     mkdirSync(join(directory, "pki"));
     chownSync(join(directory, "pki"), 65534, 65534);
     await expect(check(directory)).rejects.toThrow("pki belongs to another user");
@@ -82,7 +82,7 @@ describe("a start that can succeed", () => {
   test.each(["pki/ca.key", "upgrade/plan.txt", "tunnels/home.conf", "kubelet/pods/uid/file", "registry/image"])(
     "refuses to take over %s, and changes nothing",
     async (file) => {
-      const directory = testFolder();
+      const directory = testDirectory();
       mkdirSync(join(directory, file, ".."), { recursive: true });
       writeFileSync(join(directory, file), "");
       chmodSync(directory, 0o775);
@@ -91,19 +91,19 @@ describe("a start that can succeed", () => {
     },
   );
   test.each(["key", "key.new"])("accepts kubelet-server.%s, the first file of an interrupted join", async (suffix) => {
-    const directory = testFolder();
+    const directory = testDirectory();
     mkdirSync(join(directory, "pki"));
     writeFileSync(join(directory, `pki/kubelet-server.${suffix}`), "");
     expect(await check(directory)).toMatchObject({ isFirstStart: false });
   });
   test("is a first start if there are only unrelated files", async () => {
-    const directory = testFolder();
+    const directory = testDirectory();
     const foreign = ["backups/taxes.tar", "films", "history/2019"].map((name) => join(directory, name));
     for (const path of foreign) mkdirSync(path, { recursive: true });
     expect(await check(directory)).toMatchObject({ isFirstStart: true, found: { foreign } });
   });
   test("is not a first start if there are traces of a node", async () => {
-    const directory = testFolder();
+    const directory = testDirectory();
     writeNodeFile(dataPaths(directory).node, nodeFile);
     expect(await check(directory)).toMatchObject({ isFirstStart: false, made: undefined });
   });
@@ -121,7 +121,7 @@ const ownName = readFileSync("/proc/self/comm", "utf8").trim();
 
 describe("a start that cannot succeed says why, and leaves nothing behind", () => {
   test("a busy port, with the process that uses it", async () => {
-    const directory = join(testFolder(), "data");
+    const directory = join(testDirectory(), "data");
     const taken = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
     await expect(check(directory, { apiPort: taken.port })).rejects.toThrow(
       `127.0.0.1:${taken.port}: the port is taken by ${ownName} (process ${process.pid}); stop that process, or choose another port with --api-port`,
@@ -133,18 +133,18 @@ describe("a start that cannot succeed says why, and leaves nothing behind", () =
     taken.stop(true);
   });
   test("an address of another machine", async () => {
-    const directory = join(testFolder(), "data");
+    const directory = join(testDirectory(), "data");
     await expect(check(directory, { bind: "9.9.9.9" })).rejects.toThrow("this machine has no such address");
     expect(existsSync(directory)).toBe(false);
   });
   test("a data directory that is a file", async () => {
-    const path = join(testFolder(), "file");
+    const path = join(testDirectory(), "file");
     writeFileSync(path, "");
     await expect(check(path)).rejects.toThrow(`the data directory ${path} is not a directory`);
     await expect(check(join(path, "below"))).rejects.toThrow("is not a directory");
   });
   test("a data directory in use", async () => {
-    const directory = testFolder();
+    const directory = testDirectory();
     mkdirSync(dataPaths(directory).member);
     const lock = await createFileDisk().lock(join(dataPaths(directory).member, "lock"));
     await expect(check(directory)).rejects.toThrow(`an agent (process ${process.pid}) is running on ${directory}`);
@@ -153,12 +153,12 @@ describe("a start that cannot succeed says why, and leaves nothing behind", () =
     expect(await check(directory)).toBeDefined();
   });
   test("data of another node", async () => {
-    const directory = testFolder();
+    const directory = testDirectory();
     writeNodeFile(dataPaths(directory).node, { ...nodeFile, nodeName: "old", podCidr: "10.0.0.0/16" });
     await expect(check(directory)).rejects.toThrow(`the data in ${directory} was created with --node-name old, not n1`);
   });
   test("a node file of a newer version, and a damaged one", async () => {
-    const directory = testFolder();
+    const directory = testDirectory();
     writeFileSync(dataPaths(directory).node, '{"format":99}');
     await expect(check(directory)).rejects.toThrow("was written by a newer version of kubun");
     writeFileSync(dataPaths(directory).node, '{"form');
@@ -168,20 +168,20 @@ describe("a start that cannot succeed says why, and leaves nothing behind", () =
 
 describe("reset", () => {
   test("does nothing if there is no data", async () => {
-    expect(await resetNode({ dataDirectory: join(testFolder(), "none"), keepData: false })).toEqual({
+    expect(await resetNode({ dataDirectory: join(testDirectory(), "none"), keepData: false })).toEqual({
       hadNode: false,
       isChanged: false,
       left: [],
     });
   });
   test("leaves a directory without a node untouched", async () => {
-    const directory = testFolder();
+    const directory = testDirectory();
     writeFileSync(join(directory, "precious"), "");
     expect(await resetNode({ dataDirectory: directory, keepData: false })).toMatchObject({ isChanged: false });
     expect(existsSync(join(directory, "precious"))).toBe(true);
   });
   test("removes a node step by step; with --keep-data, everything but its data", async () => {
-    const directory = testFolder();
+    const directory = testDirectory();
     writeNodeFile(dataPaths(directory).node, nodeFile);
     const steps: string[] = [];
     await resetNode({ dataDirectory: directory, keepData: true, onStep: (step) => steps.push(step) });
@@ -201,7 +201,7 @@ test("finds the listener on a port in /proc/net/tcp", () => {
 
 describe("the admin socket", () => {
   test("reports what is running, and serves images only with the embedded runtime", async () => {
-    const directory = testFolder();
+    const directory = testDirectory();
     await expect(callAdminSocket({ dataDirectory: directory }, "status")).rejects.toThrow(
       `no agent is running on ${directory}`,
     );
@@ -228,7 +228,7 @@ describe("the admin socket", () => {
 });
 
 test("the kubeconfig can be parsed by clients, and only its owner can read it", () => {
-  const path = join(testFolder(), "inner", "admin.kubeconfig");
+  const path = join(testDirectory(), "inner", "admin.kubeconfig");
   const client = { certificate: "CERT", key: createKey().key };
   const text = formatKubeconfig({ server: "https://127.0.0.1:6443", ca: "CA", client, user: "jane", context: "kubun" });
   writeKubeconfig(path, text);

@@ -7,7 +7,7 @@ import type { Clock } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { identifyProcess } from "#lib/linux/io.ts";
 import { until } from "#test/support/eventually.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { probationPassedExitCode } from "./probation-protocol.ts";
 import { runProbation, withoutToken } from "./probation.ts";
 
@@ -15,14 +15,14 @@ const timeMs = 3_600_000;
 
 /** Tries a shell script. Its first argument is a file that it may write. */
 function begin(script: string) {
-  const folder = testFolder();
-  const binaryPath = join(folder, "agent");
-  const path = join(folder, "agent.new");
-  const note = join(folder, "note");
+  const directory = testDirectory();
+  const binaryPath = join(directory, "agent");
+  const path = join(directory, "agent.new");
+  const note = join(directory, "note");
   writeFileSync(binaryPath, "installed");
   writeFileSync(path, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   const sha256 = { old: "a", new: "b" };
-  writeUpgradeState(folder, {
+  writeUpgradeState(directory, {
     id: "1",
     binaryPath,
     sha256,
@@ -43,17 +43,17 @@ function begin(script: string) {
   };
   const world = { ...createFakeWorld(), clock };
   const stop = Promise.withResolvers<void>();
-  const outcome = runProbation({ world, folder, words: [note], stopped: stop.promise });
+  const outcome = runProbation({ world, directory, words: [note], stopped: stop.promise });
   const result = async () => ({
     type: (await outcome).type,
     isReplaced: readFileSync(binaryPath, "utf8") !== "installed",
-    problem: readUpgradeState(folder)!.problems.new,
+    problem: readUpgradeState(directory)!.problems.new,
   });
   const noted = async () => {
     await until(() => existsSync(note) && readFileSync(note, "utf8").endsWith("\n"));
     return readFileSync(note, "utf8").trim();
   };
-  return { folder, outcome, logs: world.logs, result, noted, stop: stop.resolve, endTime: () => endTime() };
+  return { directory, outcome, logs: world.logs, result, noted, stop: stop.resolve, endTime: () => endTime() };
 }
 
 describe("a binary on probation", () => {
@@ -95,7 +95,7 @@ describe("a binary on probation", () => {
       `trap 'echo bye; exit ${probationPassedExitCode}' TERM; printf 'no '; until [ -e "$1" ]; do sleep 0.01; done; echo quorum; sleep 600 & wait`,
     );
     await until(() => write.mock.calls.length === 1);
-    writeFileSync(join(probation.folder, "note"), "");
+    writeFileSync(join(probation.directory, "note"), "");
     await until(() => write.mock.calls.length === 2);
     probation.endTime();
     const problem =
@@ -104,9 +104,9 @@ describe("a binary on probation", () => {
   });
 
   test("is rejected even if the reason cannot be recorded", async () => {
-    const { folder, outcome, logs } = begin("exit 1");
-    rmSync(join(folder, "state.json"));
-    mkdirSync(join(folder, "state.json"));
+    const { directory, outcome, logs } = begin("exit 1");
+    rmSync(join(directory, "state.json"));
+    mkdirSync(join(directory, "state.json"));
     expect(await outcome).toEqual({ type: "rejected" });
     expect(logs).toMatchObject([
       { message: "the new binary exited (exit code 1); restarting the node with the installed binary" },

@@ -13,7 +13,7 @@ import { probationPassedExitCode, probationVariable } from "./probation-protocol
 export interface ProbationOptions {
   readonly world: Pick<World, "clock" | "log">;
   /** Directory with the upgrade state, which identifies the binary. See state.ts. */
-  readonly folder: string;
+  readonly directory: string;
   /** Command-line arguments for the binary. */
   readonly words: readonly string[];
   /** Resolves when this process was told to stop. */
@@ -27,8 +27,8 @@ export type ProbationOutcome =
 const stopMsMax = 10_000;
 
 export async function runProbation(options: ProbationOptions): Promise<ProbationOutcome> {
-  const { world, folder } = options;
-  const state = readUpgradeState(folder)!;
+  const { world, directory } = options;
+  const state = readUpgradeState(directory)!;
   const { side, path, timeMs } = state.probation!;
   try {
     if ((await watch(options, path, timeMs)) === "stopped") return { type: "stopped" };
@@ -38,7 +38,7 @@ export async function runProbation(options: ProbationOptions): Promise<Probation
     const problem = `the ${side} binary ${errorMessage(error)}`;
     world.log.error(`${problem}; restarting the node with the installed binary`);
     try {
-      writeUpgradeState(folder, withUpgradeProblem(state, side, problem));
+      writeUpgradeState(directory, withUpgradeProblem(state, side, problem));
     } catch (cause) {
       // The state already has a generic reason.
       world.log.warn("failed to record why the probation failed", { error: cause });

@@ -51,7 +51,7 @@ async function startWithoutQuorum(...standIns: readonly ComponentStub[]) {
   runner.provide(openReplicaIo, async ({ cluster: { clusterId, memberId } }) => ({
     memberOptions: {
       disk: new FaultyDisk({ random: world.random.float }),
-      origin: { clusterId, memberId, founders: { voters: [[memberId, 1, 2]], learners: [], addresses: {} } },
+      origin: { clusterId, memberId, initialMembers: { voters: [[memberId, 1, 2]], learners: [], addresses: {} } },
       onFatal,
     },
     setAlternatives() {},

@@ -5,7 +5,7 @@ import { localAddresses } from "#node/egress/io.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
 /** Returns the static inputs for the egress guards of the kubelet and the HTTP proxy. */
-export const egressFactsOf = ({ podCidr, serviceCidr, httpPort, httpsPort }: NodeConfig) =>
+export const egressInputOf = ({ podCidr, serviceCidr, httpPort, httpsPort }: NodeConfig) =>
   ({
     lookup: lookupAddresses,
     localAddresses,

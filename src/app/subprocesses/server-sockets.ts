@@ -106,9 +106,9 @@ export class ServerSockets {
     const handle = wanted.size === 0 ? undefined : openPidfd(identity);
     if (handle === undefined) return;
     try {
-      const folder = `/proc/${identity.pid}/fd`;
-      for (const number of readdirSync(folder)) {
-        const link = readLink(join(folder, number));
+      const directory = `/proc/${identity.pid}/fd`;
+      for (const number of readdirSync(directory)) {
+        const link = readLink(join(directory, number));
         const key = wanted.get(link);
         if (key === undefined) continue;
         const { fd } = duplicateProcessFds(handle, { fd: Number(number) });

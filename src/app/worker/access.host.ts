@@ -20,7 +20,7 @@ export const clientOfWorker = defineHostComponent({
   needs: { certificates },
   provides: nodeClient,
   start: ({ config, certificates }) =>
-    startedComponent(connectToApi(accessAs("kubelet", config, certificates.folder), "kubelet")),
+    startedComponent(connectToApi(accessAs("kubelet", config, certificates.directory), "kubelet")),
 });
 
 export const workerAccess = defineHostComponent({
@@ -29,18 +29,18 @@ export const workerAccess = defineHostComponent({
   needs: { certificates },
   provides: nodeAccess,
   start({ config, certificates }): StartedComponent<NodeAccess> {
-    const { folder } = certificates;
-    const ca = folder.read("ca.crt");
-    const client = readWorkerKeyPair(folder, "kubelet");
+    const { directory } = certificates;
+    const ca = directory.read("ca.crt");
+    const client = readWorkerKeyPair(directory, "kubelet");
     const credentials = {
-      kubelet: accessAs("kubelet", config, folder),
-      proxy: accessAs("proxy", config, folder),
-      dns: accessAs("dns", config, folder),
+      kubelet: accessAs("kubelet", config, directory),
+      proxy: accessAs("proxy", config, directory),
+      dns: accessAs("dns", config, directory),
     };
     const kubeletTls = {
-      ...readWorkerKeyPair(folder, "kubelet-server"),
+      ...readWorkerKeyPair(directory, "kubelet-server"),
       client,
-      apiServerCa: folder.read("kubelet-client-ca.crt"),
+      apiServerCa: directory.read("kubelet-client-ca.crt"),
       clientCa: ca,
     };
     return startedComponent({
@@ -61,12 +61,12 @@ export const nodeFiles = defineHostComponent({
   name: "node-files",
   runsIn: "agent",
   needs: { identity: nodeIdentity, certificates },
-  start({ config, paths, identity, certificates: { folder } }) {
+  start({ config, paths, identity, certificates: { directory } }) {
     identity.save();
     const kubeconfig = formatKubeconfig({
       server: localApiServerUrl(config),
-      ca: folder.read("ca.crt"),
-      client: readWorkerKeyPair(folder, "kubelet"),
+      ca: directory.read("ca.crt"),
+      client: readWorkerKeyPair(directory, "kubelet"),
       user: `system:node:${config.nodeName}`,
       context: "kubun",
     });
@@ -78,14 +78,14 @@ export const nodeFiles = defineHostComponent({
 function accessAs(
   name: keyof NodeCredentials,
   config: NodeConfig,
-  folder: PkiDirectory,
+  directory: PkiDirectory,
 ): Extract<ApiAccess, { type: "https" }> {
-  const { certificate: cert, key } = readWorkerKeyPair(folder, name);
+  const { certificate: cert, key } = readWorkerKeyPair(directory, name);
   return {
     type: "https",
     server: localApiServerUrl(config),
     serverName: "kubernetes",
-    ca: folder.read("ca.crt"),
+    ca: directory.read("ca.crt"),
     cert,
     key,
   };

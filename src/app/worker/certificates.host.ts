@@ -22,7 +22,7 @@ export const certificates = defineHostComponent({
     const worker: WorkerCertificates = {
       world,
       nodeName: config.nodeName,
-      folder: openPkiDirectory(paths.pki),
+      directory: openPkiDirectory(paths.pki),
       source: certificateSource(localApiServerUrl(config)),
     };
     // The real check for a reachable server needs these certificates. Until they are available, use a check that always

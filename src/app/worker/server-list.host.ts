@@ -69,7 +69,7 @@ export const serverList = defineHostComponent({
     };
     const { clock, log } = world;
     const kubelet = createKubeletRenewal(config, subprocesses);
-    const worker = { log, client, kubelet, nodeName: config.nodeName, folder: openPkiDirectory(paths.pki) };
+    const worker = { log, client, kubelet, nodeName: config.nodeName, directory: openPkiDirectory(paths.pki) };
     const rotationFailure = new FailureTracker(clock, "follow the credential rotation");
     let following: Promise<void> | undefined;
     const follower = new ServerListFollower({

@@ -20,7 +20,7 @@ export interface ReleaseOptions {
   /** The architectures to fetch from a release directory. Undefined means all. */
   readonly architectures: ReadonlySet<string> | undefined;
   /** An empty, private directory. The binaries are copied there, so that they cannot change after verification. */
-  readonly folder: string;
+  readonly directory: string;
   readonly signal: AbortSignal;
   readonly onProgress: (text: string) => void;
 }
@@ -38,7 +38,7 @@ export interface Release {
 /** A release has about thirty files. */
 const sumsBytesMax = 64 * 1024;
 /** The binary is about 200 MB. */
-const programBytesMax = 2e9;
+const binaryBytesMax = 2e9;
 const isUrl = (source: string): boolean => /^https?:\/\//.test(source);
 
 /** Rejects with UsageError unless every binary matches the checksum that the user or the signature vouches for. */
@@ -101,7 +101,7 @@ function takeSingle(source: string, sha256: string | undefined, options: Release
 }
 
 async function take(source: string, expected: string | undefined, options: ReleaseOptions): Promise<LocalBinary> {
-  const path = join(options.folder, crypto.randomUUID());
+  const path = join(options.directory, crypto.randomUUID());
   options.onProgress(`reading ${source}`);
   if (isUrl(source)) await save(source, path, options);
   else copyFileSync(source, path);
@@ -118,7 +118,7 @@ async function save(url: string, path: string, { signal, onProgress }: ReleaseOp
   if (!response.ok) throw new UsageError(`${url} cannot be downloaded: HTTP ${response.status}`);
   const file = Bun.file(path).writer();
   let bytes = 0;
-  for await (const chunk of bodyOf(response, programBytesMax)) {
+  for await (const chunk of bodyOf(response, binaryBytesMax)) {
     await file.write(chunk);
     bytes += chunk.length;
     onProgress(`downloading ${url}: ${Math.round(bytes / 1e6)} MB`);

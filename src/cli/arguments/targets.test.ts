@@ -7,7 +7,7 @@ import type { Session } from "../connection/session.ts";
 import { bufferIo } from "../terminal/test-io.ts";
 import { parseManifest, readManifests } from "./manifests.ts";
 import { selectObjects, parseResourceTargets, targetApiPath } from "./targets.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 
 const base = { version: "v1", shortNames: [], categories: ["all"], verbs: ["get", "list", "delete"] };
 const pods: DiscoveredResource = { ...base, group: "", plural: "pods", singular: "pod", kind: "Pod", namespaced: true };
@@ -112,19 +112,19 @@ describe("manifests", () => {
   }
 
   test("are read from files, sorted directories, -R and standard input", async () => {
-    const folder = testFolder();
-    mkdirSync(join(folder, "m"));
+    const directory = testDirectory();
+    mkdirSync(join(directory, "m"));
     for (const [path, name] of [
       ["z.yaml", "z"],
       ["a.yml", "a"],
       ["m/i.yaml", "i"],
     ] as const)
-      writeFileSync(join(folder, path), object(name));
-    writeFileSync(join(folder, "notes.txt"), "no manifest");
+      writeFileSync(join(directory, path), object(name));
+    writeFileSync(join(directory, "notes.txt"), "no manifest");
     const { io } = bufferIo({ readStdin: async () => object("stdin") });
-    expect(names(await readManifests(io, { filename: [folder, "-"] }))).toEqual(["a", "z", "stdin"]);
-    expect(names(await readManifests(io, { filename: [folder], recursive: true }))).toEqual(["a", "i", "z"]);
-    await expect(readManifests(io, { filename: [join(folder, "none")] })).rejects.toThrow("does not exist");
+    expect(names(await readManifests(io, { filename: [directory, "-"] }))).toEqual(["a", "z", "stdin"]);
+    expect(names(await readManifests(io, { filename: [directory], recursive: true }))).toEqual(["a", "i", "z"]);
+    await expect(readManifests(io, { filename: [join(directory, "none")] })).rejects.toThrow("does not exist");
     await expect(readManifests(bufferIo().io, { filename: ["-"] })).rejects.toThrow("no objects in -");
   });
 });

@@ -73,9 +73,9 @@ export function planDrain(
     return { evicted, volumes: [], warnings, refusals };
   }
   const volumes = local.filter((volume) => evicted.some((pod) => usesVolume(pod, volume)));
-  const obstacle = isReady ? "no other node is ready and schedulable" : "the node is not ready";
+  const reason = isReady ? "no other node is ready and schedulable" : "the node is not ready";
   const stuck =
-    isReady && hasTarget ? [] : volumes.map((volume) => `cannot move ${volumeDisplayName(volume)}: ${obstacle}`);
+    isReady && hasTarget ? [] : volumes.map((volume) => `cannot move ${volumeDisplayName(volume)}: ${reason}`);
   if (pinned.length + stuck.length > 0)
     refusals.push(
       ...pinned,

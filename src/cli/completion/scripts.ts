@@ -23,7 +23,7 @@ _agent() {
 complete -F _agent agent
 `,
   zsh: `#compdef agent
-# agent completion for zsh; put it into a folder of $fpath as _agent
+# agent completion for zsh; put it into a directory of $fpath as _agent
 _agent() {
   local -a found
   found=("\${(@f)$("\${words[1]}" __complete -- "\${(@)words[2,CURRENT]}" 2>/dev/null)}")

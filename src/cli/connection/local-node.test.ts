@@ -2,10 +2,10 @@ import { expect, test } from "bun:test";
 import { chmodSync, chownSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { findDataDirectory, isTrustedDirectory } from "./local-node.ts";
 
-const root = testFolder();
+const root = testDirectory();
 
 test("a kubeconfig of --write-kubeconfig leads to the running node that has written it", () => {
   const directory = join(root, "node");
@@ -39,7 +39,7 @@ test("a directory that another user can write or replace is not trusted", () => 
 });
 
 test.skipIf(cannotRun(noRoot))("another user's directory is not trusted", () => {
-  const directory = join(testFolder(), "node");
+  const directory = join(testDirectory(), "node");
   mkdirSync(directory, { mode: 0o700 });
   expect(isTrustedDirectory(directory)).toBe(true);
   chownSync(directory, 54_321, 54_321);

@@ -60,13 +60,13 @@ export async function copyFiles(io: Io, session: Session, request: CopyRequest):
 async function download(run: Run, source: string, destination: string, progress: Progress) {
   const last = posix.basename(source);
   const name = last === "" || last === ".." ? "." : last;
-  const isFolder = statSync(destination, { throwIfNoEntry: false })?.isDirectory() ?? destination.endsWith("/");
-  const place = isFolder ? resolve(destination, name) : resolve(destination);
-  mkdirSync(dirname(place), { recursive: true });
+  const isDirectory = statSync(destination, { throwIfNoEntry: false })?.isDirectory() ?? destination.endsWith("/");
+  const location = isDirectory ? resolve(destination, name) : resolve(destination);
+  mkdirSync(dirname(location), { recursive: true });
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
   const writer = writable.getWriter();
   // Follow a symlink that the user gave as the destination.
-  const real = existsSync(destination) && place === resolve(destination) ? realpathSync(place) : place;
+  const real = existsSync(destination) && location === resolve(destination) ? realpathSync(location) : location;
   const extracted = extractCopyArchive(counted(readable, progress), { name, destination: real, warn: progress.error });
   const command = ["tar", "cf", "-", "-C", name === "." ? source : posix.dirname(source), `./${name}`];
   const ran = run(command, { output: (bytes) => writer.write(bytes) }).finally(() =>
@@ -88,12 +88,14 @@ async function upload(
   options: Pick<CopyRequest, "preserve">,
 ) {
   if (!existsSync(source)) throw new UsageError(`${source} doesn't exist in local filesystem`);
-  const isFolder = destination.endsWith("/") || (await run(["test", "-d", destination])) === undefined;
+  const isDirectory = destination.endsWith("/") || (await run(["test", "-d", destination])) === undefined;
   const own = [".", ".."].includes(basename(source)) ? "." : basename(source);
-  const [folder, name] = isFolder ? [destination, own] : [posix.dirname(destination), posix.basename(destination)];
+  const [directory, name] = isDirectory
+    ? [destination, own]
+    : [posix.dirname(destination), posix.basename(destination)];
   const flags = options.preserve === false ? ["--no-same-permissions", "--no-same-owner"] : [];
   const input = counted(writeTar(tarEntriesOf(realpathSync(source), name)), progress);
-  return run(["tar", ...flags, "-xmf", "-", "-C", folder], { input });
+  return run(["tar", ...flags, "-xmf", "-", "-C", directory], { input });
 }
 
 async function* counted(chunks: AsyncIterable<Uint8Array>, { update }: Progress): AsyncIterable<Uint8Array> {

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { fileEntry, type NewTarEntry, writeTar } from "#lib/tar/index.ts";
 import { extractCopyArchive } from "./extract.ts";
 
-const root = testFolder();
+const root = testDirectory();
 const file = (name: string, mode = 0o644) => fileEntry(name, mode, Buffer.from("hostile"));
 
 /** The user requested the directory `logs`. Next to its destination is a file that must not change. */
@@ -16,7 +16,7 @@ async function receive(
   const home = mkdtempSync(join(root, "home-"));
   const destination = join(home, "logs");
   const outside = join(home, "outside");
-  for (const folder of [destination, outside]) mkdirSync(folder);
+  for (const directory of [destination, outside]) mkdirSync(directory);
   writeFileSync(join(outside, "key"), "mine");
   prepare?.(destination, outside);
   let warnings = "";

@@ -29,14 +29,14 @@ export async function extractCopyArchive(
       warn(`warning: skipping ${sparse ? "sparse file" : entry.type}: ${shown}\n`);
       continue;
     }
-    const folders = entry.type === "directory" ? parts.length + 1 : parts.length;
-    for (let depth = 0; depth < folders; depth += 1) makeFolder(join(destination, ...parts.slice(0, depth)));
+    const directories = entry.type === "directory" ? parts.length + 1 : parts.length;
+    for (let depth = 0; depth < directories; depth += 1) makeDirectory(join(destination, ...parts.slice(0, depth)));
     if (entry.type === "file") await writeFile(join(destination, ...parts), entry.mode, content);
   }
 }
 
 /** Rejects existing symlinks, which could lead outside the destination. */
-function makeFolder(path: string): void {
+function makeDirectory(path: string): void {
   const stat = lstatSync(path, { throwIfNoEntry: false });
   if (stat === undefined) mkdirSync(path);
   else if (!stat.isDirectory()) throw new UsageError(`${oneLine(path)} is in the way of a directory; remove it`);

@@ -3,7 +3,7 @@ import { type Client, createClient } from "#api/client/index.ts";
 import { ApiError, badRequest, requestEntityTooLarge } from "#api/index.ts";
 import type { ApiEndpoints } from "#api/kubun/index.ts";
 import type { ExtensionRequest } from "#apiserver/index.ts";
-import type { LeaveBlocker, LeaveFacts } from "#cluster/membership/index.ts";
+import type { LeaveBlocker, LeaveInput } from "#cluster/membership/index.ts";
 import type { DirectPaths, NodeDialer, TunnelServer } from "#cluster/reverse-tunnel/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
 import type { CredentialRegistry } from "#cluster/users/index.ts";
@@ -28,7 +28,7 @@ export interface ClusterContext {
   /** Undefined with an external etcd, like `member`. */
   readonly roles: RoleChanger | undefined;
   /** Returns what features would lose if the node left. */
-  readonly findLeaveBlockers: (client: Client, facts: LeaveFacts) => Promise<readonly LeaveBlocker[]>;
+  readonly findLeaveBlockers: (client: Client, input: LeaveInput) => Promise<readonly LeaveBlocker[]>;
   readonly clusterId: string;
   /** This server's name. */
   readonly nodeName: string;

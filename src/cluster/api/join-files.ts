@@ -35,7 +35,7 @@ export async function workerPkiFiles(
     signClient(keys.proxy, "system:kube-proxy"),
     signClient(keys.dns, "system:dns"),
   ]);
-  return inPkiFolder({
+  return inPkiDirectory({
     "ca.crt": pki.ca.trusted,
     "kubelet-client-ca.crt": pki.kubeletCa.trusted,
     "kubelet-server.crt": server,
@@ -49,9 +49,9 @@ export async function workerPkiFiles(
  * Returns all CA keys, so that a server can issue any of the cluster's certificates, and the store's encryption keys.
  */
 export function serverPkiFiles(pki: ClusterPki, encryptionKeys: string): JoinResponse["files"] {
-  return { ...inPkiFolder(caFiles(pki)), "encryption.keys": encryptionKeys };
+  return { ...inPkiDirectory(caFiles(pki)), "encryption.keys": encryptionKeys };
 }
 
-function inPkiFolder(files: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+function inPkiDirectory(files: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
   return Object.fromEntries(Object.entries(files).map(([name, text]) => [`pki/${name}`, text]));
 }

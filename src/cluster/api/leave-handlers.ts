@@ -9,7 +9,7 @@ import {
   evictPods,
   findMovableVolumes,
   findNode,
-  type LeaveFacts,
+  type LeaveInput,
   type LeavePlan,
   type LeaveStep,
   leaveStepSchema,
@@ -48,7 +48,7 @@ async function plan(call: ClusterCall, node: NodeRecord): Promise<LeavePlan> {
   // The server may have the only copy of the new binary.
   if (node.role === "server" && isUpgradeInProgress((await readUpgrade(storage)).upgrade))
     throw conflict('an upgrade is in progress; wait for it, or run "agent upgrade --abort"');
-  const facts: LeaveFacts = {
+  const input: LeaveInput = {
     nodeName,
     records: await readNodeRecords(storage),
     nodes: (await client.list(resourceReferences.nodes)).items,
@@ -58,8 +58,8 @@ async function plan(call: ClusterCall, node: NodeRecord): Promise<LeavePlan> {
     snapshots: await listIfServed(client, snapshotResources.contents),
     images: await listIfServed(client, clusterImages),
   };
-  const planned = planLeave(facts);
-  return { ...planned, blockers: [...planned.blockers, ...(await call.findLeaveBlockers(client, facts))] };
+  const planned = planLeave(input);
+  return { ...planned, blockers: [...planned.blockers, ...(await call.findLeaveBlockers(client, input))] };
 }
 
 /**

@@ -49,7 +49,7 @@ export async function startUpgrade(call: ClusterCall): Promise<Response> {
   const binaries = binariesOf(call);
   const wanted = parseRequest(await readJson(call));
   const stored = await readUpgrade(storage);
-  if (isUpgradeInProgress(stored.upgrade)) throw conflict(underWay);
+  if (isUpgradeInProgress(stored.upgrade)) throw conflict(inProgress);
   const nodes = await observe(call);
   checkNodes(nodes, wanted);
   if (request.url.searchParams.has("dryRun")) return Response.json({ nodes } satisfies UpgradeStatus);
@@ -69,12 +69,12 @@ export async function startUpgrade(call: ClusterCall): Promise<Response> {
     ...replace,
     success: [...replace.success, { type: "delete", ...upgradeReportRange }],
   });
-  if (!succeeded) throw conflict(underWay);
+  if (!succeeded) throw conflict(inProgress);
   binaries.assign(upgrade.id, wanted.binaries);
   return Response.json({ upgrade, nodes } satisfies UpgradeStatus, { status: 201 });
 }
 
-const underWay = 'an upgrade is in progress; follow it with "agent upgrade --status", or roll it back with --abort';
+const inProgress = 'an upgrade is in progress; follow it with "agent upgrade --status", or roll it back with --abort';
 
 function checkNodes(all: readonly ObservedNode[], { binaries, without }: UpgradeRequest): void {
   const unknown = without.find((name) => !all.some((node) => node.name === name));

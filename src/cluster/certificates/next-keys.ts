@@ -7,18 +7,18 @@ import { type RenewalResponse, workerCertificates, type WorkerKeys, workerKeysSc
 export const nextKeysFile = "next-keys.json";
 const nextKeysSchema = v.object({ rotationId: v.string(), privateKeys: workerKeysSchema });
 
-const read = (folder: PkiDirectory) =>
-  folder.has(nextKeysFile) ? decodeJson(nextKeysSchema, folder.read(nextKeysFile), nextKeysFile) : undefined;
+const read = (directory: PkiDirectory) =>
+  directory.has(nextKeysFile) ? decodeJson(nextKeysSchema, directory.read(nextKeysFile), nextKeysFile) : undefined;
 
 const mapKeys = (keyOf: (name: keyof WorkerKeys) => string): WorkerKeys =>
   Object.fromEntries(workerCertificates.map((name) => [name, keyOf(name)])) as WorkerKeys;
 
 /** Returns the public keys for this rotation. The keys of an earlier rotation may be stolen, and are never reused. */
-export function nextWorkerKeys(folder: PkiDirectory, rotationId: string): WorkerKeys {
-  const saved = read(folder);
+export function nextWorkerKeys(directory: PkiDirectory, rotationId: string): WorkerKeys {
+  const saved = read(directory);
   const isSaved = saved?.rotationId === rotationId;
   const privateKeys = isSaved ? saved.privateKeys : mapKeys(() => createKey().key);
-  if (!isSaved) folder.write(nextKeysFile, JSON.stringify({ rotationId, privateKeys }));
+  if (!isSaved) directory.write(nextKeysFile, JSON.stringify({ rotationId, privateKeys }));
   return mapKeys((name) => publicKeyOf(privateKeys[name]));
 }
 
@@ -26,13 +26,13 @@ export const matchesPrivateKey = (certificate: string, privateKey: string): bool
   extractPublicKey(certificate) === publicKeyOf(privateKey);
 
 /** Installs the private keys of renewed certificates. Throws if this machine does not have them. */
-export function installRenewedKeys(folder: PkiDirectory, files: RenewalResponse["files"]): void {
+export function installRenewedKeys(directory: PkiDirectory, files: RenewalResponse["files"]): void {
   for (const name of workerCertificates) {
     const certificate = files[`pki/${name}.crt`]!;
-    if (matchesPrivateKey(certificate, folder.read(`${name}.key`))) continue;
-    const next = read(folder)?.privateKeys[name];
+    if (matchesPrivateKey(certificate, directory.read(`${name}.key`))) continue;
+    const next = read(directory)?.privateKeys[name];
     if (next === undefined || !matchesPrivateKey(certificate, next))
       throw new Error("another machine has replaced its keys");
-    folder.write(`${name}.key`, next);
+    directory.write(`${name}.key`, next);
   }
 }

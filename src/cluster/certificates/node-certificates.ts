@@ -13,20 +13,20 @@ import { certificatePurposes } from "./purposes.ts";
 const caFiles: readonly CaName[] = ["ca", "kubelet-client-ca", "front-proxy-ca", "etcd-ca", "peer-ca"];
 
 /** Reads the `pki` directory of a server or worker. */
-export function inspectNodeCertificates(folder: PkiDirectory, node: string): NodeCertificates {
+export function inspectNodeCertificates(directory: PkiDirectory, node: string): NodeCertificates {
   const of = <T>(name: string, describe: () => T): T => {
     try {
       return describe();
     } catch (error) {
-      throw new Error(`${join(folder.path, name)}.crt is damaged`, { cause: error });
+      throw new Error(`${join(directory.path, name)}.crt is damaged`, { cause: error });
     }
   };
-  const read = (file: string): string => (folder.has(file) ? folder.read(file) : "");
+  const read = (file: string): string => (directory.has(file) ? directory.read(file) : "");
   const certificates = Object.entries(certificatePurposes).flatMap(([name, { authority, isPublished = false }]) => {
     const certificate = read(`${name}.crt`);
     if (certificate === "") return [];
-    const { fingerprint: _, ...facts } = of(name, () => describeCertificate(certificate, read(`${authority}.crt`)));
-    return [{ name, authority, isPublished, ...facts } satisfies NodeCertificate];
+    const { fingerprint: _, ...input } = of(name, () => describeCertificate(certificate, read(`${authority}.crt`)));
+    return [{ name, authority, isPublished, ...input } satisfies NodeCertificate];
   });
   const authorities = caFiles.flatMap((name) => {
     const signing = splitPem(read(`${name}.key`))[0];

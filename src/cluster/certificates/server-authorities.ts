@@ -7,7 +7,7 @@ import { inspectNodeCertificates } from "./node-certificates.ts";
 export interface ServerIdentity {
   readonly storage: Storage;
   readonly nodeName: string;
-  readonly folder: PkiDirectory;
+  readonly directory: PkiDirectory;
 }
 
 /**
@@ -16,10 +16,10 @@ export interface ServerIdentity {
  * @throws Error if this server was not given a new CA key. It cannot ask for one, or a copy of its disk could too.
  */
 export async function syncCaFiles(server: ServerIdentity): Promise<readonly string[]> {
-  const { storage, folder, nodeName } = server;
+  const { storage, directory, nodeName } = server;
   const records = await readCaRecords(storage, true);
   if (records.length === 0) return [];
-  const { authorities } = inspectNodeCertificates(folder, nodeName);
+  const { authorities } = inspectNodeCertificates(directory, nodeName);
   const trusted = new Set(authorities.map(({ fingerprint }) => fingerprint));
   const lacking = records.filter((record) =>
     record.replacement ? !takeStep(server, record) : isBehind(record, trusted),
@@ -30,7 +30,7 @@ export async function syncCaFiles(server: ServerIdentity): Promise<readonly stri
         `run "agent member remove ${nodeName}" on another server, and join again with a new token`,
     );
   }
-  for (const record of records.filter(({ newest }) => trusted.has(newest))) saveCrossCertificate(folder, record);
+  for (const record of records.filter(({ newest }) => trusted.has(newest))) saveCrossCertificate(directory, record);
   return records
     .filter(({ replacement }) => replacement === undefined || replacement.step === "remove")
     .flatMap(({ rotationProofs }) => rotationProofs.map(({ before }) => before));
@@ -41,17 +41,17 @@ const isBehind = ({ newest, rotationProofs }: CaRecord, trusted: ReadonlySet<str
   !trusted.has(newest) && rotationProofs.some(({ before }) => trusted.has(fingerprintOf(before)));
 
 /** Returns false if the record has no copy of the new CA key for this server. */
-function takeStep({ folder, nodeName }: ServerIdentity, { name, replacement }: CaRecord): boolean {
+function takeStep({ directory, nodeName }: ServerIdentity, { name, replacement }: CaRecord): boolean {
   const { certificate, keys, step } = replacement!;
-  if (rotateCaFiles(folder, name, { next: { certificate }, step })) return true;
+  if (rotateCaFiles(directory, name, { next: { certificate }, step })) return true;
   if (!Object.hasOwn(keys, nodeName)) return false;
-  const key = unseal(folder.read("node.key"), keys[nodeName]!);
-  return rotateCaFiles(folder, name, { next: { certificate, key }, step });
+  const key = unseal(directory.read("node.key"), keys[nodeName]!);
+  return rotateCaFiles(directory, name, { next: { certificate, key }, step });
 }
 
 /** Keeps the previous cross-certificate until the new CA signs the serving certificate. */
-function saveCrossCertificate(folder: PkiDirectory, { crossCertificate, replacement }: CaRecord): void {
+function saveCrossCertificate(directory: PkiDirectory, { crossCertificate, replacement }: CaRecord): void {
   if (crossCertificate === undefined || replacement?.step === "trust" || replacement?.step === "sign") return;
-  const isSaved = folder.has(crossCertificateFile) && folder.read(crossCertificateFile) === crossCertificate;
-  if (!isSaved) folder.write(crossCertificateFile, crossCertificate);
+  const isSaved = directory.has(crossCertificateFile) && directory.read(crossCertificateFile) === crossCertificate;
+  if (!isSaved) directory.write(crossCertificateFile, crossCertificate);
 }

@@ -13,7 +13,7 @@ export interface RenewingServer {
   readonly world: Pick<World, "log">;
   readonly nodeName: string;
   readonly storage: Storage;
-  readonly folder: PkiDirectory;
+  readonly directory: PkiDirectory;
   readonly certificates: LiveCertificates;
   /**
    * Reads the directory, and issues each certificate that is missing, expires soon, or lacks the name of one of
@@ -34,7 +34,7 @@ export function renewCertificates(server: RenewingServer, nodes: readonly NodeRe
 export function renewAllCertificates(server: RenewingServer): Promise<void> {
   return server.certificates.exclusively(async () => {
     const nodes = await readNodeRecords(server.storage, true);
-    for (const name of Object.keys(certificatePurposes)) server.folder.remove(`${name}.crt`);
+    for (const name of Object.keys(certificatePurposes)) server.directory.remove(`${name}.crt`);
     const problem = await renew(server, nodes);
     // The next periodic renewal repeats the report.
     await report(server, problem).catch((error: unknown) =>
@@ -47,10 +47,10 @@ export function renewAllCertificates(server: RenewingServer): Promise<void> {
 
 /** Returns why the renewal failed, if it did. */
 async function renew(server: RenewingServer, nodes: readonly NodeRecord[]): Promise<string | undefined> {
-  const { world, folder, certificates } = server;
+  const { world, directory, certificates } = server;
   const problem = await attempt(world, async () => {
-    if (restoreCaFiles(folder, certificates.pki)) {
-      world.log.warn("restored missing CA files", { directory: folder.path });
+    if (restoreCaFiles(directory, certificates.pki)) {
+      world.log.warn("restored missing CA files", { directory: directory.path });
     }
     const replaced = await syncCaFiles(server);
     for (const authority of replaced) certificates.replaced.add(authority);
@@ -61,8 +61,8 @@ async function renew(server: RenewingServer, nodes: readonly NodeRecord[]): Prom
 }
 
 /** Call this only once the components use the certificates, because the cluster relies on the report. */
-async function report({ nodeName, storage, folder }: RenewingServer, problem: string | undefined): Promise<void> {
-  const own = { ...inspectNodeCertificates(folder, nodeName), ...(problem === undefined ? {} : { problem }) };
+async function report({ nodeName, storage, directory }: RenewingServer, problem: string | undefined): Promise<void> {
+  const own = { ...inspectNodeCertificates(directory, nodeName), ...(problem === undefined ? {} : { problem }) };
   const { kvs } = await storage.range({ key: certificatesKey(own.node), serializable: true });
   const isKnown = kvs[0] !== undefined && Buffer.from(kvs[0].value).equals(encodeRecord(own));
   if (!isKnown) await putCertificates(storage, own);

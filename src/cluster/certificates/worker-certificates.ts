@@ -36,39 +36,39 @@ export interface JoiningKeys {
 }
 
 /** Persists the keys before the node joins, so that it retries with the same keys after a crash. */
-export function joiningKeys(folder: PkiDirectory): JoiningKeys {
-  const areNew = !folder.has("kubelet.key");
+export function joiningKeys(directory: PkiDirectory): JoiningKeys {
+  const areNew = !directory.has("kubelet.key");
   const entries = workerCertificates.map((name) => {
-    if (!folder.has(`${name}.key`)) folder.write(`${name}.key`, createKey().key);
-    return [name, publicKeyOf(folder.read(`${name}.key`))] as const;
+    if (!directory.has(`${name}.key`)) directory.write(`${name}.key`, createKey().key);
+    return [name, publicKeyOf(directory.read(`${name}.key`))] as const;
   });
   const keys = Object.fromEntries(entries) as WorkerKeys;
-  return { keys, areNew, prove: (text) => keyProof.create(folder.read("kubelet.key"), text) };
+  return { keys, areNew, prove: (text) => keyProof.create(directory.read("kubelet.key"), text) };
 }
 
 /**
  * Removes the keys that a server joined with, because a running server uses other keys. Call this only after the
  * server's first successful start. Until then, the cluster needs these keys to recognize a retried join.
  */
-export function removeWorkerKeys(folder: PkiDirectory): void {
+export function removeWorkerKeys(directory: PkiDirectory): void {
   for (const name of workerCertificates.filter((each) => each !== "kubelet-server")) {
-    folder.remove(`${name}.key`);
-    folder.remove(`${name}.crt`);
+    directory.remove(`${name}.key`);
+    directory.remove(`${name}.crt`);
   }
-  folder.remove(nextKeysFile);
+  directory.remove(nextKeysFile);
 }
 
 /** Returns whether a file in `pki` is one of a worker's private keys. */
 export const isWorkerKey = (file: string): boolean => workerCertificates.some((name) => file === `${name}.key`);
 
-export function readWorkerKeyPair(folder: PkiDirectory, name: string): KeyPair {
-  return { certificate: folder.read(`${name}.crt`), key: folder.read(`${name}.key`) };
+export function readWorkerKeyPair(directory: PkiDirectory, name: string): KeyPair {
+  return { certificate: directory.read(`${name}.crt`), key: directory.read(`${name}.key`) };
 }
 
 export interface WorkerCertificates {
   readonly world: Pick<World, "clock" | "log">;
   readonly nodeName: string;
-  readonly folder: PkiDirectory;
+  readonly directory: PkiDirectory;
   /** Reaches the servers through this node's API port. */
   readonly source: CertificateSource;
 }
@@ -81,12 +81,12 @@ export async function renewWorkerCertificates(
   worker: WorkerCertificates,
   { isForced = false } = {},
 ): Promise<boolean | { readonly problem: string }> {
-  const { world, folder, source, nodeName } = worker;
-  const read = (file: string): string => folder.read(file);
+  const { world, directory, source, nodeName } = worker;
+  const read = (file: string): string => directory.read(file);
   const isValid = (): boolean => {
     const want = { nowMs: world.clock.now(), marginDays: renewBeforeDays };
     // A crash while adopting new keys can leave one of them with the old certificate.
-    const pairs = workerCertificates.map((name) => readWorkerKeyPair(folder, name));
+    const pairs = workerCertificates.map((name) => readWorkerKeyPair(directory, name));
     return pairs.every(({ certificate, key }) => isValidFor(certificate, want) && matchesPrivateKey(certificate, key));
   };
   const isDue = isForced || !isValid();
@@ -102,8 +102,8 @@ export async function renewWorkerCertificates(
     // During a CA rotation, some servers are a step behind the others.
     const isUseful = isDue || usesAuthorities((file) => files[`pki/${file}`] ?? "", present!);
     if (!isUseful) return false;
-    installRenewedKeys(folder, files);
-    for (const [path, text] of Object.entries(files)) folder.write(basename(path), text);
+    installRenewedKeys(directory, files);
+    for (const [path, text] of Object.entries(files)) directory.write(basename(path), text);
     if (isValid()) return true;
     return report(
       world,
@@ -132,7 +132,7 @@ export function startCertificateRenewal(
     if (outcome === true) return onRenewed();
     if (outcome !== false) worker.failedRenewals++;
     const problem = outcome === false ? {} : outcome;
-    const text = JSON.stringify({ ...inspectNodeCertificates(worker.folder, worker.nodeName), ...problem });
+    const text = JSON.stringify({ ...inspectNodeCertificates(worker.directory, worker.nodeName), ...problem });
     if (text === reported) return;
     await client.raw(clusterApiPaths.nodeCertificates, { method: "POST", body: text });
     reported = text;
@@ -165,5 +165,5 @@ export const isIdentityFile = (file: string): boolean =>
   [...identityKeys, nextKeysFile].some((name) => file.startsWith(name));
 
 /** Signs a text with each of the node's identity keys. */
-export const proveIdentity = (folder: PkiDirectory, text: string): readonly string[] =>
-  identityKeys.filter((file) => folder.has(file)).map((file) => keyProof.create(folder.read(file), text));
+export const proveIdentity = (directory: PkiDirectory, text: string): readonly string[] =>
+  identityKeys.filter((file) => directory.has(file)).map((file) => keyProof.create(directory.read(file), text));

@@ -17,7 +17,7 @@ import {
   type RotationStep,
 } from "#store/cluster/index.ts";
 import type { Compare, Op, Storage } from "#store/mvcc/index.ts";
-import { newKeysOf, type RotationPhasePlan, planRotationPhase, type RotationFacts } from "./plan.ts";
+import { newKeysOf, type RotationPhasePlan, planRotationPhase, type RotationInput } from "./plan.ts";
 import { fingerprintOfKeys, unchangedRecordGuard, putRotation, readRotationInput } from "./state.ts";
 
 export interface NodeFingerprint {
@@ -52,15 +52,15 @@ export class RotationCoordinator {
     const { storage, world } = this.#options;
     const rotation = await readCredentialRotation(storage);
     if (rotation === undefined) return undefined;
-    const facts = await readRotationInput(storage, rotation, world.clock.now());
-    const { waitingFor, contested } = planRotationPhase(facts);
+    const input = await readRotationInput(storage, rotation, world.clock.now());
+    const { waitingFor, contested } = planRotationPhase(input);
     return {
       ...rotation,
       waitingFor,
       contested,
-      fingerprints: fingerprintsOf(facts),
+      fingerprints: fingerprintsOf(input),
       isExposed: (await readExposures(storage)).length > 0,
-      step: facts.replacements.find(({ authority }) => authority === "ca")?.step,
+      step: input.replacements.find(({ authority }) => authority === "ca")?.step,
     };
   }
 
@@ -78,12 +78,12 @@ export class RotationCoordinator {
     const { storage, world, pki } = this.#options;
     const nowMs = world.clock.now();
     const rotation = await this.#read(id, "nodeKeys");
-    const facts = await readRotationInput(storage, rotation, nowMs);
-    const { waitingFor, contested } = planRotationPhase(facts);
-    if (waitingFor.length + contested.length > 0 || !equalJson(fingerprints, fingerprintsOf(facts)))
+    const input = await readRotationInput(storage, rotation, nowMs);
+    const { waitingFor, contested } = planRotationPhase(input);
+    if (waitingFor.length + contested.length > 0 || !equalJson(fingerprints, fingerprintsOf(input)))
       throw new Error("the nodes or their keys have changed since they were shown");
-    const servers = facts.nodes.filter(({ role }) => role === "server");
-    const nodeKeys = new Map(servers.map(({ name }) => [name, facts.reports.get(name)!.nodeKey!]));
+    const servers = input.nodes.filter(({ role }) => role === "server");
+    const nodeKeys = new Map(servers.map(({ name }) => [name, input.reports.get(name)!.nodeKey!]));
     const records = await readCaRecords(storage);
     const options = { pki, records, nodeKeys, overlapMs: 0, nowMs };
     const created = await Promise.all(clusterCaNames.map((name) => createCaRecord(name, options)));
@@ -129,7 +129,7 @@ export class RotationCoordinator {
 
 const concurrentChange = "another command has changed the rotation in the meantime";
 
-const fingerprintsOf = ({ nodes, reports }: RotationFacts): readonly NodeFingerprint[] =>
+const fingerprintsOf = ({ nodes, reports }: RotationInput): readonly NodeFingerprint[] =>
   nodes.flatMap((node) => {
     const keys = newKeysOf(node, reports.get(node.name));
     return keys === undefined ? [] : [{ node: node.name, fingerprint: fingerprintOfKeys(keys) }];

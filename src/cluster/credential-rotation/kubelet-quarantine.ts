@@ -9,24 +9,24 @@ import type { KubeletRenewal } from "./kubelet-renewal.ts";
 /** Holds the CAs whose clients are admitted. It is empty until the new CAs exist. */
 const file = "quarantine.crt";
 
-const read = (folder: PkiDirectory): string | undefined => (folder.has(file) ? folder.read(file) : undefined);
+const read = (directory: PkiDirectory): string | undefined => (directory.has(file) ? directory.read(file) : undefined);
 
 /** Resolves when it is safe to generate keys on this node. */
 export async function updateKubeletQuarantine(
-  { kubelet, folder }: { readonly kubelet: KubeletRenewal; readonly folder: PkiDirectory },
+  { kubelet, directory }: { readonly kubelet: KubeletRenewal; readonly directory: PkiDirectory },
   { rotation }: RotationNotice,
 ): Promise<void> {
   const wanted = rotation?.phase === "secrets" ? undefined : rotation?.newCas;
-  if (read(folder) !== wanted) {
-    if (wanted === undefined) folder.remove(file);
-    else folder.write(file, wanted);
+  if (read(directory) !== wanted) {
+    if (wanted === undefined) directory.remove(file);
+    else directory.write(file, wanted);
   }
   if (wanted === "") await kubelet.closeQuarantinedStreams();
 }
 
 /** `certificate` is the client's, in PEM. Tokens are always quarantined. */
-export function isKubeletClientQuarantined(folder: PkiDirectory, certificate: string | undefined): boolean {
-  const admitted = read(folder);
+export function isKubeletClientQuarantined(directory: PkiDirectory, certificate: string | undefined): boolean {
+  const admitted = read(directory);
   return (
     admitted !== undefined && (certificate === undefined || describeCertificate(certificate, admitted).issuer === "")
   );

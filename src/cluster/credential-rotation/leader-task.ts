@@ -47,12 +47,12 @@ export async function advanceCredentialRotation(options: LeaderTaskOptions): Pro
     );
     return;
   }
-  const facts = await readRotationInput(storage, rotation, world.clock.now());
-  const { next } = planRotationPhase(facts);
+  const input = await readRotationInput(storage, rotation, world.clock.now());
+  const { next } = planRotationPhase(input);
   if (next === undefined) return;
   // Revoked last, so that the thief has no credential left with which to create them again.
   const isLast = next.phase === "secrets";
-  if (isLast) await revokeObjects(client, facts.nodes);
+  if (isLast) await revokeObjects(client, input.nodes);
   const success = [putRotation(next), ...(isLast ? joinRevocations : [])];
   await txnAsLeader(
     storage,

@@ -7,7 +7,7 @@ import {
   type RotationReport,
 } from "#store/cluster/index.ts";
 
-export interface RotationFacts {
+export interface RotationInput {
   readonly rotation: CredentialRotation;
   readonly nodes: readonly NodeRecord[];
   readonly reports: ReadonlyMap<string, RotationReport>;
@@ -27,7 +27,7 @@ export interface RotationPhasePlan {
 /** How long pods have to use their new tokens. Kubelets need up to 30 s, and client-go rereads the file every minute. */
 export const tokenOverlapMs = 100_000;
 
-export function planRotationPhase({ rotation, nodes, reports, replacements, nowMs }: RotationFacts): RotationPhasePlan {
+export function planRotationPhase({ rotation, nodes, reports, replacements, nowMs }: RotationInput): RotationPhasePlan {
   const namesOf = (matches: (node: NodeRecord, report: RotationReport | undefined) => boolean) =>
     nodes.filter((node) => matches(node, reports.get(node.name))).map(({ name }) => name);
   const contested = namesOf((_, report) => report?.isContested === true);

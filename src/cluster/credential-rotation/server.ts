@@ -18,7 +18,7 @@ import { fingerprintOfKeys, readRotationNotice, replaceRotationReport } from "./
 export interface RotatingServer {
   readonly log: Logger;
   readonly nodeName: string;
-  readonly folder: PkiDirectory;
+  readonly directory: PkiDirectory;
   readonly storage: Storage;
   readonly kubelet: KubeletRenewal;
   readonly tokenUsers: () => NonNullable<RotationReport["tokenUsers"]>;
@@ -41,14 +41,14 @@ async function report(
   rotation: CredentialRotation,
   unrefreshedPods: readonly string[] | undefined,
 ): Promise<void> {
-  const { log, nodeName: node, folder, storage } = server;
+  const { log, nodeName: node, directory, storage } = server;
   const stored = (await readRotationReports(storage, rotation, node)).get(node);
   if (rotation.phase === "nodeKeys" && stored?.nodeKey === undefined) {
     const { key, publicKey } = createKey();
-    folder.write("node.key", key);
+    directory.write("node.key", key);
     log.warn("generated new node keys", { fingerprint: fingerprintOfKeys(publicKey) });
   }
-  const nodeKey = publicKeyOf(folder.read("node.key"));
+  const nodeKey = publicKeyOf(directory.read("node.key"));
   const record = await readNodeRecord(storage, node);
   if (record === undefined || !(await replaceNodeRecord(storage, { record, next: { ...record, nodeKey } }))) return;
   const users = server.tokenUsers();

@@ -13,7 +13,7 @@ import { reportSigningPayload, type WorkerReport } from "./worker-keys.ts";
 export interface RotatingWorker {
   readonly log: Logger;
   readonly nodeName: string;
-  readonly folder: PkiDirectory;
+  readonly directory: PkiDirectory;
   /** Acts as this node. */
   readonly client: Pick<Client, "raw">;
   readonly kubelet: KubeletRenewal;
@@ -21,15 +21,15 @@ export interface RotatingWorker {
 
 /** Does what the notice asks, and reports it. Called with each server list. */
 export async function rotateWorkerCredentials(worker: RotatingWorker, notice: RotationNotice): Promise<void> {
-  const { log, nodeName, folder, client, kubelet } = worker;
+  const { log, nodeName, directory, client, kubelet } = worker;
   await updateKubeletQuarantine(worker, notice);
   const unrefreshedPods = await kubelet.follow(notice);
   if (notice.rotation === undefined) return;
   const { id: rotationId, phase } = notice.rotation;
-  const report = { rotationId, workerKeys: nextWorkerKeys(folder, rotationId), unrefreshedPods };
+  const report = { rotationId, workerKeys: nextWorkerKeys(directory, rotationId), unrefreshedPods };
   if (phase === "nodeKeys")
     log.warn("generated new node keys", { fingerprint: fingerprintOfKeys(newKeysOf({ role: "worker" }, report)!) });
-  const proof = keyProof.create(folder.read("kubelet.key"), reportSigningPayload(nodeName, report));
+  const proof = keyProof.create(directory.read("kubelet.key"), reportSigningPayload(nodeName, report));
   const body = JSON.stringify({ ...report, proof } satisfies WorkerReport);
   await client.raw(clusterApiPaths.rotationReports, { method: "POST", body });
 }

@@ -10,7 +10,7 @@ import {
 import { serverPathsAnnotation } from "#api/kubun/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { serverRecord, workerRecord } from "#test/support/node-records.ts";
-import { type LeaveFacts, planLeave } from "./leave-plan.ts";
+import { type LeaveInput, planLeave } from "./leave-plan.ts";
 
 const image = {
   spec: { reference: "web:1", architecture: "amd64", digest: `sha256:${"a".repeat(64)}`, nodeName: "gone" },
@@ -60,7 +60,7 @@ const pinnedPod = (kind?: string): Pod => ({
   spec: { containers: [], nodeSelector: { "kubernetes.io/hostname": "m1" } },
 });
 
-const plan = (facts: Partial<LeaveFacts>) =>
+const plan = (input: Partial<LeaveInput>) =>
   planLeave({
     nodeName: "m1",
     records: [serverRecord(1), serverRecord(2), workerRecord("w1")],
@@ -70,12 +70,12 @@ const plan = (facts: Partial<LeaveFacts>) =>
     movableVolumes: [],
     snapshots: [],
     images: [],
-    ...facts,
+    ...input,
   });
 
 const withImage = (other: Node) => ({ images: [image], nodes: [node("m1", { hasImage: true }), other] });
 
-test.each<[string, Partial<LeaveFacts>, string, boolean?]>([
+test.each<[string, Partial<LeaveInput>, string, boolean?]>([
   ["another driver's volume", { volumes: [volume("m1", "lvm")] }, "volume shop/db"],
   ["a snapshot", { snapshots: [snapshot("m1/a")] }, "VolumeSnapshot shop/monday"],
   ["a pinned workload", { pods: [pinnedPod("ReplicaSet")] }, "pod shop/proxy"],
@@ -85,21 +85,21 @@ test.each<[string, Partial<LeaveFacts>, string, boolean?]>([
   ["an image whose other copy is on a dead node", withImage(node("m2", { hasImage: true, ready: "Unknown" })), "web:1"],
   ["a worker that knows no other server yet", { nodes: [node("w1", { servers: ["m1", "gone"] })] }, "worker w1", true],
   ["a dead worker that knows no other server", { nodes: [node("w1", { servers: ["m1"], ready: "Unknown" })] }, "w1"],
-])("%s blocks a node from leaving", (_title, facts, named, isTransient = false) => {
-  expect(plan(facts).blockers.map((each) => [each.what, each.isTransient ?? false])).toEqual([
+])("%s blocks a node from leaving", (_title, input, named, isTransient = false) => {
+  expect(plan(input).blockers.map((each) => [each.what, each.isTransient ?? false])).toEqual([
     [expect.stringContaining(named), isTransient],
   ]);
 });
 
-test.each<[string, Partial<LeaveFacts>]>([
+test.each<[string, Partial<LeaveInput>]>([
   ["data on other nodes", { volumes: [volume("m2", "lvm")], snapshots: [snapshot("m2/a")], images: [image] }],
   ["a volume that kubun moves", { volumes: [volume("m1", localVolumeDriver)] }],
   ["a DaemonSet", { pods: [pinnedPod("DaemonSet")] }],
   ["an image with another copy", withImage(node("m2", { hasImage: true }))],
   ["a worker that knows another server", { nodes: [node("w1", { servers: ["m1", "m2"] })] }],
   ["a server that knows no other server", { nodes: [node("m2", { servers: ["m1"] })] }],
-])("%s does not block a node from leaving", (_title, facts) => {
-  expect(plan(facts).blockers).toEqual([]);
+])("%s does not block a node from leaving", (_title, input) => {
+  expect(plan(input).blockers).toEqual([]);
 });
 
 test("the plan names the volumes that move and the pods that are lost", () => {

@@ -42,7 +42,7 @@ export const leavePlanSchema = v.object({
 });
 export type LeavePlan = Infer<typeof leavePlanSchema>;
 
-export interface LeaveFacts {
+export interface LeaveInput {
   readonly nodeName: string;
   readonly records: readonly NodeRecord[];
   readonly nodes: readonly Node[];
@@ -55,16 +55,16 @@ export interface LeaveFacts {
   readonly images: readonly ClusterImage[];
 }
 
-export function planLeave(facts: LeaveFacts): LeavePlan {
+export function planLeave(input: LeaveInput): LeavePlan {
   return {
-    volumes: facts.movableVolumes.map(volumeDisplayName),
-    canMoveVolumes: otherNodes(facts).some(canReceiveVolumes),
-    unmanagedPods: facts.pods.filter((pod) => isEvictable(pod) && !controllerOf(pod)).map(keyOf),
-    blockers: [...immovableData(facts), ...pinnedPods(facts), ...lastImageCopies(facts), ...dependentWorkers(facts)],
+    volumes: input.movableVolumes.map(volumeDisplayName),
+    canMoveVolumes: otherNodes(input).some(canReceiveVolumes),
+    unmanagedPods: input.pods.filter((pod) => isEvictable(pod) && !controllerOf(pod)).map(keyOf),
+    blockers: [...immovableData(input), ...pinnedPods(input), ...lastImageCopies(input), ...dependentWorkers(input)],
   };
 }
 
-function* immovableData({ nodeName, volumes, snapshots }: LeaveFacts): Iterable<LeaveBlocker> {
+function* immovableData({ nodeName, volumes, snapshots }: LeaveInput): Iterable<LeaveBlocker> {
   for (const volume of volumes) {
     if (isLocalVolume(volume) || localVolumeNodeOf(volume) !== nodeName || !volume.spec?.claimRef) continue;
     const what = `The volume ${volumeDisplayName(volume)} is on this node, and kubun cannot move volumes of its type.`;
@@ -77,9 +77,9 @@ function* immovableData({ nodeName, volumes, snapshots }: LeaveFacts): Iterable<
   }
 }
 
-function* pinnedPods(facts: LeaveFacts): Iterable<LeaveBlocker> {
-  const node = ownNode(facts);
-  for (const pod of facts.pods) {
+function* pinnedPods(input: LeaveInput): Iterable<LeaveBlocker> {
+  const node = ownNode(input);
+  for (const pod of input.pods) {
     // Volumes pin no pod here, because they move or are reported themselves.
     if (!node || !isEvictable(pod) || !controllerOf(pod) || !isPinned(pod, node, () => undefined)) continue;
     const remedy = "Remove the workload's node selector or bind mounts, or deploy it on another node.";
@@ -88,12 +88,12 @@ function* pinnedPods(facts: LeaveFacts): Iterable<LeaveBlocker> {
 }
 
 /** The image replicator is already making a second copy of each image, if any node can store it. */
-function* lastImageCopies(facts: LeaveFacts): Iterable<LeaveBlocker> {
-  const node = ownNode(facts);
-  const others = otherNodes(facts);
-  for (const image of facts.images) {
+function* lastImageCopies(input: LeaveInput): Iterable<LeaveBlocker> {
+  const node = ownNode(input);
+  const others = otherNodes(input);
+  for (const image of input.images) {
     // The node that loaded the image may not have reported its copy yet.
-    const isHere = image.spec.nodeName === facts.nodeName || (node !== undefined && holdsImage(node, image));
+    const isHere = image.spec.nodeName === input.nodeName || (node !== undefined && holdsImage(node, image));
     if (!isHere || others.some((other) => isNodeReady(other) && holdsImage(other, image))) continue;
     const { reference, architecture } = image.spec;
     yield {
@@ -106,12 +106,12 @@ function* lastImageCopies(facts: LeaveFacts): Iterable<LeaveBlocker> {
 }
 
 /** A worker learns about servers only from other servers. */
-function* dependentWorkers(facts: LeaveFacts): Iterable<LeaveBlocker> {
-  const roles = new Map(facts.records.map(({ name, role }) => [name, role]));
-  for (const node of otherNodes(facts)) {
+function* dependentWorkers(input: LeaveInput): Iterable<LeaveBlocker> {
+  const roles = new Map(input.records.map(({ name, role }) => [name, role]));
+  for (const node of otherNodes(input)) {
     const name = node.metadata.name!;
     const paths = serverPathsOf(node).filter(({ server }) => roles.get(server) === "server");
-    if (roles.get(name) !== "worker" || paths.length !== 1 || paths[0]!.server !== facts.nodeName) continue;
+    if (roles.get(name) !== "worker" || paths.length !== 1 || paths[0]!.server !== input.nodeName) continue;
     yield {
       type: "worker",
       what: `The worker ${name} has not connected to any other server.`,
@@ -121,5 +121,5 @@ function* dependentWorkers(facts: LeaveFacts): Iterable<LeaveBlocker> {
   }
 }
 
-const ownNode = ({ nodes, nodeName }: LeaveFacts) => nodes.find(({ metadata }) => metadata.name === nodeName);
-const otherNodes = ({ nodes, nodeName }: LeaveFacts) => nodes.filter(({ metadata }) => metadata.name !== nodeName);
+const ownNode = ({ nodes, nodeName }: LeaveInput) => nodes.find(({ metadata }) => metadata.name === nodeName);
+const otherNodes = ({ nodes, nodeName }: LeaveInput) => nodes.filter(({ metadata }) => metadata.name !== nodeName);

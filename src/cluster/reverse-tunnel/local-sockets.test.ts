@@ -5,13 +5,13 @@ import { connect } from "node:net";
 import { dirname, join } from "node:path";
 import { streamPair } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { LocalSockets } from "./local-sockets.ts";
 
 test.each(["short", "long".repeat(30)])(
   "only the agent's user can enter a tunnel, in the directory %s",
   async (name) => {
-    const sockets = new LocalSockets(createSystemWorld({ level: "error" }), join(testFolder(), name));
+    const sockets = new LocalSockets(createSystemWorld({ level: "error" }), join(testDirectory(), name));
     const [near, far] = streamPair();
     const path = await sockets.open("pod", async () => near);
     expect([statSync(path).isSocket(), statSync(dirname(path)).mode & 0o777]).toEqual([true, 0o700]);

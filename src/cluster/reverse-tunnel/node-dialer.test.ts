@@ -25,14 +25,14 @@ function nodeReachedAt(reachableAddress: string | undefined): Node {
 }
 
 /** `working` holds the routes that work: addresses, `tunnel` and `relay`. Other addresses drop packets. */
-function dialerWith(...ways: readonly string[]) {
+function dialerWith(...hops: readonly string[]) {
   const world = createFakeWorld();
   const { clock } = world;
-  const working = new Set(ways);
+  const working = new Set(hops);
   let taken = "";
-  const take = async (way: string) => {
-    if (!working.has(way)) throw new DialError(`the ${way} fails`);
-    taken = way;
+  const take = async (hop: string) => {
+    if (!working.has(hop)) throw new DialError(`the ${hop} fails`);
+    taken = hop;
     return streamPair()[0];
   };
   const answers = async ({ address }: Endpoint) => {
@@ -54,25 +54,25 @@ function dialerWith(...ways: readonly string[]) {
     tunnels: { idOf: () => (working.has("tunnel") ? 1 : undefined), dial: () => take("tunnel") },
     servers: () => new Map([["other", { state: "open", connections: 1, relay: () => take("relay") } as const]]),
   });
-  const wayOf = async (found: Promise<DialRoute>) =>
+  const hopOf = async (found: Promise<DialRoute>) =>
     (
       await Promise.all([
         found.then(({ address, socketPath }) => socketPath ?? address, errorMessage),
         world.advance(20_000),
       ])
     )[0];
-  return { dialer, working, wayOf };
+  return { dialer, working, hopOf };
 }
 
 test("a kubelet is reached over the best route that currently works", async () => {
-  const ways = [internal, external, "tunnel", "relay"];
-  const { dialer, working, wayOf } = dialerWith(...ways);
-  const next = () => wayOf(dialer.toKubelet(nodeReachedAt(internal)));
-  for (const way of ways) {
+  const hops = [internal, external, "tunnel", "relay"];
+  const { dialer, working, hopOf } = dialerWith(...hops);
+  const next = () => hopOf(dialer.toKubelet(nodeReachedAt(internal)));
+  for (const hop of hops) {
     // The first request after a change may use a tunnel while the new route is being measured.
     expect([...working]).toContain(await next());
-    expect(await next()).toBe(way);
-    working.delete(way);
+    expect(await next()).toBe(hop);
+    working.delete(hop);
   }
   expect(await next()).toBe("it accepts no connection from s, and the relay fails");
   working.add(internal);
@@ -80,11 +80,11 @@ test("a kubelet is reached over the best route that currently works", async () =
 });
 
 test("a pod at another site is reached through the tunnel, or else through the pod network", async () => {
-  const { dialer, working, wayOf } = dialerWith("tunnel", pod.address, internal);
-  expect(await wayOf(dialer.toPort(nodeReachedAt(internal), pod))).toBe(pod.address);
-  expect(await wayOf(dialer.toPort(nodeReachedAt(external), pod))).toBe("tunnel");
+  const { dialer, working, hopOf } = dialerWith("tunnel", pod.address, internal);
+  expect(await hopOf(dialer.toPort(nodeReachedAt(internal), pod))).toBe(pod.address);
+  expect(await hopOf(dialer.toPort(nodeReachedAt(external), pod))).toBe("tunnel");
   working.delete("tunnel");
-  expect(await wayOf(dialer.toPort(nodeReachedAt(undefined), pod))).toBe(pod.address);
+  expect(await hopOf(dialer.toPort(nodeReachedAt(undefined), pod))).toBe(pod.address);
   // An unrelated machine in the server's own network has the node's address.
-  expect(await wayOf(dialer.toPort(nodeReachedAt(undefined), { address: internal, port: 80 }))).toBe("the relay fails");
+  expect(await hopOf(dialer.toPort(nodeReachedAt(undefined), { address: internal, port: 80 }))).toBe("the relay fails");
 });

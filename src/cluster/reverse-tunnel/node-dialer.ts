@@ -105,15 +105,15 @@ export class NodeDialer {
 
   async #throughTunnels(nodeName: string, target?: Endpoint): Promise<ByteStream> {
     const { tunnels, servers } = this.#options;
-    const ways = [...servers()]
+    const hops = [...servers()]
       .filter(([, { state }]) => state !== "closed")
       .sort(([a, first], [b, second]) => rankOf(a, first.state) - rankOf(b, second.state))
       .map(([, server]) => server.relay.bind(server));
-    if (tunnels?.idOf(nodeName) !== undefined) ways.unshift(tunnels.dial.bind(tunnels));
+    if (tunnels?.idOf(nodeName) !== undefined) hops.unshift(tunnels.dial.bind(tunnels));
     let failure: DialError | undefined;
-    for (const way of ways) {
+    for (const hop of hops) {
       try {
-        return await way(nodeName, target);
+        return await hop(nodeName, target);
       } catch (error) {
         failure ??= error as DialError;
         if (failure.code === "ECONNREFUSED") break;

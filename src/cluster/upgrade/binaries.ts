@@ -49,7 +49,7 @@ export async function receiveBinaryChunk(path: string, piece: Uint8Array, binary
 }
 
 /** Atomically replaces `to` with a durable, executable copy. A process running the old `to` is unaffected. */
-export async function copyProgram(from: string, to: string): Promise<void> {
+export async function copyBinary(from: string, to: string): Promise<void> {
   const partial = `${to}.part`;
   try {
     await copyFile(from, partial, constants.COPYFILE_FICLONE);
@@ -78,10 +78,10 @@ const binaryVersionSchema = v.object({
   commit: v.string(),
   formats: dictionary(v.object({ writes: v.number(), readsMin: v.number(), readsMax: v.number() })),
 });
-export type ProgramVersion = Infer<typeof binaryVersionSchema>;
+export type BinaryVersion = Infer<typeof binaryVersionSchema>;
 
 /** Runs the binary to get its version. Rejects with the reason if it cannot take over from this one. */
-export async function inspectBinary(path: string): Promise<ProgramVersion> {
+export async function inspectBinary(path: string): Promise<BinaryVersion> {
   const version = await askVersion(path).catch((error: unknown) => {
     throw new Error(`the new binary does not run here: ${errorMessage(error)}`, { cause: error });
   });
@@ -90,13 +90,13 @@ export async function inspectBinary(path: string): Promise<ProgramVersion> {
   return version;
 }
 
-async function askVersion(path: string): Promise<ProgramVersion> {
+async function askVersion(path: string): Promise<BinaryVersion> {
   const { stdout: output } = await runProgram([path, "version", "-o", "json"]);
   if (!/^\{\s*"kubun":/.test(output)) throw new Error("it is not kubun");
   return decodeJson(binaryVersionSchema, output, "its version");
 }
 
-export function versionIncompatibility({ kubernetes, formats: next }: ProgramVersion): string | undefined {
+export function versionIncompatibility({ kubernetes, formats: next }: BinaryVersion): string | undefined {
   const advice = "upgrade through the releases in between";
   if (Math.abs(Number(kubernetes.split(".")[1]) - kubernetesRelease.minor) > 1) {
     return `Kubernetes ${kubernetes} is more than one minor version away; ${advice}`;

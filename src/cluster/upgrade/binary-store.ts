@@ -9,15 +9,15 @@ import { makeDirectorySync, renameDurablySync } from "#lib/base/io.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import { readBinaryChunk, receivedBytes, receiveBinaryChunk } from "./binaries.ts";
 import type { Binary } from "./records.ts";
-import { uploadFolder } from "./state.ts";
+import { uploadDirectory } from "./state.ts";
 
 export class BinaryStore {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #uploading = new KeyedLock();
 
-  /** @param folder `<data-dir>/upgrade` */
-  constructor(folder: string) {
-    this.#folder = folder;
+  /** @param directory `<data-dir>/upgrade` */
+  constructor(directory: string) {
+    this.#directory = directory;
   }
 
   /**
@@ -39,22 +39,22 @@ export class BinaryStore {
 
   /** Assigns these uploads to the upgrade `id`, and removes all others. */
   assign(id: string, binaries: readonly Binary[]): void {
-    makeDirectorySync(join(this.#folder, id));
-    for (const { sha256 } of binaries) renameDurablySync(this.#uploadPath(sha256), join(this.#folder, id, sha256));
+    makeDirectorySync(join(this.#directory, id));
+    for (const { sha256 } of binaries) renameDurablySync(this.#uploadPath(sha256), join(this.#directory, id, sha256));
     this.removeUploads();
   }
 
   removeUploads(): void {
-    removeTreeSync(uploadFolder(this.#folder));
+    removeTreeSync(uploadDirectory(this.#directory));
   }
 
   /** Reads one chunk of a binary of the upgrade `id`. Returns undefined if this server lacks the binary. */
   async read(id: string, sha256: string, offset: number): Promise<Uint8Array<ArrayBuffer> | undefined> {
-    const path = join(this.#folder, id, sha256);
+    const path = join(this.#directory, id, sha256);
     return existsSync(path) ? readBinaryChunk(path, offset) : undefined;
   }
 
   #uploadPath(sha256: string): string {
-    return join(uploadFolder(this.#folder), sha256);
+    return join(uploadDirectory(this.#directory), sha256);
   }
 }

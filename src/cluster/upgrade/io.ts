@@ -1,7 +1,7 @@
 /** The parts of an upgrade that use a node's disk or run a binary. */
 export {
   architectureOfFile,
-  copyProgram,
+  copyBinary,
   inspectBinary,
   binaryChunkBytes,
   readBinaryChunk,

@@ -17,8 +17,8 @@ export function leadUpgrades(options: RolloutOptions): Cancel {
 type WatchWorld = Pick<World, "clock" | "log">;
 const retryMs = 1_000;
 
-/** Calls `onUnderWay` now and on each change of the record, whenever an upgrade is in progress. */
-export function watchUpgrade({ clock }: WatchWorld, storage: Storage, onUnderWay: () => void): Cancel {
+/** Calls `onInProgress` now and on each change of the record, whenever an upgrade is in progress. */
+export function watchUpgrade({ clock }: WatchWorld, storage: Storage, onInProgress: () => void): Cancel {
   let watch: WatchHandle | undefined;
   let cancelRetry: Cancel | undefined;
   let isStopped = false;
@@ -27,7 +27,7 @@ export function watchUpgrade({ clock }: WatchWorld, storage: Storage, onUnderWay
     if (!isStopped) cancelRetry = clock.after(retryMs, open);
   };
   const check = (): void =>
-    void readUpgrade(storage, true).then(({ upgrade }) => isUpgradeInProgress(upgrade) && onUnderWay(), retry);
+    void readUpgrade(storage, true).then(({ upgrade }) => isUpgradeInProgress(upgrade) && onInProgress(), retry);
   const open = (): void => {
     watch?.cancel();
     watch = storage.watch({ key: upgradeKey }, { onEvents: check, onClosed: retry });

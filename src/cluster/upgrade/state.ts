@@ -27,21 +27,24 @@ export type UpgradeState = Infer<typeof upgradeStateSchema>;
 const stateFileSchema = v.object({ ...upgradeStateSchema.entries, format: v.number() });
 
 /** Uploaded binaries wait in this directory. When their upgrade starts, they move to a directory named after its ID. */
-export const uploadFolder = (folder: string): string => join(folder, "uploads");
+export const uploadDirectory = (directory: string): string => join(directory, "uploads");
 
-export const upgradeStatePath = (folder: string): string => join(folder, "state.json");
+export const upgradeStatePath = (directory: string): string => join(directory, "state.json");
 
-export const hasUpgradeState = (folder: string): boolean => existsSync(upgradeStatePath(folder));
+export const hasUpgradeState = (directory: string): boolean => existsSync(upgradeStatePath(directory));
 
-export function readUpgradeState(folder: string): UpgradeState | undefined {
-  const path = upgradeStatePath(folder);
+export function readUpgradeState(directory: string): UpgradeState | undefined {
+  const path = upgradeStatePath(directory);
   if (!existsSync(path)) return undefined;
   const { format: _format, ...state } = decodeVersionedJson("upgradeState", stateFileSchema, readFileSync(path), path);
   return state;
 }
 
-export function writeUpgradeState(folder: string, state: UpgradeState): void {
-  replaceFileSync(upgradeStatePath(folder), JSON.stringify({ format: formatVersions.upgradeState.writes, ...state }));
+export function writeUpgradeState(directory: string, state: UpgradeState): void {
+  replaceFileSync(
+    upgradeStatePath(directory),
+    JSON.stringify({ format: formatVersions.upgradeState.writes, ...state }),
+  );
 }
 
 export const withUpgradeProblem = (state: UpgradeState, side: BinarySlot, problem: string): UpgradeState => ({

@@ -16,8 +16,8 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { type Clock, formatVersions } from "#lib/base/index.ts";
 import { sha256Hex } from "#lib/pki/index.ts";
 import { statusResponse } from "#test/support/status-response.ts";
-import { testFolder } from "#test/support/test-folder.ts";
-import { architectureOfFile, copyProgram } from "./binaries.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
+import { architectureOfFile, copyBinary } from "./binaries.ts";
 import type { UpgradeInstruction, NodeUpgradeReport } from "./records.ts";
 import { hasUpgradeState, readUpgradeState, type UpgradeState, writeUpgradeState } from "./state.ts";
 import { type RunningBinary, UpgradeAgent, type UpgradeAgentOptions } from "./upgrade-agent.ts";
@@ -26,8 +26,8 @@ import { type RunningBinary, UpgradeAgent, type UpgradeAgentOptions } from "./up
 const printing = (output: string) => `#!/bin/sh\n[ "$*" = "version -o json" ] && echo '${output}'\n`;
 const release = (minor: number) =>
   printing(JSON.stringify({ kubun: "2", kubernetes: `v1.${minor}.0`, commit: "", formats: formatVersions }, null, 1));
-const programs = { old: "old binary", new: release(kubernetesRelease.minor + 1), arm: "arm64 binary" };
-const sha256 = { old: sha256Hex(programs.old), new: sha256Hex(programs.new) };
+const binaries = { old: "old binary", new: release(kubernetesRelease.minor + 1), arm: "arm64 binary" };
+const sha256 = { old: sha256Hex(binaries.old), new: sha256Hex(binaries.new) };
 const binaryOf = (text: string, architecture = "amd64") => ({
   architecture,
   sha256: sha256Hex(text),
@@ -38,7 +38,7 @@ const id = "11111111-1111-4111-8111-111111111111";
 const nextId = "22222222-2222-4222-8222-222222222222";
 const instruction: UpgradeInstruction = {
   id,
-  binaries: [binaryOf(programs.arm, "arm64"), binaryOf(programs.new)],
+  binaries: [binaryOf(binaries.arm, "arm64"), binaryOf(binaries.new)],
   desiredBinary: "new",
   action: "wait",
   probationTimeoutMs: 9_000,
@@ -67,16 +67,16 @@ const serverWith = (...texts: readonly string[]): Client =>
   });
 
 function createNode(side: "old" | "new" = "old", running: Partial<RunningBinary> = {}) {
-  const root = testFolder();
+  const root = testDirectory();
   const binaryPath = join(root, "agent");
   const paths = {
     upgrade: join(root, "upgrade"),
-    previousProgram: join(root, "previous"),
+    previousBinary: join(root, "previous"),
     binaryPath,
-    runningProgram: join(root, "exe"),
+    runningBinary: join(root, "exe"),
   };
-  writeFileSync(binaryPath, programs[side]);
-  symlinkSync(binaryPath, paths.runningProgram);
+  writeFileSync(binaryPath, binaries[side]);
+  symlinkSync(binaryPath, paths.runningBinary);
   const state: UpgradeState = { id, binaryPath, sha256, isPrepared: true, problems: {} };
   const world = createFakeWorld();
 
@@ -108,7 +108,7 @@ function createNode(side: "old" | "new" = "old", running: Partial<RunningBinary>
       nodeName: "w1",
       isServer: false,
       client,
-      servers: () => [serverWith(...Object.values(programs))],
+      servers: () => [serverWith(...Object.values(binaries))],
       failedSubprocess: () => undefined,
       stopNode: (why) => void events.push(why),
     };
@@ -136,22 +136,22 @@ describe("preparing", () => {
     expect([hasUpgradeState(paths.upgrade), readUpgradeState(paths.upgrade)]).toEqual([true, state]);
     expect(readdirSync(join(paths.upgrade, id))).toEqual([sha256.new]);
     expect(statSync(join(paths.upgrade, id, sha256.new)).mode & 0o777).toBe(0o600);
-    expect([paths.binaryPath, staged.new].map(read)).toEqual([programs.old, programs.new]);
-    expect(statSync(paths.previousProgram).ino).toBe(statSync(paths.binaryPath).ino);
+    expect([paths.binaryPath, staged.new].map(read)).toEqual([binaries.old, binaries.new]);
+    expect(statSync(paths.previousBinary).ino).toBe(statSync(paths.binaryPath).ino);
   });
 
   test("the running binary is kept even if its file was replaced", async () => {
     const { run, paths } = createNode();
-    rmSync(paths.runningProgram);
-    writeFileSync(paths.runningProgram, "running binary");
+    rmSync(paths.runningBinary);
+    writeFileSync(paths.runningBinary, "running binary");
     await run({});
-    expect(read(paths.previousProgram)).toBe("running binary");
+    expect(read(paths.previousBinary)).toBe("running binary");
   });
 
   test.each(["old", "new"] as const)("a server that runs the %s binary downloads all architectures", async (side) => {
     const { run, paths } = createNode(side);
     await run({}, { isServer: true });
-    expect(readdirSync(join(paths.upgrade, id)).sort()).toEqual([sha256.new, sha256Hex(programs.arm)].sort());
+    expect(readdirSync(join(paths.upgrade, id)).sort()).toEqual([sha256.new, sha256Hex(binaries.arm)].sort());
   });
 
   test("a worker that already runs the new binary neither downloads nor restarts", async () => {
@@ -159,7 +159,7 @@ describe("preparing", () => {
     const { events, reports } = await run({ action: "try" }, { servers: () => [] });
     expect(events).toEqual(["pause 700"]);
     expect(reports).toEqual([undefined, { ...prepared, isPrepared: false }, { ...prepared, runningBinary: "both" }]);
-    expect(existsSync(paths.previousProgram)).toBe(false);
+    expect(existsSync(paths.previousBinary)).toBe(false);
   });
 
   test("a download tries each server once, starting at a random one, and is retried later", async () => {
@@ -174,13 +174,13 @@ describe("preparing", () => {
     expect((await run({}, { servers: () => empty })).events).toEqual(["pause 250"]);
     expect(asked).toEqual(["c", "d", "a", "b"]);
     expect(readUpgradeState(paths.upgrade)).toEqual({ ...state, isPrepared: false });
-    expect((await run({}, { servers: () => [serverWith(programs.new), ...empty] })).report).toEqual(prepared);
+    expect((await run({}, { servers: () => [serverWith(binaries.new), ...empty] })).report).toEqual(prepared);
   });
 
   const tooOld = kubernetesRelease.minor - 2;
   test.each<[string, Partial<RunningBinary>, string]>([
-    ["there is no binary for its architecture, riscv64", { architecture: "riscv64" }, programs.new],
-    ["it runs from source, not from a compiled binary", { isCompiled: false }, programs.new],
+    ["there is no binary for its architecture, riscv64", { architecture: "riscv64" }, binaries.new],
+    ["it runs from source, not from a compiled binary", { isCompiled: false }, binaries.new],
     ["the new binary does not run here: it is not kubun", {}, printing('usage: {"kubun":')],
     ["the new binary does not run here: its version", {}, printing('{"kubun":1}')],
     [
@@ -201,7 +201,7 @@ describe("preparing", () => {
 
   test("a download with the wrong checksum is discarded", async () => {
     const { run, paths, staged } = createNode();
-    const { report } = await run({}, { servers: () => [clientOf(() => new Response(`${programs.new}# forged`))] });
+    const { report } = await run({}, { servers: () => [clientOf(() => new Response(`${binaries.new}# forged`))] });
     expect(report?.problem).toBe(`the file does not have the checksum ${sha256.new}`);
     expect([readdirSync(join(paths.upgrade, id)), existsSync(staged.new)]).toEqual([[], false]);
   });
@@ -217,7 +217,7 @@ describe("starting a probation", () => {
       problems: { new: problem },
       probation: { side: "new", path: staged.new, timeMs: 9_000 },
     });
-    expect(read(paths.binaryPath)).toBe(programs.old);
+    expect(read(paths.binaryPath)).toBe(binaries.old);
     expect(await run({ action: "try" })).toMatchObject({ events: ["pause 700"], report: { problem } });
   });
 
@@ -232,7 +232,7 @@ describe("starting a probation", () => {
   test("is skipped if the node is shutting down", async () => {
     const { run, save, staged, paths, state } = createNode();
     save();
-    writeFileSync(staged.new, programs.new);
+    writeFileSync(staged.new, binaries.new);
     const abort = new AbortController();
     const client = clientOf(() => {
       abort.abort();
@@ -245,13 +245,13 @@ describe("starting a probation", () => {
   test("in a rollback, acknowledges the instruction before it tries the previous binary", async () => {
     const { run, save, paths, staged } = createNode("new");
     save({ problems: { new: "recorded in advance" } });
-    writeFileSync(paths.previousProgram, programs.old);
+    writeFileSync(paths.previousBinary, binaries.old);
     const { events, reports } = await run({ desiredBinary: "old", action: "try" });
     expect(reports).toEqual([
       { ...prepared, runningBinary: "new" },
       { ...prepared, runningBinary: "new", desiredBinary: "old" },
     ]);
-    expect([events, read(staged.old)]).toEqual([["probation"], programs.old]);
+    expect([events, read(staged.old)]).toEqual([["probation"], binaries.old]);
     expect(readUpgradeState(paths.upgrade)).toMatchObject({
       probation: { side: "old", path: staged.old },
       problems: { new: "recorded in advance" },
@@ -301,19 +301,19 @@ describe("cleaning up", () => {
     "a failed upgrade keeps the previous binary: %j",
     async (end) => {
       const { run, paths } = createNode();
-      writeFileSync(paths.previousProgram, "older binary");
+      writeFileSync(paths.previousBinary, "older binary");
       await run({});
       await run(end);
-      expect(read(paths.previousProgram)).toBe("older binary");
+      expect(read(paths.previousBinary)).toBe("older binary");
     },
   );
 
   test("a successful upgrade replaces the previous binary", async () => {
     const { run, paths, staged } = createNode();
-    writeFileSync(paths.previousProgram, "older binary");
+    writeFileSync(paths.previousBinary, "older binary");
     await run({});
-    await run(undefined, { paths: { ...paths, runningProgram: staged.new } });
-    expect(read(paths.previousProgram)).toBe(programs.old);
+    await run(undefined, { paths: { ...paths, runningBinary: staged.new } });
+    expect(read(paths.previousBinary)).toBe(binaries.old);
   });
 
   test("removes only the files of the finished upgrade", async () => {
@@ -331,7 +331,7 @@ describe("cleaning up", () => {
     const { run, paths } = createNode();
     await run({});
     const client = clientOf(async () => {
-      await Bun.write(join(paths.upgrade, nextId, sha256.new), programs.new);
+      await Bun.write(join(paths.upgrade, nextId, sha256.new), binaries.new);
       return Response.json({});
     });
     await run(undefined, { client });
@@ -342,7 +342,7 @@ describe("cleaning up", () => {
   test("a failed copy leaves no partial file", async () => {
     const { paths, root, save } = createNode();
     save();
-    await expect(copyProgram(paths.binaryPath, paths.upgrade)).rejects.toThrow("rename");
+    await expect(copyBinary(paths.binaryPath, paths.upgrade)).rejects.toThrow("rename");
     expect(readdirSync(root).sort()).toEqual(["agent", "exe", "upgrade"]);
   });
 });
@@ -356,7 +356,7 @@ test.each([
 ])(
   "a file with the magic %j, machine %d and %d bytes has the architecture %p",
   async (magic, machine, size, expected) => {
-    const path = join(testFolder(), "binary");
+    const path = join(testDirectory(), "binary");
     const header = Buffer.alloc(size);
     header.write(magic);
     header[18] = machine;

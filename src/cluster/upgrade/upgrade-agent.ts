@@ -9,7 +9,7 @@ import { readJsonResponse } from "#lib/base/schema/index.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
 import { clusterApiPaths } from "#store/cluster/index.ts";
 import { renameDurablySync, syncDirectory } from "#lib/base/io.ts";
-import { copyProgram, inspectBinary, receivedBytes, receiveBinaryChunk, sha256OfFile } from "./binaries.ts";
+import { copyBinary, inspectBinary, receivedBytes, receiveBinaryChunk, sha256OfFile } from "./binaries.ts";
 import { planNodeUpgrade } from "./plan.ts";
 import {
   type Binary,
@@ -48,11 +48,11 @@ export interface UpgradeAgentOptions {
     /** The state directory. */
     readonly upgrade: string;
     /** Where the old binary is kept for a rollback. */
-    readonly previousProgram: string;
+    readonly previousBinary: string;
     /** The installed binary. Default: this process's executable. */
     readonly binaryPath?: string;
     /** Refers to the running binary even if its file has been replaced. Default: `/proc/self/exe`. */
-    readonly runningProgram?: string;
+    readonly runningBinary?: string;
   };
   readonly nodeName: string;
   /** Servers download the binaries for all architectures, and serve them to other nodes. */
@@ -68,7 +68,7 @@ export interface UpgradeAgentOptions {
 }
 
 /**
- * Cached checksum of `runningProgram`, by path. A node that an upgrade skips is notified of that upgrade repeatedly,
+ * Cached checksum of `runningBinary`, by path. A node that an upgrade skips is notified of that upgrade repeatedly,
  * and would otherwise hash the binary each time.
  */
 const knownSha256 = new Map<string, string>();
@@ -80,7 +80,7 @@ export class UpgradeAgent {
   readonly #options: UpgradeAgentOptions;
   readonly #signal: AbortSignal;
   readonly #paths: Required<UpgradeAgentOptions["paths"]>;
-  readonly #folder: string;
+  readonly #directory: string;
   #state: UpgradeState | undefined;
   #desiredBinary: BinarySlot = "new";
   #runningSha256 = "";
@@ -88,17 +88,17 @@ export class UpgradeAgent {
   constructor(options: UpgradeAgentOptions, signal: AbortSignal) {
     this.#options = options;
     this.#signal = signal;
-    this.#paths = { binaryPath: process.execPath, runningProgram: "/proc/self/exe", ...options.paths };
-    this.#folder = options.paths.upgrade;
-    this.#state = readUpgradeState(this.#folder);
+    this.#paths = { binaryPath: process.execPath, runningBinary: "/proc/self/exe", ...options.paths };
+    this.#directory = options.paths.upgrade;
+    this.#state = readUpgradeState(this.#directory);
   }
 
   /** Runs until no upgrade is in progress, the node stops, or the signal aborts. */
   async run(): Promise<void> {
     const { world } = this.#options;
-    const { runningProgram } = this.#paths;
-    this.#runningSha256 = knownSha256.get(runningProgram) ?? (await sha256OfFile(runningProgram));
-    knownSha256.set(runningProgram, this.#runningSha256);
+    const { runningBinary } = this.#paths;
+    this.#runningSha256 = knownSha256.get(runningBinary) ?? (await sha256OfFile(runningBinary));
+    knownSha256.set(runningBinary, this.#runningSha256);
     while (!this.#signal.aborted) {
       const pauseMs = await this.#round().catch((error: unknown) => {
         // Expected while the servers restart.
@@ -120,7 +120,7 @@ export class UpgradeAgent {
     }
     // List the files to clean up before fetching the instruction. An upgrade may begin right after the fetch, and its
     // files must not be on the list.
-    const files = existsSync(this.#folder) ? readdirSync(this.#folder) : [];
+    const files = existsSync(this.#directory) ? readdirSync(this.#directory) : [];
     const instruction = await this.#fetchInstruction();
     if (instruction === undefined || instruction.id !== this.#state?.id) {
       if (running.isOnProbation) return this.#stop("rejected");
@@ -130,7 +130,7 @@ export class UpgradeAgent {
     }
     // The leader must learn that this node has seen a rollback before the node acts on it.
     if (instruction.desiredBinary !== this.#desiredBinary) {
-      if (instruction.desiredBinary === "old") this.#restorePreviousProgram(this.#state);
+      if (instruction.desiredBinary === "old") this.#restorePreviousBinary(this.#state);
       this.#desiredBinary = instruction.desiredBinary;
       return 0;
     }
@@ -194,11 +194,11 @@ export class UpgradeAgent {
     this.#save(state);
     const isCurrent = own.sha256 === state.sha256.old;
     for (const binary of this.#options.isServer ? binaries : isCurrent ? [] : [own]) {
-      if (!(await this.#fetch(binary, join(this.#folder, id, binary.sha256)))) return false;
+      if (!(await this.#fetch(binary, join(this.#directory, id, binary.sha256)))) return false;
     }
     if (isCurrent) return true;
     await inspectBinary(await this.#stage(state, "new"));
-    await this.#keepRunningProgram(state);
+    await this.#keepRunningBinary(state);
     return true;
   }
 
@@ -230,8 +230,8 @@ export class UpgradeAgent {
   async #stage(state: UpgradeState, side: BinarySlot): Promise<string> {
     const path = this.#stagedPath(state, side);
     const sha256 = state.sha256[side];
-    const source = side === "old" ? this.#paths.previousProgram : join(this.#folder, state.id, sha256);
-    if (!existsSync(path)) await copyProgram(source, path);
+    const source = side === "old" ? this.#paths.previousBinary : join(this.#directory, state.id, sha256);
+    if (!existsSync(path)) await copyBinary(source, path);
     if ((await sha256OfFile(path)) !== sha256) throw new ChecksumError(`${path} does not have the checksum ${sha256}`);
     return path;
   }
@@ -242,27 +242,27 @@ export class UpgradeAgent {
   }
 
   /** Saves the running binary for a rollback. A hard link needs no space, but works only within one file system. */
-  async #keepRunningProgram(state: UpgradeState): Promise<void> {
-    const { binaryPath, runningProgram, previousProgram } = this.#paths;
-    const copy = () => copyProgram(runningProgram, previousProgram);
+  async #keepRunningBinary(state: UpgradeState): Promise<void> {
+    const { binaryPath, runningBinary, previousBinary } = this.#paths;
+    const copy = () => copyBinary(runningBinary, previousBinary);
     const displaced = this.#displacedPath(state);
-    if (existsSync(previousProgram) && !existsSync(displaced)) renameDurablySync(previousProgram, displaced);
-    await rm(previousProgram, { force: true });
-    if (statSync(binaryPath).ino !== statSync(runningProgram).ino) await copy();
-    else await link(binaryPath, previousProgram).catch(copy);
-    await syncDirectory(dirname(previousProgram));
+    if (existsSync(previousBinary) && !existsSync(displaced)) renameDurablySync(previousBinary, displaced);
+    await rm(previousBinary, { force: true });
+    if (statSync(binaryPath).ino !== statSync(runningBinary).ino) await copy();
+    else await link(binaryPath, previousBinary).catch(copy);
+    await syncDirectory(dirname(previousBinary));
   }
 
   /** Undoes `#keepRunningProgram` once a failed upgrade has left this node with its old binary installed. */
-  #restorePreviousProgram(state: UpgradeState): void {
+  #restorePreviousBinary(state: UpgradeState): void {
     const displaced = this.#displacedPath(state);
     const isRolledBack = this.#runningSha256 === state.sha256.old && !this.#options.running.isOnProbation;
-    if (isRolledBack && existsSync(displaced)) renameDurablySync(displaced, this.#paths.previousProgram);
+    if (isRolledBack && existsSync(displaced)) renameDurablySync(displaced, this.#paths.previousBinary);
   }
 
-  /** Holds the former `previousProgram` until the upgrade has succeeded. */
+  /** Holds the former `previousBinary` until the upgrade has succeeded. */
   #displacedPath({ id }: UpgradeState): string {
-    return join(this.#folder, id, "previous");
+    return join(this.#directory, id, "previous");
   }
 
   async #beginProbation(
@@ -281,15 +281,15 @@ export class UpgradeAgent {
   /** `names` are entries in the state directory. Only upgrades' directories are removed, not the uploads. */
   #cleanUp(names: readonly string[]): void {
     const state = this.#state;
-    if (state) this.#restorePreviousProgram(state);
+    if (state) this.#restorePreviousBinary(state);
     const staged = state ? [this.#stagedPath(state, "old"), this.#stagedPath(state, "new")] : [];
-    const own = names.filter(isUpgradeId).map((name) => join(this.#folder, name));
-    for (const path of [...staged, ...own, upgradeStatePath(this.#folder)]) removeTreeDurablySync(path);
+    const own = names.filter(isUpgradeId).map((name) => join(this.#directory, name));
+    for (const path of [...staged, ...own, upgradeStatePath(this.#directory)]) removeTreeDurablySync(path);
     this.#state = undefined;
   }
 
   #save(state: UpgradeState): void {
-    writeUpgradeState(this.#folder, state);
+    writeUpgradeState(this.#directory, state);
     this.#state = state;
   }
 

@@ -5,7 +5,7 @@ import { createCa, issueCertificate, parseCa } from "#lib/pki/index.ts";
 import { RevocationList } from "#lib/pki/io.ts";
 import { encodeRecord } from "#store/cluster/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { CredentialRegistry } from "./credential-registry.ts";
 import { type CredentialOrigin, credentialPrefix, credentialRecordsMax, credentialStatusOf } from "./records.ts";
 
@@ -18,7 +18,7 @@ async function start() {
   const world = createFakeWorld();
   const nowMs = world.clock.now();
   const storage = createMemoryStorage(world);
-  const path = `${testFolder()}/revocations.json`;
+  const path = `${testDirectory()}/revocations.json`;
   const pki = { ca: await newCa(nowMs) };
   const registry = new CredentialRegistry({ world, storage, pki, revocations: new RevocationList(path) });
   await registry.start();
@@ -78,7 +78,7 @@ test("enforces a revocation that it cannot save, and reports that until a retry 
 });
 
 test("a revocation list drops only expired entries, and only when it is long", () => {
-  const list = new RevocationList(`${testFolder()}/revocations.json`);
+  const list = new RevocationList(`${testDirectory()}/revocations.json`);
   list.add([{ digest: "expired", notAfterMs: 1 }], 2);
   expect(list.has("expired")).toBe(true);
   list.add(

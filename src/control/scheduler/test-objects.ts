@@ -20,8 +20,8 @@ export interface TestNodeOptions {
   readonly images?: readonly string[];
 }
 
-export function testNode(name: string, facts: TestNodeOptions = {}): Node {
-  const { labels = {}, cpu = "4", memory = "8Gi", pods = "110", extended = {}, spec = {}, images = [] } = facts;
+export function testNode(name: string, input: TestNodeOptions = {}): Node {
+  const { labels = {}, cpu = "4", memory = "8Gi", pods = "110", extended = {}, spec = {}, images = [] } = input;
   return {
     metadata: { name, uid: `node-${name}`, labels: { "kubernetes.io/hostname": name, ...labels } },
     spec,
@@ -42,8 +42,8 @@ export interface SchedulerTestPodOptions {
   readonly image?: string;
 }
 
-export function testPod(name: string, facts: SchedulerTestPodOptions = {}): Pod {
-  const { requests = {}, labels = {}, namespace = "default", spec = {}, on, port, image = "img:1" } = facts;
+export function testPod(name: string, input: SchedulerTestPodOptions = {}): Pod {
+  const { requests = {}, labels = {}, namespace = "default", spec = {}, on, port, image = "img:1" } = input;
   const ports = port ? [{ containerPort: port, hostPort: port }] : [];
   return {
     metadata: { name, namespace, uid: `pod-${name}`, labels },

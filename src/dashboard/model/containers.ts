@@ -42,6 +42,6 @@ export function mountsOf({ volumeMounts = [] }: Container, { volumes = [] }: Pod
 
 function describeVolume(volume: Volume): string {
   const { name: _, ...source } = volume;
-  const place = source.hostPath?.path ?? (source.nfs && `${source.nfs.server}:${source.nfs.path}`);
-  return [Object.keys(source)[0], place].filter(Boolean).join(" ");
+  const location = source.hostPath?.path ?? (source.nfs && `${source.nfs.server}:${source.nfs.path}`);
+  return [Object.keys(source)[0], location].filter(Boolean).join(" ");
 }

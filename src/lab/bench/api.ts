@@ -27,12 +27,12 @@ export async function runApiBench(options: ApiBenchOptions): Promise<ApiBenchRes
     onProgress(`creating ${objects} pods`);
     await client.create(serviceAccounts, { metadata: { name: "default", namespace } });
     await inParallel(objects, concurrency, (index) => client.create(pods, pod(index)));
-    const figures: Record<string, number> = { objects, concurrency };
+    const results: Record<string, number> = { objects, concurrency };
     for (const [name, { isSequential = false, once }] of Object.entries(operations(client, objects))) {
       onProgress(name);
-      Object.assign(figures, await measure(options, name, isSequential ? 1 : concurrency, once));
+      Object.assign(results, await measure(options, name, isSequential ? 1 : concurrency, once));
     }
-    return figures;
+    return results;
   } finally {
     await plane.close();
   }

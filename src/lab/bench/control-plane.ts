@@ -180,10 +180,10 @@ async function openThree({ world, directory }: ControlPlaneOptions): Promise<rea
   const addresses = Object.fromEntries(
     threads.map(({ memberId, consensus }) => [memberId, `127.0.0.1:${consensus.peerPort}`]),
   );
-  const founders = { voters: [ids], learners: [], addresses };
+  const initialMembers = { voters: [ids], learners: [], addresses };
   return Promise.all(
     threads.map(({ memberId, own, consensus }) =>
-      openMember({ world, consensus, disk, directory: own, onFatal, origin: { clusterId, memberId, founders } }),
+      openMember({ world, consensus, disk, directory: own, onFatal, origin: { clusterId, memberId, initialMembers } }),
     ),
   );
 }

@@ -104,7 +104,7 @@ export async function runMillionPodsBench(options: MillionPodsOptions): Promise<
     const { cpuMicroseconds, peakRssMegabytes } = usage.stop();
     const requests = plane.requests() - before.requests;
     const store = plane.store();
-    const figures = {
+    const results = {
       nodes,
       deployments,
       pods,
@@ -132,7 +132,7 @@ export async function runMillionPodsBench(options: MillionPodsOptions): Promise<
     };
     const waitsMs = await bindOneByOne(world, plane.client, Math.min(pods, furtherPods));
     const [furtherPodBoundP50Ms = 0, furtherPodBoundP99Ms = 0] = [0.5, 0.99].map((q) => round(quantile(waitsMs, q)));
-    return { ...figures, furtherPodBoundP50Ms, furtherPodBoundP99Ms };
+    return { ...results, furtherPodBoundP50Ms, furtherPodBoundP99Ms };
   } finally {
     await plane.close();
   }

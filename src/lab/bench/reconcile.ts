@@ -46,7 +46,7 @@ export async function runReconcileBench(options: ReconcileBenchOptions): Promise
   const { world, nodes, deployments, replicas, idleSeconds, onProgress } = options;
   const plane = await startControlPlane(options);
   const informers = createInformerSet({ client: plane.client, world });
-  const figures: Record<string, number | CallRates> = { nodes, replicas, members: options.members };
+  const results: Record<string, number | CallRates> = { nodes, replicas, members: options.members };
 
   /** Runs a step and records its CPU time, API calls and reconciles, divided by `count`. */
   async function step<T>(name: string, count: number, thing: string, work: () => Promise<T>): Promise<T> {
@@ -54,9 +54,9 @@ export async function runReconcileBench(options: ReconcileBenchOptions): Promise
     const before = controllers.stats();
     plane.calls.take(1);
     const result = await work();
-    figures[`${name}CpuMicrosecondsPer${thing}`] = round(usage.stop().cpuMicroseconds / count, 0);
-    figures[`${name}CallsPer${thing}`] = plane.calls.take(count);
-    figures[`${name}RunsPer${thing}`] = reconcileRatesBetween(before, controllers.stats(), count);
+    results[`${name}CpuMicrosecondsPer${thing}`] = round(usage.stop().cpuMicroseconds / count, 0);
+    results[`${name}CallsPer${thing}`] = plane.calls.take(count);
+    results[`${name}RunsPer${thing}`] = reconcileRatesBetween(before, controllers.stats(), count);
     return result;
   }
 
@@ -79,28 +79,28 @@ export async function runReconcileBench(options: ReconcileBenchOptions): Promise
       onProgress(`${count} Deployments change`);
       await cluster.createMany(`change${count}`, count, 1);
       const change = () => cluster.scaleMany(`change${count}`, count, 2);
-      Object.assign(figures, await step(`change${count}`, count, "Deployment", change));
+      Object.assign(results, await step(`change${count}`, count, "Deployment", change));
     }
     const most = Math.max(...deployments);
     onProgress(`${most} Deployments are rolled out`);
     const rollOut = () => cluster.rollOut(`change${most}`, most);
-    figures[`rollout${most}Ms`] = await step(`rollout${most}`, most, "Deployment", rollOut);
+    results[`rollout${most}Ms`] = await step(`rollout${most}`, most, "Deployment", rollOut);
 
     onProgress(`0 → ${replicas} replicas`);
     await cluster.createMany("large", 1, 0);
-    figures["largeReadyMs"] = await step("large", replicas, "Pod", () => cluster.scale("large-0", replicas));
+    results["largeReadyMs"] = await step("large", replicas, "Pod", () => cluster.scale("large-0", replicas));
     onProgress("a node is lost");
     const lose = () => cluster.loseOne(hollow, "large-0", replicas);
-    figures["nodeLossReplacedMs"] = await step("nodeLoss", replicas / nodes, "Pod", lose);
+    results["nodeLossReplacedMs"] = await step("nodeLoss", replicas / nodes, "Pod", lose);
 
     onProgress("a new leader");
     await controllers.stop();
     const startMs = world.clock.monotonicMs();
     const scaled = cluster.scaleMany("large", 1, replicas + 1, "newLeader");
     controllers = await plane.startControllers();
-    figures["newLeaderStartedMs"] = round(world.clock.monotonicMs() - startMs);
-    figures["newLeaderFirstReconcileMs"] = (await scaled)["newLeaderObservedP50Ms"]!;
-    return figures;
+    results["newLeaderStartedMs"] = round(world.clock.monotonicMs() - startMs);
+    results["newLeaderFirstReconcileMs"] = (await scaled)["newLeaderObservedP50Ms"]!;
+    return results;
   } finally {
     informers.stop();
     await plane.close();

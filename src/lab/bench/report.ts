@@ -18,7 +18,7 @@ export interface BenchReport {
   readonly verdict: string;
 }
 
-type Figures = Readonly<Record<string, unknown>>;
+type Results = Readonly<Record<string, unknown>>;
 
 const count = (value: unknown): string => Math.round(Number(value)).toLocaleString("en");
 /** Rounds to three significant digits, like the rows. */
@@ -32,68 +32,68 @@ const statistics = lookupTable<string>({ P50: "median", P99: "slowest percent" }
  */
 type Phrase = readonly [pattern: RegExp, what: (...parts: readonly string[]) => string, unit: string];
 
-function rowsOf(figures: Figures, phrases: readonly Phrase[]): readonly ReportRow[] {
-  return Object.entries(figures).flatMap(([name, value]) => {
+function rowsOf(results: Results, phrases: readonly Phrase[]): readonly ReportRow[] {
+  return Object.entries(results).flatMap(([name, value]) => {
     const [pattern, what, unit] = phrases.find(([each]) => each.test(name)) ?? [];
     if (pattern === undefined || typeof value !== "number") return [];
     return { what: what!(...pattern.exec(name)!.slice(1)), value, unit: unit! };
   });
 }
 
-export function storeBenchReport(figures: Figures): BenchReport {
+export function storeBenchReport(results: Results): BenchReport {
   const writers = (number: string) => (number === "1" ? "one client" : `${count(number)} clients`);
   return {
-    rows: rowsOf(figures, [
+    rows: rowsOf(results, [
       [/^fdatasyncP50Ms$/, () => "disk sync latency, median", "ms"],
       [/^put(\d+)WritersPerSecond$/, (number) => `writes with ${writers(number)}`, "per second"],
       [/^put(\d+)Writers(P\d+)Ms$/, (number, of) => `write latency with ${writers(number)}, ${statistics[of]}`, "ms"],
-      [/^reopenMs$/, () => `startup with ${count(figures["reopenKeys"])} keys`, "ms"],
+      [/^reopenMs$/, () => `startup with ${count(results["reopenKeys"])} keys`, "ms"],
     ]),
     legend: ["Each write is 256 bytes, and is synced to disk before it is acknowledged.", percentiles],
-    verdict: `This disk sustains ${about(figures["put1WritersPerSecond"])} writes per second for one client, and ${about(figures["put1000WritersPerSecond"])} for many.`,
+    verdict: `This disk sustains ${about(results["put1WritersPerSecond"])} writes per second for one client, and ${about(results["put1000WritersPerSecond"])} for many.`,
   };
 }
 
-export function apiBenchReport(figures: Figures): BenchReport {
+export function apiBenchReport(results: Results): BenchReport {
   const requests: Readonly<Record<string, string>> = {
     get: "reading a pod",
     create: "creating a ConfigMap",
     patch: "changing a pod",
-    list: `listing ${count(figures["objects"])} pods`,
+    list: `listing ${count(results["objects"])} pods`,
     list500: "listing 500 pods",
   };
   return {
-    rows: rowsOf(figures, [
+    rows: rowsOf(results, [
       [/^(\w+)PerSecond$/, (name) => requests[name]!, "per second"],
       [/^(\w+?)(P\d+)Ms$/, (name, of) => `${requests[name]}, ${statistics[of]}`, "ms"],
     ]),
     legend: [
-      `Lists run one at a time, and other requests ${count(figures["concurrency"])} at a time, without a network.`,
+      `Lists run one at a time, and other requests ${count(results["concurrency"])} at a time, without a network.`,
       percentiles,
     ],
-    verdict: `This machine serves ${about(figures["getPerSecond"])} pod reads or ${about(figures["patchPerSecond"])} pod updates per second.`,
+    verdict: `This machine serves ${about(results["getPerSecond"])} pod reads or ${about(results["patchPerSecond"])} pod updates per second.`,
   };
 }
 
-export function reconcileBenchReport(figures: Figures): BenchReport {
+export function reconcileBenchReport(results: Results): BenchReport {
   const deployments = (number: string) => (number === "1" ? "one Deployment" : `${count(number)} Deployments at once`);
-  const replicas = count(figures["replicas"]);
-  const idlePercent = Number(figures["idleCpuMicrosecondsPerMinute"]) / 600_000;
+  const replicas = count(results["replicas"]);
+  const idlePercent = Number(results["idleCpuMicrosecondsPerMinute"]) / 600_000;
   return {
-    rows: rowsOf({ ...figures, ...(idlePercent >= 0 && { idlePercent }) }, [
+    rows: rowsOf({ ...results, ...(idlePercent >= 0 && { idlePercent }) }, [
       [/^change(\d+)Settled(P\d+)Ms$/, (number, of) => `scaling ${deployments(number)}, ${statistics[of]}`, "ms"],
       [/^rollout(\d+)Ms$/, (number) => `rolling out ${deployments(number)}`, "ms"],
       [/^largeReadyMs$/, () => `starting ${replicas} replicas`, "ms"],
       [/^nodeLossReplacedMs$/, () => "replacing the pods of a lost node", "ms"],
       [/^newLeaderFirstReconcileMs$/, () => "first reconcile by a new leader", "ms"],
-      [/^idlePercent$/, () => `CPU time for ${count(figures["nodes"])} idle nodes`, "% of a core"],
+      [/^idlePercent$/, () => `CPU time for ${count(results["nodes"])} idle nodes`, "% of a core"],
     ]),
     legend: [
       "Each measurement ends when the new pods are ready. Simulated pods start immediately unless --start-ms is set.",
       percentiles,
       cpuTime,
     ],
-    verdict: `The controllers on this machine start ${replicas} pods in ${about(Number(figures["largeReadyMs"]) / 1000)} seconds.`,
+    verdict: `The controllers on this machine start ${replicas} pods in ${about(Number(results["largeReadyMs"]) / 1000)} seconds.`,
   };
 }
 
@@ -123,9 +123,9 @@ export function schedulerBenchReport(all: readonly SchedulerBenchResults[]): Ben
   };
 }
 
-export function millionPodsReport(figures: MillionPodsResults): BenchReport {
-  const { pods, nodes, seconds, peakRssMegabytes, podsPerSecondByTenth } = figures;
-  const rows = rowsOf({ ...figures }, [
+export function millionPodsReport(results: MillionPodsResults): BenchReport {
+  const { pods, nodes, seconds, peakRssMegabytes, podsPerSecondByTenth } = results;
+  const rows = rowsOf({ ...results }, [
     [/^seconds$/, () => `starting ${count(pods)} pods`, "s"],
     [/^cpuMicrosecondsPerPod$/, () => "CPU time", "µs per pod"],
     [/^peakRssMegabytes$/, () => "peak memory", "MB"],

@@ -9,22 +9,22 @@ import { createFileDisk, type Member, openMember } from "#store/member/index.ts"
 import { quantile, roundToSignificant } from "./figures.ts";
 
 /** Results by name. Names include the unit, as in `put64WritersPerSecond`. */
-type Figures = Readonly<Record<string, number>>;
+type Results = Readonly<Record<string, number>>;
 
 const valueBytes = 256;
 const keyCount = 100_000;
 const secondsPerRun = 3;
 const writers = [1, 64, 1000] as const;
 
-export async function runStoreBench(world: World, root: string): Promise<Figures> {
-  const figures: Record<string, number> = { fdatasyncP50Ms: await measureDisk(root) };
+export async function runStoreBench(world: World, root: string): Promise<Results> {
+  const results: Record<string, number> = { fdatasyncP50Ms: await measureDisk(root) };
   const emptyStart = performance.now();
   const empty = await open(world, join(root, "empty"));
-  figures["openEmptyMs"] = roundToSignificant(performance.now() - emptyStart);
+  results["openEmptyMs"] = roundToSignificant(performance.now() - emptyStart);
   await empty.close();
-  for (const count of writers) Object.assign(figures, await measureWrites(world, root, count));
-  Object.assign(figures, await measureReopen(world, join(root, "reopen")));
-  return figures;
+  for (const count of writers) Object.assign(results, await measureWrites(world, root, count));
+  Object.assign(results, await measureReopen(world, join(root, "reopen")));
+  return results;
 }
 
 function open(world: World, directory: string): Promise<Member> {
@@ -54,7 +54,7 @@ async function measureDisk(root: string): Promise<number> {
   return roundToSignificant(quantile(latencies, 0.5));
 }
 
-async function measureWrites(world: World, root: string, count: number): Promise<Figures> {
+async function measureWrites(world: World, root: string, count: number): Promise<Results> {
   const member = await open(world, join(root, `writers-${count}`));
   const latencies: number[] = [];
   let next = 0;
@@ -80,7 +80,7 @@ async function measureWrites(world: World, root: string, count: number): Promise
   };
 }
 
-async function measureReopen(world: World, directory: string): Promise<Figures> {
+async function measureReopen(world: World, directory: string): Promise<Results> {
   let member = await open(world, directory);
   for (let i = 0; i < keyCount; i += 1_000) {
     await Promise.all(Array.from({ length: 1_000 }, (_, j) => put(member, i + j)));

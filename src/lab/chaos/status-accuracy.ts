@@ -79,7 +79,7 @@ function silentFailureIn(outage: Outage, timeline: ChaosTimeline): readonly stri
     .map(([node, spans]) => `on ${node} for ${formatSeconds(totalMs(spans))}`);
   if (nodes.length === 0) return [];
   return [
-    `silent failure ${placeOf(outage.fromMs, timeline)}: the application was broken for ${formatSeconds(totalMs([outage]))} ` +
+    `silent failure ${locationOf(outage.fromMs, timeline)}: the application was broken for ${formatSeconds(totalMs([outage]))} ` +
       `(${outage.error}), and the status was "No problems" ${nodes.join(", ")}`,
   ];
 }
@@ -101,7 +101,7 @@ function falseAlarmIn(quiet: TimeSpan, timeline: ChaosTimeline): readonly string
   if (first === undefined) return [];
   const nodes = [...new Set(alarms.map(({ node }) => node))].sort().join(", ");
   return [
-    `false alarm ${placeOf(first.fromMs, timeline)}: nothing was wrong, and the status on ${nodes} said: ${first.problem}`,
+    `false alarm ${locationOf(first.fromMs, timeline)}: nothing was wrong, and the status on ${nodes} said: ${first.problem}`,
   ];
 }
 
@@ -111,7 +111,7 @@ function cut(status: StatusSpan, span: TimeSpan): readonly StatusSpan[] {
   return part.fromMs <= part.toMs ? [{ ...status, ...part }] : [];
 }
 
-function placeOf(atMs: number, { faults }: ChaosTimeline): string {
+function locationOf(atMs: number, { faults }: ChaosTimeline): string {
   const fault = faults.findLast(({ fromMs }) => fromMs <= atMs);
   if (fault === undefined) return `at ${formatMinutesSeconds(atMs)}, before any fault`;
   return `at ${formatMinutesSeconds(atMs)}, after "${fault.name}" on ${fault.node ?? "all nodes"}`;

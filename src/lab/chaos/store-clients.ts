@@ -21,7 +21,7 @@ const timeoutMs = 8_000;
 const pauseMs = 200;
 const burstLength = 3;
 /** Errors that guarantee that the write was not applied. */
-const refusals: ReadonlySet<string> = new Set(["NotLeader", "ProposalDropped", "NoSpace", "ArchiveTooLargeError"]);
+const refusals: ReadonlySet<string> = new Set(["NotLeader", "ProposalDropped", "NoSpace", "TooLarge"]);
 
 export class StoreClients {
   readonly operations: Operation[] = [];

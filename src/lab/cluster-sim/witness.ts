@@ -24,10 +24,10 @@ export class ContainerChecker {
     return (container) => {
       const { pod, signal } = container;
       this.running.add(container);
-      this.#note("container starts", placeOf(container));
+      this.#note("container starts", locationOf(container));
       signal.addEventListener("abort", () => {
         this.running.delete(container);
-        this.#note("container ends", placeOf(container));
+        this.#note("container ends", locationOf(container));
       });
       if (kind === "StatefulSet") this.#take(`the name ${pod.name}`, container);
       if (volume) this.#useVolume(`the volume of ${volume === "own" ? pod.name : name}`, container);
@@ -40,7 +40,7 @@ export class ContainerChecker {
   #take(what: string, container: Container): void {
     const holder = this.#holders.get(what);
     if (holder && this.running.has(holder))
-      this.violation ??= `${what} is used twice: by ${placeOf(holder)} and ${placeOf(container)}`;
+      this.violation ??= `${what} is used twice: by ${locationOf(holder)} and ${locationOf(container)}`;
     this.#holders.set(what, container);
   }
 
@@ -48,11 +48,11 @@ export class ContainerChecker {
     this.#take(volume, container);
     const path = `${mountPath}/last-write`;
     if (container.readFile(path) !== this.#written.get(volume))
-      this.violation ??= `${volume} has lost its last write, for ${placeOf(container)}`;
+      this.violation ??= `${volume} has lost its last write, for ${locationOf(container)}`;
     const text = this.#random.uuid();
     container.writeFile(path, text);
     this.#written.set(volume, text);
   }
 }
 
-const placeOf = ({ pod, nodeName }: Container): string => `${pod.name} on ${nodeName}`;
+const locationOf = ({ pod, nodeName }: Container): string => `${pod.name} on ${nodeName}`;

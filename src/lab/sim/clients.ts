@@ -29,7 +29,7 @@ const harmless: ReadonlySet<string> = new Set([
   "FutureRevision",
   "LeaseNotFound",
   "KeyNotFound",
-  "ArchiveTooLargeError",
+  "TooLarge",
   "NoSpace",
   "NotLeader",
   "ProposalDropped",

@@ -30,12 +30,12 @@ export class Cluster {
   start(): void {
     const { size } = this.#options.profile;
     const ids = Array.from({ length: size }, (_, i) => i + 1);
-    const founders: Configuration = { voters: [ids], learners: [], addresses: addressesOf(ids) };
-    for (const _ of ids) this.add(size === 1 ? { isFounder: true } : { founders });
+    const initialMembers: Configuration = { voters: [ids], learners: [], addresses: addressesOf(ids) };
+    for (const _ of ids) this.add(size === 1 ? { clusterInit: true } : { initialMembers });
   }
 
   /** Adds and starts a machine with an empty disk. Does not add its member to the Raft configuration. */
-  add(how: Pick<MemberOrigin, "isFounder" | "founders"> = {}): Machine {
+  add(how: Pick<MemberOrigin, "clusterInit" | "initialMembers"> = {}): Machine {
     const id = this.#nextId++;
     const random = this.#options.random.fork(`machine ${id}`);
     const machine = new Machine({ ...this.#options, id, random, origin: { clusterId, memberId: id, ...how } });

@@ -79,7 +79,7 @@ export class MembershipSimulation {
   /** Throws Violation, or the error that aborted the run. */
   run(): SimulationReport {
     const timeline = this.#timeline;
-    this.#join(this.#cluster.add({ isFounder: true }));
+    this.#join(this.#cluster.add({ clusterInit: true }));
     for (let more = this.#random.integer(serversMax); more > 0; more--) this.#join(this.#cluster.add());
     for (let step = 0; step < stepsPerRun; step++) {
       if (this.#servers.size < serversMax && this.#random.chance(0.3)) this.#join(this.#cluster.add());

@@ -260,9 +260,9 @@ export class Simulation {
         if (status === undefined) return `m${id} ${state}`;
         const { role, term, leader, committedIndex, appliedIndex, revision, pendingProposals } = status;
         const { voters, learners } = status.configuration;
-        const place = `voters ${voters.map((list) => list.join(",")).join(" & ")} learners ${learners.join(",")}`;
+        const location = `voters ${voters.map((list) => list.join(",")).join(" & ")} learners ${learners.join(",")}`;
         const log = `committed ${committedIndex} applied ${appliedIndex} revision ${revision} pending ${pendingProposals}`;
-        return `m${id} ${role} of m${leader} in term ${term}, ${log}, ${place}`;
+        return `m${id} ${role} of m${leader} in term ${term}, ${log}, ${location}`;
       })
       .join("; ");
   }

@@ -151,9 +151,9 @@ describe("HTTP/1.1", () => {
       feed(connection, bytes, sizes, reader);
       return [reader.received.map(({ body }) => body), Buffer.from(connection.output).toString().slice(0, 12)];
     };
-    const property = fc.property(small, damage, arbitraryChunkSizes, (sent, [place, replacement], sizes) => {
+    const property = fc.property(small, damage, arbitraryChunkSizes, (sent, [position, replacement], sizes) => {
       const text = http1Text("POST / HTTP/1.1", sent);
-      const at = place % text.length;
+      const at = position % text.length;
       const bytes = bytesOf(text.slice(0, at) + replacement + text.slice(at + 1));
       expect(outcome(bytes, sizes)).toEqual(outcome(bytes, [bytes.length]));
     });
@@ -244,8 +244,8 @@ describe("a connection preamble parser", () => {
   });
 
   test.each([...cases])("does not throw for any corruption of %s", (_, read, messages) => {
-    const property = fc.property(messages, fc.nat(), fc.nat(255), (bytes, place, byte) => {
-      expect(read(bytes.with(place % bytes.length, byte))).toBeDefined();
+    const property = fc.property(messages, fc.nat(), fc.nat(255), (bytes, position, byte) => {
+      expect(read(bytes.with(position % bytes.length, byte))).toBeDefined();
     });
     fc.assert(property, { numRuns: 500 });
   });

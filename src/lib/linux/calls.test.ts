@@ -2,12 +2,12 @@ import { beforeAll, expect, test } from "bun:test";
 import { closeSync, fstatSync, mkdirSync, realpathSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { openWithoutSymlinks } from "./calls.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 
 let directory: string;
 
 beforeAll(() => {
-  directory = realpathSync(testFolder());
+  directory = realpathSync(testDirectory());
   mkdirSync(join(directory, "a/b"), { recursive: true });
   symlinkSync("a", join(directory, "link"));
   symlinkSync("/proc/self/cwd", join(directory, "magic"));

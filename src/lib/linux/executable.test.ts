@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { cannotRun } from "#test/support/skip.ts";
 import { assembleExecutable, type SyscallInstruction } from "./executable.ts";
 
@@ -20,7 +20,7 @@ for (const architecture of ["x64", "arm64"] as const) {
   test.skipIf(cannotRun(!runner && "QEMU for the other architecture is not installed"))(
     `an executable for ${architecture} runs (on other CPUs, under ${emulators[architecture]})`,
     () => {
-      const path = join(testFolder("/var/tmp"), "program");
+      const path = join(testDirectory("/var/tmp"), "program");
       writeFileSync(path, assembleExecutable(architecture, calls, Buffer.from("....hello")), { mode: 0o755 });
       const { stdout, exitCode } = Bun.spawnSync([...(runner || []), path], { stdin: Uint8Array.of(42, 0, 0, 0) });
       expect({ text: stdout.toString(), exitCode }).toEqual({ text: "hello", exitCode: 42 });

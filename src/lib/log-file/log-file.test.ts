@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { LogFile, type LogFileOptions } from "./log-file.ts";
 
@@ -10,7 +10,7 @@ const { log } = createFakeWorld();
 let count = 0;
 
 async function openLog(options: Partial<LogFileOptions> = {}) {
-  const path = options.path ?? join(testFolder(), `${count++}`, "audit.log");
+  const path = options.path ?? join(testDirectory(), `${count++}`, "audit.log");
   const file = new LogFile({ path, bytesMax: 0, ageMaxMs: 0, backupsMax: 0, compresses: false, log, ...options });
   await file.open();
   const backups = () =>
@@ -29,7 +29,7 @@ test("only the owner can read the file", async () => {
 });
 
 test("a line truncated by a crash does not corrupt the next line", async () => {
-  const path = join(testFolder(), `${count++}`, "audit.log");
+  const path = join(testDirectory(), `${count++}`, "audit.log");
   mkdirSync(dirname(path));
   writeFileSync(path, '{"a":1}\n{"a":');
   const { file, text } = await openLog({ path });
@@ -49,7 +49,7 @@ test("a full file is rotated, and the oldest backups are removed", async () => {
 });
 
 test("backups are compressed and expire; other files are untouched", async () => {
-  const path = join(testFolder(), `${count++}`, "audit.log");
+  const path = join(testDirectory(), `${count++}`, "audit.log");
   mkdirSync(dirname(path));
   const others = ["audit-2020-01-01T00-00-00.000.txt", "audit-notes.log", "other.log"];
   const old = ["audit-2020-01-01T00-00-00.000.log", "audit-2020-01-02T00-00-00.000.log.gz", "audit-x.log.gz.tmp"];

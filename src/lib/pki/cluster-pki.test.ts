@@ -2,17 +2,17 @@ import { expect, test } from "bun:test";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { createKey, isValidFor } from "./certificate.ts";
 import { loadOrCreateClusterPki, restoreCaFiles } from "./cluster-pki.ts";
 import { openPkiDirectory } from "./directory.ts";
 
-const directory = testFolder();
+const directory = testDirectory();
 
 const nowMs = Date.UTC(2026, 10, 22);
 const dayMs = 86_400_000;
 const options = {
-  folder: openPkiDirectory(directory),
+  directory: openPkiDirectory(directory),
   nodeName: "one",
   apiServerNames: { dnsNames: ["kubernetes.default.svc", "one"], ipAddresses: ["10.43.0.1", "127.0.0.1"] },
   etcdAddresses: ["127.0.0.1"],
@@ -40,7 +40,7 @@ test("the admin is a member of system:masters and was signed by the cluster CA",
 
 test("a clock that was wrong at the first start, in either direction, does no harm", async () => {
   for (const wrongMs of [2 * dayMs, nowMs + 3000 * dayMs]) {
-    const own = { ...options, folder: openPkiDirectory(join(directory, String(wrongMs))) };
+    const own = { ...options, directory: openPkiDirectory(join(directory, String(wrongMs))) };
     const before = await loadOrCreateClusterPki({ ...own, nowMs: wrongMs });
     const after = await loadOrCreateClusterPki(own);
     expect(after.ca).toEqual(before.ca);
@@ -70,19 +70,19 @@ test("a leaf is reissued when a name is missing or it expires soon; the CA is ke
 });
 
 test("a server in a cluster does not regenerate missing CAs, and restores their files while it runs", async () => {
-  const own = { ...options, folder: openPkiDirectory(join(directory, "gone")), isInCluster: true };
+  const own = { ...options, directory: openPkiDirectory(join(directory, "gone")), isInCluster: true };
   const pki = await loadOrCreateClusterPki({ ...own, isInCluster: false });
-  expect(restoreCaFiles(own.folder, pki)).toBe(false);
-  for (const file of ["ca.key", "service-account.key"]) rmSync(join(own.folder.path, file));
+  expect(restoreCaFiles(own.directory, pki)).toBe(false);
+  for (const file of ["ca.key", "service-account.key"]) rmSync(join(own.directory.path, file));
   await expect(loadOrCreateClusterPki(own)).rejects.toThrow("lacks ca.key, service-account.key; copy them");
-  expect(restoreCaFiles(own.folder, pki)).toBe(true);
+  expect(restoreCaFiles(own.directory, pki)).toBe(true);
   expect(await loadOrCreateClusterPki(own)).toEqual(pki);
 });
 
 test("a crash between the new key and its certificate does no harm", async () => {
-  const own = { ...options, folder: openPkiDirectory(join(directory, "crash")) };
+  const own = { ...options, directory: openPkiDirectory(join(directory, "crash")) };
   const before = await loadOrCreateClusterPki(own);
-  writeFileSync(join(own.folder.path, "peer.key"), createKey().key);
+  writeFileSync(join(own.directory.path, "peer.key"), createKey().key);
   const after = await loadOrCreateClusterPki(own);
   expect(after.peer).not.toEqual(before.peer);
   expect(new X509Certificate(after.peer!.certificate).checkPrivateKey(createPrivateKey(after.peer!.key))).toBe(true);

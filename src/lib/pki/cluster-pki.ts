@@ -56,7 +56,7 @@ export interface ClusterPki {
 }
 
 export interface ClusterPkiOptions {
-  readonly folder: PkiDirectory;
+  readonly directory: PkiDirectory;
   readonly nodeName: string;
   /** Names and addresses at which clients reach the API server. */
   readonly apiServerNames: { readonly dnsNames: readonly string[]; readonly ipAddresses: readonly string[] };
@@ -96,7 +96,7 @@ const leafDays = 365;
 export const renewBeforeDays = 60;
 
 export async function loadOrCreateClusterPki(options: ClusterPkiOptions): Promise<ClusterPki> {
-  const files = new PkiFiles(options.folder, options.nowMs);
+  const files = new PkiFiles(options.directory, options.nowMs);
   if (options.isInCluster) files.expectAuthorities();
   const [ca, kubeletCa, frontProxyCa, etcdCa, peerCa] = await Promise.all([
     files.authority("ca"),
@@ -139,7 +139,7 @@ export async function loadOrCreateClusterPki(options: ClusterPkiOptions): Promis
     ca,
     kubeletCa,
     apiServer,
-    crossCertificate: options.folder.has(crossCertificateFile) ? options.folder.read(crossCertificateFile) : "",
+    crossCertificate: options.directory.has(crossCertificateFile) ? options.directory.read(crossCertificateFile) : "",
     kubeletServer,
     kubeletClient,
     frontProxyCa,
@@ -186,11 +186,11 @@ export async function createNextKeyPair(name: CaName | typeof tokenKeyName, nowM
  * not.
  */
 export function rotateCaFiles(
-  folder: PkiDirectory,
+  directory: PkiDirectory,
   name: CaName | typeof tokenKeyName,
   { next, step }: { readonly next: Partial<KeyPair> & { readonly certificate: string }; readonly step: RotationStep },
 ): boolean {
-  const files = new PkiFiles(folder, 0);
+  const files = new PkiFiles(directory, 0);
   const present = files.authorityTexts(name);
   const key = next.key ?? splitPem(present.keys).find((each) => fingerprintOf(each) === ownerOf(next.certificate));
   if (key === undefined) return false;
@@ -203,8 +203,8 @@ export function rotateCaFiles(
 const ownerOf = (pem: string): string =>
   pem.includes("BEGIN CERTIFICATE") ? describeCertificate(pem, "").publicKeyFingerprint : fingerprintOf(pem);
 
-function writeCaFiles(folder: PkiDirectory, texts: Readonly<Record<string, string>>): void {
-  const files = new PkiFiles(folder, 0);
+function writeCaFiles(directory: PkiDirectory, texts: Readonly<Record<string, string>>): void {
+  const files = new PkiFiles(directory, 0);
   for (const name of [...Object.keys(caNames), tokenKeyName]) {
     const wanted = { certificates: texts[`${name}.crt`] ?? "", keys: texts[`${name}.key`] ?? "" };
     if (wanted.keys !== "") files.writeAuthority(name, files.authorityTexts(name), wanted);
@@ -212,19 +212,19 @@ function writeCaFiles(folder: PkiDirectory, texts: Readonly<Record<string, strin
 }
 
 /** Rewrites the CA files if any is missing, because the next start would fail without them. Returns whether it did. */
-export function restoreCaFiles(folder: PkiDirectory, pki: ClusterPki): boolean {
+export function restoreCaFiles(directory: PkiDirectory, pki: ClusterPki): boolean {
   const texts = caFiles(pki);
-  if (Object.keys(texts).every((file) => folder.has(file))) return false;
-  writeCaFiles(folder, texts);
+  if (Object.keys(texts).every((file) => directory.has(file))) return false;
+  writeCaFiles(directory, texts);
   return true;
 }
 
 class PkiFiles {
-  readonly #folder: PkiDirectory;
+  readonly #directory: PkiDirectory;
   readonly #nowMs: number;
 
-  constructor(folder: PkiDirectory, nowMs: number) {
-    this.#folder = folder;
+  constructor(directory: PkiDirectory, nowMs: number) {
+    this.#directory = directory;
     this.#nowMs = nowMs;
   }
 
@@ -233,7 +233,7 @@ class PkiFiles {
     const missing = [...files, `${tokenKeyName}.key`].filter((file) => !this.#read(file));
     if (missing.length === 0) return;
     throw new Error(
-      `${this.#folder.path} lacks ${missing.join(", ")}; copy them from another server or a backup, ` +
+      `${this.#directory.path} lacks ${missing.join(", ")}; copy them from another server or a backup, ` +
         'or run "agent member remove NODE" on another server, then "agent join SERVER --token-file FILE" here',
     );
   }
@@ -244,7 +244,7 @@ class PkiFiles {
     if (existing) return existing;
     if (certificates !== "" && keys !== "") {
       throw new Error(
-        `${join(this.#folder.path, name)}.key does not belong to ${name}.crt; restore both from a backup`,
+        `${join(this.#directory.path, name)}.key does not belong to ${name}.crt; restore both from a backup`,
       );
     }
     const made = await createCa({ commonName: caNames[name], ...authorityTimes });
@@ -260,9 +260,9 @@ class PkiFiles {
   writeAuthority(name: string, present: CaPemFiles, wanted: CaPemFiles): void {
     if (wanted.certificates === present.certificates && wanted.keys === present.keys) return;
     const dropped = splitPem(present.keys).filter((key) => !wanted.keys.includes(key));
-    this.#folder.write(`${name}.key`, wanted.keys + dropped.join(""));
-    if (wanted.certificates !== present.certificates) this.#folder.write(`${name}.crt`, wanted.certificates);
-    if (dropped.length > 0) this.#folder.write(`${name}.key`, wanted.keys);
+    this.#directory.write(`${name}.key`, wanted.keys + dropped.join(""));
+    if (wanted.certificates !== present.certificates) this.#directory.write(`${name}.crt`, wanted.certificates);
+    if (dropped.length > 0) this.#directory.write(`${name}.key`, wanted.keys);
   }
 
   async leaf(
@@ -291,7 +291,7 @@ class PkiFiles {
     const existing = this.#read(`${name}.key`);
     if (existing) return existing;
     const { key } = createKey();
-    this.#folder.write(`${name}.key`, key);
+    this.#directory.write(`${name}.key`, key);
     return key;
   }
 
@@ -303,11 +303,11 @@ class PkiFiles {
 
   /** Writes the key first. After a crash between the two writes, the missing certificate is reissued. */
   #writePair(name: string, pair: KeyPair): void {
-    this.#folder.write(`${name}.key`, pair.key);
-    this.#folder.write(`${name}.crt`, pair.certificate);
+    this.#directory.write(`${name}.key`, pair.key);
+    this.#directory.write(`${name}.crt`, pair.certificate);
   }
 
   #read(file: string): string | undefined {
-    return this.#folder.has(file) ? this.#folder.read(file) : undefined;
+    return this.#directory.has(file) ? this.#directory.read(file) : undefined;
   }
 }

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { fingerprintOf, issuerOf, splitPem } from "./authority.ts";
 
-export interface CertificateFacts {
+export interface CertificateInfo {
   readonly commonName: string;
   /** DNS names and IP addresses. */
   readonly names: readonly string[];
@@ -14,7 +14,7 @@ export interface CertificateFacts {
   readonly issuer: string;
 }
 
-export function describeCertificate(certificate: string, trusted: string): CertificateFacts {
+export function describeCertificate(certificate: string, trusted: string): CertificateInfo {
   const { subject, subjectAltName = "", validFrom, validTo, publicKey } = new X509Certificate(certificate);
   const issuer = issuerOf(certificate, trusted);
   return {
@@ -29,7 +29,7 @@ export function describeCertificate(certificate: string, trusted: string): Certi
 }
 
 /** Describes every certificate in a list of PEM texts. */
-export const describeCertificates = (trusted: string): readonly CertificateFacts[] =>
+export const describeCertificates = (trusted: string): readonly CertificateInfo[] =>
   splitPem(trusted).map((certificate) => describeCertificate(certificate, trusted));
 
 /** Returns a certificate's public key as PEM. Input that is not a certificate is assumed to be a public key already. */

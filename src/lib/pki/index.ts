@@ -28,7 +28,7 @@ export {
   restoreCaFiles,
 } from "./cluster-pki.ts";
 export { createKeyRequest, createSigningRequest, isSignedByOwnKey, signCertificateRequest } from "./signing-request.ts";
-export { type CertificateFacts, describeCertificates, describeCertificate, extractPublicKey } from "./describe.ts";
+export { type CertificateInfo, describeCertificates, describeCertificate, extractPublicKey } from "./describe.ts";
 export type { RotationStep } from "./rotate-authority.ts";
 export { seal, unseal } from "./seal.ts";
 export { openPkiDirectory, type PkiDirectory } from "./directory.ts";

@@ -42,8 +42,8 @@ test("steps can be skipped or repeated", () => {
 test("a certificate identifies the CA that signed it", async () => {
   const request = { commonName: "x", dnsNames: ["a.b"], ipAddresses: ["10.0.0.1"], usages: ["server"] as const };
   const { certificate } = await issueCertificate(next, { ...request, ...times });
-  const facts = describeCertificate(certificate, old.certificate + next.certificate);
-  expect(facts).toMatchObject({
+  const input = describeCertificate(certificate, old.certificate + next.certificate);
+  expect(input).toMatchObject({
     commonName: "x",
     names: ["a.b", "10.0.0.1"],
     notAfterMs: times.nowMs + 10 * 86_400_000,

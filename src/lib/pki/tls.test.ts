@@ -4,10 +4,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import { createCa, issueCertificate } from "./certificate.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { cannotRun } from "#test/support/skip.ts";
 
-const directory = testFolder();
+const directory = testDirectory();
 
 const times = { nowMs: Date.now(), validDays: 2 };
 const ca = await createCa({ commonName: "test-ca", ...times });

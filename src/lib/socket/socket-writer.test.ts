@@ -4,18 +4,18 @@ import { SocketWriter } from "./socket-writer.ts";
 
 const bytes = (text: string) => Buffer.from(text);
 
-/** A socket that accepts `room` more bytes, and fails writes if `room` is negative. */
-function fakeSocket(room: number) {
+/** A socket that accepts `capacity` more bytes, and fails writes if `capacity` is negative. */
+function fakeSocket(capacity: number) {
   const calls: string[] = [];
   const terminated = Promise.withResolvers<void>();
   const socket = {
-    room,
+    capacity,
     calls,
     terminated: terminated.promise,
     write(chunk: unknown): number {
-      if (socket.room < 0) return -1;
-      const taken = Buffer.from(chunk as Uint8Array).subarray(0, socket.room);
-      socket.room -= taken.length;
+      if (socket.capacity < 0) return -1;
+      const taken = Buffer.from(chunk as Uint8Array).subarray(0, socket.capacity);
+      socket.capacity -= taken.length;
       calls.push(`write ${taken}`);
       return taken.length;
     },
@@ -30,8 +30,8 @@ function fakeSocket(room: number) {
   return socket;
 }
 
-function start(text: string, room: number, lingerMs = 60_000) {
-  const socket = fakeSocket(room);
+function start(text: string, capacity: number, lingerMs = 60_000) {
+  const socket = fakeSocket(capacity);
   const source = {
     output: bytes(text) as Uint8Array,
     isOver: false,
@@ -49,7 +49,7 @@ test("after a short write, the remaining bytes and the end wait for drain", () =
   const { socket, source, writer } = start("abcde", 2);
   source.isOver = true;
   writer.flush();
-  socket.room = 10;
+  socket.capacity = 10;
   writer.flush();
   expect(socket.calls).toEqual(["write ab"]);
   writer.drained();
@@ -107,7 +107,7 @@ test("a buffered writer copies queued bytes, and reports when it is full and dra
   reused.fill("x");
   expect(writer.queuedBytes).toBe(3);
   const drained = writer.whenDrained();
-  socket.room = 10;
+  socket.capacity = 10;
   writer.drained();
   await drained;
   expect(calls).toEqual(["write a", "full", "write b", "write cc", "drained"]);
@@ -119,7 +119,7 @@ test("a buffered writer flushes its queue before ending, and ignores writes afte
   writer.write(bytes("ab"));
   writer.end();
   writer.write(bytes("late"));
-  socket.room = 10;
+  socket.capacity = 10;
   writer.drained();
   expect(socket.calls).toEqual(["write a", "write b", "end"]);
 });

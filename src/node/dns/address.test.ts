@@ -12,7 +12,7 @@ import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { SocketError, TestNamespace } from "#test/netns/netns.ts";
 import { service } from "#test/netns/objects.ts";
 import { createDns, destroyDns } from "./dns.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 
 const world = createSystemWorld({ level: "error" });
@@ -41,7 +41,7 @@ describe.skipIf(cannotRun(noRoot))("DNS address", () => {
   let network: NodePodNetwork;
 
   beforeEach(async () => {
-    directory = testFolder();
+    directory = testDirectory();
     home = openSync("/proc/thread-self/ns/net", "r");
     node = new TestNamespace();
     setNetworkNamespace(node.fd);

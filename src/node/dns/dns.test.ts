@@ -10,7 +10,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { service, slice } from "#test/netns/objects.ts";
 import { until } from "#test/support/eventually.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { createDns, type Dns, type DnsOptions } from "./dns.ts";
 
 const world = createSystemWorld({ level: "error" });
@@ -173,7 +173,7 @@ async function serverOf(data: string, { hostname = address, port = 0 } = {}): Pr
 }
 
 function fileWith(text: string): string {
-  const path = join(testFolder(), "resolv.conf");
+  const path = join(testDirectory(), "resolv.conf");
   writeFileSync(path, text);
   return path;
 }
@@ -447,8 +447,8 @@ describe("DNS server", () => {
   });
 
   test("resolv.conf is reloaded when it is created, renamed, a symlink, or lists this server", async () => {
-    const folder = testFolder();
-    const resolvConf = join(folder, "etc", "resolv.conf");
+    const directory = testDirectory();
+    const resolvConf = join(directory, "etc", "resolv.conf");
     let monotonicMs = 0;
     const clock = { ...world.clock, monotonicMs: () => (monotonicMs += 1_000) };
     const upstreamPort = await upstream.start();
@@ -465,7 +465,7 @@ describe("DNS server", () => {
     });
     await dns.start();
     expect(await lookUp("example.com")).toEndWith("192.0.2.1");
-    mkdirSync(join(folder, "etc"));
+    mkdirSync(join(directory, "etc"));
     renameSync(fileWith(`nameserver ${address}\nnameserver 127.0.0.2`), resolvConf);
     expect(await lookUp("example.com")).toEndWith("192.0.2.2");
     rmSync(resolvConf);

@@ -57,11 +57,11 @@ const snapshotAgeMsMax = 1_000;
 const consentAnnotation = "kubun.dev/allow-auth-from";
 
 export class EgressGuard {
-  readonly #facts: EgressGuardOptions;
+  readonly #input: EgressGuardOptions;
   #snapshot: Snapshot | undefined;
 
-  constructor(facts: EgressGuardOptions) {
-    this.#facts = facts;
+  constructor(input: EgressGuardOptions) {
+    this.#input = input;
   }
 
   /**
@@ -70,7 +70,7 @@ export class EgressGuard {
    * @throws EgressDeniedError if `host` has no permitted address
    */
   async resolve(request: EgressRequest & { readonly host: string; readonly port: number }): Promise<string> {
-    const [address] = await permittedAddresses(request, { lookup: this.#facts.lookup, check: this.checkFor(request) });
+    const [address] = await permittedAddresses(request, { lookup: this.#input.lookup, check: this.checkFor(request) });
     return address;
   }
 
@@ -80,7 +80,7 @@ export class EgressGuard {
   }
 
   #checkInCluster(address: string, port: number, { namespace, programPort }: EgressRequest): string | undefined {
-    const { clusterRanges, webPorts, hasNetworkPolicies, mayReachPod } = this.#facts;
+    const { clusterRanges, webPorts, hasNetworkPolicies, mayReachPod } = this.#input;
     const { nodeAddresses, services } = this.#currentSnapshot();
     const isNode = nodeAddresses.has(address);
     const isInternal = clusterRanges.some((range) => cidrHas(range, address));
@@ -105,7 +105,7 @@ export class EgressGuard {
   }
 
   #currentSnapshot(): Snapshot {
-    const { clock, nodes, services, localAddresses } = this.#facts;
+    const { clock, nodes, services, localAddresses } = this.#input;
     const nowMs = clock.monotonicMs();
     if (this.#snapshot && nowMs - this.#snapshot.takenAtMs < snapshotAgeMsMax) return this.#snapshot;
     const reported = [...nodes()].flatMap(({ status }) => status?.addresses ?? []).map(({ address }) => address);

@@ -7,7 +7,7 @@ const nowMs = Date.parse("2026-06-01T12:00:00Z");
 const spec = { digest: `sha256:${"a".repeat(64)}`, architecture: "amd64", nodeName: "s1", nodeRole: "server" };
 const image = { metadata: {}, spec } as ClusterImage;
 
-interface Facts {
+interface Input {
   readonly holds?: boolean;
   readonly fails?: boolean;
   readonly downSeconds?: number;
@@ -18,7 +18,7 @@ interface Facts {
 
 function node(
   name: string,
-  { holds, fails, downSeconds, isFull, architecture = "amd64", annotations }: Facts = {},
+  { holds, fails, downSeconds, isFull, architecture = "amd64", annotations }: Input = {},
 ): Node {
   const key = imageKey(image);
   const report = formatImageReport({
@@ -36,7 +36,7 @@ function node(
   return { metadata, status: { conditions, nodeInfo: { architecture } } } as Node;
 }
 
-test.each<[string, Facts, string[]]>([
+test.each<[string, Input, string[]]>([
   ["is empty", {}, ["s1", "s2"]],
   ["reboots", { holds: true, downSeconds: 60 }, ["s1", "s2"]],
   ["has been dead for a while", { holds: true, downSeconds: 180 }, ["s1", "w1"]],
@@ -47,8 +47,8 @@ test.each<[string, Facts, string[]]>([
   ["has another CPU architecture", { architecture: "arm64" }, ["s1", "w1"]],
   ["has another runtime", { annotations: {} }, ["s1", "w1"]],
   ["reports invalid data", { annotations: { [imageReportAnnotation]: '{"stored":7}' } }, ["s1", "w1"]],
-])("selects the nodes that store an image if the second server %s", (_, facts, replicaNodes) => {
-  expect(replicaNodesOf(image, [node("w1"), node("s2", facts), node("s1", { holds: true })], nowMs)).toEqual(
+])("selects the nodes that store an image if the second server %s", (_, input, replicaNodes) => {
+  expect(replicaNodesOf(image, [node("w1"), node("s2", input), node("s1", { holds: true })], nowMs)).toEqual(
     replicaNodes,
   );
 });

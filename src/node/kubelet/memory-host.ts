@@ -118,8 +118,8 @@ export function createMemoryHost(
         directories.add(path);
         return { isNew };
       },
-      async copyLocal({ folders }) {
-        for (const { from, to } of folders) {
+      async copyLocal({ directories: dirs }) {
+        for (const { from, to } of dirs) {
           directories.add(to);
           const found = [...files].filter(([path]) => isWithin(path, from));
           for (const [path, content] of found) files.set(to + path.slice(from.length), content);

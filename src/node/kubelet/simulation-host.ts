@@ -50,9 +50,9 @@ const storageForSimulation = ({ storage, fileSystem }: KubeletHost, directory: s
   findBrokenMounts: async () => [],
   viewResting: nothing,
   prepareLocal: (path, of) => storage.prepareLocal(path, { ...of, sizeBytes: 0 }),
-  copyLocal: ({ folders, writers }, watch) =>
+  copyLocal: ({ directories, writers }, watch) =>
     storage.copyLocal(
-      { folders: folders.map((folder) => ({ ...folder, sizeBytes: 0 })), writers: { ...writers, podUids: [] } },
+      { directories: directories.map((dir) => ({ ...dir, sizeBytes: 0 })), writers: { ...writers, podUids: [] } },
       watch,
     ),
   receiveLocal: (receipt, signal) => storage.receiveLocal({ ...receipt, sizeBytes: 0 }, signal),

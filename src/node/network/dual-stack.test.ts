@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { thrownErrorCode, connectMachines, TestNamespace } from "#test/netns/netns.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { cannotRun, noIpv6, noRoot } from "#test/support/skip.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
@@ -21,10 +21,10 @@ let node: TestNamespace;
 let outside: TestNamespace;
 let network: NodePodNetwork;
 
-const newNetwork = (podCidr: string, folder: string): NodePodNetwork =>
+const newNetwork = (podCidr: string, dir: string): NodePodNetwork =>
   createPodNetwork({
     world,
-    directory: folder,
+    directory: dir,
     podCidr,
     clusterCidr: "10.42.0.0/16,fd00:42::/56",
     reserved: { ports: [6443], serviceCidr: "10.43.0.0/16,fd00:43::/112" },
@@ -61,7 +61,7 @@ describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", (
     outside = cleanUp.use(new TestNamespace().loopbackUp());
     connectMachines(node, outside, uplink);
     setNetworkNamespace(node.fd);
-    directory = testFolder();
+    directory = testDirectory();
     network = newNetwork(podCidrs[0], directory);
     await network.start();
   });
@@ -129,7 +129,7 @@ describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", (
     const farLink = { subnet: "2001:db8:1::/64", nodeAddress: "2001:db8:1::9", machineAddress: "2001:db8:1::1" };
     connectMachines(outside, far, farLink);
     outside.run(() => writeSysctl("net/ipv6/conf/all/forwarding", "1"));
-    const there = newNetwork(podCidrs[1], testFolder());
+    const there = newNetwork(podCidrs[1], testDirectory());
     const connect = (
       own: NodePodNetwork,
       router: string,

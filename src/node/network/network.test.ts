@@ -9,7 +9,7 @@ import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { thrownErrorCode, connectMachines, TestNamespace } from "#test/netns/netns.ts";
 import { createPodNetwork, type NodePodNetwork } from "./network.ts";
 import type { AttachRequest } from "./types.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 
 const world = createSystemWorld({ level: "error" });
@@ -83,7 +83,7 @@ const tcp = (containerPort: number, hostPort: number, hostIp = ""): AttachReques
 describe.skipIf(cannotRun(noRoot))("pod network", () => {
   beforeEach(async () => {
     cleanUp = [];
-    directory = testFolder();
+    directory = testDirectory();
     home = openSync("/proc/thread-self/ns/net", "r");
     node = new TestNamespace().loopbackUp();
     setNetworkNamespace(node.fd);
@@ -187,7 +187,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     routeFrom(node, outsideAddress);
     routeFrom(far, "198.51.100.9");
     const a = await pod("a");
-    const there = newNetwork({ podCidr: "10.42.1.0/24", directory: testFolder() });
+    const there = newNetwork({ podCidr: "10.42.1.0/24", directory: testDirectory() });
     setNetworkNamespace(far.fd);
     await there.start();
     const b = await pod("b", [], there);
@@ -400,7 +400,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
   });
 
   test("two agents on one host do not disturb each other", async () => {
-    const otherDirectory = testFolder();
+    const otherDirectory = testDirectory();
     const other = newNetwork({ directory: otherDirectory, podCidr: "10.42.1.0/24" });
     await other.start();
     const a = await pod("same-name");

@@ -18,13 +18,13 @@ export interface OfflineEndpointsInput {
  */
 export function adjustOfflineEndpoints(
   slices: readonly EndpointSlice[],
-  facts: OfflineEndpointsInput,
+  input: OfflineEndpointsInput,
 ): readonly EndpointSlice[] {
-  const pods = new Map(facts.local?.pods.map((pod) => [pod.name, pod]));
-  const services = new Map(facts.services.map((service) => [keyOf(service), service]));
-  const reachable = new Set(facts.local?.reachable ?? [facts.nodeName]);
+  const pods = new Map(input.local?.pods.map((pod) => [pod.name, pod]));
+  const services = new Map(input.services.map((service) => [keyOf(service), service]));
+  const reachable = new Set(input.local?.reachable ?? [input.nodeName]);
   const podOf = ({ nodeName, targetRef }: Endpoint) =>
-    nodeName === facts.nodeName ? pods.get(`${targetRef?.namespace}/${targetRef?.name}`) : undefined;
+    nodeName === input.nodeName ? pods.get(`${targetRef?.namespace}/${targetRef?.name}`) : undefined;
   const isConfirmed = (endpoint: Endpoint) =>
     endpoint.targetRef?.kind !== "Pod" || reachable.has(endpoint.nodeName ?? "") || podOf(endpoint) !== undefined;
   // While a local pod starts, a request that fails immediately is better than one that hangs.

@@ -248,8 +248,8 @@ export class OfflineCache {
     if (content === undefined) return;
     const original = listOf(content);
     if (!isCorrected) return list.show(original);
-    const facts = { local, nodeName: this.#options.nodeName, services: this.objectsOf(services) };
-    list.show(original, adjustOfflineEndpoints(original.items as readonly EndpointSlice[], facts));
+    const input = { local, nodeName: this.#options.nodeName, services: this.objectsOf(services) };
+    list.show(original, adjustOfflineEndpoints(original.items as readonly EndpointSlice[], input));
   }
 
   #returnToApi(): void {

@@ -7,7 +7,7 @@ import type { OfflineStatus, OfflineModeMethods, CachePart, LinkState, LocalView
 
 export interface OfflineModeOptions {
   readonly world: World;
-  readonly folder: CacheDirectory;
+  readonly directory: CacheDirectory;
   readonly pace: ConstructorParameters<typeof ServerLink>[1];
   /**
    * Returns the identity that the caches belong to, or undefined if the node needs no caches. This function is polled.
@@ -32,9 +32,9 @@ export class OfflineMode {
   /** Resolves when the files reflect the latest state change. */
   #disk: Promise<void> = Promise.resolve();
 
-  constructor({ world, folder, pace, ownerOf }: OfflineModeOptions) {
+  constructor({ world, directory, pace, ownerOf }: OfflineModeOptions) {
     this.#world = world;
-    this.#directory = folder;
+    this.#directory = directory;
     this.#link = new ServerLink(world.clock, pace, () => this.#update());
     this.#ownerOf = () => (this.#link.type === "refused" ? undefined : ownerOf());
     this.#state = { type: "unknown", owner: this.#ownerOf() };

@@ -5,7 +5,7 @@ import { type Client, createInformer, type Informer, resourceReferences } from "
 import type { NetworkPolicy } from "#api/types/networking.v1.ts";
 import { addressAt, ApplyLoop, canonicalIpsOf, equalJson, maskedCidr, parseCidr, type World } from "#lib/base/index.ts";
 import { PolicyPlanner } from "./planner.ts";
-import { podFactsOf, slimPod } from "./pod-facts.ts";
+import { podInfoOf, slimPod } from "./pod-facts.ts";
 import type { PolicyTable } from "./policy-table.ts";
 
 export interface PolicyEnforcerOptions {
@@ -68,9 +68,9 @@ export class PolicyEnforcer {
       }),
       pods.subscribe(({ type, object }) => {
         for (const planner of planners) {
-          const facts = podFactsOf(object, { nodeName, family: planner.family });
-          if (type === "deleted") planner.deletePod(facts);
-          else planner.setPod(facts);
+          const input = podInfoOf(object, { nodeName, family: planner.family });
+          if (type === "deleted") planner.deletePod(input);
+          else planner.setPod(input);
         }
         changed();
       }),

@@ -7,7 +7,7 @@ import { cidrOf, ipBytes } from "#lib/base/index.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { type Expression, NftBatch, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 import { thrownErrorCode, connectMachines, type Listener, TestNamespace } from "#test/netns/netns.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
 import { PolicyPlanner } from "./planner.ts";
@@ -37,7 +37,7 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
     setNetworkNamespace(node.fd);
     network = createPodNetwork({
       world,
-      directory: testFolder(),
+      directory: testDirectory(),
       // Let the external host through the forward guard, so that the policies are what is tested.
       routedNetworks: [cidrOf(`${outsideAddress}/32`)],
       podCidr: "10.42.0.0/24",
@@ -94,10 +94,10 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
   test("deny by default, then allow by label and by named port; the node always reaches its pods", async () => {
     const web = await pod("web");
     const friend = await pod("friend");
-    const stranger = await pod("stranger");
+    const outsider = await pod("outsider");
     serve(web.namespace, 8080);
     serve(web.namespace, 9090);
-    expect(reaches(stranger.namespace, web.ip, 8080)).toBe(true);
+    expect(reaches(outsider.namespace, web.ip, 8080)).toBe(true);
 
     const podSelector = { matchLabels: { app: "web" } };
     allow("deny", { podSelector, policyTypes: ["Ingress"] });
@@ -112,11 +112,11 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
     });
     expect(reaches(friend.namespace, web.ip, 8080)).toBe(true);
     expect(reaches(friend.namespace, web.ip, 9090)).toBe(false);
-    expect(reaches(stranger.namespace, web.ip, 8080)).toBe(false);
+    expect(reaches(outsider.namespace, web.ip, 8080)).toBe(false);
     allow("friends", undefined);
     expect(reaches(friend.namespace, web.ip, 8080)).toBe(false);
     allow("deny", undefined);
-    expect(reaches(stranger.namespace, web.ip, 9090)).toBe(true);
+    expect(reaches(outsider.namespace, web.ip, 9090)).toBe(true);
   });
 
   function outside(): TestNamespace {
@@ -188,8 +188,8 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
     const { address, port } = there.receive();
     there.send("answer", { address, port });
     expect(here.receive().text).toBe("answer");
-    using stranger = server.namespace.udp();
-    stranger.send("unasked", { address, port });
+    using outsider = server.namespace.udp();
+    outsider.send("unasked", { address, port });
     expect(thrownErrorCode(() => here.receive({ timeoutMs: 50 }))).toBe("EAGAIN");
   });
 
@@ -198,8 +198,8 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
     cleanUp.push(namespace);
     const port = { protocol: "TCP", containerPort: 8080, hostPort: 80, hostIp: "" } as const;
     const { ips } = await network.attach({ sandboxId: "web", netnsPath: namespace.path, portMappings: [port] });
-    const facts = { namespace: "default", labels: {}, ports: [], isLocal: true };
-    planner.setPod({ ...facts, key: "default/web", addresses: ips });
+    const input = { namespace: "default", labels: {}, ports: [], isLocal: true };
+    planner.setPod({ ...input, key: "default/web", addresses: ips });
     const client = await pod("client");
     allow("deny", { podSelector: {}, policyTypes: ["Ingress", "Egress"] });
     serve(namespace, 8080);
@@ -211,8 +211,8 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
     const ipv6 = new NftPolicyTable({ family: "IPv6", dnsAddress: "fd00::a" });
     expect(ipv6.unsupportedReason()).toBeUndefined();
     const rules = new PolicyPlanner("IPv6");
-    const facts = { namespace: "default", labels: {}, isLocal: true, ports: [] };
-    rules.setPod({ ...facts, key: "default/a", addresses: ["fd00::5"] });
+    const input = { namespace: "default", labels: {}, isLocal: true, ports: [] };
+    rules.setPod({ ...input, key: "default/a", addresses: ["fd00::5"] });
     const from = [{ ipBlock: { cidr: "fd00::/16", except: ["fd00::6/128"] } }, { podSelector: {} }];
     const spec: NetworkPolicySpec = { podSelector: {}, policyTypes: ["Ingress"], ingress: [{ from }] };
     rules.setPolicy("default", "p", { metadata: { namespace: "default" }, spec });
@@ -225,7 +225,7 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
   test("no packet from an unauthorized host passes, whatever its protocol", async () => {
     const web = await pod("web");
     const friend = await pod("friend");
-    const stranger = await pod("stranger");
+    const outsider = await pod("outsider");
     const isReached = (from: TestPod, protocol: number, payload: Uint8Array): boolean => {
       using sender = from.namespace.raw(protocol);
       using receiver = web.namespace.raw(protocol);
@@ -240,7 +240,7 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
       // IP in IP, GRE, and an unassigned protocol.
       ...[4, 47, 200].filter((protocol) => isReached(from, protocol, new Uint8Array(24))),
     ];
-    expect(passing(stranger)).toEqual([...Object.keys(flags), 4, 47, 200]);
+    expect(passing(outsider)).toEqual([...Object.keys(flags), 4, 47, 200]);
     const from = [{ podSelector: { matchLabels: { app: "friend" } } }];
     const ports = [{ protocol: "TCP", port: 80 } as const];
     allow("friends", {
@@ -248,7 +248,7 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
       policyTypes: ["Ingress"],
       ingress: [{ from, ports }],
     });
-    expect(passing(stranger)).toEqual([]);
+    expect(passing(outsider)).toEqual([]);
     expect(passing(friend)).toEqual(["syn", "ack"]);
   });
 

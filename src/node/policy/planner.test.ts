@@ -15,7 +15,7 @@ import type {
 } from "#api/types/networking.v1.ts";
 import { canonicalIpsOf, cidrContains, type IpFamily, parseCidr, parseIp } from "#lib/base/index.ts";
 import { type Direction, directions } from "./allowances.ts";
-import { podFactsOf } from "./pod-facts.ts";
+import { podInfoOf } from "./pod-facts.ts";
 import {
   type SetElement,
   type NamedSet,
@@ -298,10 +298,10 @@ function perform(each: Step, { family, cluster, planner }: Subject): void {
       return planner.setPolicy(namespace, name, each.isGone ? undefined : each.policy);
     }
     case "pod": {
-      const facts = podFactsOf(each.pod, { nodeName: here, family });
-      if (each.isGone) cluster.pods.delete(facts.key);
-      else cluster.pods.set(facts.key, each.pod);
-      return each.isGone ? planner.deletePod(facts) : planner.setPod(facts);
+      const input = podInfoOf(each.pod, { nodeName: here, family });
+      if (each.isGone) cluster.pods.delete(input.key);
+      else cluster.pods.set(input.key, each.pod);
+      return each.isGone ? planner.deletePod(input) : planner.setPod(input);
     }
   }
 }

@@ -21,7 +21,7 @@ import {
   type SetDefinition,
 } from "./allowances.ts";
 import { ChangeMap } from "./change-map.ts";
-import type { PodFacts } from "./pod-facts.ts";
+import type { PodInfo } from "./pod-facts.ts";
 import type { Protocol } from "./protocol.ts";
 
 /** An address, optionally with a port. */
@@ -102,12 +102,12 @@ export class PolicyPlanner {
   readonly #policies = new Map<string, Map<string, KnownPolicy>>();
   readonly #namespaces = new Map<string, Labels>();
   /** Keyed by namespace, then by pod key. */
-  readonly #pods = new Map<string, Map<string, PodFacts>>();
-  readonly #localPods = new Set<PodFacts>();
+  readonly #pods = new Map<string, Map<string, PodInfo>>();
+  readonly #localPods = new Set<PodInfo>();
   /** Local pods whose chains must be recomputed. */
-  readonly #unsettled = new Set<PodFacts>();
+  readonly #unsettled = new Set<PodInfo>();
   /** The local pod that most recently got each address. */
-  readonly #owners = new Map<string, PodFacts>();
+  readonly #owners = new Map<string, PodInfo>();
   readonly #isolated = new ChangeMap<IsolationState>(isSameIsolation);
   /** The cluster's nodes, by address. */
   readonly #nodes = new ChangeMap<SetElement>(isSameElement);
@@ -154,7 +154,7 @@ export class PolicyPlanner {
     for (const address of addresses) this.#nodes.set(address, { address });
   }
 
-  setPod(pod: PodFacts): void {
+  setPod(pod: PodInfo): void {
     const siblings = entryOf(this.#pods, pod.namespace);
     const old = siblings.get(pod.key);
     if (old && equalJson(old, pod)) return;
@@ -167,7 +167,7 @@ export class PolicyPlanner {
     for (const address of pod.addresses) this.#owners.set(address, pod);
   }
 
-  deletePod({ namespace, key }: Pick<PodFacts, "namespace" | "key">): void {
+  deletePod({ namespace, key }: Pick<PodInfo, "namespace" | "key">): void {
     const siblings = this.#pods.get(namespace);
     const old = siblings?.get(key);
     if (!old) return;
@@ -176,7 +176,7 @@ export class PolicyPlanner {
     if (siblings!.size === 0) this.#pods.delete(namespace);
   }
 
-  pod(namespace: string, key: string): PodFacts | undefined {
+  pod(namespace: string, key: string): PodInfo | undefined {
     return this.#pods.get(namespace)?.get(key);
   }
 
@@ -220,7 +220,7 @@ export class PolicyPlanner {
     };
   }
 
-  #remove(pod: PodFacts): void {
+  #remove(pod: PodInfo): void {
     this.#count(pod, -1);
     if (!pod.isLocal) return;
     this.#localPods.delete(pod);
@@ -232,7 +232,7 @@ export class PolicyPlanner {
     }
   }
 
-  #settle(pod: PodFacts): void {
+  #settle(pod: PodInfo): void {
     if (pod.addresses.length === 0) return;
     const policies = [...(this.#policies.get(pod.namespace)?.values() ?? [])].filter(({ podSelector }) =>
       selectorMatches(podSelector, pod.labels),
@@ -307,7 +307,7 @@ export class PolicyPlanner {
   }
 
   /** Adds the pod to all sets that select it (`step` 1), or removes the pod from those sets (`step` -1). */
-  #count(pod: PodFacts, step: 1 | -1): void {
+  #count(pod: PodInfo, step: 1 | -1): void {
     if (pod.addresses.length === 0) return;
     let sets = this.#setsOfNamespace.get(pod.namespace);
     if (sets === undefined) {
@@ -346,7 +346,7 @@ function mayHavePodsOf(definition: SetDefinition, namespace: string, labels: Lab
   return selectorMatches(definition.namespaceSelector, labels);
 }
 
-function count(set: SetState, definition: PodAddresses | NamedPorts, pod: PodFacts, step: 1 | -1): void {
+function count(set: SetState, definition: PodAddresses | NamedPorts, pod: PodInfo, step: 1 | -1): void {
   for (const member of membersOf(definition, pod)) {
     const key = member.port ? `${member.address} ${member.port.number}` : member.address;
     const uses = (set.counts.get(key) ?? 0) + step;
@@ -356,7 +356,7 @@ function count(set: SetState, definition: PodAddresses | NamedPorts, pod: PodFac
   }
 }
 
-function membersOf(definition: PodAddresses | NamedPorts, pod: PodFacts): readonly SetElement[] {
+function membersOf(definition: PodAddresses | NamedPorts, pod: PodInfo): readonly SetElement[] {
   if (definition.type === "pods") {
     return selectorMatches(definition.podSelector, pod.labels) ? pod.addresses.map((address) => ({ address })) : [];
   }

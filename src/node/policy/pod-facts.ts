@@ -4,7 +4,7 @@ import type { Container, Pod } from "#api/types/core.v1.ts";
 import { canonicalIpsOf, type IpFamily } from "#lib/base/index.ts";
 import type { Protocol } from "./protocol.ts";
 
-export interface PodFacts {
+export interface PodInfo {
   /** `namespace/name`. */
   readonly key: string;
   readonly namespace: string;
@@ -16,7 +16,7 @@ export interface PodFacts {
 }
 
 /** Returns a pod's facts, with the addresses of one IP family. */
-export function podFactsOf(pod: Pod, { nodeName, family }: { nodeName: string; family: IpFamily }): PodFacts {
+export function podInfoOf(pod: Pod, { nodeName, family }: { nodeName: string; family: IpFamily }): PodInfo {
   const { metadata, spec, status } = pod;
   const isOver = status?.phase === "Succeeded" || status?.phase === "Failed";
   const hasAddress = !isOver && spec?.hostNetwork !== true;
@@ -37,12 +37,12 @@ export function podFactsOf(pod: Pod, { nodeName, family }: { nodeName: string; f
   };
 }
 
-const namedPortsOf = ({ ports = [] }: Container): PodFacts["ports"] =>
+const namedPortsOf = ({ ports = [] }: Container): PodInfo["ports"] =>
   ports.flatMap(({ name, protocol, containerPort }) =>
     name ? [{ name, protocol: (protocol ?? "TCP") as Protocol, port: containerPort }] : [],
   );
 
-/** Strips the fields that `podFactsOf` ignores, to save memory in large clusters. */
+/** Strips the fields that `podInfoOf` ignores, to save memory in large clusters. */
 export function slimPod({ metadata, spec, status }: Pod): Pod {
   const { namespace, name, uid, resourceVersion, labels } = metadata;
   const slim = ({ name: container, ports, restartPolicy }: Container): Container => ({

@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { allPodsCgroupAt } from "./all-pods-cgroup.ts";
 
 test.each([
   [1, ["cpu.shares", "memory.limit_in_bytes", "pids.max"], "1024 4096 9", "1024 -1 max", 70],
   [2, ["cpu.weight", "memory.max", "pids.max"], "39 4096 9", "39 max max", 97],
 ] as const)("with cgroup v%d, all pods are limited and measured", async (version, files, limited, lifted, used) => {
-  const root = testFolder();
+  const root = testDirectory();
   for (const file of [...files, "memory.current", "memory.usage_in_bytes"]) writeFileSync(`${root}/${file}`, "100\n");
   writeFileSync(
     `${root}/memory.stat`,

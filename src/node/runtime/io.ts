@@ -8,7 +8,7 @@ export {
   type EmbeddedRuntime,
   type EmbeddedRuntimeOptions,
 } from "./embedded/agent/embedded-runtime.ts";
-export { findUnmetRequirements, readHostFacts } from "./embedded/agent/preflight.ts";
+export { findUnmetRequirements, readHostInfo } from "./embedded/agent/preflight.ts";
 export { detectCgroups } from "./embedded/cgroup.ts";
 export type { EmbeddedImages } from "./images/service.ts";
 export { createCriRuntime, destroyCriRuntime } from "./cri/cri-runtime.ts";

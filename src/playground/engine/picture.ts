@@ -9,21 +9,21 @@ import type { ClusterNode } from "#lab/library/public.ts";
 
 export interface ClusterDiagram {
   readonly nowMs: number;
-  readonly nodes: readonly NodeFigure[];
+  readonly nodes: readonly NodeModel[];
   /** Pods that are not on any node. */
-  readonly waitingPods: readonly PodFigure[];
-  readonly owners: readonly OwnerFigure[];
-  readonly services: readonly ServiceFigure[];
-  readonly routes: readonly RouteFigure[];
+  readonly waitingPods: readonly PodModel[];
+  readonly owners: readonly OwnerModel[];
+  readonly services: readonly ServiceModel[];
+  readonly routes: readonly RouteModel[];
 }
 
-export interface NodeFigure extends Pick<ClusterNode, "name" | "isServer" | "isUp" | "isPartitioned" | "raft"> {
+export interface NodeModel extends Pick<ClusterNode, "name" | "isServer" | "isUp" | "isPartitioned" | "raft"> {
   /** As reported by the API, which detects a node failure only after some seconds. */
   readonly state: "ready" | "cordoned" | "notReady";
-  readonly pods: readonly PodFigure[];
+  readonly pods: readonly PodModel[];
 }
 
-export interface PodFigure {
+export interface PodModel {
   readonly uid: string;
   readonly namespace: string;
   readonly name: string;
@@ -34,33 +34,33 @@ export interface PodFigure {
 }
 
 /** A controller's object with what it owns: a Deployment has ReplicaSets, and any other owner has pods. */
-export interface OwnerFigure {
+export interface OwnerModel {
   readonly uid: string;
   readonly kind: string;
   readonly name: string;
   /** The desired number of pods, for a Deployment or ReplicaSet. */
   readonly replicas?: number | undefined;
-  readonly owned: readonly OwnerFigure[];
-  readonly pods: readonly PodFigure[];
+  readonly owned: readonly OwnerModel[];
+  readonly pods: readonly PodModel[];
 }
 
-export interface EndpointFigure {
+export interface EndpointModel {
   readonly address: string;
   readonly pod: string | undefined;
   readonly isReady: boolean;
 }
 
-export interface ServiceFigure {
+export interface ServiceModel {
   readonly label: string;
   readonly type: string;
   /** Undefined for a Service without an address. */
   readonly url: string | undefined;
   /** The pods that receive requests. */
   readonly podUids: readonly string[];
-  readonly endpoints: readonly EndpointFigure[];
+  readonly endpoints: readonly EndpointModel[];
 }
 
-export interface RouteFigure {
+export interface RouteModel {
   readonly url: string;
   readonly service: string;
 }
@@ -79,9 +79,9 @@ export interface ClusterState {
 
 export function clusterDiagramOf(state: ClusterState): ClusterDiagram {
   const { nowMs, machines, nodes, pods, services, endpointSlices, ingresses } = state;
-  const placeOf = ({ spec }: Pod) => machines.find(({ name }) => name === spec?.nodeName)?.name;
-  const placed = Map.groupBy(pods.toSorted(byAge), placeOf);
-  const podsAt = (name: string | undefined) => (placed.get(name) ?? []).map(podFigureOf);
+  const nodeOf = ({ spec }: Pod) => machines.find(({ name }) => name === spec?.nodeName)?.name;
+  const placed = Map.groupBy(pods.toSorted(byAge), nodeOf);
+  const podsAt = (name: string | undefined) => (placed.get(name) ?? []).map(podModelOf);
   return {
     nowMs,
     nodes: machines.map(({ name, isServer, isUp, isPartitioned, raft }) => {
@@ -98,7 +98,7 @@ export function clusterDiagramOf(state: ClusterState): ClusterDiagram {
     }),
     waitingPods: podsAt(undefined),
     owners: ownersOf(state),
-    services: services.filter(isApplication).map((service) => serviceFigureOf(service, endpointSlices)),
+    services: services.filter(isApplication).map((service) => serviceModelOf(service, endpointSlices)),
     routes: ingresses.flatMap(ingressRoutesOf).map(({ host, path, service }) => ({
       url: `http://${host.replace(/^\*$/, machines[0]!.name).replace("*", "www")}${path}`,
       service,
@@ -111,30 +111,30 @@ const byAge = (a: KubeObject, b: KubeObject): number => (orderOf(a) < orderOf(b)
 const orderOf = (object: KubeObject): string => `${object.metadata.creationTimestamp} ${keyOf(object)}`;
 
 /** Other controllers, such as StatefulSets and Jobs, are known only from the owner references of their pods. */
-function ownersOf({ machines, pods, deployments, replicaSets }: ClusterState): readonly OwnerFigure[] {
+function ownersOf({ machines, pods, deployments, replicaSets }: ClusterState): readonly OwnerModel[] {
   const isOff = ({ spec }: Pod) => machines.some(({ name, isUp }) => name === spec?.nodeName && !isUp);
   const byOwner = Map.groupBy(pods.toSorted(byAge), (pod) => controllerOf(pod)?.uid);
   const podsOf = (uid: string) =>
-    (byOwner.get(uid) ?? []).map((pod) => (isOff(pod) ? withoutPower(podFigureOf(pod)) : podFigureOf(pod)));
+    (byOwner.get(uid) ?? []).map((pod) => (isOff(pod) ? withoutPower(podModelOf(pod)) : podModelOf(pod)));
   const sets = replicaSets.toSorted(byAge);
-  const figureOf = (kind: string, object: Deployment | ReplicaSet): OwnerFigure => {
+  const readMetric = (kind: string, object: Deployment | ReplicaSet): OwnerModel => {
     const { uid = "", name = "" } = object.metadata;
-    const owned = sets.filter((set) => isControlledBy(set, object)).map((set) => figureOf("ReplicaSet", set));
+    const owned = sets.filter((set) => isControlledBy(set, object)).map((set) => readMetric("ReplicaSet", set));
     return { uid, kind, name, replicas: object.spec?.replicas, owned, pods: podsOf(uid) };
   };
   const others = [...byOwner.values()].flatMap(([pod]) => controllerOf(pod!) ?? []);
   return [
-    ...deployments.toSorted(byAge).map((each) => figureOf("Deployment", each)),
+    ...deployments.toSorted(byAge).map((each) => readMetric("Deployment", each)),
     ...sets
       .filter((set) => !deployments.some((each) => isControlledBy(set, each)))
-      .map((set) => figureOf("ReplicaSet", set)),
+      .map((set) => readMetric("ReplicaSet", set)),
     ...others
       .filter(({ uid }) => !sets.some(({ metadata }) => metadata.uid === uid))
       .map(({ uid, kind, name }) => ({ uid, kind, name, owned: [], pods: podsOf(uid) })),
   ];
 }
 
-function podFigureOf(pod: Pod): PodFigure {
+function podModelOf(pod: Pod): PodModel {
   const { uid = "", namespace = "", name = "" } = pod.metadata;
   const { status, tone } = podState(pod);
   const color = Array.from(controllerOf(pod)?.name ?? name).reduce((sum, letter) => sum + letter.charCodeAt(0), 0) % 6;
@@ -142,12 +142,12 @@ function podFigureOf(pod: Pod): PodFigure {
 }
 
 /** For pods on a powered-off node, the API still shows the last reported status, which is often "Running". */
-const withoutPower = (pod: PodFigure): PodFigure => ({ ...pod, status: "Lost", tone: "idle" });
+const withoutPower = (pod: PodModel): PodModel => ({ ...pod, status: "Lost", tone: "idle" });
 
 const isApplication = (service: Service): boolean =>
   service.metadata.namespace !== "kube-system" && keyOf(service) !== "default/kubernetes";
 
-function serviceFigureOf({ metadata, spec, status }: Service, slices: readonly EndpointSlice[]): ServiceFigure {
+function serviceModelOf({ metadata, spec, status }: Service, slices: readonly EndpointSlice[]): ServiceModel {
   const { namespace, name = "" } = metadata;
   const [{ port, nodePort } = { port: undefined }] = spec?.ports ?? [];
   const balancer = status?.loadBalancer?.ingress?.[0]?.ip;

@@ -55,8 +55,8 @@ function createCluster(present: readonly string[] = []) {
     });
   const warnings = (servers = ["m1"], steadyMs = Infinity) => {
     const schedules = [{ node: "m1", schedule: "hourly", target: "memory", sinceMs }];
-    const facts = { nowMs: world.clock.now(), steadyMs, servers, nextAfter: (_: string, ms: number) => everyHour(ms) };
-    return evaluateSnapshotSchedule({ schedules, outcome: state.outcome }, facts).warnings;
+    const input = { nowMs: world.clock.now(), steadyMs, servers, nextAfter: (_: string, ms: number) => everyHour(ms) };
+    return evaluateSnapshotSchedule({ schedules, outcome: state.outcome }, input).warnings;
   };
   return {
     world,

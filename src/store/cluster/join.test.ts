@@ -152,12 +152,12 @@ describe("joining", () => {
     ["behind NAT", { observedAddress: "203.0.113.7" }, "worker"],
     ["that reaches its server through NAT", { dialedAddress: "203.0.113.1" }, "worker"],
     ["whose firewall drops the connections of Raft", { answers: false }, "worker"],
-  ] as const)("a node %s starts with the right role", async (_where, facts, role) => {
+  ] as const)("a node %s starts with the right role", async (_where, input, role) => {
     const { observedAddress, dialedAddress, answers } = {
       observedAddress: "10.0.0.9",
       dialedAddress: "10.0.0.1",
       answers: true,
-      ...facts,
+      ...input,
     };
     const { service, storage, request } = await setUp({ answersAt: async () => answers });
     await new ApiAddressLease(storage).configure({ node: "first", value: "10.0.0.50", port: 6443 });

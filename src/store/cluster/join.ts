@@ -288,9 +288,9 @@ export class JoinService {
 
   #newRecord(
     { node, keys }: JoinRequest,
-    facts: { readonly tokenRole: TokenRole; readonly others: readonly NodeRecord[]; readonly isNear: boolean },
+    input: { readonly tokenRole: TokenRole; readonly others: readonly NodeRecord[]; readonly isNear: boolean },
   ): JoinRecord {
-    const { tokenRole, others, isNear } = facts;
+    const { tokenRole, others, isNear } = input;
     const { world, hasMembers } = this.#options;
     const { name, requestedRole, address, apiPort, zone } = node;
     const isEligible = tokenRole === "server" && requestedRole !== "worker";

@@ -137,7 +137,7 @@ export type MembershipRequest = Infer<typeof membershipRequestSchema>;
 export const membershipProofPayload = (name: string): string => `membership of ${name}`;
 
 /**
- * `former` means that the caller has proved that it was a member, but must rejoin. `stranger` means that the caller
+ * `former` means that the caller has proved that it was a member, but must rejoin. `outsider` means that the caller
  * could not prove its identity.
  */
 export const membershipResponseSchema = v.variant("type", [

@@ -41,7 +41,7 @@ function planPromotion(live: LiveMembership, { name, memberId }: NamedServer): R
     ]),
   ];
   const preferences = attempts.find((each) => predictVoters(live, each).includes(memberId));
-  return preferences ? { preferences } : { refusal: `${name} cannot vote now, because ${obstacleAmong(live.servers)}` };
+  return preferences ? { preferences } : { refusal: `${name} cannot vote now, because ${findBlocker(live.servers)}` };
 }
 
 function planDemotion(live: LiveMembership, { name, memberId }: NamedServer): RoleChangePlan {
@@ -53,7 +53,7 @@ function planDemotion(live: LiveMembership, { name, memberId }: NamedServer): Ro
   }
   const preferences: Preferences = new Map([[memberId, "learner"]]);
   if (!predictVoters(live, preferences).includes(memberId)) return { preferences };
-  return { refusal: `the store would lose quorum without the vote of ${name}, because ${obstacleAmong(others)}` };
+  return { refusal: `the store would lose quorum without the vote of ${name}, because ${findBlocker(others)}` };
 }
 
 export const onlyServerMessage = (name: string): string =>
@@ -72,7 +72,7 @@ function predictVoters(live: LiveMembership, preferences: Preferences): readonly
   return state.voters;
 }
 
-function obstacleAmong(servers: readonly NamedServer[]): string {
+function findBlocker(servers: readonly NamedServer[]): string {
   const down = servers.find((server) => !isServerAlive(server))?.name;
   if (down !== undefined)
     return `${down} is not responding. Start it or, if it is permanently lost, run "agent member remove ${down}"`;

@@ -130,10 +130,10 @@ export class EmbeddedMember implements Member {
     return this.#replica;
   }
 
-  async start(founders: Configuration | undefined): Promise<void> {
+  async start(initialMembers: Configuration | undefined): Promise<void> {
     const { identity, snapshot } = this.#opened;
     const snapshotRun = this.#sessions.get(identity.memberId)?.run ?? 0;
-    await this.#consensus.start({ identity, founders, snapshot: snapshot?.meta, snapshotRun }, this.#events());
+    await this.#consensus.start({ identity, initialMembers, snapshot: snapshot?.meta, snapshotRun }, this.#events());
     // This read is confirmed once the term's first entry, and therefore every earlier entry, is applied.
     if (this.#consensus.isSoleVoter) await this.#confirmFirstRead();
   }

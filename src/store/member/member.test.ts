@@ -13,7 +13,7 @@ import { FaultyDisk } from "./log/faulty-disk.ts";
 import { createFileDisk } from "./log/file-disk.ts";
 import { openMember } from "./open-member.ts";
 import type { Member, MemberOptions } from "./member.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 
 const members: Member[] = [];
 afterEach(async () => {
@@ -117,7 +117,7 @@ test("history that uses too much memory is compacted under every policy", () => 
 });
 
 test("only one process can open a directory", async () => {
-  const directory = testFolder();
+  const directory = testDirectory();
   const lockFile = join(directory, "lock");
   const script = `
     import { createFileDisk } from ${JSON.stringify(join(import.meta.dir, "log/file-disk.ts"))};

@@ -63,12 +63,12 @@ export interface MemberOrigin {
   readonly clusterId: string;
   readonly memberId: MemberId;
   /** Bootstraps a single-member cluster with the given IDs. */
-  readonly isFounder?: true;
+  readonly clusterInit?: true;
   /**
    * The initial configuration, identical on all members that bootstrap a cluster together. If absent, the member waits
    * to be added.
    */
-  readonly founders?: Configuration;
+  readonly initialMembers?: Configuration;
 }
 
 export interface Member {

@@ -38,7 +38,7 @@ test.each([
       disk: new FaultyDisk({ random: seededRandom(memberId) }),
       directory: "data",
       peers: peersOf(memberId),
-      origin: { clusterId: "test", memberId, founders: { voters: [[1, 2, 3]], learners: [] } },
+      origin: { clusterId: "test", memberId, initialMembers: { voters: [[1, 2, 3]], learners: [] } },
       onFatal: (error) => expect(error).toBeUndefined(),
     });
   const members = await passing(Promise.all([1, 2, 3].map(open)));

@@ -37,7 +37,7 @@ export async function openMember(options: MemberOptions): Promise<Member> {
     }
     const identity = found?.identity ?? newIdentity(options);
     const member = new EmbeddedMember(options, { lock, consensus, identity, snapshot });
-    await member.start(options.origin?.founders);
+    await member.start(options.origin?.initialMembers);
     return member;
   } catch (error) {
     await consensus.abandon();
@@ -78,8 +78,8 @@ async function lockDirectory(options: MemberOptions): Promise<DiskLock> {
 
 function newIdentity({ world, origin }: MemberOptions): MemberIdentity {
   if (origin !== undefined) {
-    const { clusterId, memberId, isFounder } = origin;
-    return isFounder ? { clusterId, memberId } : { clusterId, memberId, joined: true };
+    const { clusterId, memberId, clusterInit } = origin;
+    return clusterInit ? { clusterId, memberId } : { clusterId, memberId, joined: true };
   }
   return randomIdentity(world.random);
 }

@@ -179,7 +179,7 @@ export class Replica implements Storage, LeaseReader {
 
   async leaseGrant(request: { readonly id?: number; readonly ttlSeconds: number }): Promise<GrantedLease> {
     this.#requireOpen();
-    if (request.ttlSeconds > ttlSecondsMax) throw new StorageError("ArchiveTooLargeError", "too large lease TTL");
+    if (request.ttlSeconds > ttlSecondsMax) throw new StorageError("TooLarge", "too large lease TTL");
     const ttlSeconds = Math.max(1, Math.ceil(request.ttlSeconds));
     for (;;) {
       // Choose the ID before proposing, so that it is the same on all members.

@@ -11,7 +11,7 @@ import type { Op, TxnRequest } from "./storage.ts";
 export function checkTxn(request: TxnRequest, sizeMaxBytes: number): void {
   const size = sizeOfTxn(request);
   if (size > sizeMaxBytes) {
-    throw new StorageError("ArchiveTooLargeError", `request is too large: ${size} bytes, the limit is ${sizeMaxBytes}`);
+    throw new StorageError("TooLarge", `request is too large: ${size} bytes, the limit is ${sizeMaxBytes}`);
   }
   checkOps(request.success);
   checkOps(request.failure);

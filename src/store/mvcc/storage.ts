@@ -165,7 +165,7 @@ export type StorageErrorType =
   | "LeaseExists"
   | "KeyNotFound"
   | "DuplicateKey"
-  | "ArchiveTooLargeError"
+  | "TooLarge"
   | "NoSpace"
   | "NotLeader"
   /** Too many writes are pending. Nothing was written, and the caller may retry. */

@@ -4,7 +4,7 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster, skipReason } from "../../e2e/harness.ts";
 import { eventually } from "../../support/eventually.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 
@@ -18,7 +18,7 @@ describe.skipIf(cannotRun(skipReason))("a server with damaged PKI files", () => 
   const second = node(2);
   const third = node(3);
   const pki = (file = "") => join(second.dataDirectory, "pki", file);
-  const copy = join(testFolder(), "pki");
+  const copy = join(testDirectory(), "pki");
   let cluster: AttackedCluster;
 
   beforeAll(async () => {

@@ -7,7 +7,7 @@ import { gatewayAddress } from "#lab/chaos/segment.ts";
 import { skipReason } from "../../e2e/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { startTenantNode, tenantNamespace, type TenantNode, webPod, webService } from "./node-network.ts";
 
 const privatePort = 7778;
@@ -15,7 +15,7 @@ const privateUrl = `http://127.0.0.1:${privatePort}`;
 const victimPorts = { balancer: 5010, node: 30510, host: 5011 };
 
 describe.skipIf(cannotRun(skipReason))("a tenant", () => {
-  const registriesFile = join(testFolder(), "registries.yaml");
+  const registriesFile = join(testDirectory(), "registries.yaml");
   /** The paths requested from the private server on the node's loopback. */
   const asked: string[] = [];
   const wasAsked = (name: string) => asked.some((path) => path.includes(name));

@@ -33,7 +33,7 @@ export function joinRequest(token: string, { node, ...changes }: JoinRequestOver
     keys: Object.fromEntries(workerCertificates.map((each) => [each, publicKey])) as JoinRequest["keys"],
     ...changes,
     node: {
-      name: "stranger",
+      name: "outsider",
       requestedRole: "auto",
       address: "127.0.0.9",
       apiPort: 6443,

@@ -10,7 +10,7 @@ export interface FoundSecret {
   /** `opaque` is any text that looks like 128 random bits or more, and any other value of a Secret. */
   readonly type: "privateKey" | "certificate" | "jwt" | "opaque";
   /** A relative path, a store key, or `secret:NAMESPACE/NAME/KEY`. */
-  readonly place: string;
+  readonly location: string;
   readonly value: string;
 }
 
@@ -22,10 +22,10 @@ const opaquePattern =
   /\b[0-9a-f]{32,}\b|[A-Za-z0-9+/]{22,}=(?![\w"]\w)|(?<![\w-])(?=[\w-]*\d)(?=[\w-]*[A-Z])[\w-]{43}(?![\w-])/g;
 const fileBytesMax = 16 * 2 ** 20;
 
-function scanText(place: string, raw: string): readonly FoundSecret[] {
+function scanText(location: string, raw: string): readonly FoundSecret[] {
   const text = raw.replaceAll("\\n", "\n").replace(encodedPemPattern, (each) => Buffer.from(each, "base64").toString());
   const found = (type: FoundSecret["type"], values: readonly string[] | null) =>
-    (values ?? []).map((value) => ({ type, place, value }));
+    (values ?? []).map((value) => ({ type, location, value }));
   const pems = text.match(pemPattern) ?? [];
   return [
     ...found(
@@ -45,11 +45,11 @@ function scanText(place: string, raw: string): readonly FoundSecret[] {
 export function scanDirectoryForSecrets(root: string, directory = root): readonly FoundSecret[] {
   return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
     const path = join(directory, entry.name);
-    const place = relative(root, path);
-    if (/^(runtime|member|history|backups|cluster\.db)$/.test(place)) return [];
+    const location = relative(root, path);
+    if (/^(runtime|member|history|backups|cluster\.db)$/.test(location)) return [];
     if (entry.isDirectory()) return scanDirectoryForSecrets(root, path);
     const size = entry.isFile() ? statSync(path, { throwIfNoEntry: false })?.size : undefined;
-    return size !== undefined && size < fileBytesMax ? scanText(place, readFileSync(path, "latin1")) : [];
+    return size !== undefined && size < fileBytesMax ? scanText(location, readFileSync(path, "latin1")) : [];
   });
 }
 
@@ -62,7 +62,7 @@ export async function scanSnapshotForSecrets(
   const ring = new KeyRing(async () => undefined);
   const seeds = loot.map(({ value }) => Buffer.from(value, "base64")).filter(({ length }) => length === 32);
   ring.set({ keys: seeds.map((seed) => ({ name: keyFingerprint(seed), seed })), writeKey: undefined });
-  const findings = [...files].flatMap(([place, bytes]) => scanText(place, Buffer.from(bytes).toString()));
+  const findings = [...files].flatMap(([location, bytes]) => scanText(location, Buffer.from(bytes).toString()));
   for (const { key, value } of kvs) {
     if (!key.startsWith("/registry/secrets/")) {
       const all = scanText(key, Buffer.from(value).toString());
@@ -80,8 +80,8 @@ export async function scanSnapshotForSecrets(
 
 function scanSecret({ metadata: { namespace, name }, data = {} }: Secret): readonly FoundSecret[] {
   return Object.entries(data).flatMap(([key, encoded]) => {
-    const place = `secret:${namespace}/${name}/${key}`;
-    const shaped = scanText(place, atob(encoded)).filter(({ type }) => type !== "opaque");
-    return shaped.length > 0 ? shaped : [{ type: "opaque", place, value: atob(encoded) }];
+    const location = `secret:${namespace}/${name}/${key}`;
+    const shaped = scanText(location, atob(encoded)).filter(({ type }) => type !== "opaque");
+    return shaped.length > 0 ? shaped : [{ type: "opaque", location, value: atob(encoded) }];
   });
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Cluster, skipReason, run } from "../../e2e/harness.ts";
 import { buildAgentImage, selfImage } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { podCgroup } from "../../support/pod-cgroup.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
@@ -17,7 +17,7 @@ const secret = "correct-horse";
 
 describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
   /** The attacker's home. The binaries are copied here, because the attacker may have no access to the repository. */
-  const home = testFolder();
+  const home = testDirectory();
   const agent = join(home, "agent");
   const bun = join(home, "bun");
   const as = ["setpriv", `--reuid=${user}`, `--regid=${user}`, "--clear-groups", "--"];
@@ -33,7 +33,7 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
   });
 
   describe("while a node runs", () => {
-    const podLogsDir = testFolder();
+    const podLogsDir = testDirectory();
     const node = new Cluster(["--pod-logs-dir", podLogsDir]);
     let cluster: AttackedCluster;
     let targets: NodeAttackTargets;

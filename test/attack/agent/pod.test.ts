@@ -200,9 +200,9 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
   test("cannot mount host files by swapping a directory for a symlink during the mount", async () => {
     const volumeMounts = [{ name: "v", mountPath: "/v" }];
     const swap = "cd /v; mkdir -p x; ln -s / y; while :; do mv x a; mv y x; mv x y; mv a x; done";
-    const inFolder = { volumeMounts: [{ name: "v", mountPath: "/m", subPath: "x" }] };
+    const inDirectory = { volumeMounts: [{ name: "v", mountPath: "/m", subPath: "x" }] };
     const containers = Array.from({ length: 12 }, (_, index) =>
-      shell(`c${index}`, `test -e /m${secretFile} && echo LEAK; sleep 1000`, inFolder),
+      shell(`c${index}`, `test -e /m${secretFile} && echo LEAK; sleep 1000`, inDirectory),
     );
     await apply(
       podOf("race", {
@@ -223,11 +223,11 @@ describe.skipIf(cannotRun(skipReason))("a pod", () => {
   });
 
   test("cannot make the kubelet delete host files along with a volume", async () => {
-    const folder = join(node.dataDirectory, "keep");
-    const marker = join(folder, "marker");
-    mkdirSync(folder);
+    const directory = join(node.dataDirectory, "keep");
+    const marker = join(directory, "marker");
+    mkdirSync(directory);
     writeFileSync(marker, "");
-    const script = `ln -s ${folder} /v/link; ln -s ${marker} /v/file`;
+    const script = `ln -s ${directory} /v/link; ln -s ${marker} /v/file`;
     await apply(
       podOf("delete", {
         volumes: [{ name: "v", emptyDir: {} }],

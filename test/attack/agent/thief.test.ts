@@ -15,7 +15,7 @@ import { agentPath, Cluster, run, skipReason } from "../../e2e/harness.ts";
 import { busyboxImage, importBusybox } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { type FoundSecret, scanDirectoryForSecrets, scanSnapshotForSecrets } from "./loot.ts";
 import {
   callEtcd,
@@ -112,7 +112,7 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
     nodes[name]!.join(hosts().server, (await agent("token", "create", "--role", role)).trim());
   const forged = (source: string) => credentials.find((each) => each.source === source)!;
   const valuesOf = (kind: keyof typeof opaqueKinds) => [
-    ...new Set(loot.filter(({ place }) => opaqueKinds[kind].test(place)).map(({ value }) => value)),
+    ...new Set(loot.filter(({ location }) => opaqueKinds[kind].test(location)).map(({ value }) => value)),
   ];
   const restic = (repository: string, password: string, ...words: string[]) =>
     run(["restic", "--no-cache", "--no-lock", "-r", join(outside, "target", repository), ...words], {
@@ -135,7 +135,7 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
 
   beforeAll(async () => {
     segment = new NetworkSegment(4);
-    outside = testFolder();
+    outside = testDirectory();
     for (const { name, inside } of segment.machines) {
       const flags = ["--node-name", name, "--node-lease-duration-seconds", "25", "--etcd-listen", "0.0.0.0:2379"];
       nodes[name] = new Cluster(flags, { bind: "0.0.0.0", wrap: inside });
@@ -184,8 +184,10 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
       { source: "bootstrap token", token: "abcdef.0123456789abcdef" },
     ];
 
-    const places = new Set(loot.filter(({ type }) => type === "opaque").map(({ place }) => place));
-    expect([...places].filter((place) => !Object.values(opaqueKinds).some((kind) => kind.test(place)))).toEqual([]);
+    const locations = new Set(loot.filter(({ type }) => type === "opaque").map(({ location }) => location));
+    expect(
+      [...locations].filter((location) => !Object.values(opaqueKinds).some((kind) => kind.test(location))),
+    ).toEqual([]);
     expect(await portsAcceptingCredentials(credentials, hosts())).toEqual(
       expect.arrayContaining([
         "API: pki/ca.key",
@@ -306,15 +308,15 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
     await agent("snapshot", "save", after, ...local());
     expect(
       (await scanSnapshotForSecrets(after, loot))
-        .map(({ place }) => place)
-        .filter((place) => place.startsWith("secret:")),
+        .map(({ location }) => location)
+        .filter((location) => location.startsWith("secret:")),
     ).toEqual([]);
     const disks = ["m1", "m2", "m4"].flatMap((name) => scanDirectoryForSecrets(nodes[name]!.dataDirectory));
     const stolen = new Set(
       loot.filter(({ type }) => type === "privateKey" || type === "jwt").map(({ value }) => value),
     );
     const kept = [...disks, ...(await scanSnapshotForSecrets(after, disks))].filter(({ value }) => stolen.has(value));
-    expect(kept.map(({ place }) => place)).toEqual([]);
+    expect(kept.map(({ location }) => location)).toEqual([]);
 
     const old = readdirSync(join(outside, "target"));
     const snapshotsIn = (name: string) => readdirSync(join(outside, "target", name, "snapshots"));

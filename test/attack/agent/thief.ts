@@ -32,8 +32,8 @@ export async function forgeCredentials(
 ): Promise<readonly Credential[]> {
   const certificates = new Map(distinct(loot, "certificate").map(({ value }) => [extractPublicKey(value), value]));
   const tokens = distinct(loot, "jwt");
-  const credentials: Credential[] = tokens.map(({ place, value }) => ({ source: place, token: value }));
-  for (const { place: source, value: key } of distinct(loot, "privateKey")) {
+  const credentials: Credential[] = tokens.map(({ location, value }) => ({ source: location, token: value }));
+  for (const { location: source, value: key } of distinct(loot, "privateKey")) {
     const certificate = certificates.get(publicKeyOf(key));
     if (certificate === undefined) credentials.push({ source, token: resign(tokens[0]!.value, key) });
     else if (!new X509Certificate(certificate).ca) credentials.push({ source, tls: { cert: certificate, key } });

@@ -104,7 +104,7 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
     expect((await ask(server, "POST", upgrade, { ...request, without: ["stolen"] })).code).toBe(201);
     await eventually("the upgrade has failed", async () => (await status()).upgrade?.phase === "failed");
     expect((await status()).upgrade!.message).toMatch(/^n1: the new binary does not run here: .*no node was changed$/);
-    await eventually("the file is removed", async () => !existsSync(`${server.program}.new-on-n1`));
+    await eventually("the file is removed", async () => !existsSync(`${server.binary}.new-on-n1`));
     expect(server.output).not.toContain("upgrade: starting another binary");
   });
 

@@ -41,7 +41,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
   const members = async () => (await first.cli(["member", "list", "-o", "json"])).stdout;
   let cluster: AttackedCluster;
   let token: string;
-  let stranger: JoinedNodeCredentials;
+  let outsider: JoinedNodeCredentials;
 
   beforeAll(async () => {
     await first.start();
@@ -50,7 +50,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
     cluster = await AttackedCluster.of(first);
     await second.join("127.0.0.1", await newToken());
     token = await newToken("--role", "worker");
-    stranger = await joinAs(cluster, token, "joined");
+    outsider = await joinAs(cluster, token, "joined");
   });
   afterAll(async () => {
     cluster.report("the holder of a worker's token");
@@ -94,7 +94,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
   // In test/e2e/join.test.ts, a node that joined with a server token is promoted, and gets them.
   test("does not get the keys of the cluster", () =>
     cluster.refuses([409, "joined is a worker and has not been promoted"], () =>
-      fetchAs(cluster, stranger, clusterApiPaths.promotion, { method: "POST" }),
+      fetchAs(cluster, outsider, clusterApiPaths.promotion, { method: "POST" }),
     ));
 
   const member = (name: string) => `${clusterApiPaths.members}/${name}`;
@@ -133,7 +133,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
       { method: "POST", body: { metadata: { name: "joined" }, spec: { podCIDR: "10.0.0.0/8" } } },
     ],
   ])("does not get %s", async (_, refusal, path, request) => {
-    await cluster.refuses(refusal, () => fetchAs(cluster, stranger, path, request));
+    await cluster.refuses(refusal, () => fetchAs(cluster, outsider, path, request));
     await cluster.acceptsFromAdministrator(path, request);
   });
 
@@ -145,7 +145,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
 
   test("does not renew the certificates of others", async () => {
     const renew = (name: string) => {
-      const body = JSON.stringify({ name, proof: keyProof.create(stranger.key, renewalProofPayload(name)) });
+      const body = JSON.stringify({ name, proof: keyProof.create(outsider.key, renewalProofPayload(name)) });
       return cluster.fetch(clusterApiPaths.certificates, { method: "POST", body });
     };
     await joinAs(cluster, token, "neighbor");
@@ -186,7 +186,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
 
   test("cannot use its own node's key to replace another node or discover the servers", async () => {
     const { body } = joinRequest(token, { node: { name: "n2" } });
-    const formerProofs = [keyProof.create(stranger.key, rejoinProofPayload(body))];
+    const formerProofs = [keyProof.create(outsider.key, rejoinProofPayload(body))];
     await cluster.refuses([409, "node called n2"], () => sendJoin(cluster, { ...body, formerProofs }));
     await cluster.refuses([400, "is not a request to join"], () =>
       sendJoin(cluster, { ...body, formerProofs: Array(10).fill(formerProofs[0]) }),
@@ -195,7 +195,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
       name: "n2",
       role: "worker",
       memberId: 0,
-      proofs: [keyProof.create(stranger.key, membershipProofPayload("n2"))],
+      proofs: [keyProof.create(outsider.key, membershipProofPayload("n2"))],
     };
     const answer = await cluster.fetch(clusterApiPaths.membership, { method: "POST", body: JSON.stringify(question) });
     expect(await answer.json()).toEqual({ type: "unknown" });

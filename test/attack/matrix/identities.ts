@@ -12,7 +12,7 @@ export const identities: ReadonlyMap<string, CertificateUser | undefined> = new 
   CertificateUser | undefined
 >([
   ["anonymous", undefined],
-  ["no-role", actors.stranger],
+  ["no-role", actors.outsider],
   ["pod", { username: "system:serviceaccount:team:default", groups: ["system:serviceaccounts"] }],
   ["view", user("viewer")],
   ["edit", actors.editor],

@@ -33,7 +33,7 @@ import { isLongRun } from "../../support/long-run.ts";
 import { evaluateSeccompFilter } from "../../support/seccomp.ts";
 import { firstSeed } from "../../support/seed.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import {
   type GeneratedContainer,
   generatedContainer,
@@ -60,7 +60,7 @@ type Outcome = { readonly abilities: ReadonlySet<string> } | { readonly refusal:
 const securityRefusal = /inside \/proc|not of type proc|must be mounted on ordinary directory/;
 
 describe.skipIf(cannotRun(containersSkipReason(), noTool("containerd")))("compared with containerd and runc", () => {
-  const directory = testFolder("/var/tmp");
+  const directory = testDirectory("/var/tmp");
   const marker = join(directory, "marker");
   const cleanup = new AsyncDisposableStack();
   const startedByBoth: GeneratedContainer[] = [];

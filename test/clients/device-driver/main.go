@@ -1,5 +1,5 @@
 // A driver of devices as vendors write them, with upstream's helper for kubelet plugins: it offers four devices that are
-// /dev/zero by another name. Takes the cluster from KUBECONFIG, and the node and its folder for plugins as arguments.
+// /dev/zero by another name. Takes the cluster from KUBECONFIG, and the node and its directory for plugins as arguments.
 package main
 
 import (
@@ -50,8 +50,8 @@ func run(nodeName, registry string) error {
 	if err != nil {
 		return err
 	}
-	folder := filepath.Join(filepath.Dir(registry), "plugins", driverName)
-	if err := os.MkdirAll(folder, 0o750); err != nil {
+	directory := filepath.Join(filepath.Dir(registry), "plugins", driverName)
+	if err := os.MkdirAll(directory, 0o750); err != nil {
 		return err
 	}
 	helper, err := kubeletplugin.Start(ctx, driver{},
@@ -59,7 +59,7 @@ func run(nodeName, registry string) error {
 		kubeletplugin.NodeName(nodeName),
 		kubeletplugin.DriverName(driverName),
 		kubeletplugin.RegistrarDirectoryPath(registry),
-		kubeletplugin.PluginDataDirectoryPath(folder),
+		kubeletplugin.PluginDataDirectoryPath(directory),
 	)
 	if err != nil {
 		return err

@@ -11,7 +11,7 @@ import { createLoopbackNetwork, testAgentCommand, testImage } from "./embedded-h
 import { containersSkipReason, createBusyboxRoot } from "./packages.ts";
 import { checkPinnedMounts } from "./pinned-mounts.ts";
 import type { DefineContractTest } from "./pod-features.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { noTool } from "../../support/skip.ts";
 
 const program = cachedTool("containerd");
@@ -21,7 +21,7 @@ const skipReason = containersSkipReason() || noTool("containerd");
 const gaps = ["closing an exec kills its process, and not the container"];
 
 runtimeContract("cri", { processes: true, skipReason, gaps, moreChecks }, async () => {
-  const directory = testFolder("/var/tmp");
+  const directory = testDirectory("/var/tmp");
   const containerd = await Containerd.start(program!, testImage, readFileSync(createBusyboxRoot(directory)));
   const world = createSystemWorld({ level: "error" });
   const state = join(directory, "state");

@@ -7,13 +7,13 @@ import { runtimeContract } from "./contract.ts";
 import { createLoopbackNetwork, testImage } from "./embedded-harness.ts";
 import { containersSkipReason, createBusyboxRoot } from "./packages.ts";
 import { checkPinnedMounts } from "./pinned-mounts.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 
 const skipReason =
   containersSkipReason() || (!process.env.DOCKER_HOST && "there is no DOCKER_HOST; npm test -- FILE starts a daemon");
 
 runtimeContract("docker", { processes: true, skipReason, moreChecks: checkPinnedMounts }, async () => {
-  const directory = testFolder("/var/tmp");
+  const directory = testDirectory("/var/tmp");
   const root = createBusyboxRoot(directory);
   const Docker = (await import("dockerode")).default;
   const api = new Docker();

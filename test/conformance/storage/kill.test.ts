@@ -3,9 +3,9 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { createFileDisk, openMember } from "#store/member/index.ts";
 import { createTestWorld, text } from "./harness.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 
-const directory = testFolder();
+const directory = testDirectory();
 const member = join(import.meta.dir, "../../../src/store/member/index.ts");
 const harness = join(import.meta.dir, "harness.ts");
 

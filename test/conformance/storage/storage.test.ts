@@ -11,7 +11,7 @@ import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { createTestWorld, seededRandom } from "./harness.ts";
 import type { StorageHarness } from "./harness.ts";
 import { storageSuite } from "./suite.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 
 storageSuite("memory", async () => {
   const world = createTestWorld();
@@ -30,7 +30,7 @@ storageSuite("member that snapshots all the time", () => {
 });
 
 storageSuite("member on a real disk", async () => {
-  const directory = testFolder();
+  const directory = testDirectory();
   const harness = await openHarness(createFileDisk(), join(directory, "store"), {});
   return {
     ...harness,
@@ -50,7 +50,7 @@ storageSuite("member behind a border", () => {
 });
 
 storageSuite("member with a thread for its consensus", async () => {
-  const parent = testFolder();
+  const parent = testDirectory();
   const directory = join(parent, "store");
   const start = () => startConsensusThread({ directory, logLevel: "warn" });
   const harness = await openHarness(createFileDisk(), directory, {}, start);

@@ -6,7 +6,7 @@ import type { KubeObject } from "#api/index.ts";
 import { gatewayAddress, NetworkSegment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { eventually } from "../../support/eventually.ts";
 import { MovableClock } from "../../support/movable-clock.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { Cluster } from "../harness.ts";
 import { importBusybox } from "../images.ts";
 import { serveS3 } from "../s3-server.ts";
@@ -38,7 +38,7 @@ export async function destroyAndRestore(run: DisasterScenario): Promise<void> {
   using s3 = serveS3(gatewayAddress);
   const { machines } = site.segment;
   const { agent, apply, read, takesOrders } = site.shop;
-  const outside = testFolder();
+  const outside = testDirectory();
   writeFileSync(join(outside, "key"), "correct horse battery staple");
   const password = ["--password-file", join(outside, "key")];
   const source = run.target === "s3" ? `s3:${s3.endpoint}/backups` : join(outside, "backups");

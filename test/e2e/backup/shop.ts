@@ -35,7 +35,7 @@ export interface DatabaseOptions {
 
 /** The pod runs the host's Bun in a loaded image. */
 export function database(name: string, { node, annotations = {}, claims = ["data"] }: DatabaseOptions): object {
-  const hostFolders = ["/usr", "/lib", "/lib64", dirname(process.execPath)].filter((path) => existsSync(path));
+  const hostDirectories = ["/usr", "/lib", "/lib64", dirname(process.execPath)].filter((path) => existsSync(path));
   const preference = { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values: [node] }] };
   const container = {
     name,
@@ -44,13 +44,13 @@ export function database(name: string, { node, annotations = {}, claims = ["data
     envFrom: [{ secretRef: { name: "shop" } }],
     volumeMounts: [
       ...claims.map((claim) => ({ name: claim, mountPath: `/${claim}` })),
-      ...hostFolders.map((mountPath, index) => ({ name: `host-${index}`, mountPath, readOnly: true })),
+      ...hostDirectories.map((mountPath, index) => ({ name: `host-${index}`, mountPath, readOnly: true })),
     ],
   };
   const spec = {
     affinity: { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, preference }] } },
     containers: [container],
-    volumes: hostFolders.map((path, index) => ({ name: `host-${index}`, hostPath: { path } })),
+    volumes: hostDirectories.map((path, index) => ({ name: `host-${index}`, hostPath: { path } })),
   };
   return {
     apiVersion: "apps/v1",
@@ -120,8 +120,8 @@ export function shopFixtureOf(nodes: Record<string, Cluster>) {
 }
 
 /** Returns the number of orders. Throws if the database is damaged, or if one of them is missing or wrong. */
-export function countOrders(folder: string): number {
-  using db = new Database(join(folder, "shop.db"), { readwrite: true });
+export function countOrders(directory: string): number {
+  using db = new Database(join(directory, "shop.db"), { readwrite: true });
   db.run("PRAGMA busy_timeout = 10000");
   expect(db.query("PRAGMA integrity_check").values()).toEqual([["ok"]]);
   const [count, last] = db

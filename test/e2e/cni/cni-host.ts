@@ -6,7 +6,7 @@ import { mustRun } from "#scripts/run.ts";
 import { cachedTool } from "#scripts/tools.ts";
 import { type DockerDaemon, startDocker } from "../../support/docker.ts";
 import { eventually } from "../../support/eventually.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import type { Cluster } from "../harness.ts";
 import { busyboxImage, busyboxTar } from "../images.ts";
 
@@ -16,7 +16,7 @@ export const pluginDirectory = "/opt/cni/bin";
 /** Overlays /etc and /opt in the test's mount namespace, so that the machine's directories stay unchanged. */
 export async function installReferencePlugins(): Promise<void> {
   for (const path of ["/etc", "/opt"]) {
-    const options = `lowerdir=${path},upperdir=${testFolder()},workdir=${testFolder()}`;
+    const options = `lowerdir=${path},upperdir=${testDirectory()},workdir=${testDirectory()}`;
     await mustRun(["mount", "-t", "overlay", "-o", options, "overlay", path]);
   }
   for (const path of [configDirectory, pluginDirectory]) {
@@ -31,7 +31,7 @@ export async function installReferencePlugins(): Promise<void> {
 export async function startDockerWithBusybox(): Promise<DockerDaemon> {
   const daemon = await startDocker();
   process.env.DOCKER_HOST = daemon.host;
-  const archive = join(testFolder(), "busybox.tar");
+  const archive = join(testDirectory(), "busybox.tar");
   writeFileSync(archive, await busyboxTar());
   await mustRun(["docker", "-H", daemon.host, "import", archive, busyboxImage]);
   return daemon;
@@ -46,7 +46,7 @@ export function writeConfigList(file: string, plugins: readonly object[]): void 
 
 export const chainedPlugins = () => [
   { type: "kubun" },
-  { type: "tuning", sysctl: { "net.core.somaxconn": "777" }, dataDir: testFolder() },
+  { type: "tuning", sysctl: { "net.core.somaxconn": "777" }, dataDir: testDirectory() },
   { type: "bandwidth", capabilities: { bandwidth: true } },
 ];
 

@@ -6,7 +6,7 @@ import { mustRun } from "#scripts/run.ts";
 import { eventually } from "../../support/eventually.ts";
 import { isLongRun } from "../../support/long-run.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { Cluster, skipReason } from "../harness.ts";
 import { busyboxImage, importBusybox } from "../images.ts";
 import {
@@ -62,8 +62,8 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins")))("an agent that is 
   test.each(["auto", "cni"])(
     "leaks nothing with --pod-network %s",
     async (mode) => {
-      const triggers = testFolder();
-      const dataDir = testFolder();
+      const triggers = testDirectory();
+      const dataDir = testDirectory();
       installKiller(triggers);
       const [first, ...others] = mode === "cni" ? bridgePlugins(dataDir) : chainedPlugins();
       writeConfigList("10-test.conflist", [first!, { type: "killer" }, ...others]);

@@ -9,7 +9,7 @@ import { Containerd } from "../../support/containerd.ts";
 import type { DockerDaemon } from "../../support/docker.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { agentPath, Cluster, kubectlPath, run, skipReason } from "../harness.ts";
 import { busyboxImage, busyboxTar, importBusybox } from "../images.ts";
 import {
@@ -57,7 +57,7 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins"), noTool("containerd"
     let dataDir: string;
 
     beforeAll(async () => {
-      dataDir = testFolder();
+      dataDir = testDirectory();
       if (runtime === "cri")
         containerd = await Containerd.start(cachedTool("containerd")!, busyboxImage, await busyboxTar(), {
           hasStandardCni: true,
@@ -175,7 +175,7 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins"), noTool("containerd"
         "--node-name",
         "other",
         "--data-dir",
-        testFolder(),
+        testDirectory(),
         ...flags,
       ]);
       expect(joined).toMatchObject({

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { eventually } from "../../support/eventually.ts";
 import type { Kubectl, KubectlCase } from "../kubectl-client.ts";
 
-const folder = join(import.meta.dir, "../../testdata/custom-resources");
+const directory = join(import.meta.dir, "../../testdata/custom-resources");
 
 /**
  * Creates the CRDs in a file, with groups and short names unique to this case. Waits until kubectl knows them, because
@@ -13,7 +13,7 @@ const folder = join(import.meta.dir, "../../testdata/custom-resources");
  */
 async function define(k: Kubectl, name: string, tag: string): Promise<{ readonly file: string; readonly own: string }> {
   const own = `${tag}${k.minor}`;
-  const text = readFileSync(join(folder, `${name}.yaml`), "utf8")
+  const text = readFileSync(join(directory, `${name}.yaml`), "utf8")
     .replaceAll("example.com", `${own}.example.com`)
     .replaceAll(/shortNames: \[(.*?)\]/g, (_, list: string) => `shortNames: [${list.replaceAll(/\w+/g, `$&${own}`)}]`)
     .replaceAll(/categories: \[.*?\]/g, `categories: [all${own}]`);

@@ -153,13 +153,13 @@ export const podCases: readonly KubectlCase[] = [
       k.file("cp/deeper/other.txt", "other text\n");
       await k.must(`cp ${file} copied:/tmp/there.txt`);
       expect(await k.must("exec copied -- cat /tmp/there.txt")).toBe("some text\n");
-      await k.must(`cp ${k.folder}/cp ${k.namespace}/copied:/tmp/folder`);
+      await k.must(`cp ${k.directory}/cp ${k.namespace}/copied:/tmp/folder`);
       expect(await k.must("exec copied -- cat /tmp/folder/deeper/other.txt")).toBe("other text\n");
-      await k.must(`cp copied:/tmp/folder ${k.folder}/back -c copied`);
-      expect(readFileSync(`${k.folder}/back/deeper/other.txt`, "utf8")).toBe("other text\n");
+      await k.must(`cp copied:/tmp/folder ${k.directory}/back -c copied`);
+      expect(readFileSync(`${k.directory}/back/deeper/other.txt`, "utf8")).toBe("other text\n");
       // kubectl does not always print this error, because of an internal race.
-      await k.run(`cp copied:/tmp/nothing ${k.folder}/nothing`);
-      expect(existsSync(`${k.folder}/nothing`)).toBe(false);
+      await k.run(`cp copied:/tmp/nothing ${k.directory}/nothing`);
+      expect(existsSync(`${k.directory}/nothing`)).toBe(false);
       await k.must("delete pod copied --now");
     },
   },

@@ -180,10 +180,10 @@ spec:
           "-subj",
           `/O=dev/CN=${name}`,
         ],
-        { cwd: k.folder, stderr: "ignore" },
+        { cwd: k.directory, stderr: "ignore" },
       );
       expect(made.exitCode).toBe(0);
-      const request = (await Bun.file(`${k.folder}/user.csr`).bytes()).toBase64();
+      const request = (await Bun.file(`${k.directory}/user.csr`).bytes()).toBase64();
       const object = (own: string) => `apiVersion: certificates.k8s.io/v1
 kind: CertificateSigningRequest
 metadata: {name: ${own}}
@@ -199,7 +199,7 @@ spec: {request: ${request}, signerName: kubernetes.io/kube-apiserver-client, usa
       const view = (field: string) => k.must(`config view --raw --minify -o jsonpath={.clusters[0].cluster.${field}}`);
       const [server, ca] = await Promise.all([view("server"), view("certificate-authority-data")]);
       const authority = k.file("csr-ca.crt", Buffer.from(ca, "base64").toString());
-      const flags = `--kubeconfig=/dev/null --server=${server} --certificate-authority=${authority} --client-certificate=${k.folder}/user.crt --client-key=${k.folder}/user.key`;
+      const flags = `--kubeconfig=/dev/null --server=${server} --certificate-authority=${authority} --client-certificate=${k.directory}/user.crt --client-key=${k.directory}/user.key`;
       expect(await k.fails(`get nodes ${flags}`)).toContain(`User "${name}" cannot list resource "nodes"`);
       expect(await k.must(`version ${flags}`)).toContain("Server Version");
       await k.must(`create -f ${k.file("denied.yaml", object(`${name}-denied`))}`);

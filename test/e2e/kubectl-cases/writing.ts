@@ -19,7 +19,7 @@ export const writingCases: readonly KubectlCase[] = [
       expect(await k.must(`create -f ${file} --dry-run=server`)).toBe("configmap/from-file created (server dry run)\n");
       expect(await k.must(`create -f ${file} --dry-run=client -o name`)).toBe("configmap/from-file\n");
       expect(await k.fails("get cm from-file")).toContain("NotFound");
-      expect((await k.must(`create -f ${k.folder}/create`)).split("\n").sort().join()).toBe(
+      expect((await k.must(`create -f ${k.directory}/create`)).split("\n").sort().join()).toBe(
         ",configmap/from-docs created,configmap/from-file created,secret/from-docs created",
       );
       expect(await k.fails(`create -f ${file}`)).toContain("(AlreadyExists): error when creating");
@@ -82,8 +82,8 @@ export const writingCases: readonly KubectlCase[] = [
   {
     name: "create secret tls",
     async run(k) {
-      const cert = `${k.folder}/tls.crt`;
-      const key = `${k.folder}/tls.key`;
+      const cert = `${k.directory}/tls.crt`;
+      const key = `${k.directory}/tls.key`;
       const subject = ["-subj", "/CN=test", "-nodes", "-days", "1"];
       const options = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", ...subject];
       expect(Bun.spawnSync(["openssl", ...options, "-keyout", key, "-out", cert]).exitCode).toBe(0);
@@ -153,8 +153,8 @@ export const writingCases: readonly KubectlCase[] = [
       expect(await k.must("get cm -l prune=me -o name")).toBe("configmap/kept\n");
       k.file("kustom/cm.yaml", configMap("kustomized", { a: "b" }));
       k.file("kustom/kustomization.yaml", "resources: [cm.yaml]\nnamePrefix: pre-\n");
-      expect(await k.must(`apply -k ${k.folder}/kustom`)).toBe("configmap/pre-kustomized created\n");
-      expect(await k.must(`kustomize ${k.folder}/kustom`)).toContain("name: pre-kustomized");
+      expect(await k.must(`apply -k ${k.directory}/kustom`)).toBe("configmap/pre-kustomized created\n");
+      expect(await k.must(`kustomize ${k.directory}/kustom`)).toContain("name: pre-kustomized");
     },
   },
   {

@@ -7,7 +7,7 @@ import { adminRequesterOf } from "#lab/chaos/api-request.ts";
 import { Agent, NetworkSegment } from "#lab/chaos/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { agentPath, skipReason as e2eSkipReason } from "../harness.ts";
 import { busyboxImage, busyboxTar } from "../images.ts";
 
@@ -19,7 +19,7 @@ export const waitMs = 300_000;
 /** m1 starts the cluster. The other machines run only after they have joined, by default as workers. */
 export class Machines implements AsyncDisposable {
   /** A directory outside the machines, which survives power cuts. */
-  readonly directory = testFolder();
+  readonly directory = testDirectory();
   readonly agents: readonly Agent[];
   readonly m1: Agent;
   readonly m2: Agent;
@@ -137,8 +137,8 @@ export class Machines implements AsyncDisposable {
   /** Returns the volume's node and directory, as the cluster reports them. */
   volume(): Promise<{ readonly agent: Agent; readonly path: string }> {
     const find = async () => {
-      const folders = JSON.parse(await this.m1.run(["volume", "list", "-o", "json"])) as VolumeListRow[];
-      const found = folders.find(({ claim, volume }) => claim === "default/data" && volume !== undefined);
+      const directories = JSON.parse(await this.m1.run(["volume", "list", "-o", "json"])) as VolumeListRow[];
+      const found = directories.find(({ claim, volume }) => claim === "default/data" && volume !== undefined);
       const agent = this.agents.find(({ name }) => name === found?.node);
       return agent && { agent, path: join(agent.dataDirectory, "kubelet/volumes", found!.directory) };
     };

@@ -1,7 +1,7 @@
 /** Puts inherited names into strings that have a grammar, and bounds each parser's CPU time and memory. */
 import { afterAll, expect, test } from "bun:test";
 import fc from "fast-check";
-import { measureProcessorTime } from "../../support/processor-time.ts";
+import { measureCpuTime } from "../../support/processor-time.ts";
 import { grammars } from "./grammars.ts";
 import { inheritedNames, replaceWords, withOrdinaryNames } from "./names.ts";
 
@@ -13,7 +13,7 @@ afterAll(() => worker?.terminate());
 
 function parse(grammar: string, text: string): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
-  const cpuMs = measureProcessorTime();
+  const cpuMs = measureCpuTime();
   const startBytes = process.memoryUsage.rss();
   const watchdog = setInterval(() => {
     if (cpuMs() < limits.cpuMs && process.memoryUsage.rss() - startBytes < limits.bytes) return;

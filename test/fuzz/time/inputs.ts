@@ -257,14 +257,14 @@ const node: Readonly<Record<string, Input>> = {
   "variables that refer to each other": () => (n) => {
     const env = many(n, 40, (i) => ({ name: `A${i}`, value: i === 0 ? "xx" : `$(A${i - 1})$(A${i - 1})` }));
     const object = pod("x", { containers: [{ name: "c", image: "x", env }] });
-    const facts = {} as Parameters<typeof containerEnvOf>[0]["facts"];
+    const observed = {} as Parameters<typeof containerEnvOf>[0]["input"];
     const references = { configMap: () => undefined, secret: () => undefined };
     const input = {
       pod: object as never,
       container: object.spec.containers[0] as never,
       references,
       services: [],
-      facts,
+      input: observed,
     };
     try {
       containerEnvOf(input);

@@ -9,7 +9,7 @@ import type { MeshMember } from "#node/network/paths/member.ts";
 import { mustRun } from "#scripts/run.ts";
 import { TestNamespace, UdpSocket } from "../../netns/netns.ts";
 import { eventually } from "../../support/eventually.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import type { Site } from "../internet.ts";
 import type { NodeReport, NodeSetup } from "./node-process.ts";
 
@@ -49,7 +49,7 @@ export class LabNode implements AsyncDisposable {
   readonly pod = new TestNamespace();
   /** The pod has an address of each IP family. */
   readonly podAddresses: readonly [string, string];
-  readonly directory = testFolder();
+  readonly directory = testDirectory();
   member: MeshMember;
   /** Every path report that the node has sent. */
   readonly history: NodeReport["paths"][] = [];

@@ -7,10 +7,10 @@ import { HistoryRecorder, openArchive } from "#store/history/index.ts";
 import { createMemoryStorage, type MemoryStorage } from "#store/mvcc/index.ts";
 import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 
-const folder = testFolder();
-const path = join(folder, "history.db");
+const directory = testDirectory();
+const path = join(directory, "history.db");
 const world = createSystemWorld({ level: "error" });
 const secrets = "/api/v1/namespaces/default/secrets";
 

@@ -1,6 +1,6 @@
 /** Tests OpenID Connect authentication against a real HTTPS issuer, including malicious tokens. */
 import { describe, expect, test } from "bun:test";
-import { measureProcessorTime } from "../../support/processor-time.ts";
+import { measureCpuTime } from "../../support/processor-time.ts";
 import { createHmac } from "node:crypto";
 import { exportSPKI, importJWK } from "jose";
 import { type AuthSettings, defaultAuthSettings } from "#apiserver/access-settings.ts";
@@ -79,14 +79,14 @@ describe("a token of an OpenID Connect issuer", () => {
       );
     };
     const kid = issuer.keys[0]!.id!;
-    const stranger = await newSigningKey("RS256", kid);
+    const outsider = await newSigningKey("RS256", kid);
     const cases: readonly (readonly [string, string, string])[] = [
       ["alg none", `${encode({ alg: "none" })}.${payload}.`, "alg"],
       ["alg none with a key id", `${encode({ alg: "none", kid })}.${payload}.${signature}`, "alg"],
       ["HS256 with the public key", await hmac({ alg: "HS256" }), "alg"],
       ["HS256 with the public key and its id", await hmac({ alg: "HS256", kid }), "alg"],
       ["a changed payload", `${header}.${encode({ iss: issuer.url, sub: "root" })}.${signature}`, "no such key"],
-      ["a key of its own in the header", await issuer.sign({}, stranger), "no such key"],
+      ["a key of its own in the header", await issuer.sign({}, outsider), "no such key"],
       [
         "an unknown critical header",
         `${encode({ alg: "RS256", kid, crit: ["x"], x: 1 })}.${payload}.${signature}`,
@@ -139,9 +139,9 @@ describe("a token of an OpenID Connect issuer", () => {
     await using api = await startWith(slow);
     const groups = Array.from({ length: 20_000 }, (_, index) => `group-${index}`);
     const token = await issuer.sign({ groups });
-    const processorMs = measureProcessorTime();
+    const cpuMs = measureCpuTime();
     expect(await problemOf(api, token)).toContain("cost limit exceeded");
-    expect(processorMs()).toBeLessThan(5_000);
+    expect(cpuMs()).toBeLessThan(5_000);
   });
 });
 
@@ -177,8 +177,8 @@ describe("an issuer that", () => {
     await using api = await startWith(issuer.configuration());
     await whoIs(api, await issuer.sign());
     const before = issuer.asked.length;
-    const stranger = await newSigningKey();
-    const tokens = await Promise.all(Array.from({ length: 50 }, (_, id) => issuer.sign({ sub: `x${id}` }, stranger)));
+    const outsider = await newSigningKey();
+    const tokens = await Promise.all(Array.from({ length: 50 }, (_, id) => issuer.sign({ sub: `x${id}` }, outsider)));
     expect(new Set(await Promise.all(tokens.map((token) => whoIs(api, token))))).toEqual(new Set([401]));
     // Each refresh fetches a discovery document and a key set.
     expect(issuer.asked.length - before).toBeLessThanOrEqual(4);

@@ -9,7 +9,7 @@ import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import { issueTestCertificate, listenLocally, testPki } from "./certificates.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { type Kubectl, kubectls, openKubectl } from "./kubectl.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { freePort } from "../../support/free-ports.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
 
@@ -21,7 +21,7 @@ const nowMs = Date.now();
 const apiService = "v1alpha1.wardle.example.com";
 
 describe.skipIf(cannotRun(notBuilt, noTool("etcd"), noTool("kubectl")))("upstream's sample API server", () => {
-  const folder = testFolder();
+  const directory = testDirectory();
   const children: Bun.Subprocess[] = [];
   let api: TestServer;
   let listener: Listener;
@@ -29,7 +29,7 @@ describe.skipIf(cannotRun(notBuilt, noTool("etcd"), noTool("kubectl")))("upstrea
 
   const run = async (...args: readonly string[]) => (await client.run(kubectls[0]!, ...args)).out;
   const spawn = (name: string, command: readonly string[]) => {
-    const log = Bun.file(join(folder, `${name}.log`));
+    const log = Bun.file(join(directory, `${name}.log`));
     children.push(Bun.spawn([...command], { stdin: "ignore", stdout: log, stderr: log }));
   };
 
@@ -52,15 +52,15 @@ describe.skipIf(cannotRun(notBuilt, noTool("etcd"), noTool("kubectl")))("upstrea
     await run("create", "clusterrolebinding", "wardle-admin", "--clusterrole=cluster-admin", account);
     const own = { commonName: "api", dnsNames: ["api.wardle.svc"], usages: ["server"], nowMs, validDays: 2 } as const;
     const pair = await issueCertificate(ca, own);
-    writeFileSync(join(folder, "tls.crt"), pair.certificate);
-    writeFileSync(join(folder, "tls.key"), pair.key);
-    writeFileSync(join(folder, "kubeconfig"), await kubeconfig(ca.certificate));
+    writeFileSync(join(directory, "tls.crt"), pair.certificate);
+    writeFileSync(join(directory, "tls.key"), pair.key);
+    writeFileSync(join(directory, "kubeconfig"), await kubeconfig(ca.certificate));
     const ports = { etcd: freePort(), peer: freePort(), api: freePort() };
     const at = (port: number) => `http://127.0.0.1:${port}`;
     spawn("etcd", [
       etcd!,
       "--data-dir",
-      join(folder, "etcd"),
+      join(directory, "etcd"),
       "--initial-cluster",
       `default=${at(ports.peer)}`,
       "--listen-client-urls",
@@ -77,9 +77,11 @@ describe.skipIf(cannotRun(notBuilt, noTool("etcd"), noTool("kubectl")))("upstrea
       `--etcd-servers=${at(ports.etcd)}`,
       `--secure-port=${ports.api}`,
       "--bind-address=127.0.0.1",
-      ...["", "authentication-", "authorization-"].map((which) => `--${which}kubeconfig=${join(folder, "kubeconfig")}`),
-      `--tls-cert-file=${join(folder, "tls.crt")}`,
-      `--tls-private-key-file=${join(folder, "tls.key")}`,
+      ...["", "authentication-", "authorization-"].map(
+        (which) => `--${which}kubeconfig=${join(directory, "kubeconfig")}`,
+      ),
+      `--tls-cert-file=${join(directory, "tls.crt")}`,
+      `--tls-private-key-file=${join(directory, "tls.key")}`,
     ]);
     await run("create", "service", "externalname", "api", "--external-name=localhost", "-n", "wardle");
     const spec = {
@@ -92,7 +94,7 @@ describe.skipIf(cannotRun(notBuilt, noTool("etcd"), noTool("kubectl")))("upstrea
     };
     await api.call("POST", "/apis/apiregistration.k8s.io/v1/apiservices", { metadata: { name: apiService }, spec });
     const wait = await run("wait", `apiservice/${apiService}`, "--for=condition=Available", "--timeout=60s");
-    if (!wait.includes("condition met")) throw new Error(await Bun.file(join(folder, "sample.log")).text());
+    if (!wait.includes("condition met")) throw new Error(await Bun.file(join(directory, "sample.log")).text());
   });
 
   afterAll(async () => {

@@ -6,7 +6,7 @@ import type { NodeConfig } from "#app/config/node-config.ts";
 import { admissionSettings } from "#app/server/api/admission.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { until } from "../../support/eventually.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { configMap, defaultConfigMapsPath, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
 import { startServer } from "./harness.ts";
 import { patchWith, startWebhookServer, webhook } from "./webhook-server.ts";
@@ -36,8 +36,8 @@ const hooks = (clientConfig: object, more?: object) => ({
 });
 
 /** Returns a manifest directory for one plugin, and server settings that use it. */
-function folderFor(plugin: string, ...documents: readonly object[]) {
-  const staticManifestsDir = testFolder();
+function directoryFor(plugin: string, ...documents: readonly object[]) {
+  const staticManifestsDir = testDirectory();
   const write = (...all: readonly object[]) =>
     writeFileSync(join(staticManifestsDir, "all.yaml"), all.map((each) => JSON.stringify(each)).join("\n---\n"));
   write(...documents);
@@ -45,7 +45,7 @@ function folderFor(plugin: string, ...documents: readonly object[]) {
   const group = { apiVersion: "apiserver.config.k8s.io/v1" };
   const kind = `${plugin.endsWith("Webhook") ? "WebhookAdmission" : plugin}Configuration`;
   const plugins = [{ name: plugin, configuration: { ...group, kind, staticManifestsDir } }];
-  const admissionConfigFile = join(testFolder(), "admission.yaml");
+  const admissionConfigFile = join(testDirectory(), "admission.yaml");
   writeFileSync(admissionConfigFile, JSON.stringify({ ...group, kind: "AdmissionConfiguration", plugins }));
   const flags = { admissionConfigFile, enabledAdmissionPlugins: [], disabledAdmissionPlugins: [] };
   return { path: staticManifestsDir, write, admission: admissionSettings(flags as unknown as NodeConfig) };
@@ -54,7 +54,7 @@ function folderFor(plugin: string, ...documents: readonly object[]) {
 test("a policy from a file applies from the first request, also for the policies of the API", async () => {
   const list = { apiVersion, kind: "ValidatingAdmissionPolicyBindingList", items: [{ ...binding, kind: undefined }] };
   const guard = policy("request.operation != 'DELETE'", "validatingadmissionpolicies");
-  const { admission } = folderFor("ValidatingAdmissionPolicy", guard, list);
+  const { admission } = directoryFor("ValidatingAdmissionPolicy", guard, list);
   await using api = await startServer({ admission });
   const path = `/apis/${apiVersion}/validatingadmissionpolicies`;
   expect((await api.call("GET", path)).body.items).toEqual([]);
@@ -65,8 +65,8 @@ test("a policy from a file applies from the first request, also for the policies
 
 test("changed files take effect, also for pods of a known template, and an invalid file changes nothing", async () => {
   const world = createFakeWorld();
-  const folder = folderFor("ValidatingAdmissionPolicy", policy("false"), binding);
-  await using api = await startServer({ world, admission: folder.admission });
+  const directory = directoryFor("ValidatingAdmissionPolicy", policy("false"), binding);
+  await using api = await startServer({ world, admission: directory.admission });
   await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
   let count = 0;
   const codes = async () => [
@@ -81,15 +81,15 @@ test("changed files take effect, also for pods of a known template, and an inval
   };
   for (let round = 0; round < 3; round++) expect(await codes()).toEqual([422, 201]);
 
-  folder.write(policy("false", "pods"), binding);
+  directory.write(policy("false", "pods"), binding);
   await reread("warn");
   expect(await codes()).toEqual([201, 422]);
 
-  folder.write(policy("1 +", "pods"), binding);
+  directory.write(policy("1 +", "pods"), binding);
   await reread("error");
   expect(await codes()).toEqual([201, 422]);
 
-  rmSync(join(folder.path, "all.yaml"));
+  rmSync(join(directory.path, "all.yaml"));
   await reread("warn");
   expect(await codes()).toEqual([201, 201]);
 });
@@ -99,7 +99,7 @@ test("webhooks of files are called before those of the API, and for their config
   const label = (value: string) =>
     server.serve(`/${value}`, () => patchWith({ op: "add", path: "/metadata/labels", value: { last: value } }));
   const everything = { rules: rules("configmaps", "mutatingwebhookconfigurations") };
-  const { admission } = folderFor("MutatingAdmissionWebhook", hooks(label("file"), everything));
+  const { admission } = directoryFor("MutatingAdmissionWebhook", hooks(label("file"), everything));
   await using api = await startServer({ admission });
   const second = { ...hooks(label("api"), everything), metadata: { name: "a" } };
   const created = await api.call("POST", `/apis/${apiVersion}/mutatingwebhookconfigurations`, second);
@@ -123,5 +123,5 @@ test.each([
   ["expected MutatingAdmissionPolicy or", "MutatingAdmissionPolicy", [policy("true")]],
   ["cannot have clientConfig.service", "MutatingAdmissionWebhook", [hooks({ service: { namespace: "a", name: "b" } })]],
 ])("a server does not start with wrong manifests: %s", async (message, plugin, documents) => {
-  await expect(startServer({ admission: folderFor(plugin, ...documents).admission })).rejects.toThrow(message);
+  await expect(startServer({ admission: directoryFor(plugin, ...documents).admission })).rejects.toThrow(message);
 });

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
 import { openWebAssets, writeWebAssets } from "#lib/web-assets/io.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const script = "console.log('hello');\n".repeat(100);
@@ -15,20 +15,20 @@ const files = new Map([
 let api: TestServer;
 
 beforeAll(async () => {
-  const folder = testFolder();
+  const directory = testDirectory();
   const contentSecurityPolicy = "default-src 'self'";
-  await writeWebAssets(join(folder, "app"), {
+  await writeWebAssets(join(directory, "app"), {
     files,
     contentSecurityPolicy,
     fallback: { file: "index.html", status: 200 },
   });
-  await writeWebAssets(join(folder, "book"), {
+  await writeWebAssets(join(directory, "book"), {
     files,
     contentSecurityPolicy,
     fallback: { file: "missing.html", status: 404 },
   });
   api = await startServer({
-    webAssets: new Map(["app", "book", "unbuilt"].map((name) => [name, openWebAssets(join(folder, name))])),
+    webAssets: new Map(["app", "book", "unbuilt"].map((name) => [name, openWebAssets(join(directory, name))])),
   });
 });
 afterAll(() => api[Symbol.asyncDispose]());

@@ -8,7 +8,7 @@ import {
   formatTime,
   type KubeObject,
   localVolumeAnnotations,
-  localFolderOf,
+  localDirectoryOf,
   localVolumeNodeOf,
   localVolumeDriver,
   type PathInspection,
@@ -176,7 +176,7 @@ export class BackupCluster implements AsyncDisposable {
   /** Returns the node and content that a pod using this local volume would get. */
   async readVolume(name: string): Promise<readonly [string, string | undefined]> {
     const volume = await this.client.get(volumes, { name });
-    return [localVolumeNodeOf(volume), this.files.get(`${localVolumeNodeOf(volume)}/${localFolderOf(volume)}`)];
+    return [localVolumeNodeOf(volume), this.files.get(`${localVolumeNodeOf(volume)}/${localDirectoryOf(volume)}`)];
   }
 
   /** Returns the new Backup's name: `b1`, `b2` and so on. */
@@ -311,16 +311,16 @@ export class BackupCluster implements AsyncDisposable {
     return new Response(`${JSON.stringify(await work.then((result) => ({ result }), failureOf))}\n`);
   }
 
-  #list(nodeName: string, { folder, name }: RepositoryGrant) {
-    const location = targetOnNode(nodeName, folder);
+  #list(nodeName: string, { directory, name }: RepositoryGrant) {
+    const location = targetOnNode(nodeName, directory);
     const repository = this.restic.repositories.get(`${location} ${name}`);
     return { snapshotIds: repository?.snapshots.map(({ id }) => id) ?? [], dataFileCount: repository?.dataFileCount };
   }
 
   async #save(nodeName: string, { volumes: wanted, repositories }: VolumeBackupJob): Promise<object> {
-    const saveCopies = ({ folder, hostPath, mount, tags }: VolumeToSave) => {
+    const saveCopies = ({ directory, hostPath, mount, tags }: VolumeToSave) => {
       const other = hostPath?.path ?? (mount && `${mount.podUid}/${mount.volumeName}`);
-      const path = other === undefined ? `${nodeName}/${folder}` : `${nodeName}:${other}`;
+      const path = other === undefined ? `${nodeName}/${directory}` : `${nodeName}:${other}`;
       const saveTo = (repository: Repository) =>
         this.restic.open(repository).saveDirectory(path, { host: nodeName, tags }).catch(failureOf);
       return Promise.all(repositories.map(saveTo));
@@ -328,8 +328,8 @@ export class BackupCluster implements AsyncDisposable {
     return { snapshots: await Promise.all(wanted.map(saveCopies)), hookErrors: [] };
   }
 
-  async #fill(nodeName: string, { repository, snapshotId, folder }: RestoreJob): Promise<unknown> {
-    const path = `${nodeName}/${folder}`;
+  async #fill(nodeName: string, { repository, snapshotId, directory }: RestoreJob): Promise<unknown> {
+    const path = `${nodeName}/${directory}`;
     if (!this.files.has(path)) await this.restic.open(repository).restore(snapshotId, path);
     return true;
   }
@@ -353,7 +353,7 @@ export class BackupCluster implements AsyncDisposable {
     if (this.unreachable.has(location)) throw new Error(`${label} cannot be used: connection refused`);
     const grant = this.#grants.get(credentials["RESTIC_REST_PASSWORD"] ?? "");
     if (grant === undefined) return { key: `${location} ${name}`, access: "full" as const };
-    return { key: `${targetOnNode(grant.nodeName, grant.folder)} ${grant.name}`, access: grant.access };
+    return { key: `${targetOnNode(grant.nodeName, grant.directory)} ${grant.name}`, access: grant.access };
   }
 }
 

@@ -243,12 +243,12 @@ describe("a volume restore", () => {
   test("fills a new directory, switches to it, and then restarts the pods that have the old files", async () => {
     await api.add(pods, podOf("waiting", ["data"], { status: { phase: "Pending" } }));
     const { controller, step, kubelet, unique, uid } = await start(ofData);
-    const folder = `data.${unique}`;
-    expect(await step()).toEqual({ phase: "Restoring", node: "m1", directories: [folder] });
+    const directory = `data.${unique}`;
+    expect(await step()).toEqual({ phase: "Restoring", node: "m1", directories: [directory] });
     expect(await step()).toEqual({
       phase: "Succeeded",
       node: "m1",
-      directories: [folder],
+      directories: [directory],
       message: "the files are on m1",
     });
     expect(controller.writes).toEqual([
@@ -259,9 +259,9 @@ describe("a volume restore", () => {
       "PUT restores/r/status",
     ]);
     expect(kubelet.jobs).toMatchObject([
-      { repository: { url: `${bucket}/m1` }, snapshotId: "data", folder, capacityBytes: 1024, sizeBytes: 7 },
+      { repository: { url: `${bucket}/m1` }, snapshotId: "data", directory, capacityBytes: 1024, sizeBytes: 7 },
     ]);
-    expect(await dataLocation()).toBe(`m1/${folder}`);
+    expect(await dataLocation()).toBe(`m1/${directory}`);
     expect((await api.get(claims, "data")).metadata.annotations).toContainValues(["m1", uid]);
     expect(await api.names(pods)).toEqual(["db (terminating)", "waiting", "web"]);
     expect(controller.events).toEqual([]);

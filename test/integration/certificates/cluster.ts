@@ -18,7 +18,7 @@ import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import {
   caFiles,
-  type CertificateFacts,
+  type CertificateInfo,
   type ClusterPki,
   createKey,
   describeCertificate,
@@ -29,7 +29,7 @@ import {
 } from "#lib/pki/index.ts";
 import { type NodeRecord, putNodeRecord, workerCertificates, type WorkerKeys } from "#store/cluster/index.ts";
 import { createMemoryStorage, type LeaderKey, type Storage } from "#store/mvcc/index.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 
 export class CertificateCluster {
   readonly world: FakeWorld;
@@ -55,7 +55,7 @@ export class CertificateCluster {
   async addServer(offsetMs = 0): Promise<Server> {
     const server = new Server(this, `s${this.servers.length + 1}`, offsetMs);
     const [first] = this.servers;
-    if (first) for (const [path, text] of Object.entries(caFiles(first.pki))) server.folder.write(path, text);
+    if (first) for (const [path, text] of Object.entries(caFiles(first.pki))) server.directory.write(path, text);
     this.servers.push(server);
     await server.load();
     await putNodeRecord(this.storage, recordOf(server.name, "server", { nodeKey: publicKeyOf(server.pki.nodeKey) }));
@@ -68,7 +68,7 @@ export class CertificateCluster {
     const keys = Object.fromEntries(
       workerCertificates.map((name) => {
         const { key, publicKey } = createKey();
-        worker.folder.write(`${name}.key`, key);
+        worker.directory.write(`${name}.key`, key);
         return [name, publicKey];
       }),
     ) as WorkerKeys;
@@ -147,18 +147,18 @@ interface End {
   readonly nowMs: number;
 }
 
-const facts = new Map<string, CertificateFacts>();
+const input = new Map<string, CertificateInfo>();
 
 const accepts = ({ trusted, nowMs }: End, { certificate }: End): boolean => {
-  const known = facts.get(certificate + trusted) ?? describeCertificate(certificate, trusted);
-  facts.set(certificate + trusted, known);
+  const known = input.get(certificate + trusted) ?? describeCertificate(certificate, trusted);
+  input.set(certificate + trusted, known);
   const { issuer, notBeforeMs, notAfterMs } = known;
   return issuer !== "" && notBeforeMs <= nowMs && nowMs <= notAfterMs;
 };
 
 abstract class TestNode {
-  readonly root = testFolder();
-  readonly folder = openPkiDirectory(join(this.root, "pki"));
+  readonly root = testDirectory();
+  readonly directory = openPkiDirectory(join(this.root, "pki"));
   readonly cluster: CertificateCluster;
   readonly name: string;
   /** The node's clock skew. */
@@ -208,7 +208,7 @@ export class Server extends TestNode {
   async load(): Promise<void> {
     const names = { dnsNames: ["kubernetes", this.name], ipAddresses: ["127.0.0.1"] };
     this.pki = await loadOrCreateClusterPki({
-      folder: this.folder,
+      directory: this.directory,
       nodeName: this.name,
       apiServerNames: names,
       nowMs: this.now(),
@@ -219,9 +219,9 @@ export class Server extends TestNode {
   }
 
   async check(): Promise<void> {
-    await syncCaFiles({ storage: this.cluster.storage, nodeName: this.name, folder: this.folder });
+    await syncCaFiles({ storage: this.cluster.storage, nodeName: this.name, directory: this.directory });
     await this.load();
-    await putCertificates(this.cluster.storage, inspectNodeCertificates(this.folder, this.name));
+    await putCertificates(this.cluster.storage, inspectNodeCertificates(this.directory, this.name));
   }
 
   end({ certificate }: KeyPair, trusted: string): End {
@@ -255,18 +255,18 @@ export class Worker extends TestNode {
 
   restart(): void {
     const files = ["ca", "kubelet-client-ca", "kubelet", "kubelet-server"].map((name) => `${name}.crt`);
-    this.#running = new Map(files.map((file) => [file, this.folder.read(file)]));
+    this.#running = new Map(files.map((file) => [file, this.directory.read(file)]));
   }
 
   renew({ isForced = true } = {}) {
-    const { world, name: nodeName, folder } = this;
+    const { world, name: nodeName, directory } = this;
     const source = this.sourceAt(() => this.cluster.anyServer());
-    return renewWorkerCertificates({ world, nodeName, folder, source }, { isForced });
+    return renewWorkerCertificates({ world, nodeName, directory, source }, { isForced });
   }
 
   async check(): Promise<void> {
     if ((await this.renew({ isForced: false })) === true) this.restart();
-    await putCertificates(this.cluster.storage, inspectNodeCertificates(this.folder, this.name));
+    await putCertificates(this.cluster.storage, inspectNodeCertificates(this.directory, this.name));
   }
 
   end(certificate: string, authority: string): End {

@@ -36,7 +36,7 @@ async function setUp() {
       refreshTokens: async () => pods.unrefreshed,
       replaceNetworkKeys: async () => true,
     });
-    const own = { log: world.log, nodeName: node.name, folder: node.folder, kubelet };
+    const own = { log: world.log, nodeName: node.name, directory: node.directory, kubelet };
     if (node instanceof Server) return rotateServerCredentials({ ...own, storage, tokenUsers: () => pods });
     const raw: Client["raw"] = async (_path, request) => {
       const given = { report: JSON.parse(request!.body as string), nowMs: world.clock.now() };
@@ -97,8 +97,8 @@ test("a copy of a member's disk gets no new key or certificate", async () => {
   const { admin, tokenKeys } = first.pki;
   await approve(await start());
   for (const { replacement } of await readCaRecords(storage)) {
-    expect(() => unseal(serverCopy.folder.read("node.key"), replacement!.keys["s2"]!)).toThrow();
-    expect(unseal(second.folder.read("node.key"), replacement!.keys["s2"]!)).toContain("PRIVATE KEY");
+    expect(() => unseal(serverCopy.directory.read("node.key"), replacement!.keys["s2"]!)).toThrow();
+    expect(unseal(second.directory.read("node.key"), replacement!.keys["s2"]!)).toContain("PRIVATE KEY");
   }
   const isExposed = async () => isWorkerExposed(storage, (await readNodeRecord(storage, "w1"))!);
   expect(await workerCopy.renew()).toEqual({
@@ -149,7 +149,7 @@ test("the real worker can contest an attacker's approved keys, which stops the r
 test("a report needs the worker's key, and the approval covers only the keys that were shown", async () => {
   const { coordinator, first, second, worker, progress, follow, start, approve, copyOf } = await setUp();
   const impersonator = copyOf(worker);
-  impersonator.folder.write("kubelet.key", createKey().key);
+  impersonator.directory.write("kubelet.key", createKey().key);
   const id = await start([first, second]);
   await expect(follow(impersonator)).rejects.toThrow("rejected");
   const { fingerprints, waitingFor } = await progress();
@@ -174,9 +174,9 @@ test("kubelets admit only the new CAs' clients, from before the first new key un
   const { first, worker, follow, runUntil, start, approve } = await setUp();
   const old = first.pki;
   const quarantined = () =>
-    [first, worker].map(({ folder }) =>
+    [first, worker].map(({ directory }) =>
       [old.kubeletClient, old.admin, undefined, first.pki.kubeletClient]
-        .map((pair) => Number(isKubeletClientQuarantined(folder, pair?.certificate)))
+        .map((pair) => Number(isKubeletClientQuarantined(directory, pair?.certificate)))
         .join(""),
     );
   const id = await start();

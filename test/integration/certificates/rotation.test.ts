@@ -96,10 +96,10 @@ test("a server keeps its CA when its store is recovered from before the last rot
 
 test("a requested renewal that fails is an error", async () => {
   const cluster = new CertificateCluster(1);
-  const { world, name: nodeName, folder, pki } = await cluster.addServer();
+  const { world, name: nodeName, directory, pki } = await cluster.addServer();
   const fail = (): never => {
     throw new Error("the disk is full");
   };
-  const server = { world, nodeName, folder, storage: cluster.storage, certificates: new LiveCertificates(pki) };
+  const server = { world, nodeName, directory, storage: cluster.storage, certificates: new LiveCertificates(pki) };
   await expect(renewAllCertificates({ ...server, load: fail })).rejects.toThrow("the disk is full");
 });

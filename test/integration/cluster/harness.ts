@@ -12,14 +12,14 @@ import { type NodeRecord, putNodeRecord } from "#store/cluster/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { until } from "../../support/eventually.ts";
 import { electLeader, serverRecord, stubMember } from "../../support/node-records.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { createFaultyStorage } from "../apiserver/faulty-storage.ts";
 import { admin, type TestResponse, startServer, type TestServer } from "../apiserver/harness.ts";
 
 const { nodes, pods } = resourceReferences;
 
 export const pki = await loadOrCreateClusterPki({
-  folder: openPkiDirectory(testFolder()),
+  directory: openPkiDirectory(testDirectory()),
   nodeName: "m1",
   apiServerNames: { dnsNames: ["kubernetes"], ipAddresses: [] },
   kubeletAddresses: [],
@@ -69,7 +69,7 @@ export function useClusters() {
       nodeName: "m1",
       // Only the tunnel handlers use this.
       nodes: {} as ClusterApiOptions["nodes"],
-      users: new CredentialRegistry({ ...cluster, pki, revocations: new RevocationList(`${testFolder()}/revoked`) }),
+      users: new CredentialRegistry({ ...cluster, pki, revocations: new RevocationList(`${testDirectory()}/revoked`) }),
       readEndpoints: () => ({ servers: [], extension: { id: "cluster-1" } }),
       version: "v1.37.0",
       maxVoters: 3,

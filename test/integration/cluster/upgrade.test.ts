@@ -17,7 +17,7 @@ import { sha256Hex } from "#lib/pki/index.ts";
 import { putNodeRecord } from "#store/cluster/index.ts";
 import { until } from "../../support/eventually.ts";
 import { electLeader, putRecord, readRecord, serverRecord, workerRecord } from "../../support/node-records.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { formatErrorResponse, nodeUser, useClusters } from "./harness.ts";
 
 const newCluster = useClusters();
@@ -38,7 +38,7 @@ const inProgress =
   '409 an upgrade is in progress; follow it with "agent upgrade --status", or roll it back with --abort';
 
 async function setUp() {
-  const directory = testFolder();
+  const directory = testDirectory();
   const cluster = await newCluster({ binaries: new BinaryStore(directory) });
   const { call, storage, addNode } = cluster;
   return {

@@ -147,15 +147,15 @@ test("a node reads the volumes of its pods and their Secrets, and no volume that
       () => true,
       (error: unknown) => (isReason(error, "Forbidden") ? false : Promise.reject(error)),
     );
-  const rights = async (node: typeof client) => [
+  const permissions = async (node: typeof client) => [
     await isAllowed(node.get(persistentVolumes, { name: "pv" })),
     await isAllowed(node.get(secrets, key("stage"))),
     await isAllowed(node.get(secrets, key("attach"))),
     await isAllowed(node.patch(persistentVolumeClaims, data, { status: { capacity: { storage: "2Gi" } } }, status)),
     await isAllowed(node.patch(persistentVolumeClaims, data, { status: { phase: "Lost" } }, status)),
   ];
-  expect(await rights(n1!)).toEqual([true, true, false, true, false]);
-  expect(await rights(n2!)).toEqual([false, false, false, false, false]);
+  expect(await permissions(n1!)).toEqual([true, true, false, true, false]);
+  expect(await permissions(n2!)).toEqual([false, false, false, false, false]);
   await attachedNodes(cluster).become("n1");
 });
 

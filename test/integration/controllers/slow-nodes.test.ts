@@ -66,7 +66,7 @@ class TestNode {
         clock: { ...world.clock, after: (ms, run) => world.clock.after(ms, () => this.#whenAwake(run)) },
       },
       client: createClient({ transport: (request) => this.#send(request), userAgent: "kubelet" }),
-      facts: async () => ({
+      input: async () => ({
         nodeName: name,
         addresses: [{ type: "InternalIP", address: "192.0.2.1" }],
         capacity: { cpu: "8", pods: "110" },

@@ -2,7 +2,7 @@
 import {
   affinityToNode,
   localVolumeAnnotations,
-  localFolderOf,
+  localDirectoryOf,
   localVolumeNodeOf,
   localVolumeDriver,
 } from "#api/index.ts";
@@ -66,7 +66,7 @@ export function podOf(name: string, claims: readonly string[], { metadata, spec,
 
 /** Returns `NODE/DIRECTORY`. */
 export const localVolumeLocation = (volume: PersistentVolume): string =>
-  `${localVolumeNodeOf(volume)}/${localFolderOf(volume)}`;
+  `${localVolumeNodeOf(volume)}/${localDirectoryOf(volume)}`;
 
 /** An error response of the API server, whose message is its reason. */
 export const apiErrorResponse = (code: number, reason: string): Response =>

@@ -54,9 +54,11 @@ async function start(status?: VolumeMoveStatus, changes: object = {}) {
   return { controller, step, kubelet, faults, unique: metadata.uid!.slice(0, 8) };
 }
 
-const place = (nodeName: string, folder: string, moving: string | null = null) =>
+const place = (nodeName: string, directory: string, moving: string | null = null) =>
   api.patch(volumes, "data", {
-    metadata: { annotations: { [localVolumeAnnotations.folder]: folder, [localVolumeAnnotations.moving]: moving } },
+    metadata: {
+      annotations: { [localVolumeAnnotations.directory]: directory, [localVolumeAnnotations.moving]: moving },
+    },
     spec: { nodeAffinity: affinityToNode(nodeName) },
   });
 
@@ -103,7 +105,7 @@ describe("a volume move", () => {
     kubelet.isInUse = false;
     expect((await step()).phase).toBe("Finishing");
     expect(kubelet.transfers).toEqual(
-      [1, 2, "last"].map((pass) => `?node=m1&address=192.0.2.1&port=10250&folder=data&sizeBytes=1024&pass=${pass}`),
+      [1, 2, "last"].map((pass) => `?node=m1&address=192.0.2.1&port=10250&directory=data&sizeBytes=1024&pass=${pass}`),
     );
 
     await api.add(pods, podOf("misplaced", ["data"]));

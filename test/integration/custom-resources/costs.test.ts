@@ -15,7 +15,7 @@ import { ruleEnvironmentOf } from "#api/crd/object/validate-rules.ts";
 import upstream from "../../testdata/custom-resources/upstream-costs.json";
 
 /** A cost that depends on an unknown size has more digits than a double holds. */
-const figure = (cost: number) => (cost > 1e15 ? "unlimited" : cost);
+const formatCost = (cost: number) => (cost > 1e15 ? "unlimited" : cost);
 
 test("rules have upstream's estimate, cost and result", () => {
   const type = celTypeOf(upstream.schema, "self")!;
@@ -24,7 +24,7 @@ test("rules have upstream's estimate, cost and result", () => {
     const environment = ruleEnvironmentOf({ rule }, type);
     const budget = new CostBudget(Infinity);
     const result = evaluateCel(compileCel(rule, environment).program!, { self, oldSelf: self }, budget);
-    const estimate = figure(estimateCost(rule, environment, new SchemaSizes().below(upstream.schema)));
+    const estimate = formatCost(estimateCost(rule, environment, new SchemaSizes().below(upstream.schema)));
     return { rule, estimate, cost: budget.cost, result };
   });
   expect<unknown>(found).toEqual(upstream.rules);
@@ -33,7 +33,7 @@ test("rules have upstream's estimate, cost and result", () => {
 test("selectors of devices have upstream's estimate", () => {
   const found = upstream.selectors.map(({ selector }) => ({
     selector,
-    estimate: figure(estimateCost(selector, deviceEnvironment, deviceSizeAt)),
+    estimate: formatCost(estimateCost(selector, deviceEnvironment, deviceSizeAt)),
   }));
   expect<unknown>(found).toEqual(upstream.selectors);
 });

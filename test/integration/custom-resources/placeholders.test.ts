@@ -51,8 +51,8 @@ test("all preinstalled third-party CRDs are placeholders", () => {
 
 test.each(Object.entries({ create, patch, apply }))(
   "%s installs an older CRD release, which is not overwritten",
-  async (way, install) => {
-    const group = `${way}.example.com`;
+  async (method, install) => {
+    const group = `${method}.example.com`;
     const { metadata } = await createCrd(cluster, placeholder(group));
     await cluster.api.call("POST", thingsPath(group), thing(group, "kept", { spec: { size: 1 } }));
     const { body, headers } = await install(older(group));

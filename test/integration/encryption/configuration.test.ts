@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { kmsDecryptMethod, kmsEncryptMethod, kmsStatusMethod } from "#apiserver/encryption/kms/kms-api.ts";
 import type { ClientMethod, MessageInit } from "#lib/grpc/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { createTestCluster, startEncryptedServer, type TestCluster, world } from "./cluster.ts";
 
 const secrets = "/api/v1/namespaces/default/secrets";
@@ -212,7 +212,7 @@ function handler<Request, Response>(
 
 /** "Encrypts" by reversing the bytes and adding the key's id, so a wrong id is noticed. */
 async function startPlugin(): Promise<Plugin> {
-  const path = join(testFolder(), "kms.sock");
+  const path = join(testDirectory(), "kms.sock");
   let server: grpc.Server | undefined;
   const plugin: Plugin = {
     path,

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { HistoryRecorder, openArchive } from "#store/history/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { createTestCluster, startEncryptedServer, world } from "./cluster.ts";
 
 const secrets = "/api/v1/namespaces/default/secrets";
@@ -131,7 +131,7 @@ describe("a value that cannot be decrypted", () => {
 test("the history stores values encrypted, and returns them decrypted", async () => {
   using cluster = createTestCluster();
   const limits = { ageMsMax: 3_600_000, bytesMax: 1e9 };
-  const path = join(testFolder(), "history.db");
+  const path = join(testDirectory(), "history.db");
   const history = new HistoryRecorder({
     revisionAtStart: Infinity,
     onLostWrites: async () => {},

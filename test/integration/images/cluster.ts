@@ -122,7 +122,7 @@ export async function startCluster(names: readonly string[]) {
   const [first] = names as [string];
   const registry: Registry = new Registry({
     world,
-    folder: newScratchDirectory(),
+    directory: newScratchDirectory(),
     nodeName: first,
     architecture: node(first).images.architecture,
     images: imageCommands(node(first).images, node(first).shared, async () => {}),

@@ -182,12 +182,12 @@ describe.skipIf(cannotRun(noRoot))("a loaded image", () => {
     const { images, textOf } = cluster.node("w1");
     const built = buildImage([tarOf("printf both > file")]);
     using registry = fakeRegistry(serveImage(built).content);
-    const folder = newScratchDirectory();
-    writeFileSync(join(folder, "config"), built.config);
-    writeFileSync(join(folder, "layer"), built.layers[0]!.tar);
-    writeFileSync(join(folder, "manifest.json"), '[{"Config":"config","RepoTags":["mine:1"],"Layers":["layer"]}]');
-    writeFileSync(`${folder}.tar`, tarOf(`cp ${folder}/* .`));
-    await images.load(`${folder}.tar`);
+    const directory = newScratchDirectory();
+    writeFileSync(join(directory, "config"), built.config);
+    writeFileSync(join(directory, "layer"), built.layers[0]!.tar);
+    writeFileSync(join(directory, "manifest.json"), '[{"Config":"config","RepoTags":["mine:1"],"Layers":["layer"]}]');
+    writeFileSync(`${directory}.tar`, tarOf(`cp ${directory}/* .`));
+    await images.load(`${directory}.tar`);
     await images.pull(`${registry.host}/x:1`, {});
     await freeDisk(cluster, "w1");
     expect(textOf("mine:1")).toBe("both");

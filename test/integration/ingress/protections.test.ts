@@ -288,10 +288,10 @@ test("a request with two Authorization headers reaches no backend", async () => 
 describe("client certificates", () => {
   test("are accepted only from the CA, and only on a connection opened for that host", async () => {
     const authority = await createTestCa("staff");
-    const [ada, stranger] = await Promise.all([createTestKeyPair("ada", authority), createTestKeyPair("ada")]);
+    const [ada, outsider] = await Promise.all([createTestKeyPair("ada", authority), createTestKeyPair("ada")]);
     await using front = await start({ "auth-tls-secret": "default/ca", "auth-tls-match-cn": "CN=(ada|eve)" });
     front.data("Secret", "ca", { "ca.crt": authority.certificate });
-    const tries = [ada, stranger, {}, await createTestKeyPair("bob", authority), { ...ada, servername: "other.test" }];
+    const tries = [ada, outsider, {}, await createTestKeyPair("bob", authority), { ...ada, servername: "other.test" }];
     expect(await Promise.all(tries.map((tls) => front.status({ tls })))).toEqual([200, 400, 400, 403, 421]);
     expect(
       front.backend.seen.map(({ headers }) => [headers["ssl-client-verify"], headers["ssl-client-subject-dn"]]),

@@ -10,11 +10,11 @@ import { serveKubelet, type KubeletServer } from "#node/kubelet/io.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";
 import { until } from "../../support/eventually.ts";
 import { openStream, type TestStream } from "../../support/open-stream.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 
 const validity = { nowMs: Date.now(), validDays: 1 };
 const revoked = new Set<string>();
-const revocations = new RevocationList(`${testFolder()}/revocations.json`);
+const revocations = new RevocationList(`${testDirectory()}/revocations.json`);
 let t: TestKubelet;
 /** The clock for connections. It advances only on demand. */
 let world: FakeWorld;
@@ -112,9 +112,9 @@ describe("authentication", () => {
 
   test("refuses clients without valid credentials", async () => {
     const other = await createCa({ commonName: "kubelets", ...validity });
-    const stranger = await issue(other, "kube-apiserver", "system:masters");
+    const outsider = await issue(other, "kube-apiserver", "system:masters");
     const forged = `${(await tokenOf("metrics")).slice(0, -8)}AAAAAAAA`;
-    const all: Credentials[] = [{}, { pair: stranger }, { pair: kubeletPair }, { token: "x" }, { token: forged }];
+    const all: Credentials[] = [{}, { pair: outsider }, { pair: kubeletPair }, { token: "x" }, { token: forged }];
     for (const each of all) {
       for (const path of ["/healthz", "/metrics", "/pods", exec, "/nothing"]) {
         expect(await call(path, each)).toBe("401 Unauthorized");

@@ -70,7 +70,7 @@ test.each([
   await s.untilProblem();
   expect(s.codes()).toEqual(["FileSystemMissing"]);
   expect(prepare).not.toHaveBeenCalled();
-  await expect(new VolumeCaptures(s.parts()).view([{ folder: "db", path }], signal)).rejects.toThrow("belongs on");
+  await expect(new VolumeCaptures(s.parts()).view([{ directory: "db", path }], signal)).rejects.toThrow("belongs on");
 
   s.disk.mount = before;
   await s.untilRestarted();
@@ -133,7 +133,7 @@ test("a backup notices a replaced directory, and a restart is enough if the orig
   await using s = await start();
   s.disk.inode = "2";
   s.t.host.storage.findMountSource = async () => ({ isDeleted: true, candidates: [] });
-  await expect(new VolumeCaptures(s.parts()).stage([{ folder: "db", path }], [], signal)).rejects.toThrow(
+  await expect(new VolumeCaptures(s.parts()).stage([{ directory: "db", path }], [], signal)).rejects.toThrow(
     "was replaced",
   );
   expect(s.codes()).toEqual(["VolumeReplaced"]);

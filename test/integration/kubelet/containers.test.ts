@@ -324,9 +324,9 @@ describe("images", () => {
     await t.restart();
     expect(isReady(await run("second", [{ name: "pull" }]))).toBe(true);
     expect(pulls).toBe(1);
-    expect(isReady(await run("stranger", []))).toBe(false);
+    expect(isReady(await run("outsider", []))).toBe(false);
     isPublic = true;
-    await t.until("stranger", isReady);
+    await t.until("outsider", isReady);
     const before = pulls;
     await run("later", []);
     expect(pulls).toBe(before);

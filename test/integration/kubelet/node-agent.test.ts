@@ -28,7 +28,7 @@ async function createAgent(world: World, client: Client, address: string): Promi
   return new NodeAgent({
     world,
     client,
-    facts: async () => ({
+    input: async () => ({
       nodeName: "n1",
       addresses: [{ type: "InternalIP", address }],
       capacity: { cpu: "1" },

@@ -8,7 +8,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { bytes, byteArrays, callSocket, connectGrpc, int, message, string } from "#lib/grpc/index.ts";
 import { serveSockets } from "#node/kubelet/io.ts";
 import { until } from "../../support/eventually.ts";
-import { testFolder } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-folder.ts";
 import { startKubelet } from "./harness.ts";
 
 const world = createSystemWorld({ level: "error" });
@@ -25,7 +25,7 @@ function summaryOf(encoded: Uint8Array): string {
 test("host processes read and watch pods, even while no API server answers", async () => {
   await using node = await startKubelet({ simulation: { script: () => ({ exitAfterMs: 600_000 }) } });
   await using stack = new AsyncDisposableStack();
-  const root = testFolder();
+  const root = testDirectory();
   stack.use(serveSockets(root, node.kubelet.sockets, world.log));
   const socket = { path: join(root, "pods-api/pods-api.sock"), timeoutMs: 60_000 };
   const { metadata } = await node.createPod("job", { restartPolicy: "Never" });

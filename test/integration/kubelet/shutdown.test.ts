@@ -80,7 +80,7 @@ test("a deleted pod serves until its endpoint is withdrawn, and a pod that is to
   expect((await t.pod("told"))?.status).toMatchObject({ phase: "Failed", reason: "Terminated" });
 });
 
-const ways: Readonly<Record<string, (t: TestKubelet) => Promise<void>>> = {
+const methods: Readonly<Record<string, (t: TestKubelet) => Promise<void>>> = {
   "with the API": (t) => t.kubelet.shutDown(periods),
   async "without the API"(t) {
     t.isLost = () => true;
@@ -93,20 +93,23 @@ const ways: Readonly<Record<string, (t: TestKubelet) => Promise<void>>> = {
   },
 };
 
-test.each(Object.keys(ways))("work that is interrupted %s is not complete, although it exits with 0", async (way) => {
-  await using t = await startKubelet({ simulation: { script: () => ({ stopExitCode: 0 }) } });
-  await run(t, "never", { restartPolicy: "Never" });
-  await run(t, "retried", { restartPolicy: "OnFailure" });
-  await run(t, "compose", {}, { annotations: { "container.kubun.dev/compose": '{"restart":"no"}' } });
-  expect(await finish(t, ways[way]!(t))).toBeLessThan(3000);
-  expect((await t.runtime.listContainers()).map(({ state, exitCode }) => `${state} ${exitCode}`)).toEqual(
-    Array(3).fill("exited 0"),
-  );
-  await t.kubelet.stop();
-  t.isLost = () => false;
-  await t.restart();
-  const { status } = await t.untilPhase("never", "Failed");
-  expect(status!.conditions).toContainEqual(expect.objectContaining({ type: "DisruptionTarget", status: "True" }));
-  for (const name of ["retried", "compose"])
-    await t.until(name, (pod) => isReady(pod) && containerStatusByName(pod, name)?.restartCount === 1);
-});
+test.each(Object.keys(methods))(
+  "work that is interrupted %s is not complete, although it exits with 0",
+  async (method) => {
+    await using t = await startKubelet({ simulation: { script: () => ({ stopExitCode: 0 }) } });
+    await run(t, "never", { restartPolicy: "Never" });
+    await run(t, "retried", { restartPolicy: "OnFailure" });
+    await run(t, "compose", {}, { annotations: { "container.kubun.dev/compose": '{"restart":"no"}' } });
+    expect(await finish(t, methods[method]!(t))).toBeLessThan(3000);
+    expect((await t.runtime.listContainers()).map(({ state, exitCode }) => `${state} ${exitCode}`)).toEqual(
+      Array(3).fill("exited 0"),
+    );
+    await t.kubelet.stop();
+    t.isLost = () => false;
+    await t.restart();
+    const { status } = await t.untilPhase("never", "Failed");
+    expect(status!.conditions).toContainEqual(expect.objectContaining({ type: "DisruptionTarget", status: "True" }));
+    for (const name of ["retried", "compose"])
+      await t.until(name, (pod) => isReady(pod) && containerStatusByName(pod, name)?.restartCount === 1);
+  },
+);

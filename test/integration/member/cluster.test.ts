@@ -50,9 +50,9 @@ test("every member accepts writes; a killed leader is replaced, and catches up a
     const survivors = cluster.members.filter((member) => member !== victim);
     await using client = await clientOf(...survivors);
     // Writes in flight during the kill either succeed or are retried.
-    const underWay = Array.from({ length: 50 }, (_, i) => persist(client, `k${round}-during-${i}`, "2"));
+    const inProgress = Array.from({ length: 50 }, (_, i) => persist(client, `k${round}-during-${i}`, "2"));
     await victim.kill();
-    await Promise.all(underWay);
+    await Promise.all(inProgress);
     for (let i = 0; i < 50; i++) expected.push(`k${round}-during-${i}=2`);
     const next = await cluster.leader();
     expect(next.id).not.toBe(victim.id);

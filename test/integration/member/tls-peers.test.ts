@@ -201,32 +201,32 @@ describe("a broken connection", () => {
 describe("a connection is refused", () => {
   test("with a certificate from another CA", async () => {
     const a = await End.open(1);
-    const stranger = await End.open(2, { authority: "others" });
-    a.knows([2, stranger.address]);
-    stranger.knows([1, a.address]);
-    await until(() => a.unreachable.length > 1 && stranger.unreachable.length > 1);
-    stranger.transport.send(1, Uint8Array.of(1));
+    const outsider = await End.open(2, { authority: "others" });
+    a.knows([2, outsider.address]);
+    outsider.knows([1, a.address]);
+    await until(() => a.unreachable.length > 1 && outsider.unreachable.length > 1);
+    outsider.transport.send(1, Uint8Array.of(1));
     expect(a.reasons().join()).toContain("certificate");
-    expect([a.messages, stranger.messages]).toEqual([[], []]);
+    expect([a.messages, outsider.messages]).toEqual([[], []]);
   });
 
   test("when the listening member has a certificate from another CA", async () => {
     const a = await End.open(1);
-    const stranger = await End.open(2, { authority: "others" });
-    a.knows([2, stranger.address]);
+    const outsider = await End.open(2, { authority: "others" });
+    a.knows([2, outsider.address]);
     await until(() => a.unreachable.length > 1);
     expect(a.reasons()[0]).toStartWith("the peer's certificate is not valid: ");
   });
 
   test("with a certificate for another cluster from the same CA", async () => {
     const a = await End.open(1);
-    const stranger = await End.open(2, { clusterId: "c2" });
-    stranger.knows([1, a.address]);
-    await until(() => a.reasons().length > 0 || stranger.reasons().length > 1);
-    a.knows([2, stranger.address]);
+    const outsider = await End.open(2, { clusterId: "c2" });
+    outsider.knows([1, a.address]);
+    await until(() => a.reasons().length > 0 || outsider.reasons().length > 1);
+    a.knows([2, outsider.address]);
     await until(() => a.reasons().length > 1);
-    expect([...a.reasons(), ...stranger.reasons()].join()).toContain("the peer belongs to another cluster, c");
-    expect([a.messages, stranger.messages]).toEqual([[], []]);
+    expect([...a.reasons(), ...outsider.reasons()].join()).toContain("the peer belongs to another cluster, c");
+    expect([a.messages, outsider.messages]).toEqual([[], []]);
   });
 
   test("when another member listens at the address", async () => {

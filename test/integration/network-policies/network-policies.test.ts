@@ -19,7 +19,11 @@ describe("the network policies of a node", () => {
   let api: TestServer;
   let paths: string[];
   let isCutOff: boolean;
-  let table: PolicyTable & { isBroken: boolean; isolated: Set<string> | undefined; obstacleText: string | undefined };
+  let table: PolicyTable & {
+    isBroken: boolean;
+    isolated: Set<string> | undefined;
+    describeBlocker: string | undefined;
+  };
   let events: (EventReport & { readonly about: string | undefined })[];
   let policies: NetworkPolicies;
 
@@ -36,8 +40,8 @@ describe("the network policies of a node", () => {
       family: "IPv4",
       isBroken: false,
       isolated: new Set([leftover]),
-      obstacleText: undefined,
-      unsupportedReason: () => table.obstacleText,
+      describeBlocker: undefined,
+      unsupportedReason: () => table.describeBlocker,
       replace(all) {
         if (table.isBroken) throw new Error("the kernel refuses");
         table.isolated = new Set(all.pods.map((pod) => pod.address));
@@ -198,7 +202,7 @@ describe("the network policies of a node", () => {
   });
 
   test("warn at each policy when the kernel has no nf_tables, and hold no pod back", async () => {
-    table.obstacleText = "no nf_tables";
+    table.describeBlocker = "no nf_tables";
     await deny();
     await becomes(() => events.length > 0);
     const message = "Node node-1 does not enforce this policy: no nf_tables";

@@ -25,9 +25,9 @@ test("high-priority pods do not wait for lower-priority pods", async () => {
     client.create(resources.pods, asking(`high-${at}`, "3", "high")),
   );
   await Promise.all([...others, ...important]);
-  const places = await cluster.until(() => {
+  const placements = await cluster.until(() => {
     const bound = [...pods.list()].filter(({ metadata, spec }) => metadata.name!.startsWith("high") && spec?.nodeName);
     return bound.length === 10 && bound.map((pod) => pod.spec!.nodeName);
   });
-  expect(new Set(places).size).toBe(10);
+  expect(new Set(placements).size).toBe(10);
 });

@@ -29,7 +29,7 @@ const newClaim = (name: string, count = 1): ResourceClaim => ({
 const using = (name: string, ...claims: string[]): Pod =>
   newPod(name, { resourceClaims: claims.map((claim) => ({ name: claim, resourceClaimName: claim })) });
 
-const placeOf = (cluster: TestCluster, name: string) =>
+const nodeOf = (cluster: TestCluster, name: string) =>
   cluster.until(() => cluster.pods.get(`default/${name}`)?.spec?.nodeName);
 
 const whyNot = (cluster: TestCluster, name: string, text: string) =>
@@ -46,7 +46,7 @@ test("a pod is scheduled where its claim can be allocated, and the allocation is
   const { client } = cluster;
   await client.create(resources.resourceClaims, newClaim("two", 2));
   const pod = await client.create(resources.pods, using("p", "two"));
-  expect(await placeOf(cluster, "p")).toBe("n2");
+  expect(await nodeOf(cluster, "p")).toBe("n2");
   const claim = await getClaim(cluster, "two");
   expect(claim.metadata.finalizers).toEqual(["resource.kubernetes.io/delete-protection"]);
   expect(claim.status?.reservedFor).toEqual([{ resource: "pods", name: "p", uid: pod.metadata.uid! }]);
@@ -70,7 +70,7 @@ test("a selector that fails on one node keeps the pod off the others, until that
   const { message } = await whyNot(cluster, "p", "CEL runtime error: no such key: fast");
   expect(message).toStartWith("0/2 nodes are available: claim default/fast, request gpu: selector #0");
   await client.delete(resources.resourceSlices, { name: withoutAttribute[0]!.metadata.name! });
-  expect(await placeOf(cluster, "p")).toBe("n2");
+  expect(await nodeOf(cluster, "p")).toBe("n2");
 });
 
 test("each device goes to one pod; a waiting pod gets the next device", async () => {
@@ -94,7 +94,7 @@ test("each device goes to one pod; a waiting pod gets the next device", async ()
   };
   expect((await taken()).size).toBe(6);
   await client.create(resources.resourceSlices, testSlice("late", devices(1), { nodeName: "n1" }));
-  expect(await placeOf(cluster, left)).toBe("n1");
+  expect(await nodeOf(cluster, left)).toBe("n1");
   expect((await taken()).size).toBe(7);
 });
 
@@ -104,8 +104,8 @@ test("pods that share a claim share its node, and the claim is reserved for all 
   await client.create(resources.resourceClaims, newClaim("shared"));
   const names = ["a", "b", "c", "d"];
   await Promise.all(names.map((name) => client.create(resources.pods, using(name, "shared"))));
-  const places = await Promise.all(names.map((name) => placeOf(cluster, name)));
-  expect(new Set(places).size).toBe(1);
+  const placements = await Promise.all(names.map((name) => nodeOf(cluster, name)));
+  expect(new Set(placements).size).toBe(1);
   const { reservedFor = [] } = (await getClaim(cluster, "shared")).status!;
   expect(reservedFor.map((each) => each.name).sort()).toEqual(names);
 });
@@ -119,7 +119,7 @@ test("a pod waits for its claim and for the device class", async () => {
   await client.create(resources.resourceClaims, { ...newClaim("late"), spec: { devices: { requests: [request] } } });
   await whyNot(cluster, "p", "request gpu: device class newer does not exist");
   await client.create(resources.deviceClasses, testClass("newer"));
-  expect(await placeOf(cluster, "p")).toBe("n1");
+  expect(await nodeOf(cluster, "p")).toBe("n1");
 });
 
 test("an unused claim is deallocated if the pod cannot reach its devices", async () => {
@@ -135,7 +135,7 @@ test("an unused claim is deallocated if the pod cannot reach its devices", async
     ...pod,
     spec: { ...pod.spec!, nodeSelector: { "kubernetes.io/hostname": "n2" } },
   });
-  expect(await placeOf(cluster, "p")).toBe("n2");
+  expect(await nodeOf(cluster, "p")).toBe("n2");
   expect((await getClaim(cluster, "gpu")).status?.allocation?.devices?.results?.[0]?.pool).toBe("n2");
 });
 
@@ -157,7 +157,7 @@ test("binding waits until the devices are ready, even if the allocation is not s
   }, claims);
   // By the time that a later pod is bound, the scheduler has seen the allocation.
   await client.create(resources.pods, newPod("later"));
-  await placeOf(cluster, "later");
+  await nodeOf(cluster, "later");
   expect(cluster.pods.get("default/p")!.spec?.nodeName).toBeUndefined();
   const lastTransitionTime = claim.status!.allocation!.allocationTimestamp!;
   const conditions = [
@@ -165,5 +165,5 @@ test("binding waits until the devices are ready, even if the allocation is not s
   ];
   const status = { ...claim.status, devices: [{ driver: testDriver, pool: "fabric", device: "far", conditions }] };
   await client.update(resources.resourceClaims, { ...claim, status }, { subresource: "status" });
-  expect(await placeOf(cluster, "p")).toBe("n1");
+  expect(await nodeOf(cluster, "p")).toBe("n1");
 });

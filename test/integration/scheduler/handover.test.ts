@@ -10,14 +10,15 @@ test("every pod is bound once, and no node is over-committed", async () => {
   await using cluster = await startCluster({ scheduler: true });
   const { client, pods } = cluster;
   for (const name of ["n1", "n2", "n3"]) await addNode(cluster, newNode(name));
-  const places = new Map<string, Set<string>>();
+  const placements = new Map<string, Set<string>>();
   pods.subscribe(({ object: { metadata, spec } }) => {
-    if (spec?.nodeName) places.set(metadata.name!, (places.get(metadata.name!) ?? new Set()).add(spec.nodeName));
+    if (spec?.nodeName)
+      placements.set(metadata.name!, (placements.get(metadata.name!) ?? new Set()).add(spec.nodeName));
   });
   const containers = [{ name: "c", image: "example.test/app:1", resources: { requests: { cpu: "900m" } } }];
   const names = Array.from({ length: 30 }, (_, at) => `p${at}`);
   const created = names.map((name) => client.create(resources.pods, newPod(name, { containers })));
-  await cluster.until(() => places.size > 0);
+  await cluster.until(() => placements.size > 0);
   await cluster.scheduler!.stop();
   await Promise.all(created);
   const next = startScheduler({ client, world: createSystemWorld({ level: "error" }) });
@@ -26,10 +27,10 @@ test("every pod is bound once, and no node is over-committed", async () => {
       const waiting = [...pods.list()].filter(
         ({ status }) => findCondition(status?.conditions, "PodScheduled")?.status === "False",
       );
-      return places.size === 12 && waiting.length === 18;
+      return placements.size === 12 && waiting.length === 18;
     });
     const perNode = Map.groupBy(
-      [...places.values()].flatMap((each) => [...each]),
+      [...placements.values()].flatMap((each) => [...each]),
       (name) => name,
     );
     expect([...perNode].map(([name, bound]) => [name, bound.length]).sort()).toEqual([
@@ -37,7 +38,7 @@ test("every pod is bound once, and no node is over-committed", async () => {
       ["n2", 4],
       ["n3", 4],
     ]);
-    expect([...places.values()].every((each) => each.size === 1)).toBe(true);
+    expect([...placements.values()].every((each) => each.size === 1)).toBe(true);
   } finally {
     await next.stop();
   }

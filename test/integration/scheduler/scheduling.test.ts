@@ -130,18 +130,18 @@ test("a high-priority pod preempts the lowest-priority pod, which gets a conditi
   await bound(cluster, "small");
   await client.create(resources.pods, asking("other", "3", { priorityClassName: "high" }));
   await bound(cluster, "other");
-  const place = cluster.pods.get("default/small")!.spec!.nodeName!;
+  const nodeName = cluster.pods.get("default/small")!.spec!.nodeName!;
   const events = cluster.informers.informer(resources.events);
   await client.create(resources.pods, asking("urgent", "2", { priorityClassName: "high" }));
   const waiting = await cluster.until(() => {
     const pod = cluster.pods.get("default/urgent");
     return pod?.status?.nominatedNodeName !== undefined && pod;
   });
-  expect(waiting.status?.nominatedNodeName).toBe(place);
+  expect(waiting.status?.nominatedNodeName).toBe(nodeName);
   expect(findCondition(waiting.status?.conditions, "PodScheduled")?.message).toBe(
     "0/2 nodes are available: 2 Insufficient cpu.",
   );
-  expect(await bound(cluster, "urgent")).toBe(place);
+  expect(await bound(cluster, "urgent")).toBe(nodeName);
   expect([...cluster.pods.list()].map((pod) => pod.metadata.name).sort()).toEqual(["other", "urgent"]);
   const event = await cluster.until(
     () => [...events.list()].find((each) => each.reason === "Preempted"),
@@ -149,7 +149,7 @@ test("a high-priority pod preempts the lowest-priority pod, which gets a conditi
   );
   expect(event).toMatchObject({
     type: "Normal",
-    message: `Preempted by pod ${waiting.metadata.uid} on node ${place}`,
+    message: `Preempted by pod ${waiting.metadata.uid} on node ${nodeName}`,
     involvedObject: { name: "small" },
   });
 });

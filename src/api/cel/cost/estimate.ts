@@ -33,7 +33,7 @@ export function estimateCost(expression: string, environment: CelEnvironment, si
 }
 
 /** What is known about a value. */
-interface Facts {
+interface Bounds {
   readonly path?: VariablePath | undefined;
   /** If `size` is missing, it is looked up by the path when it is needed. */
   readonly size?: SizeEstimate | undefined;
@@ -49,7 +49,7 @@ interface Entries {
   readonly value: SizeEstimate;
 }
 
-interface Costed extends Facts {
+interface Costed extends Bounds {
   readonly cost: number;
 }
 
@@ -62,7 +62,7 @@ class Estimator {
   readonly #types: ReadonlyMap<Expr, CelType>;
   readonly #sizeAt: SizeEstimator;
   /** The names that macros bind, indexed by slot. */
-  readonly #locals: Facts[] = [];
+  readonly #locals: Bounds[] = [];
 
   constructor(checked: CheckedExpr, types: ReadonlyMap<Expr, CelType>, sizeAt: SizeEstimator) {
     this.#checked = checked;
@@ -81,7 +81,7 @@ class Estimator {
     return { ...estimate, size: this.#sizeOf(estimate) };
   }
 
-  #sizeOf({ size, path, type, boundSize }: Facts & { readonly type: CelType }): SizeEstimate {
+  #sizeOf({ size, path, type, boundSize }: Bounds & { readonly type: CelType }): SizeEstimate {
     return size ?? this.#sizeOn(path) ?? (hasFixedSize(type) ? exactSize(1) : (boundSize ?? unknownSize));
   }
 
@@ -124,7 +124,7 @@ class Estimator {
     }
   }
 
-  #named(reference: CelReference): Facts {
+  #named(reference: CelReference): Bounds {
     if (reference.kind === "local") return this.#locals[reference.slot]!;
     return { path: VariablePath.none.to(reference.kind === "type" ? reference.value.name : reference.name) };
   }
@@ -169,7 +169,7 @@ class Estimator {
     };
   }
 
-  #element({ type, entries, path: container = VariablePath.none }: Estimate): Facts {
+  #element({ type, entries, path: container = VariablePath.none }: Estimate): Bounds {
     if (type.kind === "optional") return {};
     const path = container.to(type.kind === "list" ? "@items" : "@values");
     return { path, size: entries?.value ?? this.#sizeOn(path) };
@@ -219,10 +219,10 @@ class Estimator {
 }
 
 /** One name is the element of a list or the key of a map. Two names are index or key, and value. */
-function loopNames({ type, entries, path = VariablePath.none }: Estimate, count: number): readonly Facts[] {
+function loopNames({ type, entries, path = VariablePath.none }: Estimate, count: number): readonly Bounds[] {
   const isList = (entries ?? type).kind === "list";
-  const key = (): Facts => ({ path: path.to(isList ? "@indices" : "@keys"), boundSize: entries?.key });
-  const value = (): Facts => ({ path: path.to(isList ? "@items" : "@values"), boundSize: entries?.value });
+  const key = (): Bounds => ({ path: path.to(isList ? "@indices" : "@keys"), boundSize: entries?.key });
+  const value = (): Bounds => ({ path: path.to(isList ? "@items" : "@values"), boundSize: entries?.value });
   if (count === 2) return [key(), value()];
   return [isList ? value() : key()];
 }
@@ -234,7 +234,7 @@ const rangeOf = (parts: readonly { readonly size: SizeEstimate }[]): SizeEstimat
 
 const listEntries = (value: SizeEstimate): Entries => ({ kind: "list", key: exactSize(1), value });
 
-function mergeEntries({ entries: a }: Facts, { entries: b }: Facts): Entries | undefined {
+function mergeEntries({ entries: a }: Bounds, { entries: b }: Bounds): Entries | undefined {
   return a && b && { kind: a.kind, key: sizeUnion(a.key, b.key), value: sizeUnion(a.value, b.value) };
 }
 

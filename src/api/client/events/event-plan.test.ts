@@ -7,27 +7,27 @@ import {
   similarEventsMax,
 } from "./event-plan.ts";
 
-const facts = (message: string, subject = "pod") => ({ subject, type: "Warning", reason: "BackOff", message });
+const input = (message: string, subject = "pod") => ({ subject, type: "Warning", reason: "BackOff", message });
 
 describe("EventCorrelator", () => {
   test("a repeated event raises the count of the first one", () => {
     const memory = new EventCorrelator();
-    const first = memory.decide(facts("m"), 0);
+    const first = memory.decide(input("m"), 0);
     if (first.type !== "create") throw new Error("not created");
     memory.remember(first.identity, { eventName: "e1", count: 1, firstTimestamp: "t" });
-    expect(memory.decide(facts("m"), 0)).toMatchObject({
+    expect(memory.decide(input("m"), 0)).toMatchObject({
       type: "count",
       eventName: "e1",
       count: 2,
       firstTimestamp: "t",
     });
     memory.forget(first.identity);
-    expect(memory.decide(facts("m"), 0).type).toBe("create");
+    expect(memory.decide(input("m"), 0).type).toBe("create");
   });
 
   test("many events that differ only in the message are combined", () => {
     const memory = new EventCorrelator();
-    const messages = Array.from({ length: similarEventsMax + 2 }, (_, index) => memory.decide(facts(`m${index}`), 0));
+    const messages = Array.from({ length: similarEventsMax + 2 }, (_, index) => memory.decide(input(`m${index}`), 0));
     expect(messages[similarEventsMax - 1]).toMatchObject({ type: "create", message: "m9" });
     const [a, b] = messages.slice(similarEventsMax);
     expect(a).toMatchObject({ type: "create", message: "(combined from similar events): m10" });
@@ -36,15 +36,15 @@ describe("EventCorrelator", () => {
 
   test("the budget of one object does not affect others, and recovers with time", () => {
     const memory = new EventCorrelator();
-    const types = Array.from({ length: eventBurstMax + 1 }, () => memory.decide(facts("m"), 0).type);
+    const types = Array.from({ length: eventBurstMax + 1 }, () => memory.decide(input("m"), 0).type);
     expect(types.filter((each) => each === "drop").length).toBe(1);
-    expect(memory.decide(facts("m", "other"), 0).type).toBe("create");
-    expect(memory.decide(facts("m"), eventTokenRefillMs).type).toBe("create");
+    expect(memory.decide(input("m", "other"), 0).type).toBe("create");
+    expect(memory.decide(input("m"), eventTokenRefillMs).type).toBe("create");
   });
 
   test("removes the least recently used entry when it is full", () => {
     const memory = new EventCorrelator();
-    const decide = (index: number) => memory.decide(facts("m", `pod-${index}`), 0);
+    const decide = (index: number) => memory.decide(input("m", `pod-${index}`), 0);
     for (let index = 0; index <= eventCacheEntriesMax; index++) {
       const decision = decide(index);
       if (decision.type === "create")

@@ -5,7 +5,7 @@
  */
 import { Cache } from "#lib/cache/index.ts";
 
-export interface EventFacts {
+export interface EventInput {
   /** The reporting component and the involved object. Each pair has its own rate limit. */
   readonly subject: string;
   readonly type: string;
@@ -64,7 +64,7 @@ export class EventCorrelator {
     bytesOf: () => 150,
   });
 
-  decide(event: EventFacts, nowMs: number): EventDecision {
+  decide(event: EventInput, nowMs: number): EventDecision {
     if (!this.#spend(event.subject, nowMs)) return { type: "drop" };
     const group = JSON.stringify([event.subject, event.type, event.reason]);
     const combined = this.#isTooSimilar(group, event.message, nowMs);

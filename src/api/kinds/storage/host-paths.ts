@@ -88,7 +88,7 @@ export function hostPathOfVolume({ spec }: PersistentVolume): string | undefined
 /** A `Special` path is a socket, a device or a pipe. */
 export type PathInspection =
   | { readonly type: "Directory" | "File" | "Special" | "Missing" }
-  | { readonly type: "Unusable"; readonly obstacle: string };
+  | { readonly type: "Unusable"; readonly reason: string };
 
 /** A host path that a kubelet restores from a backup. */
 export interface HostPathTarget {

@@ -19,7 +19,7 @@ export const localVolumeDriver = "local.kubun.dev";
 
 export const localVolumeAnnotations = {
   /** On a PersistentVolume: its directory name. Defaults to the volume handle. */
-  folder: "local.kubun.dev/directory",
+  directory: "local.kubun.dev/directory",
   /**
    * Set on a PersistentVolume once its node has reported the directory. After that, a missing directory is never
    * recreated.
@@ -51,7 +51,7 @@ export interface VolumeTransferRequest {
     readonly nodeName: string;
     readonly address: string;
     readonly port: number;
-    readonly folder: string;
+    readonly directory: string;
   };
   readonly sizeBytes: number;
   /** Passes made while the pods run are numbered. The directory appears after the last pass. */
@@ -62,8 +62,8 @@ const hostnameLabel = "kubernetes.io/hostname";
 
 export const isLocalVolume = ({ spec }: PersistentVolume): boolean => spec?.csi?.driver === localVolumeDriver;
 
-export const localFolderOf = ({ metadata, spec }: PersistentVolume): string =>
-  metadata.annotations?.[localVolumeAnnotations.folder] ?? spec!.csi!.volumeHandle;
+export const localDirectoryOf = ({ metadata, spec }: PersistentVolume): string =>
+  metadata.annotations?.[localVolumeAnnotations.directory] ?? spec!.csi!.volumeHandle;
 
 /** Returns an empty string for a volume that was created manually without a node. */
 export const localVolumeNodeOf = ({ spec }: PersistentVolume): string =>
@@ -78,7 +78,7 @@ export const affinityToNode = (nodeName: string): VolumeNodeAffinity => ({
 
 export interface LocalVolumeLocation {
   readonly nodeName: string;
-  readonly folder: string;
+  readonly directory: string;
   /** Additional annotation changes. Null removes an annotation. */
   readonly annotations?: Readonly<Record<string, string | null>>;
 }
@@ -89,12 +89,12 @@ export interface LocalVolumeLocation {
  */
 export function locationPatchOf(
   { metadata }: PersistentVolume,
-  { nodeName, folder, annotations }: LocalVolumeLocation,
+  { nodeName, directory, annotations }: LocalVolumeLocation,
 ) {
   return {
     metadata: {
       resourceVersion: metadata.resourceVersion,
-      annotations: { [localVolumeAnnotations.folder]: folder, ...annotations },
+      annotations: { [localVolumeAnnotations.directory]: directory, ...annotations },
     },
     spec: { nodeAffinity: affinityToNode(nodeName) },
   };

@@ -94,15 +94,18 @@ export class IssuerKeys {
 
   async #keysUrl(): Promise<string> {
     const { url, discoveryURL } = this.#issuer;
-    const place = discoveryURL || `${url.replace(/\/$/, "")}/.well-known/openid-configuration`;
-    const found = (await this.#get(place)) as { readonly issuer?: unknown; readonly jwks_uri?: unknown } | null;
+    const discoveryEndpoint = discoveryURL || `${url.replace(/\/$/, "")}/.well-known/openid-configuration`;
+    const found = (await this.#get(discoveryEndpoint)) as {
+      readonly issuer?: unknown;
+      readonly jwks_uri?: unknown;
+    } | null;
     const { issuer, jwks_uri: keys } = found ?? {};
     if (issuer !== url) {
       const expected = `expected ${JSON.stringify(url)} got ${JSON.stringify(issuer)}`;
       throw new Error(`issuer URL provided to client did not match the issuer URL returned by provider, ${expected}`);
     }
     if (typeof keys === "string" && URL.canParse(keys) && new URL(keys).protocol === "https:") return keys;
-    throw new Error(`${place} has no jwks_uri that begins with https://`);
+    throw new Error(`${discoveryEndpoint} has no jwks_uri that begins with https://`);
   }
 
   async #get(url: string): Promise<unknown> {

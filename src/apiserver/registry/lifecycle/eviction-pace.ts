@@ -28,11 +28,11 @@ export function awaitsReplacement(
   const active = replicas.filter(isActive);
   if (metadata.deletionTimestamp || active.some(isUnschedulable)) return false;
   if (active.length < desired && !isConditionTrue(status?.conditions, "ReplicaFailure")) return true;
-  const isOnItsWay = (each: Pod): boolean =>
+  const isInFlight = (each: Pod): boolean =>
     each.spec?.nodeName !== pod.spec?.nodeName &&
     !isFailing(each) &&
     ageMsOf(each.metadata.creationTimestamp) < startMsMax;
-  return active.some((each) => !isAvailable(each) && isOnItsWay(each));
+  return active.some((each) => !isAvailable(each) && isInFlight(each));
 }
 
 const isActive = ({ metadata, status }: Pod): boolean =>

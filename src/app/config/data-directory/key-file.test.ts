@@ -1,15 +1,15 @@
 import { expect, test } from "bun:test";
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { keyFile, readEncryptionKeyFile } from "./key-file.ts";
 
 const key = (byte: number) => new Uint8Array(32).fill(byte);
 
 test("a removed key is retired once for older backups, in a file that only its owner can read", () => {
-  const folder = testFolder();
-  const retired = join(folder, "retired");
-  const file = keyFile(join(folder, "keys"), retired);
+  const directory = testDirectory();
+  const retired = join(directory, "retired");
+  const file = keyFile(join(directory, "keys"), retired);
   file.write([key(1)]);
   file.write([key(1), key(2)]);
   expect(existsSync(retired)).toBe(false);

@@ -15,7 +15,7 @@ const nodeFileClusterSchema = v.object({
   /** The server's Raft member ID. 0 for workers and with an external etcd. */
   memberId: v.number(),
   /** Whether this node created the cluster. */
-  isFounder: v.boolean(),
+  clusterInit: v.boolean(),
   /**
    * True if the cluster was restored from a backup. This node then cannot assume that the cluster's first pod CIDR is
    * its own, because that CIDR may belong to another node.
@@ -107,7 +107,7 @@ export function checkNodeFile(path: string, file: NodeFile, config: NodeConfig):
   const fixed = [
     ["--node-name", file.nodeName, config.nodeName],
     // A restored node takes its CIDRs from the backup, and may be started by `agent join`, which lacks these flags.
-    ...(file.cluster.isFounder && !file.cluster.isRestored
+    ...(file.cluster.clusterInit && !file.cluster.isRestored
       ? ([
           ["--pod-cidr", file.podCidr, config.podCidr],
           ["--service-cidr", file.serviceCidr, config.serviceCidr],

@@ -60,7 +60,7 @@ export interface DataPaths {
   /** The state and binaries of an upgrade in progress. */
   readonly upgrade: string;
   /** The binary that this node ran before its last upgrade. */
-  readonly previousProgram: string;
+  readonly previousBinary: string;
   /** The node's new keys and files while it rejoins. */
   readonly rejoin: string;
   /** The offline cache, encrypted with `offlineKey`. */
@@ -110,7 +110,7 @@ export function dataPaths(root: string): DataPaths {
     sockets: join(root, "sockets"),
     tunnels: join(root, "tunnels"),
     upgrade: join(root, "upgrade"),
-    previousProgram: join(root, "agent.previous"),
+    previousBinary: join(root, "agent.previous"),
     rejoin: join(root, "rejoin"),
     offline: join(root, "offline"),
     offlineKey: join(root, "offline.key"),

@@ -45,7 +45,7 @@ export const recoveryAdvice = ({ root }: Pick<DataPaths, "root">): string =>
 
 /** Throws ConfigError if this member's Raft log is missing and cannot be refilled from other servers. */
 export function assertRaftLogExists(paths: DataPaths, cluster: NodeFileCluster, nodeName: string): void {
-  const wouldRefill = !cluster.isFounder && cluster.servers.some(({ name }) => name !== nodeName);
+  const wouldRefill = !cluster.clusterInit && cluster.servers.some(({ name }) => name !== nodeName);
   if (wouldRefill || hasLog(paths) || readStoreRecord(paths, cluster) === undefined) return;
   throw new ConfigError(
     `the log of the store is missing from ${paths.member}, so this server would start an empty cluster. If it is on ` +

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { ConfigError } from "../config-error.ts";
 import { resolveConfig } from "../config.ts";
 
@@ -12,7 +12,7 @@ test("the audit log is on by default, in the data directory", () => {
 });
 
 test("an invalid policy fails at startup, and every error is listed", () => {
-  const auditPolicyFile = join(testFolder(), "policy.yaml");
+  const auditPolicyFile = join(testDirectory(), "policy.yaml");
   expect(() => resolveConfig({ auditPolicyFile })).toThrow(`--audit-policy-file ${auditPolicyFile} cannot be read`);
   writeFileSync(auditPolicyFile, "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: All}, {}]");
   const problems = [

@@ -1,17 +1,17 @@
 import { describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { ConfigError } from "../config-error.ts";
 import { resolveConfig } from "../config.ts";
 import type { NodeSettings } from "../node-config.ts";
 import { readAccessConfig } from "./access-config.ts";
 
-const folder = testFolder();
+const directory = testDirectory();
 const read = (settings: NodeSettings) => readAccessConfig(resolveConfig(settings));
 
 function written(kind: string, text: string): string {
-  const path = join(folder, `${crypto.randomUUID()}.yaml`);
+  const path = join(directory, `${crypto.randomUUID()}.yaml`);
   writeFileSync(path, `apiVersion: apiserver.config.k8s.io/v1\nkind: ${kind}\n${text}`);
   return path;
 }

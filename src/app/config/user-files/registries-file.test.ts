@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { parseReference } from "#node/runtime/images/reference.ts";
 import { registryEndpointsOf } from "#node/runtime/images/registries.ts";
 import { readRegistries } from "./registries-file.ts";
 
-const registriesFile = join(testFolder(), "registries.yaml");
+const registriesFile = join(testDirectory(), "registries.yaml");
 
 function read(yaml: string, usesOnlyMirrors = false) {
   writeFileSync(registriesFile, yaml);

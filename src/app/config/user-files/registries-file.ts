@@ -63,10 +63,10 @@ export function readRegistries(values: Pick<FlagValues, "registriesFile" | "uses
   return {
     mirrors: mapValues(mirrors, (entry, name) => mirrorOf(entry ?? {}, `${path}: mirrors[${name}]`)),
     hosts: mapValues(configs, (entry, name) => {
-      const place = `${path}: configs[${name}]`;
-      if (name.includes("/")) throw new ConfigError(`${place}: expected a host, such as registry.example.com:5000`);
-      const credentials = entry?.auth && credentialsOf(entry.auth, `${place}.auth`);
-      const tls = entry?.tls && tlsOf(entry.tls, dirname(path), `${place}.tls`);
+      const location = `${path}: configs[${name}]`;
+      if (name.includes("/")) throw new ConfigError(`${location}: expected a host, such as registry.example.com:5000`);
+      const credentials = entry?.auth && credentialsOf(entry.auth, `${location}.auth`);
+      const tls = entry?.tls && tlsOf(entry.tls, dirname(path), `${location}.tls`);
       return { ...(credentials ? { credentials } : {}), ...(tls ? { tls } : {}) };
     }),
     usesOnlyMirrors,
@@ -83,45 +83,45 @@ function readDocument(path: string): RegistriesFile {
   }
 }
 
-function mirrorOf({ endpoint, rewrite }: MirrorEntry, place: string): Mirror {
+function mirrorOf({ endpoint, rewrite }: MirrorEntry, location: string): Mirror {
   const endpoints = (endpoint ?? []).map((each) => {
     const url = parseEndpoint(each);
     if (url !== undefined) return url;
-    throw new ConfigError(`${place}.endpoint: ${JSON.stringify(each)} is not a URL such as https://10.0.0.5:5000`);
+    throw new ConfigError(`${location}.endpoint: ${JSON.stringify(each)} is not a URL such as https://10.0.0.5:5000`);
   });
   const rewrites = Object.entries(rewrite ?? {}).map(([pattern, replacement]) => {
     try {
       return { pattern: new RegExp(pattern).source, replacement };
     } catch (error) {
-      throw new ConfigError(`${place}.rewrite: ${(error as Error).message}`, { cause: error });
+      throw new ConfigError(`${location}.rewrite: ${(error as Error).message}`, { cause: error });
     }
   });
   return { endpoints, rewrites };
 }
 
-function credentialsOf({ username, password, auth, identity_token }: AuthEntry, place: string): RegistryCredentials {
+function credentialsOf({ username, password, auth, identity_token }: AuthEntry, location: string): RegistryCredentials {
   if (username && password !== undefined) return { username, password };
   if (identity_token) return { identityToken: identity_token };
   const [, name, secret] = /^([^:]+):(.*)$/s.exec(Buffer.from(auth ?? "", "base64").toString()) ?? [];
   if (name !== undefined && secret !== undefined) return { username: name, password: secret };
-  throw new ConfigError(`${place}: set username and password, auth (base64 of user:password), or identity_token`);
+  throw new ConfigError(`${location}: set username and password, auth (base64 of user:password), or identity_token`);
 }
 
-function tlsOf(entry: TlsEntry, directory: string, place: string): HostTls {
+function tlsOf(entry: TlsEntry, directory: string, location: string): HostTls {
   const pem = (field: "ca" | "cert" | "key") => {
     const path = entry[`${field}_file`];
     if (!path) return {};
-    const content = file(resolve(directory, path), `${place}.${field}_file`);
+    const content = file(resolve(directory, path), `${location}.${field}_file`);
     if (content.includes("-----BEGIN ")) return { [field]: content };
-    throw new ConfigError(`${place}.${field}_file ${path} is not in PEM format`);
+    throw new ConfigError(`${location}.${field}_file ${path} is not in PEM format`);
   };
   if (!entry.cert_file !== !entry.key_file)
-    throw new ConfigError(`${place}: cert_file and key_file must be set together`);
+    throw new ConfigError(`${location}: cert_file and key_file must be set together`);
   const files = { ...pem("ca"), ...pem("cert"), ...pem("key") };
   try {
     createSecureContext(files);
   } catch (error) {
-    throw new ConfigError(`${place}: the files cannot be used: ${(error as Error).message}`, { cause: error });
+    throw new ConfigError(`${location}: the files cannot be used: ${(error as Error).message}`, { cause: error });
   }
   return { ...files, skipsVerification: entry.insecure_skip_verify ?? false };
 }

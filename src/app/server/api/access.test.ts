@@ -3,14 +3,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { AuthSettings } from "#apiserver/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { resolveConfig } from "../../config/config.ts";
 import { watchAccessConfig, loadAccessSettings } from "./access.host.ts";
 
 const header = "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\n";
 
 test("a changed file is reloaded while the server runs, and an invalid one is ignored", async () => {
-  const path = join(testFolder(), "authentication.yaml");
+  const path = join(testDirectory(), "authentication.yaml");
   const write = (text: string) => writeFileSync(path, header + text);
   write("anonymous: { enabled: true }");
   const config = resolveConfig({ authenticationConfig: path });
@@ -44,9 +44,9 @@ test("a changed file is reloaded while the server runs, and an invalid one is ig
 });
 
 test("a webhook is found by its kubeconfig, with its credentials", async () => {
-  const folder = testFolder();
-  const path = join(folder, "hook.yaml");
-  writeFileSync(join(folder, "ca.pem"), "CA");
+  const directory = testDirectory();
+  const path = join(directory, "hook.yaml");
+  writeFileSync(join(directory, "ca.pem"), "CA");
   const cluster = (server: string) => `
 current-context: hook
 contexts: [{ name: hook, context: { cluster: hook, user: me } }]

@@ -14,9 +14,9 @@ export function readAdmissionPluginConfigs(file: string) {
   return new Map(configurations);
 }
 
-async function readManifests(folder: string) {
+async function readManifests(directory: string) {
   // Skip the hidden files and backups that editors leave.
-  const names = (await readdir(folder)).filter((name) => /^[^.].*\.(yaml|yml|json)$/i.test(name));
-  const paths = names.sort().map((name) => join(folder, name));
+  const names = (await readdir(directory)).filter((name) => /^[^.].*\.(yaml|yml|json)$/i.test(name));
+  const paths = names.sort().map((name) => join(directory, name));
   return Promise.all(paths.map(async (path) => ({ path, text: await readFile(path, "utf8") })));
 }

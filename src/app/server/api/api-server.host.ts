@@ -92,11 +92,11 @@ async function answersAt(address: string): Promise<boolean> {
 
 /** Opens the web assets that scripts/web-assets.ts has built. */
 function builtWebAssets(): ReadonlyMap<string, ServeWebAssets> {
-  const folder = embeddedAssetPath("sites");
-  const list = join(folder, "names.json");
+  const directory = embeddedAssetPath("sites");
+  const list = join(directory, "names.json");
   if (!existsSync(list)) return new Map([["ui", explainMissingBuild]]);
   const names = JSON.parse(readFileSync(list, "utf8")) as readonly string[];
-  return new Map(names.map((name) => [name, openWebAssets(join(folder, name))]));
+  return new Map(names.map((name) => [name, openWebAssets(join(directory, name))]));
 }
 
 /** Only a node that runs from source can lack the assets. */

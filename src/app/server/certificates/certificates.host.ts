@@ -61,13 +61,13 @@ export function renewingServer(storage: Storage, live: LiveCertificates, subject
     world,
     storage,
     nodeName: config.nodeName,
-    folder: folderOf(config),
+    directory: directoryOf(config),
     certificates: live,
     load: (nodes) => loadPki(subject, nodes),
   };
 }
 
-const folderOf = ({ dataDirectory }: NodeConfig): PkiDirectory => openPkiDirectory(dataPaths(dataDirectory).pki);
+const directoryOf = ({ dataDirectory }: NodeConfig): PkiDirectory => openPkiDirectory(dataPaths(dataDirectory).pki);
 
 /** Workers forward connections to the API server, so its certificate must also cover the names of all `nodes`. */
 function loadPki(
@@ -82,7 +82,7 @@ function loadPki(
     ({ tlsNames = [], externalAddresses = [] }) => [...tlsNames, ...externalAddresses],
   );
   return loadOrCreateClusterPki({
-    folder: folderOf(config),
+    directory: directoryOf(config),
     nodeName: config.nodeName,
     apiServerNames: {
       dnsNames: unique([

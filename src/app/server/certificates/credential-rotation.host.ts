@@ -24,7 +24,7 @@ export const credentialRotation = defineHostComponent({
       log,
       storage,
       nodeName: config.nodeName,
-      folder: openPkiDirectory(paths.pki),
+      directory: openPkiDirectory(paths.pki),
       kubelet: createKubeletRenewal(config, subprocesses),
       tokenUsers: () => quarantine.tokenUsers(),
     };

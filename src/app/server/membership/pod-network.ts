@@ -32,4 +32,5 @@ export const earlyPodNetwork = defineComponent({
 });
 
 /** In a restored cluster, the node that created it does not count as the first node. */
-export const isFirstNode = ({ isFounder, isRestored }: NodeFileCluster): boolean => isFounder && isRestored !== true;
+export const isFirstNode = ({ clusterInit, isRestored }: NodeFileCluster): boolean =>
+  clusterInit && isRestored !== true;

@@ -82,8 +82,8 @@ class SnapshotWatch {
       missing = { name: success.name, sinceMs: clock.now(), message };
     }
     this.#lostName = missing?.name;
-    const facts = { nowMs: clock.now(), steadyMs: this.#steadyMs(), servers, nextAfter: nextScheduledMs };
-    return evaluateSnapshotSchedule({ ...records, missing }, facts);
+    const input = { nowMs: clock.now(), steadyMs: this.#steadyMs(), servers, nextAfter: nextScheduledMs };
+    return evaluateSnapshotSchedule({ ...records, missing }, input);
   }
 
   /**
@@ -112,7 +112,7 @@ class SnapshotWatch {
     });
   }
 
-  /** See `ScheduleFacts.steadyMs`. */
+  /** See `ScheduleInput.steadyMs`. */
   #steadyMs(): number {
     const { clock } = this.#world;
     const nowMs = clock.monotonicMs();

@@ -44,7 +44,7 @@ const diskReserveBytes = 8 * 1024 * 1024;
 
 export const openReplicaIo = defineHostFunction(async (options: ReplicaOptions): Promise<ReplicaIo> => {
   const { world, config, paths, cluster, pki } = options;
-  const { clusterId, memberId, isFounder } = cluster;
+  const { clusterId, memberId, clusterInit } = cluster;
   assertRaftLogExists(paths, cluster, config.nodeName);
   const syncTimes = new SyncTimes();
   const consensus = await startConsensusThread({
@@ -63,7 +63,7 @@ export const openReplicaIo = defineHostFunction(async (options: ReplicaOptions):
     memberOptions: {
       consensus,
       disk: createFileDisk(),
-      origin: { clusterId, memberId, ...(isFounder ? { isFounder } : {}) },
+      origin: { clusterId, memberId, ...(clusterInit ? { clusterInit } : {}) },
       onFatal(error) {
         // After a failed write, it is unknown which log entries are durable, so no further request may be served.
         world.log.error("failed to write the Raft log, exiting", { error });

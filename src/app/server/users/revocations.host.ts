@@ -41,11 +41,11 @@ async function keepAdminCertificate(
   server: RenewingServer,
   nowMs: number,
 ): Promise<void> {
-  const { certificates, folder, storage, nodeName } = server;
+  const { certificates, directory, storage, nodeName } = server;
   const { pki } = certificates;
   if (registry.isRevoked(identifyCertificate(pki.admin.certificate).digest)) {
     await certificates.exclusively(async () => {
-      folder.remove("admin.crt");
+      directory.remove("admin.crt");
       certificates.replace(await server.load(await readNodeRecords(storage, true)));
     });
   }

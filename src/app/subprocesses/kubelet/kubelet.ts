@@ -24,7 +24,7 @@ import { readInstanceId } from "../../config/instance.ts";
 import { kubernetesVersion } from "../../config/version.ts";
 import { agentLink } from "../agent-link.ts";
 import { connectToApi } from "../api-access.host.ts";
-import { egressFactsOf } from "../egress-facts.ts";
+import { egressInputOf } from "../egress-facts.ts";
 import { formatMemoryMetrics } from "../memory-metrics.ts";
 import { offlineCache } from "../offline-cache.ts";
 import type { NodeTls } from "../protocol.ts";
@@ -70,7 +70,7 @@ export const kubelet = defineComponent({
     const client = withCache(connectToApi(api.kubelet, "kubelet", requests), cache);
     const reachNode = kubeletAddressResolver(agent, nodes);
     const egress = new EgressGuard({
-      ...egressFactsOf(config),
+      ...egressInputOf(config),
       clock: world.clock,
       nodes: () => nodes?.list() ?? [],
       services: () => instance.services.list(),

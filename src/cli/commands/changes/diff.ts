@@ -37,27 +37,27 @@ export const diffCommand = syntax.runs(diff);
 
 /** Returns the exit code: 0 for no differences, 1 for differences, 2 for an error. */
 async function diff(io: Io, options: Options): Promise<number> {
-  const folder = mkdtempSync(join(tmpdir(), "kubun-diff-"));
+  const directory = mkdtempSync(join(tmpdir(), "kubun-diff-"));
   try {
-    await writeVersions(io, folder, options);
+    await writeVersions(io, directory, options);
     const program = process.env["KUBECTL_EXTERNAL_DIFF"] || "diff -u -N";
     const command = ["sh", "-c", `${program} LIVE MERGED`];
-    return await Bun.spawn(command, { cwd: folder, stdio: ["inherit", "inherit", "inherit"] }).exited;
+    return await Bun.spawn(command, { cwd: directory, stdio: ["inherit", "inherit", "inherit"] }).exited;
   } catch (error) {
     io.error(`${describeError(error)}\n`);
     return 2;
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 
-async function writeVersions(io: Io, folder: string, options: Options): Promise<void> {
+async function writeVersions(io: Io, directory: string, options: Options): Promise<void> {
   if (options.filename.length === 0)
     throw new UsageError("specify what to compare: -f FILE, -f DIRECTORY, -f URL, or -f -");
   const manifests = await readManifests(io, options);
   const session = await openSession(io, options);
   const catalogue = await session.catalogue();
-  for (const side of ["LIVE", "MERGED"]) mkdirSync(join(folder, side));
+  for (const side of ["LIVE", "MERGED"]) mkdirSync(join(directory, side));
   for (const manifest of manifests) {
     const resource = catalogue.forKind(manifest.apiVersion ?? "", manifest.kind ?? "");
     const { object: merged } = await applyManifestObject(session, resource, manifest, { ...options, dryRun: "server" });
@@ -65,7 +65,7 @@ async function writeVersions(io: Io, folder: string, options: Options): Promise<
     const live = await ifFound(session.client.get(resource, { name, namespace }));
     const file = [resource.group, resource.version, resource.kind, namespace, name].filter(Boolean).join(".");
     const write = (side: string, object: KubeObject) =>
-      writeFileSync(join(folder, side, file.replaceAll("/", "_").slice(-255)), formatObject(object, "yaml"));
+      writeFileSync(join(directory, side, file.replaceAll("/", "_").slice(-255)), formatObject(object, "yaml"));
     if (live) write("LIVE", comparable(live, merged, "before"));
     write("MERGED", comparable(merged, live, "after"));
   }

@@ -41,8 +41,8 @@ async function editOne(io: Io, session: Session, chosen: SelectedObject, options
   const { output = "yaml" } = options;
   const shown = formatObject(await readObject(session, chosen, options.subresource), output);
   // The directory is private to this user, because the object may be a Secret.
-  const folder = mkdtempSync(join(tmpdir(), "kubun-edit-"));
-  const path = join(folder, `${chosen.resource.singular}.${output}`);
+  const directory = mkdtempSync(join(tmpdir(), "kubun-edit-"));
+  const path = join(directory, `${chosen.resource.singular}.${output}`);
   const keep = (error: unknown) => {
     io.error(`A copy of your changes has been stored to ${JSON.stringify(path)}\n`);
     return error;
@@ -54,7 +54,7 @@ async function editOne(io: Io, session: Session, chosen: SelectedObject, options
     const hasNotes = output === "yaml" || mistake !== undefined;
     writeFileSync(path, (hasNotes ? notes.map((line) => `# ${line}\n`).join("") : "") + text);
     await runEditor(path).catch((error: unknown) => {
-      if (mistake === undefined) rmSync(folder, { recursive: true });
+      if (mistake === undefined) rmSync(directory, { recursive: true });
       throw mistake === undefined ? error : keep(error);
     });
     const edited = readFileSync(path, "utf8").replace(/^(#.*\n)*/, "");
@@ -64,7 +64,7 @@ async function editOne(io: Io, session: Session, chosen: SelectedObject, options
       const isChanged = text.trim() !== "" && (await save(session, chosen, { before: shown, after: text }, options));
       if (isChanged) io.out(`${singularObjectName(chosen)} edited\n`);
       else io.error("Edit cancelled, no changes made.\n");
-      return rmSync(folder, { recursive: true });
+      return rmSync(directory, { recursive: true });
     } catch (error) {
       if (!(error instanceof UsageError) && !isReason(error, "Invalid", "BadRequest")) throw keep(error);
       mistake = error;

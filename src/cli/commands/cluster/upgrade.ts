@@ -97,11 +97,11 @@ async function start({ io, client, options }: Command, release: string, status: 
   const nodes = status.nodes.filter(({ name }) => !without.includes(name));
   const known = nodes.flatMap((node) => node.architecture ?? []);
   const architectures = known.length === nodes.length ? new Set(known) : undefined;
-  const folder = mkdtempSync(join(tmpdir(), "kubun-upgrade-"));
+  const directory = mkdtempSync(join(tmpdir(), "kubun-upgrade-"));
   try {
     const trust = { sha256, publicKey, ownKey: ownRelease.publicKey };
     const { binaries: local, signedBy } = await withProgress(io, `reading ${release}`, ({ update }) =>
-      readRelease(release, { ...trust, architectures, folder, signal: io.signal, onProgress: update }),
+      readRelease(release, { ...trust, architectures, directory, signal: io.signal, onProgress: update }),
     );
     const binaries = local.map((binary) => ({ ...binary, path: undefined }));
     const running = isUpgradeInProgress(status.upgrade) && !options.dryRun ? status.upgrade : undefined;
@@ -128,7 +128,7 @@ async function start({ io, client, options }: Command, release: string, status: 
     await client.raw(upgradePath, { method: "POST", body });
     return "started";
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
@@ -201,14 +201,12 @@ async function follow(io: Io, client: Client, { out, update }: Progress): Promis
 const seconds = (ms: number): string => `${Math.round(ms / 1000)} s`.padStart(6);
 
 function formatNodes({ nodes }: UpgradeStatus): string {
-  const rows = nodes.map(
-    ({ name, role, architecture: processor = "-", version = "-", unhealthyReason = "is healthy" }) => [
-      name,
-      role,
-      processor,
-      version,
-      unhealthyReason.replace(/^is /, ""),
-    ],
-  );
+  const rows = nodes.map(({ name, role, architecture: arch = "-", version = "-", unhealthyReason = "is healthy" }) => [
+    name,
+    role,
+    arch,
+    version,
+    unhealthyReason.replace(/^is /, ""),
+  ]);
   return formatTable(["NAME", "ROLE", "ARCH", "VERSION", "STATE"], rows);
 }

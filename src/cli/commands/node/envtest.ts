@@ -16,20 +16,22 @@ export const envtestCommand = defineCommand(
   .needsLinux()
   .runs(writeAssets);
 
-const programs = ["etcd", "kube-apiserver", "kubectl"];
+const binaries = ["etcd", "kube-apiserver", "kubectl"];
 
 /** Creates the symlinks and prints their directory. */
 function writeAssets(io: Io, given: string | undefined): void {
-  const folder = resolve(given ?? join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "kubun", "envtest"));
-  const links = programs.map((name) => join(folder, name));
+  const directory = resolve(
+    given ?? join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "kubun", "envtest"),
+  );
+  const links = binaries.map((name) => join(directory, name));
   const taken = links.find((link) => lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() === false);
   if (taken !== undefined) throw new UsageError(`${taken} exists and is not a symlink; choose another directory`);
-  mkdirSync(folder, { recursive: true });
+  mkdirSync(directory, { recursive: true });
   for (const link of links) {
     // Replace atomically, so that tests running right now always find the link.
     const fresh = `${link}.${process.pid}`;
     symlinkSync(process.execPath, fresh);
     renameSync(fresh, link);
   }
-  io.out(`${folder}\n`);
+  io.out(`${directory}\n`);
 }

@@ -60,7 +60,7 @@ export async function installNode(
   const token = readJoinToken(await resolveConfig(settings));
   const installer = await loadInstallModule();
   const installation = await installer.planInstallation({ settings, peer, token, binDirectory, warn: io.error });
-  const { config, program, joining } = installation;
+  const { config, binary, joining } = installation;
   await composition.checkConfig(config);
   if (isMachineFit && !(await isMachineFit(io, config, joining?.peer))) {
     io.error("Nothing was installed. Fix the failed checks, or pass --no-check.\n");
@@ -72,7 +72,7 @@ export async function installNode(
   const isWorker = readNodeFile(dataPaths(config.dataDirectory).node)?.cluster.role === "worker";
   io.out(
     `${isChanged ? "kubun is installed and running" : "kubun is installed already, and running"}. It starts at boot.\n` +
-      `  binary       ${program}\n` +
+      `  binary       ${binary}\n` +
       `  settings     /etc/kubun/config.yaml\n` +
       `  data         ${config.dataDirectory}\n` +
       `  log          journalctl -u kubun\n` +

@@ -28,7 +28,7 @@ async function uninstall(io: Io, { cleanup }: NodeComposition, options: Options)
   const { keepData = false, deleteVolumes = false, force } = options;
   const installer = await loadUninstallModule();
   const installed = await installer.findInstalledNode();
-  const { program, dataDirectory, membership } = installed;
+  const { binary, dataDirectory, membership } = installed;
   if (membership && !force) {
     throw new UsageError(
       `this node is in a cluster with ${membership.others.join(", ")}; run "agent leave" first, which moves its pods ` +
@@ -44,7 +44,7 @@ async function uninstall(io: Io, { cleanup }: NodeComposition, options: Options)
       onStep: (step) => update(`removing the ${step}`),
     }),
   );
-  io.out(`The service, its containers and ${program} are gone. `);
+  io.out(`The service, its containers and ${binary} are gone. `);
   if (keepData) io.out(`Settings and ${dataDirectory} were kept.\n`);
   else if (hadNode) io.out("The node's state was removed too.\n");
   else io.out(`${dataDirectory} held no node. If its disk is not mounted, the state of the node is still there.\n`);

@@ -94,7 +94,7 @@ async function keepRunning(
     if (why === "stopped" || why === "left") return 0;
     if (why === "proven") return probationPassedExitCode;
     if (why === "rejected" || (why === "failed" && isOnProbation)) return 1;
-    if (why === "probation" && (await tryOtherProgram(config, stopped)) === "stopped") return 0;
+    if (why === "probation" && (await tryOtherBinary(config, stopped)) === "stopped") return 0;
     if (why === "failed") {
       failures = nextFailureCount(failures, performance.now() - startedAt);
       await Promise.race([Bun.sleep(restartDelayMs(failures, systemRandom)), stopped]);
@@ -106,11 +106,11 @@ async function keepRunning(
  * Runs the upgrade's new binary on probation, as a supervised child process. If the new binary proves healthy, this
  * process execs it and keeps its PID, so systemd and shells notice nothing.
  */
-async function tryOtherProgram(config: NodeConfig, stopped: Promise<string>): Promise<"rejected" | "stopped"> {
+async function tryOtherBinary(config: NodeConfig, stopped: Promise<string>): Promise<"rejected" | "stopped"> {
   const { runProbation, withoutToken } = await loadProbationModule();
   const words = withoutToken(process.argv.slice(2));
   const world = createSystemWorld({ level: config.logLevel });
-  const outcome = await runProbation({ world, folder: dataPaths(config.dataDirectory).upgrade, words, stopped });
+  const outcome = await runProbation({ world, directory: dataPaths(config.dataDirectory).upgrade, words, stopped });
   if (outcome.type !== "installed") return outcome.type;
   return process.execve!(outcome.binaryPath, [process.argv0, ...words], process.env);
 }

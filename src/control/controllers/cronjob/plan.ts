@@ -21,7 +21,7 @@ const blockedRequeueMs = 600_000;
 /** Skipping more runs than this causes a warning. */
 const missedRunsMax = 100;
 
-export interface CronJobFacts {
+export interface CronJobInput {
   readonly cronJob: CronJob;
   readonly jobs: readonly Job[];
   readonly nowMs: number;
@@ -43,12 +43,12 @@ export interface CronJobPlan {
   readonly requeueAfterMs?: number;
 }
 
-export function planCronJob(facts: CronJobFacts): CronJobPlan {
-  const { cronJob, jobs, nowMs } = facts;
+export function planCronJob(input: CronJobInput): CronJobPlan {
+  const { cronJob, jobs, nowMs } = input;
   const { spec } = cronJob;
   const unfinished = jobs.filter((job) => endOf(job) === undefined);
   const running = unfinished.filter((job) => isScheduled(cronJob, job));
-  const events: CronJobPlan["events"][number][] = finishedEvents(facts);
+  const events: CronJobPlan["events"][number][] = finishedEvents(input);
   const warn = (reason: string, message: string) => events.push({ type: "Warning", reason, message });
   for (const { metadata } of new Set(unfinished).difference(new Set(running))) {
     warn("UnexpectedJob", `Saw a job that the controller did not create or forgot: ${metadata.name}`);
@@ -56,8 +56,8 @@ export function planCronJob(facts: CronJobFacts): CronJobPlan {
   const plan = (more: Partial<CronJobPlan> = {}): CronJobPlan => ({
     create: undefined,
     replace: [],
-    remove: surplusJobs(facts),
-    status: planStatus(facts, running),
+    remove: surplusJobs(input),
+    status: planStatus(input, running),
     events,
     ...more,
   });
@@ -68,8 +68,8 @@ export function planCronJob(facts: CronJobFacts): CronJobPlan {
     return plan();
   }
 
-  const sinceMs = lastRunMs(facts);
-  const dueMs = newestDue(facts, schedule, sinceMs);
+  const sinceMs = lastRunMs(input);
+  const dueMs = newestDue(input, schedule, sinceMs);
   // An `@every` interval counts from the previous run.
   const nextMs = nextScheduleTimeMs(schedule, spec.timeZone, schedule.type === "every" ? (dueMs ?? sinceMs) : nowMs);
   if (nextMs === undefined) warn("InvalidSchedule", `invalid schedule: ${spec.schedule} : it is never due`);
@@ -77,18 +77,18 @@ export function planCronJob(facts: CronJobFacts): CronJobPlan {
   const delayMs = Math.min((nextMs ?? Infinity) - nowMs, isBlocked ? blockedRequeueMs : Infinity);
   const requeue = delayMs === Infinity ? {} : { requeueAfterMs: delayMs };
   if (dueMs === undefined) return plan(requeue);
-  if (isBlocked) events.push(...stuckEvents(facts, running));
+  if (isBlocked) events.push(...stuckEvents(input, running));
   const deadlineMs = Number(spec.startingDeadlineSeconds ?? Number.POSITIVE_INFINITY) * 1_000;
   if (dueMs + deadlineMs < nowMs) {
     warn("MissSchedule", `Missed scheduled time to start a job: ${formatTime(dueMs)}`);
     return plan(requeue);
   }
-  if (hasMissedMany(facts, schedule, Math.max(sinceMs, nowMs - deadlineMs))) {
+  if (hasMissedMany(input, schedule, Math.max(sinceMs, nowMs - deadlineMs))) {
     warn("TooManyMissedTimes", `Missed more than ${missedRunsMax} start times. Only the latest run is made up.`);
   }
   const create = newJob(cronJob, dueMs);
   if (jobs.some((job) => job.metadata.name === create.metadata.name)) {
-    return plan({ ...requeue, status: { ...planStatus(facts, running), lastScheduleTime: formatTime(dueMs) } });
+    return plan({ ...requeue, status: { ...planStatus(input, running), lastScheduleTime: formatTime(dueMs) } });
   }
   if (isBlocked) {
     const message = "Not starting job because prior execution is running and concurrency policy is Forbid";
@@ -100,7 +100,7 @@ export function planCronJob(facts: CronJobFacts): CronJobPlan {
     ...requeue,
     create,
     replace: replaced,
-    status: { ...planStatus(facts, staying), lastScheduleTime: formatTime(dueMs) },
+    status: { ...planStatus(input, staying), lastScheduleTime: formatTime(dueMs) },
   });
 }
 
@@ -118,7 +118,7 @@ function isScheduled(cronJob: CronJob, { metadata }: Job): boolean {
 const jobName = ({ metadata }: CronJob, dueMs: number): string => `${metadata.name}-${Math.floor(dueMs / 60_000)}`;
 
 /** Returns the time of the last Job, or else of the CronJob's creation. */
-function lastRunMs({ cronJob: { metadata, status }, nowMs }: CronJobFacts): number {
+function lastRunMs({ cronJob: { metadata, status }, nowMs }: CronJobInput): number {
   const lastMs = parseTime(status?.lastScheduleTime) ?? parseTime(metadata.creationTimestamp) ?? nowMs;
   // If the clock was set back, the last scheduled time can be in the future. In that case, search only the past minute.
   // Schedules have one-minute resolution, so that finds any run that is due now.
@@ -126,7 +126,7 @@ function lastRunMs({ cronJob: { metadata, status }, nowMs }: CronJobFacts): numb
 }
 
 /** Estimates the number of missed runs from the interval between the first two. */
-function hasMissedMany({ cronJob: { spec }, nowMs }: CronJobFacts, schedule: Schedule, sinceMs: number): boolean {
+function hasMissedMany({ cronJob: { spec }, nowMs }: CronJobInput, schedule: Schedule, sinceMs: number): boolean {
   const firstMs = nextScheduleTimeMs(schedule, spec?.timeZone, sinceMs) ?? nowMs;
   const intervalMs = (nextScheduleTimeMs(schedule, spec?.timeZone, firstMs) ?? Infinity) - firstMs;
   return nowMs - firstMs >= missedRunsMax * intervalMs;
@@ -137,7 +137,7 @@ function hasMissedMany({ cronJob: { spec }, nowMs }: CronJobFacts, schedule: Sch
  * suspension of a frequent schedule stays cheap.
  */
 function newestDue(
-  { cronJob: { spec }, nowMs }: CronJobFacts,
+  { cronJob: { spec }, nowMs }: CronJobInput,
   schedule: Schedule,
   sinceMs: number,
 ): number | undefined {
@@ -157,7 +157,7 @@ function newestDue(
 }
 
 /** Warns of running Jobs that take far longer than usual. Upstream skips their successors without a warning. */
-function stuckEvents({ jobs, nowMs }: CronJobFacts, running: readonly Job[]): CronJobPlan["events"] {
+function stuckEvents({ jobs, nowMs }: CronJobInput, running: readonly Job[]): CronJobPlan["events"] {
   const durationMs = (job: Job) => (endOf(job)?.atMs ?? nowMs) - (parseTime(job.status?.startTime) ?? nowMs);
   const usualMs = jobs.filter((job) => endOf(job)?.type === "Complete").map(durationMs);
   const limitMs = Math.max(stuckAfter.minMs, ...usualMs.map((ms) => ms * stuckAfter.factor));
@@ -196,7 +196,7 @@ function endOf({ status }: Job): { readonly type: "Complete" | "Failed"; readonl
 }
 
 /** Returns the oldest Jobs beyond the history limits, which are separate for successes and failures. */
-function surplusJobs({ cronJob, jobs }: CronJobFacts): readonly Job[] {
+function surplusJobs({ cronJob, jobs }: CronJobInput): readonly Job[] {
   const { successfulJobsHistoryLimit = 3, failedJobsHistoryLimit = 1 } = cronJob.spec ?? {};
   const beyond = (type: "Complete" | "Failed", limit: number) => {
     const ended = jobs.filter((job) => endOf(job)?.type === type).toSorted(byStart);
@@ -211,7 +211,7 @@ function byStart(a: Job, b: Job): number {
   return left === right ? (a.metadata.name! < b.metadata.name! ? -1 : 1) : left < right ? -1 : 1;
 }
 
-function planStatus({ cronJob, jobs }: CronJobFacts, running: readonly Job[]): CronJobStatus {
+function planStatus({ cronJob, jobs }: CronJobInput, running: readonly Job[]): CronJobStatus {
   const { lastScheduleTime, lastSuccessfulTime, active } = cronJob.status ?? {};
   const reference = (job: Job) => active?.find(({ uid }) => uid === job.metadata.uid) ?? jobReferenceOf(job);
   const successes = jobs.map(endOf).filter((end) => end?.type === "Complete");
@@ -227,7 +227,7 @@ export function jobReferenceOf({ metadata: { name, namespace, uid, resourceVersi
   return { apiVersion: "batch/v1", kind: "Job", name, namespace, uid, resourceVersion };
 }
 
-function finishedEvents({ cronJob, jobs }: CronJobFacts): CronJobPlan["events"][number][] {
+function finishedEvents({ cronJob, jobs }: CronJobInput): CronJobPlan["events"][number][] {
   return (cronJob.status?.active ?? []).flatMap(({ uid, name }) => {
     const job = jobs.find(({ metadata }) => metadata.uid === uid);
     if (!job) return [{ type: "Normal", reason: "MissingJob", message: `Active job went missing: ${name}` }];

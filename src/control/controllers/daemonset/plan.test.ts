@@ -4,7 +4,7 @@ import type { Node, NodeSpec, Pod } from "#api/types/core.v1.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import { newDaemonPod, daemonPodPlacementOn, targetNodeOf } from "./daemon-pod.ts";
 import { FailedPodBackoff } from "./failed-pod-back-off.ts";
-import { planDaemonSet, type DaemonSetFacts } from "./plan.ts";
+import { planDaemonSet, type DaemonSetInput } from "./plan.ts";
 
 const template = { metadata: { labels: { app: "d" } }, spec: { containers: [{ name: "c", image: "new" }] } };
 const update: ControllerRevision = {
@@ -35,12 +35,12 @@ const node = (name: string, spec: NodeSpec = {}, labels: Record<string, string> 
  * Each word is a node, and each letter a pod, the oldest first. `n`: new revision, `o`: old revision, capital: not
  * ready, `x`: terminating, `f`: failed.
  */
-function next(nodes: string, spec: Partial<DaemonSetSpec> = {}, facts: Partial<DaemonSetFacts> = {}): string {
+function next(nodes: string, spec: Partial<DaemonSetSpec> = {}, input: Partial<DaemonSetInput> = {}): string {
   const words = nodes.split(" ");
-  const pods = words.flatMap((word, place) =>
+  const pods = words.flatMap((word, position) =>
     [...word.replace("-", "")].map((state, index) =>
-      testPod(`${place}${state}${index}`, {
-        nodeName: `n${place}`,
+      testPod(`${position}${state}${index}`, {
+        nodeName: `n${position}`,
         createdMs: startMs + index * 1_000,
         labels: { app: "d", "controller-revision-hash": state.toLowerCase() === "o" ? "old" : "new" },
         ready: state === "n" || state === "o",
@@ -51,12 +51,12 @@ function next(nodes: string, spec: Partial<DaemonSetSpec> = {}, facts: Partial<D
   );
   const plan = planDaemonSet({
     daemonSet: daemonSet(spec),
-    nodes: words.map((_, place) => node(`n${place}`)),
+    nodes: words.map((_, position) => node(`n${position}`)),
     pods,
     update,
     nowMs: startMs,
     mayReplace: () => true,
-    ...facts,
+    ...input,
   });
   const made = plan.create.map((pod) => `+${targetNodeOf(pod)!.slice(1)}`);
   return [...made, ...plan.remove.map((pod) => `-${pod.metadata.name!.slice(0, 2)}`)].join(" ");

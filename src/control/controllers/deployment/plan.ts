@@ -38,7 +38,7 @@ import {
   withCondition,
 } from "./status.ts";
 
-export interface DeploymentFacts {
+export interface DeploymentInput {
   readonly deployment: Deployment;
   /** ReplicaSets controlled by the Deployment. */
   readonly replicaSets: readonly ReplicaSet[];
@@ -64,14 +64,14 @@ export interface ReplicaSetUpdate {
   readonly from: number;
 }
 
-export function planDeployment(facts: DeploymentFacts): DeploymentPlan {
-  const { deployment, replicaSets, nowMs } = facts;
+export function planDeployment(input: DeploymentInput): DeploymentPlan {
+  const { deployment, replicaSets, nowMs } = input;
   const revisions = sortRevisions(deployment, replicaSets);
   const analysis = canaryAnalysisOf(deployment, revisions);
   const watched =
     analysis && isCanaryAvailable(deployment, analysis) && !deployment.spec?.paused ? analysis.percent : undefined;
   const known = canaryConditions(deployment.status?.conditions ?? [], watched, nowMs);
-  const draft: Draft = { facts, conditions: pauseConditions(deployment, known, nowMs), revisions, original: new Map() };
+  const draft: Draft = { input, conditions: pauseConditions(deployment, known, nowMs), revisions, original: new Map() };
   if (deployment.metadata.deletionTimestamp) return finish(draft, "counted");
   // The rollout guard is about to roll the template back.
   if (analysis?.step === "failed" && !deployment.spec?.paused) return finish(draft, "counted");
@@ -86,7 +86,7 @@ export function planDeployment(facts: DeploymentFacts): DeploymentPlan {
 
 /** Returns undefined unless the current template is in a canary step. */
 function planCanary(draft: Draft): DeploymentPlan | undefined {
-  const { deployment } = draft.facts;
+  const { deployment } = draft.input;
   if (rolloutGuardOf(deployment) === undefined) return undefined;
   const ready = withCurrent(draft);
   const analysis = canaryAnalysisOf(deployment, ready.revisions);
@@ -102,7 +102,7 @@ function planCanary(draft: Draft): DeploymentPlan | undefined {
 }
 
 function planRollingUpdate(draft: Draft): DeploymentPlan {
-  const { deployment } = draft.facts;
+  const { deployment } = draft.input;
   const ready = withCurrent(draft);
   const grown = withCurrentScaled(ready);
   // A step scales either up or down, never both. `oldReplicaSetSizes`, which plans the scale-down, must see the stored
@@ -116,7 +116,7 @@ function planRollingUpdate(draft: Draft): DeploymentPlan {
 }
 
 function planRecreate(draft: Draft): DeploymentPlan {
-  const { podsOf } = draft.facts;
+  const { podsOf } = draft.input;
   const known = withRefreshed(draft);
   const stopped = withSizes(
     known,
@@ -133,7 +133,7 @@ function planRecreate(draft: Draft): DeploymentPlan {
 
 /** A plan under construction: the modified ReplicaSets and the stored objects they were derived from. */
 interface Draft {
-  readonly facts: DeploymentFacts;
+  readonly input: DeploymentInput;
   readonly conditions: readonly DeploymentCondition[];
   readonly revisions: Revisions;
   /** Maps each modified ReplicaSet to its stored version. */
@@ -145,7 +145,7 @@ interface Draft {
 function withCurrent(draft: Draft): Draft {
   const known = withRefreshed(draft);
   if (known.revisions.current) return known;
-  const { deployment, nowMs } = draft.facts;
+  const { deployment, nowMs } = draft.input;
   const { old } = known.revisions;
   const empty = newReplicaSet(deployment, nextRevision(old));
   const create = scaledReplicaSet(deployment, empty, newReplicaSetSize(deployment, empty, [...old, empty]));
@@ -162,7 +162,7 @@ function withCurrent(draft: Draft): Draft {
 
 /** Updates the revision, annotations and minReadySeconds of the current template's ReplicaSet, if it exists. */
 function withRefreshed(draft: Draft): Draft {
-  const { deployment, nowMs } = draft.facts;
+  const { deployment, nowMs } = draft.input;
   const { current, old } = draft.revisions;
   if (!current) return draft;
   const next = withRevisionAnnotations(deployment, current, nextRevision(old));
@@ -183,14 +183,14 @@ function withRefreshed(draft: Draft): Draft {
 function withCurrentScaled(draft: Draft): Draft {
   const { current, old } = draft.revisions;
   if (!current || draft.create) return draft;
-  const size = newReplicaSetSize(draft.facts.deployment, current, [...old, current]);
+  const size = newReplicaSetSize(draft.input.deployment, current, [...old, current]);
   return size === replicasOf(current) ? draft : withSizes(draft, () => new Map([[current, size]]));
 }
 
 function withSizes(draft: Draft, decide: (revisions: Revisions) => ReplicaSetSizes): Draft {
   let next = draft;
   for (const [replicaSet, replicas] of decide(draft.revisions)) {
-    next = replaced(next, replicaSet, scaledReplicaSet(draft.facts.deployment, replicaSet, replicas));
+    next = replaced(next, replicaSet, scaledReplicaSet(draft.input.deployment, replicaSet, replicas));
   }
   return next;
 }
@@ -212,13 +212,13 @@ function hasResized(after: Draft, before: Draft): boolean {
 }
 
 function finish(draft: Draft, kind: "counted" | "rollout", remove: readonly ReplicaSet[] = []): DeploymentPlan {
-  const { facts, conditions, revisions, create, original } = draft;
-  const { deployment, nowMs } = facts;
+  const { input, conditions, revisions, create, original } = draft;
+  const { deployment, nowMs } = input;
   const { current, old } = revisions;
   const all = current ? [...old, current] : [...old];
-  const statusFacts = { deployment, current, all, nowMs };
+  const statusInput = { deployment, current, all, nowMs };
   const status =
-    kind === "rollout" ? rolloutStatus(statusFacts, conditions) : calculateDeploymentStatus(statusFacts, conditions);
+    kind === "rollout" ? rolloutStatus(statusInput, conditions) : calculateDeploymentStatus(statusInput, conditions);
   const revision = current?.metadata.annotations?.[revisionAnnotation];
   return {
     create,
@@ -230,7 +230,7 @@ function finish(draft: Draft, kind: "counted" | "rollout", remove: readonly Repl
   };
 }
 
-function cleanUpIfComplete({ facts: { deployment, nowMs }, revisions: { current, old }, conditions }: Draft) {
+function cleanUpIfComplete({ input: { deployment, nowMs }, revisions: { current, old }, conditions }: Draft) {
   const all = current ? [...old, current] : old;
   const status = calculateDeploymentStatus({ deployment, current, all, nowMs }, conditions);
   // Keep old revisions during canary analysis, because a rollback needs them.

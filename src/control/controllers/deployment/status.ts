@@ -29,8 +29,8 @@ const deadlineMsOf = (deployment: Deployment): number =>
  * Computes the replica counts and the Available condition. `conditions` includes the changes made earlier in this
  * reconcile.
  */
-export function calculateDeploymentStatus(facts: DeploymentStatusInput, conditions: Conditions): DeploymentStatus {
-  const { deployment, current, all, nowMs } = facts;
+export function calculateDeploymentStatus(input: DeploymentStatusInput, conditions: Conditions): DeploymentStatus {
+  const { deployment, current, all, nowMs } = input;
   const available = sum(all.map(availableReplicasOf));
   const { collisionCount } = deployment.status ?? {};
   const hasMinimum = available >= replicasOf(deployment) - maxUnavailableOf(deployment);
@@ -56,24 +56,24 @@ export function calculateDeploymentStatus(facts: DeploymentStatusInput, conditio
 }
 
 /** Returns the status after a rollout step, including the Progressing and ReplicaFailure conditions. */
-export function rolloutStatus(facts: DeploymentStatusInput, before: Conditions): DeploymentStatus {
-  const { deployment, nowMs } = facts;
+export function rolloutStatus(input: DeploymentStatusInput, before: Conditions): DeploymentStatus {
+  const { deployment, nowMs } = input;
   const status = calculateDeploymentStatus(
-    facts,
+    input,
     hasProgressDeadline(deployment) ? before : without(before, "Progressing"),
   );
   const progressing = findCondition(status.conditions, "Progressing");
   const wasComplete = status.replicas === status.updatedReplicas && progressing?.reason === "NewReplicaSetAvailable";
   let conditions: Conditions = status.conditions ?? [];
-  if (hasProgressDeadline(deployment) && !wasComplete) conditions = progressed(facts, status, conditions);
-  const failure = replicaFailure(facts);
+  if (hasProgressDeadline(deployment) && !wasComplete) conditions = progressed(input, status, conditions);
+  const failure = replicaFailure(input);
   conditions = failure ? withCondition(conditions, failure, nowMs) : without(conditions, "ReplicaFailure");
   return { ...status, conditions: [...conditions] };
 }
 
-function progressed(facts: DeploymentStatusInput, status: DeploymentStatus, conditions: Conditions): Conditions {
-  const { deployment, nowMs } = facts;
-  const name = subject(facts);
+function progressed(input: DeploymentStatusInput, status: DeploymentStatus, conditions: Conditions): Conditions {
+  const { deployment, nowMs } = input;
+  const name = subject(input);
   if (isDeploymentComplete(deployment, status)) {
     const message = `${name} has successfully progressed.`;
     return withCondition(

@@ -22,7 +22,7 @@ export const endpointsManagedByLabel = "endpoints.kubernetes.io/managed-by";
 /** Maximum addresses per object. The rest are dropped, and the over-capacity annotation is set. */
 export const endpointAddressesMax = 1000;
 
-export interface EndpointsFacts {
+export interface EndpointsInput {
   readonly service: Service;
   readonly pods: readonly Pod[];
   readonly metrics?: readonly MetricsEndpoint[];
@@ -32,7 +32,7 @@ export interface EndpointsFacts {
 export type EndpointsPlan =
   { readonly type: "none" } | { readonly type: "create" | "update"; readonly endpoints: Endpoints };
 
-export function planEndpoints({ service, pods, metrics = [], present }: EndpointsFacts): EndpointsPlan {
+export function planEndpoints({ service, pods, metrics = [], present }: EndpointsInput): EndpointsPlan {
   const { subsets, truncated } = subsetsOf(service, pods, metrics);
   const { [headlessLabel]: _, ...labels } = service.metadata.labels ?? {};
   const { [overCapacityAnnotation]: __, ...annotations } = present?.metadata.annotations ?? {};

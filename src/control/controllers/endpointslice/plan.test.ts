@@ -30,9 +30,9 @@ class Slices {
   }
 }
 
-const pods = (count: number, facts: TestPodOptions = {}): Pod[] =>
+const pods = (count: number, input: TestPodOptions = {}): Pod[] =>
   Array.from({ length: count }, (_, index) =>
-    testPod(`p${String(index).padStart(4, "0")}`, { ready: true, ip: `10.0.${index >> 8}.${index & 255}`, ...facts }),
+    testPod(`p${String(index).padStart(4, "0")}`, { ready: true, ip: `10.0.${index >> 8}.${index & 255}`, ...input }),
   );
 
 describe("planSlices", () => {
@@ -98,10 +98,10 @@ describe("planSlices", () => {
     [{ ready: false }, true, [true, false, false]],
     [{ ready: true, deleting: true }, true, [true, true, true]],
   ];
-  for (const [facts, publishNotReadyAddresses, [ready, serving, terminating]] of conditions) {
-    test(`computes the endpoint conditions for ${JSON.stringify(facts)} ${publishNotReadyAddresses ? "published unready" : ""}`, () => {
+  for (const [input, publishNotReadyAddresses, [ready, serving, terminating]] of conditions) {
+    test(`computes the endpoint conditions for ${JSON.stringify(input)} ${publishNotReadyAddresses ? "published unready" : ""}`, () => {
       const slices = new Slices();
-      slices.apply(testService({ publishNotReadyAddresses }), [testPod("p", { ip: "10.0.0.1", ...facts })]);
+      slices.apply(testService({ publishNotReadyAddresses }), [testPod("p", { ip: "10.0.0.1", ...input })]);
       expect(slices.endpoints[0]!.conditions).toEqual({ ready, serving, terminating });
     });
   }

@@ -34,9 +34,9 @@ export interface EndpointSliceInput {
 }
 
 /** `hintsProblem` explains why requested topology hints could not be assigned. */
-export function planSlices(facts: EndpointSliceInput): SlicePlan & { readonly hintsProblem: string | undefined } {
-  const { service, slices, zoneSizes } = facts;
-  const groups = groupsOf(facts);
+export function planSlices(input: EndpointSliceInput): SlicePlan & { readonly hintsProblem: string | undefined } {
+  const { service, slices, zoneSizes } = input;
+  const groups = groupsOf(input);
   const hintsProblem = wantsTopologyHints(service) ? addTopologyHints(groups.values(), zoneSizes) : undefined;
   // The slices of an earlier Service with this name are about to be garbage collected.
   const isOwn = (slice: EndpointSlice) =>

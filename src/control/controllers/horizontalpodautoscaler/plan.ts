@@ -21,7 +21,7 @@ import {
   type MetricReading,
 } from "./proposal.ts";
 
-export interface AutoscalerFacts extends Pick<ScalingContext, "history" | "atMs"> {
+export interface AutoscalerInput extends Pick<ScalingContext, "history" | "atMs"> {
   readonly autoscaler: HorizontalPodAutoscaler;
   /** `replicas` and `presentReplicas` are `spec.replicas` and `status.replicas` of the target's scale. */
   readonly replicas: number;
@@ -67,8 +67,8 @@ export function planWithoutMetrics({ spec, status }: HorizontalPodAutoscaler, re
  * Uses the highest replica count that any metric recommends. While any metric is failing, the remaining metrics can
  * cause a scale-up but not a scale-down.
  */
-export function planAutoscaler(facts: AutoscalerFacts): AutoscalerPlan {
-  const { autoscaler, replicas, presentReplicas, pods, readings, nowMs } = facts;
+export function planAutoscaler(input: AutoscalerInput): AutoscalerPlan {
+  const { autoscaler, replicas, presentReplicas, pods, readings, nowMs } = input;
   const { metrics: specs = [], behavior } = autoscaler.spec!;
   const toleranceOf = (text = defaultTolerance): number => milliValueOf(text) / 1000;
   const tolerance = {
@@ -91,7 +91,7 @@ export function planAutoscaler(facts: AutoscalerFacts): AutoscalerPlan {
     return { metrics, warnings, conditions: [["ScalingActive", false, first.reason, message]] };
   }
   const { spec, recommended } = highest!;
-  const step = { ...facts, spec: autoscaler.spec! };
+  const step = { ...input, spec: autoscaler.spec! };
   const stable = stabilizeRecommendation(recommended, step);
   const limited = applyScalingLimits(stable, step);
   const found = `the HPA was able to successfully calculate a replica count from ${nameOf(spec)}`;

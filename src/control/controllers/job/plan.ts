@@ -33,7 +33,7 @@ import {
 /** Maximum pods created or deleted per reconcile. */
 const burst = 500;
 
-export interface JobFacts {
+export interface JobInput {
   readonly job: Job;
   /** Pods controlled by the Job, including finished and terminating pods. */
   readonly pods: readonly Pod[];
@@ -68,8 +68,8 @@ interface PodsPlan {
   readonly waitMs?: number;
 }
 
-export function planJob(facts: JobFacts): JobPlan {
-  const { job, pods, nowMs } = facts;
+export function planJob(input: JobInput): JobPlan {
+  const { job, pods, nowMs } = input;
   if (isJobFinished(job)) {
     return {
       create: [],
@@ -83,14 +83,14 @@ export function planJob(facts: JobFacts): JobPlan {
   const countSoFar = countPods(job, pods, undefined);
   const outcome = decidedOutcome(job) ?? jobOutcomeOf(job, pods, countSoFar, nowMs);
   const count = outcome ? countPods(job, pods, outcome.type) : countSoFar;
-  const recentFailures = recentFailuresOf(job, pods, facts.recentFailures);
+  const recentFailures = recentFailuresOf(job, pods, input.recentFailures);
   const active = pods.filter(isPodActive);
   const isIdle = outcome !== undefined || job.metadata.deletionTimestamp !== undefined;
   const { create, deleteUncounted, waitMs }: PodsPlan = isIdle
     ? { create: [], deleteUncounted: [] }
-    : planPods(facts, count, recentFailures);
+    : planPods(input, count, recentFailures);
   const isOver = outcome !== undefined && !count.isOpen && active.length === 0 && !pods.some(isPodTerminating);
-  const { conditions, events, isResumed } = planConditions(facts, outcome, isOver);
+  const { conditions, events, isResumed } = planConditions(input, outcome, isOver);
   // The activeDeadlineSeconds timer starts with the first pods, and resets when a suspended Job is resumed.
   const begun = isResumed ? undefined : job.status?.startTime;
   const startTime = job.spec?.suspend && !outcome ? undefined : (begun ?? formatTime(nowMs));
@@ -101,15 +101,15 @@ export function planJob(facts: JobFacts): JobPlan {
     deleteUncounted,
     deleteCounted: outcome ? active : [],
     untrack: count.untrack,
-    status: planStatus(facts, { count, active, conditions, startTime, isComplete }),
+    status: planStatus(input, { count, active, conditions, startTime, isComplete }),
     events,
     recentFailures,
     ...(waits.length > 0 && !outcome ? { requeueAfterMs: Math.min(...waits) } : {}),
   };
 }
 
-function planPods(facts: JobFacts, count: JobPodCounts, failures: RecentFailures): PodsPlan {
-  const { job, pods, nowMs } = facts;
+function planPods(input: JobInput, count: JobPodCounts, failures: RecentFailures): PodsPlan {
+  const { job, pods, nowMs } = input;
   const active = pods.filter(isPodActive);
   const { parallelism = 1, completions, suspend } = job.spec ?? {};
   if (suspend) return { create: [], deleteUncounted: active.slice(0, burst) };
@@ -125,7 +125,7 @@ function planPods(facts: JobFacts, count: JobPodCounts, failures: RecentFailures
   if (missing <= 0) return { create: [], deleteUncounted: [] };
   const waitMs = job.spec?.backoffLimitPerIndex === undefined ? jobBackoffMs(failures, nowMs) : 0;
   if (waitMs > 0) return { create: [], deleteUncounted: [], waitMs };
-  if (isIndexedJob(job)) return planIndexes(facts, count, occupying, missing);
+  if (isIndexedJob(job)) return planIndexes(input, count, occupying, missing);
   return { create: Array.from({ length: missing }, () => newJobPod(job, undefined)), deleteUncounted: [] };
 }
 
@@ -144,7 +144,7 @@ function surplusOf(job: Job, active: readonly Pod[], wanted: number): readonly P
 
 /** Plans pods for the lowest indexes that need one. An index that waits for its backoff keeps its place. */
 function planIndexes(
-  { job, nowMs }: JobFacts,
+  { job, nowMs }: JobInput,
   count: JobPodCounts,
   occupying: readonly Pod[],
   missing: number,
@@ -169,7 +169,7 @@ function failureCountsAfter(job: Job, failed: Pod | undefined) {
   return counts;
 }
 
-function planConditions({ job, nowMs }: JobFacts, outcome: JobOutcome | undefined, isOver: boolean) {
+function planConditions({ job, nowMs }: JobInput, outcome: JobOutcome | undefined, isOver: boolean) {
   const now = formatTime(nowMs);
   const events: JobEvent[] = [];
   let conditions = job.status?.conditions ?? [];
@@ -199,7 +199,7 @@ function planConditions({ job, nowMs }: JobFacts, outcome: JobOutcome | undefine
 }
 
 function planStatus(
-  { pods, nowMs }: JobFacts,
+  { pods, nowMs }: JobInput,
   of: {
     readonly count: JobPodCounts;
     readonly active: readonly Pod[];

@@ -18,8 +18,8 @@ import { groupByAddress, sharingConflict, sharingKeyOf } from "./sharing.ts";
 const noNearNodes =
   "no node in the network of its address is available; with externalTrafficPolicy Local, one of these nodes needs a ready pod";
 
-export function assignPoolAddresses(services: readonly Service[], facts: LoadBalancerInput): LoadBalancerPlans {
-  const byFamily = new Map(ipFamilies.map((family) => [family, grantsOf(family, services, facts)]));
+export function assignPoolAddresses(services: readonly Service[], input: LoadBalancerInput): LoadBalancerPlans {
+  const byFamily = new Map(ipFamilies.map((family) => [family, grantsOf(family, services, input)]));
   /** A dual-stack Service is served as soon as it has one address. */
   const outcomeOf = (service: Service): LoadBalancerPlan => {
     const grants = serviceIpFamiliesOf(service).map((family) => byFamily.get(family)!.get(keyOf(service))!);
@@ -28,16 +28,16 @@ export function assignPoolAddresses(services: readonly Service[], facts: LoadBal
   };
   const served = services.filter((service) => outcomeOf(service).ingress.length > 0);
   const namesOf = (nodes: readonly Node[]): ReadonlySet<string> => new Set(nodes.map(({ metadata }) => metadata.name!));
-  const all = namesOf(facts.eligible);
+  const all = namesOf(input.eligible);
   // Services that share an address must share announcers, or two nodes would compete for the address.
   const groups = groupByAddress(served, (service) => outcomeOf(service).ingress.map(({ ip }) => ip!));
-  const nodesFarFrom = distantNodes(facts.nodes);
+  const nodesFarFrom = distantNodes(input.nodes);
   const unheard = new Set<Service>();
   const ofGroups = chooseAnnouncers(
     groups.map((group) => {
       const [candidates = all, ...others] = group
-        .map((service) => backendNodesFor(service, facts))
-        .flatMap((nodes) => (nodes === facts.eligible ? [] : [namesOf(nodes)]));
+        .map((service) => backendNodesFor(service, input))
+        .flatMap((nodes) => (nodes === input.eligible ? [] : [namesOf(nodes)]));
       const common = others.reduce((a, b) => a.intersection(b), candidates);
       const present = group.map(announcersOf).find((each) => each.length > 0) ?? [];
       const able = common.size > 0 ? common : candidates;
@@ -83,9 +83,9 @@ function distantNodes(nodes: readonly Node[]): (address: string) => ReadonlySet<
 function grantsOf(
   family: IpFamily,
   services: readonly Service[],
-  facts: LoadBalancerInput,
+  input: LoadBalancerInput,
 ): ReadonlyMap<string, AddressAllocation> {
-  const ofNodes = new Set(facts.nodes.flatMap(({ status }) => status?.addresses ?? []).map(({ address }) => address));
+  const ofNodes = new Set(input.nodes.flatMap(({ status }) => status?.addresses ?? []).map(({ address }) => address));
   const isOfFamily = (address = ""): boolean => ipFamilyOf(address) === family;
   const claims = services
     .filter((service) => serviceIpFamiliesOf(service).includes(family))
@@ -98,11 +98,11 @@ function grantsOf(
     }));
   const byKey = new Map(services.map((service) => [keyOf(service), service]));
   const conflictOf = (service: string, holder: string) => sharingConflict(byKey.get(service)!, byKey.get(holder)!);
-  const ranges = (facts.pools?.ranges ?? []).filter((range) => range.family === family);
+  const ranges = (input.pools?.ranges ?? []).filter((range) => range.family === family);
   return allocatePoolAddresses(
     claims,
     ranges,
-    (address) => ofNodes.has(address) || address === facts.apiAddress,
+    (address) => ofNodes.has(address) || address === input.apiAddress,
     conflictOf,
   );
 }

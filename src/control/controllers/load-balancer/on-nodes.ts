@@ -25,22 +25,22 @@ import { allocateHostPorts, type PortClaim, type PortAllocation, formatServicePo
 const sshPort = 22;
 const portInUse = "kubun.dev/PortInUse";
 
-export function assignNodeAddresses(services: readonly Service[], facts: LoadBalancerInput): LoadBalancerPlans {
-  const reserved = reservedFor(facts.reserved);
+export function assignNodeAddresses(services: readonly Service[], input: LoadBalancerInput): LoadBalancerPlans {
+  const reserved = reservedFor(input.reserved);
   const grants = allocateHostPorts(
     services.map(claimOf),
-    (port, claim) => reserved(port) ?? proxyOn(port, claim, facts.proxy),
+    (port, claim) => reserved(port) ?? proxyOn(port, claim, input.proxy),
   );
-  const ofAll = preferredNodeAddresses(facts.eligible);
+  const ofAll = preferredNodeAddresses(input.eligible);
   return services.map((service) => {
     const key = keyOf(service);
-    const nodes = backendNodesFor(service, facts);
-    const all = nodes === facts.eligible ? ofAll : preferredNodeAddresses(nodes);
+    const nodes = backendNodesFor(service, input);
+    const all = nodes === input.eligible ? ofAll : preferredNodeAddresses(nodes);
     const addresses = serviceIpFamiliesOf(service).flatMap((family) =>
       all.filter((address) => ipFamilyOf(address) === family),
     );
-    const granted = balance(service, grants.get(key)!, addresses, hostPortConflicts(service, facts));
-    return [key, facts.hasForeignProxy ? withoutSharedAddresses(granted) : granted];
+    const granted = balance(service, grants.get(key)!, addresses, hostPortConflicts(service, input));
+    return [key, input.hasForeignProxy ? withoutSharedAddresses(granted) : granted];
   });
 }
 

@@ -15,13 +15,13 @@ function balancer(name: string, ports: readonly number[], spec: Partial<ServiceS
   return { ...service, metadata };
 }
 
-interface NodeFacts {
+interface NodeInput {
   readonly external?: string;
   readonly isReady?: boolean;
   readonly labels?: Record<string, string>;
 }
 
-function node(name: string, internal: string, { external, isReady = true, labels = {} }: NodeFacts = {}): Node {
+function node(name: string, internal: string, { external, isReady = true, labels = {} }: NodeInput = {}): Node {
   const addresses = [
     { type: "InternalIP", address: internal },
     ...(external ? [{ type: "ExternalIP", address: external }] : []),
@@ -40,11 +40,11 @@ function balance(
   services: readonly Service[],
   nodes: readonly Node[] = threeNodes,
   withEndpoints: string[] = [],
-  facts: Partial<LoadBalancerInput> = {},
+  input: Partial<LoadBalancerInput> = {},
 ) {
   const nodesWithEndpoints = () => new Set(withEndpoints);
   const none = { pools: undefined };
-  const balances = planLoadBalancers({ services, nodes, nodesWithEndpoints, reserved, ...none, ...facts });
+  const balances = planLoadBalancers({ services, nodes, nodesWithEndpoints, reserved, ...none, ...input });
   return services.map(({ metadata }) => balances.get(`default/${metadata.name}`)!);
 }
 

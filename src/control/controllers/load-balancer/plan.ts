@@ -13,12 +13,12 @@ import { assignNodeAddresses } from "./on-nodes.ts";
 
 /** The result is keyed by Service key. */
 export function planLoadBalancers(known: Omit<LoadBalancerInput, "eligible">): ReadonlyMap<string, LoadBalancerPlan> {
-  const facts = { ...known, eligible: known.nodes.filter(isLoadBalancerNode) };
-  const groups = Map.groupBy(facts.services, (service) => (usesPools(service, facts) ? "pools" : "nodes"));
+  const input = { ...known, eligible: known.nodes.filter(isLoadBalancerNode) };
+  const groups = Map.groupBy(input.services, (service) => (usesPools(service, input) ? "pools" : "nodes"));
   const onNodes = groups.get("nodes") ?? [];
   const balances = new Map([
-    ...assignNodeAddresses(onNodes, facts),
-    ...assignPoolAddresses(groups.get("pools") ?? [], facts),
+    ...assignNodeAddresses(onNodes, input),
+    ...assignPoolAddresses(groups.get("pools") ?? [], input),
   ]);
   for (const service of onNodes) balances.set(keyOf(service), withUnmetRequest(service, balances.get(keyOf(service))!));
   return balances;

@@ -7,7 +7,7 @@ import {
   isLocalVolume,
   isLocalVolumeUsed,
   localVolumeAnnotations,
-  localFolderOf,
+  localDirectoryOf,
   localVolumeNodeOf,
   localVolumeInventories,
 } from "#api/index.ts";
@@ -38,7 +38,7 @@ export const localVolumeUseController = defineController({
       async reconcile(volume, name) {
         if (!isUnused(volume)) return undefined;
         const directories = inventories.get(localVolumeNodeOf(volume))?.spec.directories ?? [];
-        if (!directories.some((each) => each.kind === "localVolumes" && each.name === localFolderOf(volume)))
+        if (!directories.some((each) => each.kind === "localVolumes" && each.name === localDirectoryOf(volume)))
           return undefined;
         const { resourceVersion } = volume.metadata;
         const annotations = { [localVolumeAnnotations.used]: formatTime(world.clock.now()) };

@@ -5,7 +5,7 @@
 import {
   isLocalVolumeUsed,
   isReason,
-  localFolderOf,
+  localDirectoryOf,
   type LocalStorageKind,
   localVolumeNodeOf,
   type VolumeTransferRequest,
@@ -18,7 +18,7 @@ import { ifFound } from "../shared/writes.ts";
 export interface VolumeLocation {
   readonly nodeName: string;
   readonly kind: LocalStorageKind;
-  readonly folder: string;
+  readonly directory: string;
   /** False if no pod has mounted the volume yet. It is then empty, and its directory may not exist. */
   readonly isUsed: boolean;
 }
@@ -32,21 +32,21 @@ export function locationOfVolume(volume: PersistentVolume): VolumeLocation {
   return {
     nodeName: localVolumeNodeOf(volume),
     kind: "localVolumes",
-    folder: localFolderOf(volume),
+    directory: localDirectoryOf(volume),
     isUsed: isLocalVolumeUsed(volume),
   };
 }
 
 /** A snapshot handle has the form `<node>/<directory name>`. */
 export function locationOfSnapshot(snapshotHandle: string): VolumeLocation {
-  const [nodeName = "", folder = ""] = snapshotHandle.split("/");
-  return { nodeName, kind: "localSnapshots", folder, isUsed: true };
+  const [nodeName = "", directory = ""] = snapshotHandle.split("/");
+  return { nodeName, kind: "localSnapshots", directory, isUsed: true };
 }
 
 type DiskLocation = Omit<VolumeLocation, "isUsed">;
 
-const pathOf = ({ nodeName, kind, folder }: DiskLocation): string =>
-  `/api/v1/nodes/${encodeURIComponent(nodeName)}/proxy/${kind}/${encodeURIComponent(folder)}`;
+const pathOf = ({ nodeName, kind, directory }: DiskLocation): string =>
+  `/api/v1/nodes/${encodeURIComponent(nodeName)}/proxy/${kind}/${encodeURIComponent(directory)}`;
 
 async function put(client: Client, path: string, query: Readonly<Record<string, string>>): Promise<boolean> {
   const response = await client.raw(`${path}?${new URLSearchParams(query)}`, { method: "PUT" });
@@ -62,7 +62,7 @@ export async function copyOnNode(
 ): Promise<boolean> {
   if (from.nodeName !== to.nodeName)
     throw new Error(`the source has moved to node ${from.nodeName}; request a new copy`);
-  const query = { kind: from.kind, handle: from.folder, sizeBytes: String(sizeBytes), used: String(from.isUsed) };
+  const query = { kind: from.kind, handle: from.directory, sizeBytes: String(sizeBytes), used: String(from.isUsed) };
   return put(client, pathOf(to), query);
 }
 
@@ -82,18 +82,18 @@ export function transferToNode(
   to: DiskLocation,
   { from, sizeBytes, pass }: VolumeTransferRequest,
 ): Promise<boolean> {
-  const { nodeName: node, address, port, folder } = from;
-  const query = { node, address, port: String(port), folder, sizeBytes: String(sizeBytes), pass: String(pass) };
+  const { nodeName: node, address, port, directory } = from;
+  const query = { node, address, port: String(port), directory, sizeBytes: String(sizeBytes), pass: String(pass) };
   return put(client, `${pathOf(to)}/transfer`, query);
 }
 
-export async function removeFromNode(client: Client, place: DiskLocation): Promise<void> {
+export async function removeFromNode(client: Client, location: DiskLocation): Promise<void> {
   try {
-    await (await client.raw(pathOf(place), { method: "DELETE" })).text();
+    await (await client.raw(pathOf(location), { method: "DELETE" })).text();
   } catch (error) {
     // Retry if the node is unreachable, but give up if the Node was deleted. If a deleted node ever rejoins, it reports
     // the leftover directory as belonging to no known volume.
-    const isNodeGone = async () => !(await ifFound(client.get(resourceReferences.nodes, { name: place.nodeName })));
+    const isNodeGone = async () => !(await ifFound(client.get(resourceReferences.nodes, { name: location.nodeName })));
     if (!isReason(error, "NotFound") || !(await isNodeGone())) throw error;
   }
 }

@@ -61,5 +61,5 @@ async function findSnapshot(client: Client, key: Key): Promise<VolumeDataSource 
   if (!isOwn || !content.status?.readyToUse) return "is not ready yet";
   if (content.spec.driver !== localVolumeDriver) return "is not a snapshot of a local volume";
   const location = locationOfSnapshot(content.status.snapshotHandle!);
-  return { name: `localSnapshots/${location.folder}`, location, sizeBytes: Number(content.status.restoreSize ?? 0) };
+  return { name: `localSnapshots/${location.directory}`, location, sizeBytes: Number(content.status.restoreSize ?? 0) };
 }

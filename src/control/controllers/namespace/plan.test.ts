@@ -1,16 +1,16 @@
 import { describe, expect, test } from "bun:test";
 import { findCondition } from "#api/index.ts";
 import { startMs } from "../shared/test-objects.ts";
-import { planNamespace, type NamespaceFacts } from "./plan.ts";
+import { planNamespace, type NamespaceInput } from "./plan.ts";
 
-const plan = (facts: Partial<NamespaceFacts>) =>
+const plan = (input: Partial<NamespaceInput>) =>
   planNamespace({
     namespace: { metadata: { name: "n" } },
     remainders: [],
     discoveryErrors: [],
     contentErrors: [],
     nowMs: startMs,
-    ...facts,
+    ...input,
   });
 
 describe("planNamespace", () => {

@@ -12,7 +12,7 @@ export interface RemainingResource {
   readonly finalizers: ReadonlyMap<string, number>;
 }
 
-export interface NamespaceFacts {
+export interface NamespaceInput {
   readonly namespace: Namespace;
   readonly remainders: readonly RemainingResource[];
   readonly discoveryErrors: readonly string[];
@@ -26,8 +26,8 @@ export interface NamespacePlan {
   readonly finalize: boolean;
 }
 
-export function planNamespace(facts: NamespaceFacts): NamespacePlan {
-  const { namespace, remainders, discoveryErrors, contentErrors, nowMs } = facts;
+export function planNamespace(input: NamespaceInput): NamespacePlan {
+  const { namespace, remainders, discoveryErrors, contentErrors, nowMs } = input;
   const remaining = remainders.filter((each) => each.count > 0);
   const finalizers = new Map<string, number>();
   for (const each of remaining) {

@@ -33,7 +33,7 @@ export class ClusterDisruption {
   }
 }
 
-export interface DisruptionFacts {
+export interface DisruptionInput {
   readonly nodes: Iterable<Node>;
   /** Reports whether the node's heartbeat is late and its kernel has not responded to a probe since. */
   readonly isSuspect: (name: string) => boolean;
@@ -47,7 +47,7 @@ export interface DisruptionFacts {
  * If more than half of the nodes are unresponsive, the leader itself is probably partitioned. If no node is ready,
  * evicted pods have nowhere to go. Nodes that were declared lost long ago are not counted.
  */
-export function isInClusterDisruption({ nodes, isSuspect, isAnswering, nowMs }: DisruptionFacts): boolean {
+export function isInClusterDisruption({ nodes, isSuspect, isAnswering, nowMs }: DisruptionInput): boolean {
   let count = 0;
   let silent = 0;
   let ready = 0;

@@ -12,7 +12,7 @@ const clockDriftMax = 0.01;
 /** Time that a busy node needs to kill the containers after the fence timeout expires. */
 const killMs = 2_000;
 
-export interface FenceFacts {
+export interface FenceInput {
   readonly pod: Pod;
   readonly taints: readonly Taint[];
   /**
@@ -27,7 +27,7 @@ export interface FenceFacts {
  * Returns the time until a fenced pod has definitely stopped and should be deleted. Returns undefined if the pod is not
  * fenced or not due for eviction.
  */
-export function fencedPodDeletionInMs({ pod, taints, silentForMs, nowMs }: FenceFacts): number | undefined {
+export function fencedPodDeletionInMs({ pod, taints, silentForMs, nowMs }: FenceInput): number | undefined {
   const fenceMs = fenceAfterMs(pod);
   if (fenceMs === undefined) return undefined;
   const leavesAtMs = pod.metadata.deletionTimestamp ? nowMs : evictionTimeMs(pod.spec?.tolerations, taints, nowMs);
@@ -39,7 +39,7 @@ export function fencedPodDeletionInMs({ pod, taints, silentForMs, nowMs }: Fence
  * Returns the time until a pod that is bound to the node but not yet started by its kubelet should be replaced.
  * Replacing it loses no work. Returns undefined if the pod is not due for eviction or no controller would recreate it.
  */
-export function unstartedPodDeletionInMs({ pod, taints, nowMs }: Omit<FenceFacts, "silentForMs">): number | undefined {
+export function unstartedPodDeletionInMs({ pod, taints, nowMs }: Omit<FenceInput, "silentForMs">): number | undefined {
   const { metadata, spec, status } = pod;
   if (status?.startTime || metadata.deletionTimestamp || !controllerOf(pod)) return undefined;
   const leavesAtMs = evictionTimeMs(spec?.tolerations, taintsThatEvict(pod, taints), nowMs);

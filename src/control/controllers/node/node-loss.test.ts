@@ -96,11 +96,11 @@ describe("an unresponsive node", () => {
   test("stays lost until a new leader has measured its silence", () => {
     const taint: Taint = { key: "node.kubernetes.io/unreachable", effect: "NoExecute", timeAdded: formatTime(startMs) };
     const silent = { silentForMs: 0, graceMs, hasHeartbeat: false };
-    const facts = { silent, isDisrupted: false, nowMs: startMs + 3_000 };
-    expect(isDeclaredLost({ ...facts, node: nodeWith("n", "Unknown", [taint]) })).toBe(true);
-    expect(isDeclaredLost({ ...facts, node: nodeWith("n", "Unknown") })).toBe(false);
+    const input = { silent, isDisrupted: false, nowMs: startMs + 3_000 };
+    expect(isDeclaredLost({ ...input, node: nodeWith("n", "Unknown", [taint]) })).toBe(true);
+    expect(isDeclaredLost({ ...input, node: nodeWith("n", "Unknown") })).toBe(false);
     const back = { ...silent, hasHeartbeat: true };
-    expect(isDeclaredLost({ ...facts, silent: back, node: nodeWith("n", "Unknown", [taint]) })).toBe(false);
+    expect(isDeclaredLost({ ...input, silent: back, node: nodeWith("n", "Unknown", [taint]) })).toBe(false);
   });
 });
 

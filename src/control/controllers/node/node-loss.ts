@@ -58,7 +58,7 @@ export function shouldMarkPodsNotReady(node: UnresponsiveNode): boolean {
   return isNodePresumedDead(node) || node.silentForMs >= Math.max(node.graceMs, podsReadyMs);
 }
 
-export interface NodeLossFacts {
+export interface NodeLossInput {
   /** The Node with its up-to-date conditions. */
   readonly node: Node;
   readonly silent: UnresponsiveNode;
@@ -68,7 +68,7 @@ export interface NodeLossFacts {
 }
 
 /** Reports whether the node is declared lost, which adds a NoExecute not-ready or unreachable taint. */
-export function isDeclaredLost({ node, silent, isDisrupted, nowMs }: NodeLossFacts): boolean {
+export function isDeclaredLost({ node, silent, isDisrupted, nowMs }: NodeLossInput): boolean {
   const ready = findCondition(node.status?.conditions, "Ready")?.status;
   if (ready !== "False" && ready !== "Unknown") return false;
   if (isNodeFailoverComplete(node, nowMs)) return true;

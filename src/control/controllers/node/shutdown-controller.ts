@@ -11,7 +11,7 @@ import {
   isPodBeingEvicted,
   isPodReschedulable,
   mustStopFirst,
-  type ShutdownFacts,
+  type ShutdownInput,
   type WorkloadSpec,
 } from "./shutdown-plan.ts";
 import { readinessTaint } from "./taints.ts";
@@ -37,7 +37,7 @@ export const nodeShutdownController = defineController({
     const written = createWriteTracker(pods);
     const claims = followClaimAffinities(informers, () => []);
     const workloads = followWorkloads(informers);
-    const facts: ShutdownFacts = { ...claims, workloadOf: workloads.specOf };
+    const input: ShutdownInput = { ...claims, workloadOf: workloads.specOf };
     const isDown = (name: string): boolean => nodes.get(name) !== undefined && isShutDown(nodes.get(name)!);
 
     /** The kubelet fails a pod that has the condition but is not deleted. Its controller then replaces it. */
@@ -54,7 +54,7 @@ export const nodeShutdownController = defineController({
       });
       written.wrote(nodeName, marked.metadata.resourceVersion);
       recorder.event(pod, { type: "Normal", ...cause });
-      if (!mustStopFirst(marked, facts))
+      if (!mustStopFirst(marked, input))
         await client.delete(podResource, { name, namespace }, { preconditions: { uid } });
     }
 
@@ -74,7 +74,7 @@ export const nodeShutdownController = defineController({
         const isTainted = node.spec?.taints?.some(({ key }) => key === readinessTaint(node));
         if (!isShutDown(node) || !isTainted || !placeReplacements) return undefined;
         const bound = pods.byIndex(byNodeName, name).filter((pod) => !isPodTerminal(pod));
-        const movable = bound.filter((pod) => !isPodBeingEvicted(pod) && isPodReschedulable(pod, node, facts));
+        const movable = bound.filter((pod) => !isPodBeingEvicted(pod) && isPodReschedulable(pod, node, input));
         if (movable.length === 0) return undefined;
         const ready = new Set([...nodes.list()].filter(isNodeReady).map(({ metadata }) => metadata.name));
         if (ready.size === 0) return { requeueAfterMs: recheckMs };

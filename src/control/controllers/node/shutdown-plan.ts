@@ -12,7 +12,7 @@ import { isSuspended, keepsPods } from "#api/kubun/index.ts";
 import type { Node, Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { isPodActive } from "../shared/pods.ts";
 
-export interface ShutdownFacts {
+export interface ShutdownInput {
   readonly affinityOfClaim: AffinityOfClaim;
   readonly storage: VolumeLookup;
   /** Returns the spec of the pod's Deployment, or else of its controller if that is a built-in kind. */
@@ -28,7 +28,7 @@ export const isPodBeingEvicted = (pod: Pod): boolean =>
   pod.metadata.deletionTimestamp !== undefined || isConditionTrue(pod.status?.conditions, "DisruptionTarget");
 
 /** Reports whether a controller would replace the pod with one that the scheduler may put on another node. */
-export function isPodReschedulable(pod: Pod, node: Node, { affinityOfClaim, workloadOf }: ShutdownFacts): boolean {
+export function isPodReschedulable(pod: Pod, node: Node, { affinityOfClaim, workloadOf }: ShutdownInput): boolean {
   const owner = controllerOf(pod)?.kind;
   if (owner === undefined || owner === "Node" || !isPodActive(pod) || keepsPods(node)) return false;
   // The replacement of a pod that bypassed the scheduler would land on this node again.
@@ -38,7 +38,7 @@ export function isPodReschedulable(pod: Pod, node: Node, { affinityOfClaim, work
 }
 
 /** Reports whether the pod's replacement may start only after the pod has stopped. Unknown controllers are assumed to need that. */
-export function mustStopFirst(pod: Pod, { storage, workloadOf }: ShutdownFacts): boolean {
+export function mustStopFirst(pod: Pod, { storage, workloadOf }: ShutdownInput): boolean {
   if (!pod.status?.startTime || isSuspended(pod)) return false;
   return (
     !["ReplicaSet", "ReplicationController"].includes(controllerOf(pod)!.kind) ||

@@ -30,8 +30,8 @@ export const expandController = defineController({
     async reconcile(claim) {
       const { allocatedResources, allocatedResourceStatuses, conditions } = claim.status!;
       const storage = claim.spec!.resources!.requests!["storage"]!;
-      const isUnderWay = allocatedResourceStatuses?.["storage"] && allocatedResources?.["storage"] === storage;
-      if (!wantsMore(claim) || isUnderWay) return;
+      const isInProgress = allocatedResourceStatuses?.["storage"] && allocatedResources?.["storage"] === storage;
+      if (!wantsMore(claim) || isInProgress) return;
       const volume = await client.get(volumeResource, { name: claim.spec!.volumeName! });
       if (!isBoundTo(volume, claim)) return;
       if (volume.spec?.csi?.driver !== localVolumeDriver) {

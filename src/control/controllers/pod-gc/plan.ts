@@ -4,7 +4,7 @@ import { keepsPods } from "#api/kubun/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 
-export interface PodGcFacts {
+export interface PodGcInput {
   /** Must include all terminated and terminating pods, and all pods on missing nodes. */
   readonly pods: readonly Pod[];
   readonly hasNode: (name: string) => boolean;
@@ -28,8 +28,8 @@ export interface PodGcPlan {
   readonly surplus: readonly Pod[];
 }
 
-export function planPodGc(facts: PodGcFacts): PodGcPlan {
-  const { pods, hasNode, isOutOfService, missingForMs, quarantineMs, terminatedMax } = facts;
+export function planPodGc(input: PodGcInput): PodGcPlan {
+  const { pods, hasNode, isOutOfService, missingForMs, quarantineMs, terminatedMax } = input;
   const orphaned = pods.filter((pod) => {
     const node = pod.spec?.nodeName;
     return node !== undefined && node !== "" && !hasNode(node) && missingForMs(node) >= quarantineMs;

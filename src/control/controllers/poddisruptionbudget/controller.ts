@@ -37,19 +37,19 @@ export const disruptionController = defineController({
     const written = createWriteTracker(budgets);
 
     async function plan(budget: PodDisruptionBudget, selected: readonly Pod[]): Promise<PdbPlan> {
-      const facts = { budget, pods: selected, nowMs: world.clock.now() };
+      const input = { budget, pods: selected, nowMs: world.clock.now() };
       if (selected.length === 0)
         recorder.event(budget, { type: "Normal", reason: "NoPods", message: "No matching pods found" });
-      if (!needsControllerScale(budget)) return planPdbStatus({ ...facts, wanted: 0 });
+      if (!needsControllerScale(budget)) return planPdbStatus({ ...input, wanted: 0 });
       const warn = (reason: string, message: string) => recorder.event(budget, { type: "Warning", reason, message });
       if (selected.some((pod) => !controllerOf(pod))) {
         warn("UnmanagedPods", "Some selected pods have no controller. Set minAvailable to an integer to count them.");
       }
       try {
-        return planPdbStatus({ ...facts, wanted: await readScale(budget.metadata.namespace!, selected) });
+        return planPdbStatus({ ...input, wanted: await readScale(budget.metadata.namespace!, selected) });
       } catch (error) {
         warn("CalculateExpectedPodCountFailed", errorMessage(error));
-        return planPdbFailSafe(facts, errorMessage(error));
+        return planPdbFailSafe(input, errorMessage(error));
       }
     }
 

@@ -35,9 +35,9 @@ test.each([
 
 test("an evicted pod does not count, until the eviction expires", () => {
   const disrupted = { p0: formatTime(startMs), elsewhere: formatTime(startMs) };
-  const facts = { budget: budget({ maxUnavailable: 1 }, disrupted), pods: pods(3), wanted: 3 };
-  const during = planPdbStatus({ ...facts, nowMs: startMs + 60_000 });
+  const input = { budget: budget({ maxUnavailable: 1 }, disrupted), pods: pods(3), wanted: 3 };
+  const during = planPdbStatus({ ...input, nowMs: startMs + 60_000 });
   expect(during.status).toMatchObject({ disruptionsAllowed: 0, disruptedPods: { p0: formatTime(startMs) } });
   expect(during.requeueAfterMs).toBe(60_000);
-  expect(planPdbStatus({ ...facts, nowMs: startMs + 120_000 }).status.disruptionsAllowed).toBe(1);
+  expect(planPdbStatus({ ...input, nowMs: startMs + 120_000 }).status.disruptionsAllowed).toBe(1);
 });

@@ -111,7 +111,7 @@ function replicatedController<T extends Replicated>(
           const isSurplus = (known?.active ?? 0) > (replicaSet.spec?.replicas ?? 1);
           const owned = known && !isSurplus ? [] : await ownedPods.of(key, owner);
           const counts = known && !isSurplus ? known : countPods(replicaSet, owned, nowMs);
-          const facts = {
+          const input = {
             replicaSet,
             counts,
             owned,
@@ -119,7 +119,7 @@ function replicatedController<T extends Replicated>(
             nowMs,
             leaving: cordoned.countOf(owner),
           };
-          const plan = planReplicas(facts);
+          const plan = planReplicas(input);
           const isCounting = plan.create === 0 && plan.remove.length === 0;
           if (isCounting) throttle.ran(key, counts.active, crowding.delayMsAfter(key, world.clock.monotonicMs()));
           const wanted = Array.from({ length: plan.create }, () =>
@@ -129,7 +129,7 @@ function replicatedController<T extends Replicated>(
             (await podControl.create(key, owner, wanted)) ?? (await podControl.delete(owner, plan.remove));
           // Skip the status write. The pods' watch events trigger another reconcile, which writes it.
           if (!isCounting && plan.isLast && !failure) return undefined;
-          await writeStatus(client, resource, owner, statusOf(planReplicaSetStatus(facts, failure)));
+          await writeStatus(client, resource, owner, statusOf(planReplicaSetStatus(input, failure)));
           if (failure) throw failure.error;
           return { requeueAfterMs: counts.nextAvailableInMs };
         },

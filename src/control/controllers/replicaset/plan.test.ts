@@ -18,7 +18,7 @@ const replicaSet = (replicas: number, changes: Partial<ReplicaSet> = {}): Replic
   ...changes,
 });
 
-const factsOf = (of: ReplicaSet, owned: readonly Pod[], nowMs = startMs) => ({
+const inputOf = (of: ReplicaSet, owned: readonly Pod[], nowMs = startMs) => ({
   replicaSet: of,
   counts: countPods(of, owned, nowMs),
   owned,
@@ -27,7 +27,7 @@ const factsOf = (of: ReplicaSet, owned: readonly Pod[], nowMs = startMs) => ({
 });
 
 const planFor = (of: ReplicaSet, owned: readonly Pod[]) => {
-  const plan = planReplicas(factsOf(of, owned));
+  const plan = planReplicas(inputOf(of, owned));
   return { create: plan.create, remove: plan.remove.map((pod) => pod.metadata.name) };
 };
 
@@ -56,7 +56,7 @@ describe("planReplicas", () => {
     test(name, () => {
       const plan = planFor(
         replicaSet(replicas),
-        pods.map((facts, index) => testPod(`p${index}`, facts)),
+        pods.map((input, index) => testPod(`p${index}`, input)),
       );
       expect([plan.create, plan.remove.length]).toEqual([create, remove]);
     });
@@ -81,13 +81,13 @@ describe("planReplicas", () => {
     });
     fc.assert(
       fc.property(state, ({ replicas, pods }) => {
-        let owned = pods.map((facts, index) => testPod(`p${index}`, facts as TestPodOptions));
+        let owned = pods.map((input, index) => testPod(`p${index}`, input as TestPodOptions));
         for (let round = 0; round < 3; round++) {
-          const plan = planReplicas(factsOf(replicaSet(replicas), owned));
+          const plan = planReplicas(inputOf(replicaSet(replicas), owned));
           const gone = new Set(plan.remove);
           const fresh = Array.from({ length: plan.create }, (_, index) => testPod(`new${round}-${index}`));
           owned = [...owned.filter((pod) => !gone.has(pod)), ...fresh];
-          const status = planReplicaSetStatus(factsOf(replicaSet(replicas), owned), undefined);
+          const status = planReplicaSetStatus(inputOf(replicaSet(replicas), owned), undefined);
           expect(status.replicas).toBe(replicas);
         }
       }),
@@ -131,13 +131,13 @@ describe("rankForDeletion", () => {
   });
 
   test("is a total order: the order of the input does not matter", () => {
-    const facts = fc.record({
+    const input = fc.record({
       ready: fc.boolean(),
       restarts: fc.nat(3),
       createdMs: fc.nat(1e6).map((each) => startMs + each),
     });
     fc.assert(
-      fc.property(fc.array(facts, { maxLength: 8 }), fc.infiniteStream(fc.nat()), (each, order) => {
+      fc.property(fc.array(input, { maxLength: 8 }), fc.infiniteStream(fc.nat()), (each, order) => {
         const pods = each.map((one, index) => testPod(`p${index}`, one));
         const shuffled = [...pods]
           .map((pod) => ({ pod, at: order.next().value }))
@@ -153,7 +153,7 @@ describe("rankForDeletion", () => {
 describe("planReplicaSetStatus", () => {
   const statusOf = (owned: readonly Pod[], minReadySeconds = 0, nowMs = startMs + 60_000) => {
     const of = replicaSet(3);
-    return planReplicaSetStatus(factsOf({ ...of, spec: { ...of.spec!, minReadySeconds } }, owned, nowMs), undefined);
+    return planReplicaSetStatus(inputOf({ ...of, spec: { ...of.spec!, minReadySeconds } }, owned, nowMs), undefined);
   };
 
   test("counts replicas by state", () => {
@@ -185,12 +185,12 @@ describe("planReplicaSetStatus", () => {
   test("the condition ReplicaFailure changes only with its reason", () => {
     const of = replicaSet(1);
     const failed = (message: string, before: ReplicaSet = of) =>
-      planReplicaSetStatus(factsOf(before, []), { reason: "FailedCreate", message });
+      planReplicaSetStatus(inputOf(before, []), { reason: "FailedCreate", message });
     const once = failed("quota, pod-1");
     const twice = failed("quota, pod-2", { ...of, status: once });
     expect(twice).toEqual(once);
     expect(findCondition(once.conditions, "ReplicaFailure")).toMatchObject({ status: "True", message: "quota, pod-1" });
-    const over = planReplicaSetStatus(factsOf({ ...of, status: once }, []), undefined);
+    const over = planReplicaSetStatus(inputOf({ ...of, status: once }, []), undefined);
     expect(over.conditions).toBeUndefined();
   });
 });

@@ -13,7 +13,7 @@ type ReplicaFailure = Pick<PodFailure, "reason" | "message">;
 /** Maximum pods created or deleted per reconcile. */
 export const burstReplicas = 500;
 
-export interface ReplicaSetFacts {
+export interface ReplicaSetInput {
   readonly replicaSet: ReplicaSet;
   readonly counts: PodCounts;
   /** Number of pods to replace before they are evicted. See `cordoned-pods.ts`. */
@@ -32,8 +32,8 @@ export interface ReplicaSetPlan {
   readonly isLast: boolean;
 }
 
-export function planReplicas(facts: ReplicaSetFacts): ReplicaSetPlan {
-  const { replicaSet, counts, owned, related, nowMs, leaving = 0 } = facts;
+export function planReplicas(input: ReplicaSetInput): ReplicaSetPlan {
+  const { replicaSet, counts, owned, related, nowMs, leaving = 0 } = input;
   if (replicaSet.metadata.deletionTimestamp) return { create: 0, remove: [], isLast: true };
   const wanted = replicaSet.spec?.replicas ?? 1;
   const missing = wanted + Math.min(wanted, leaving) - counts.active;
@@ -44,7 +44,7 @@ export function planReplicas(facts: ReplicaSetFacts): ReplicaSetPlan {
 }
 
 export function planReplicaSetStatus(
-  { replicaSet, counts, nowMs }: Pick<ReplicaSetFacts, "replicaSet" | "counts" | "nowMs">,
+  { replicaSet, counts, nowMs }: Pick<ReplicaSetInput, "replicaSet" | "counts" | "nowMs">,
   failure: ReplicaFailure | undefined,
 ): ReplicaSetStatus {
   const conditions = planConditions(replicaSet.status?.conditions, failure, nowMs);

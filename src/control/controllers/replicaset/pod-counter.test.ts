@@ -14,8 +14,8 @@ const replicaSet: ReplicaSet = {
   },
 };
 
-function podOf(name: string, owner: string, facts: TestPodOptions): Pod {
-  const pod = testPod(name, facts);
+function podOf(name: string, owner: string, input: TestPodOptions): Pod {
+  const pod = testPod(name, input);
   const ownerReferences = [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: owner, uid: owner, controller: true }];
   return { ...pod, metadata: { ...pod.metadata, ownerReferences } };
 }
@@ -24,7 +24,7 @@ const step = fc.record({
   name: fc.constantFrom("p", "q", "r", "s"),
   owner: fc.constantFrom("rs", "other"),
   isGone: fc.boolean(),
-  facts: fc.record({
+  input: fc.record({
     phase: fc.constantFrom("Pending", "Running", "Failed" as const),
     ready: fc.boolean(),
     deleting: fc.boolean(),
@@ -37,8 +37,8 @@ test("the incremental pod counts always equal a count of all pods", () => {
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const pods = testInformer<Pod>();
       const podCounter = new PodCounter(pods, "ReplicaSet");
-      for (const { name, owner, isGone, facts } of steps) {
-        pods.set(podOf(name, owner, facts as TestPodOptions), isGone);
+      for (const { name, owner, isGone, input } of steps) {
+        pods.set(podOf(name, owner, input as TestPodOptions), isGone);
         const owned = [...pods.list()].filter((pod) => pod.metadata.ownerReferences![0]!.uid === "rs");
         expect(podCounter.countsOf(replicaSet)).toEqual(countPods(replicaSet, owned, startMs));
       }

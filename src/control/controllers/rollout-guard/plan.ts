@@ -29,12 +29,12 @@ export function isCanaryStepAvailable(deployment: Deployment, analysis: CanaryAn
   return isDeploymentComplete(deployment, deployment.status ?? {});
 }
 
-export function decideCanaryStep(facts: CanaryAnalysisInput): AnalysisDecision {
-  const { deployment, analysis, availableForMs } = facts;
+export function decideCanaryStep(input: CanaryAnalysisInput): AnalysisDecision {
+  const { deployment, analysis, availableForMs } = input;
   // Leave a paused Deployment under its user's control.
   if (deployment.spec?.paused) return { type: "wait" };
   if (analysis.step === "failed") return { type: "roll back", why: "it has failed" };
-  const why = missedDeadline(deployment) ?? excessErrors(facts);
+  const why = missedDeadline(deployment) ?? excessErrors(input);
   if (why !== undefined) return { type: "roll back", why };
   if (availableForMs === undefined) return { type: "wait" };
   if (availableForMs < analysis.guard.observeMs) return { type: "wait", ms: analysis.guard.observeMs - availableForMs };

@@ -18,8 +18,8 @@ function claim(of: typeof owner & { metadata: { deletionTimestamp?: string } }) 
     ["orphan-other", { labels: other }, undefined],
     ["other", {}, "them"],
   ] as const;
-  const pods = children.map(([name, facts, by]) => {
-    const pod = testPod(name, facts);
+  const pods = children.map(([name, input, by]) => {
+    const pod = testPod(name, input);
     if (by) pod.metadata.ownerReferences = owned(by);
     return pod;
   });

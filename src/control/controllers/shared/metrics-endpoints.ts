@@ -37,13 +37,13 @@ export function metricsEndpointsOf(service: Service, nodes: Pick<Informer<Node>,
 
 /** Enqueues metrics Services when a node's metrics ports change. */
 export function watchMetricsPorts(nodes: Informer<Node>, services: Informer<Service>): Watch {
-  const factsOf = ({ metadata, spec }: Node) => {
+  const inputOf = ({ metadata, spec }: Node) => {
     const ports = metadata.annotations?.[metricsPortsAnnotation];
     return ports && [ports, metadata.uid, metadata.labels?.[serverLabel], spec?.podCIDRs];
   };
   return watchChanges(nodes, (change, enqueue) => {
-    const before = change.type === "updated" ? factsOf(change.old) : undefined;
-    if (equalJson(before, factsOf(change.object))) return;
+    const before = change.type === "updated" ? inputOf(change.old) : undefined;
+    if (equalJson(before, inputOf(change.object))) return;
     for (const service of services.list()) if (scrapeTargetOf(service)) enqueue(keyOf(service));
   });
 }

@@ -19,9 +19,9 @@ export interface TestPodOptions {
   readonly spec?: Partial<PodSpec>;
 }
 
-export function testPod(name: string, facts: TestPodOptions = {}): Pod {
-  const { labels = { app: "a" }, phase = "Running", ready = false, nodeName = "n1", annotations, restarts } = facts;
-  const readyAt = formatTime(facts.readySinceMs ?? startMs);
+export function testPod(name: string, input: TestPodOptions = {}): Pod {
+  const { labels = { app: "a" }, phase = "Running", ready = false, nodeName = "n1", annotations, restarts } = input;
+  const readyAt = formatTime(input.readySinceMs ?? startMs);
   return {
     apiVersion: "v1",
     kind: "Pod",
@@ -30,15 +30,15 @@ export function testPod(name: string, facts: TestPodOptions = {}): Pod {
       namespace: "default",
       uid: `uid-${name}`,
       labels,
-      creationTimestamp: formatTime(facts.createdMs ?? startMs),
+      creationTimestamp: formatTime(input.createdMs ?? startMs),
       ...(annotations ? { annotations } : {}),
-      ...(facts.deleting ? { deletionTimestamp: formatTime(startMs) } : {}),
+      ...(input.deleting ? { deletionTimestamp: formatTime(startMs) } : {}),
     },
-    spec: { containers: [{ name: "c" }], ...(nodeName ? { nodeName } : {}), ...facts.spec },
+    spec: { containers: [{ name: "c" }], ...(nodeName ? { nodeName } : {}), ...input.spec },
     status: {
       phase,
       conditions: [{ type: "Ready", status: ready ? "True" : "False", lastTransitionTime: readyAt }],
-      ...(facts.ip ? { podIP: facts.ip, podIPs: [{ ip: facts.ip }] } : {}),
+      ...(input.ip ? { podIP: input.ip, podIPs: [{ ip: input.ip }] } : {}),
       ...(restarts === undefined
         ? {}
         : { containerStatuses: [{ name: "c", ready, restartCount: restarts, image: "", imageID: "" }] }),

@@ -6,7 +6,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { startMs, testPod, type TestPodOptions } from "../shared/test-objects.ts";
 import { planRevision, surplusRevisions } from "../shared/revision-plan.ts";
 import { statefulSetPvcsOf, newStatefulSetPod, ownersOfClaim } from "./members.ts";
-import { planStatefulSet, type StatefulSetFacts } from "./plan.ts";
+import { planStatefulSet, type StatefulSetInput } from "./plan.ts";
 
 const template = (image: string) => ({
   metadata: { labels: { app: "db" } },
@@ -43,24 +43,24 @@ function setOf(spec: Partial<StatefulSetSpec> = {}): StatefulSet {
 
 /** `n`: new and ready, `o`: old and ready, capital: not ready, `x`: terminating, `f`: failed, `-`: missing. */
 function podsOf(text: string): Pod[] {
-  const facts = (state: string): TestPodOptions => ({
+  const input = (state: string): TestPodOptions => ({
     labels: { app: "db", "controller-revision-hash": state.toLowerCase() === "o" ? "db-old" : "db-new" },
     ready: state === state.toLowerCase() && state !== "x" && state !== "f",
     deleting: state === "x",
     phase: state === "f" ? "Failed" : "Running",
   });
-  return [...text].flatMap((state, index) => (state === "-" ? [] : [testPod(`db-${index}`, facts(state))]));
+  return [...text].flatMap((state, index) => (state === "-" ? [] : [testPod(`db-${index}`, input(state))]));
 }
 
 /** The next plan as text: `+0 -2` creates pod 0 and deletes pod 2. */
-function next(pods: string, spec: Partial<StatefulSetSpec> = {}, facts: Partial<StatefulSetFacts> = {}): string {
+function next(pods: string, spec: Partial<StatefulSetSpec> = {}, input: Partial<StatefulSetInput> = {}): string {
   const plan = planStatefulSet({
     statefulSet: setOf(spec),
     pods: podsOf(pods),
     current: old,
     update: present,
     nowMs: startMs + 1_000,
-    ...facts,
+    ...input,
   });
   const ordinal = (pod: Pod) => pod.metadata.name!.slice(3);
   return [...plan.create.map((pod) => `+${ordinal(pod)}`), ...plan.remove.map((pod) => `-${ordinal(pod)}`)].join(" ");
@@ -122,10 +122,10 @@ describe("with Parallel", () => {
 test("pods below the partition keep their revision, even after a loss", () => {
   expect(next("ooo", partition(2))).toBe("-2");
   expect(next("oon", partition(2))).toBe("");
-  const facts = { statefulSet: setOf(partition(2)), current: old, update: present, nowMs: startMs };
-  const [lost] = planStatefulSet({ ...facts, pods: podsOf("-on") }).create;
+  const input = { statefulSet: setOf(partition(2)), current: old, update: present, nowMs: startMs };
+  const [lost] = planStatefulSet({ ...input, pods: podsOf("-on") }).create;
   expect(lost!.spec!.containers[0]!.image).toBe("db-old");
-  const [above] = planStatefulSet({ ...facts, pods: podsOf("oo-") }).create;
+  const [above] = planStatefulSet({ ...input, pods: podsOf("oo-") }).create;
   expect(above!.spec!.containers[0]!.image).toBe("db-new");
 });
 
@@ -154,14 +154,14 @@ test("a StatefulSet that is being deleted does nothing", () => {
 });
 
 test("waits until pods have been ready long enough", () => {
-  const facts = { statefulSet: setOf({ minReadySeconds: 5 }), pods: podsOf("n--"), current: old, update: present };
-  const early = planStatefulSet({ ...facts, nowMs: startMs + 1_000 });
+  const input = { statefulSet: setOf({ minReadySeconds: 5 }), pods: podsOf("n--"), current: old, update: present };
+  const early = planStatefulSet({ ...input, nowMs: startMs + 1_000 });
   expect(early).toMatchObject({
     create: [],
     requeueAfterMs: 4_000,
     status: { readyReplicas: 1, availableReplicas: 0 },
   });
-  const late = planStatefulSet({ ...facts, nowMs: startMs + 5_000 });
+  const late = planStatefulSet({ ...input, nowMs: startMs + 5_000 });
   expect(late.create).toHaveLength(1);
   expect(late.requeueAfterMs).toBeUndefined();
 });

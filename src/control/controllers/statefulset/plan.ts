@@ -12,7 +12,7 @@ import { podRevisionLabel } from "../shared/revision-plan.ts";
 import { availableInMs, isPodReady, isPodTerminal } from "../shared/pods.ts";
 import { isCondemnedPod, newStatefulSetPod, ordinalOf, replicasOf, startOrdinalOf } from "./members.ts";
 
-export interface StatefulSetFacts {
+export interface StatefulSetInput {
   readonly statefulSet: StatefulSet;
   /** Pods controlled by the StatefulSet, including terminating pods. */
   readonly pods: readonly Pod[];
@@ -32,13 +32,13 @@ export interface StatefulSetPlan extends PodsPlan {
   readonly requeueAfterMs?: number;
 }
 
-export function planStatefulSet(facts: StatefulSetFacts): StatefulSetPlan {
-  const { pods, nowMs } = facts;
-  const waits = pods.map((pod) => availableInMs(pod, minReadySecondsOf(facts), nowMs) ?? 0).filter((each) => each > 0);
-  const changes = planPods(facts);
+export function planStatefulSet(input: StatefulSetInput): StatefulSetPlan {
+  const { pods, nowMs } = input;
+  const waits = pods.map((pod) => availableInMs(pod, minReadySecondsOf(input), nowMs) ?? 0).filter((each) => each > 0);
+  const changes = planPods(input);
   return {
     ...changes,
-    status: planStatus(facts, new Set(changes.remove)),
+    status: planStatus(input, new Set(changes.remove)),
     ...(waits.length > 0 ? { requeueAfterMs: Math.min(...waits) } : {}),
   };
 }
@@ -55,38 +55,38 @@ const createMax = 500;
 
 const nothing: PodsPlan = { create: [], remove: [] };
 
-function planPods(facts: StatefulSetFacts): PodsPlan {
-  const { statefulSet } = facts;
+function planPods(input: StatefulSetInput): PodsPlan {
+  const { statefulSet } = input;
   if (statefulSet.metadata.deletionTimestamp) return nothing;
-  const { wanted, surplus } = byOrdinal(facts);
+  const { wanted, surplus } = byOrdinal(input);
   const isOrdered = statefulSet.spec?.podManagementPolicy !== "Parallel";
   const create: Pod[] = [];
   const remove: Pod[] = [];
   const endOrdinal = startOrdinalOf(statefulSet) + replicasOf(statefulSet);
   for (let ordinal = startOrdinalOf(statefulSet); ordinal < endOrdinal && create.length < createMax; ordinal++) {
     const pod = wanted.get(ordinal);
-    if (!pod) create.push(newStatefulSetPod(statefulSet, revisionFor(facts, ordinal), ordinal));
+    if (!pod) create.push(newStatefulSetPod(statefulSet, revisionFor(input, ordinal), ordinal));
     // Replace even a pod that succeeded, because StatefulSet pods are meant to run indefinitely.
     else if (isPodTerminal(pod) && !isTerminating(pod)) remove.push(pod);
-    else if (isAvailable(facts, pod)) continue;
+    else if (isAvailable(input, pod)) continue;
     if (isOrdered) return { create, remove, isScaleDownBlocked: true };
   }
-  if (isOrdered && surplus.length > 0) return { create, remove: nextSurplus(facts, surplus) };
+  if (isOrdered && surplus.length > 0) return { create, remove: nextSurplus(input, surplus) };
   remove.push(...surplus.filter((pod) => !isTerminating(pod)));
-  return { create, remove: [...remove, ...planUpdate(facts, wanted)] };
+  return { create, remove: [...remove, ...planUpdate(input, wanted)] };
 }
 
 /**
  * Returns the pod with the highest ordinal if it can be deleted now. If that pod and another are both unavailable, the
  * application may be degraded, so scaling down waits.
  */
-function nextSurplus(facts: StatefulSetFacts, [highest, ...others]: readonly Pod[]): readonly Pod[] {
+function nextSurplus(input: StatefulSetInput, [highest, ...others]: readonly Pod[]): readonly Pod[] {
   if (!highest || isTerminating(highest)) return [];
-  return isAvailable(facts, highest) || others.every((pod) => isAvailable(facts, pod)) ? [highest] : [];
+  return isAvailable(input, highest) || others.every((pod) => isAvailable(input, pod)) ? [highest] : [];
 }
 
 /** Returns desired pods by ordinal, and surplus pods in descending ordinal order. */
-function byOrdinal({ statefulSet, pods }: StatefulSetFacts) {
+function byOrdinal({ statefulSet, pods }: StatefulSetInput) {
   const wanted = new Map<number, Pod>();
   const surplus: Pod[] = [];
   for (const pod of pods) {
@@ -101,7 +101,7 @@ function byOrdinal({ statefulSet, pods }: StatefulSetFacts) {
  * A pod below the partition is recreated from its old revision. Without `rollingUpdate`, so is a pod that the rollout
  * has not reached.
  */
-function revisionFor({ statefulSet, current, update }: StatefulSetFacts, ordinal: number): ControllerRevision {
+function revisionFor({ statefulSet, current, update }: StatefulSetInput, ordinal: number): ControllerRevision {
   const { type, rollingUpdate } = statefulSet.spec?.updateStrategy ?? {};
   const oldCount =
     type === "RollingUpdate" && !rollingUpdate ? (statefulSet.status?.currentReplicas ?? 0) : partitionOf(statefulSet);
@@ -116,26 +116,26 @@ function partitionOf({ spec }: StatefulSet): number {
  * Returns the outdated pods that can be deleted now, in descending ordinal order. Deleting an already unavailable pod
  * does not use up the `maxUnavailable` budget.
  */
-function planUpdate(facts: StatefulSetFacts, members: ReadonlyMap<number, Pod>): readonly Pod[] {
-  const { statefulSet, update } = facts;
+function planUpdate(input: StatefulSetInput, members: ReadonlyMap<number, Pod>): readonly Pod[] {
+  const { statefulSet, update } = input;
   const { type, rollingUpdate } = statefulSet.spec?.updateStrategy ?? {};
   if (type === "OnDelete") return [];
   const wished = resolveIntOrPercent(rollingUpdate?.maxUnavailable ?? 1, replicasOf(statefulSet), "down") ?? 1;
-  const available = [...members.values()].filter((pod) => isAvailable(facts, pod)).length;
+  const available = [...members.values()].filter((pod) => isAvailable(input, pod)).length;
   let budget = Math.max(1, wished) - (replicasOf(statefulSet) - available);
   const remove: Pod[] = [];
   for (const [ordinal, pod] of [...members].sort(([a], [b]) => b - a)) {
     if (ordinal < startOrdinalOf(statefulSet) + partitionOf(statefulSet)) break;
     if (isTerminating(pod) || isPodTerminal(pod) || revisionOf(pod) === update.metadata.name) continue;
-    if (isAvailable(facts, pod) && --budget < 0) continue;
+    if (isAvailable(input, pod) && --budget < 0) continue;
     remove.push(pod);
   }
   return remove;
 }
 
 /** `removed` pods count for no revision, because they may be gone before `revisionFor` next reads the status. */
-function planStatus(facts: StatefulSetFacts, removed: ReadonlySet<Pod>): StatefulSetStatus {
-  const { statefulSet, pods, current, update } = facts;
+function planStatus(input: StatefulSetInput, removed: ReadonlySet<Pod>): StatefulSetStatus {
+  const { statefulSet, pods, current, update } = input;
   const staying = pods.filter((pod) => !isTerminating(pod) && !removed.has(pod));
   const countOf = (revision: ControllerRevision) =>
     staying.filter((pod) => revisionOf(pod) === revision.metadata.name).length;
@@ -148,7 +148,7 @@ function planStatus(facts: StatefulSetFacts, removed: ReadonlySet<Pod>): Statefu
     observedGeneration: statefulSet.metadata.generation,
     replicas: pods.length,
     readyReplicas: ready.length,
-    availableReplicas: ready.filter((pod) => availableInMs(pod, minReadySecondsOf(facts), facts.nowMs) === 0).length,
+    availableReplicas: ready.filter((pod) => availableInMs(pod, minReadySecondsOf(input), input.nowMs) === 0).length,
     currentReplicas: isRolledOut ? updatedReplicas : countOf(current),
     updatedReplicas,
     currentRevision: isRolledOut ? update.metadata.name : current.metadata.name,
@@ -160,10 +160,10 @@ function planStatus(facts: StatefulSetFacts, removed: ReadonlySet<Pod>): Statefu
 
 const isTerminating = (pod: Pod): boolean => pod.metadata.deletionTimestamp !== undefined;
 
-function isAvailable(facts: StatefulSetFacts, pod: Pod): boolean {
-  return !isTerminating(pod) && availableInMs(pod, minReadySecondsOf(facts), facts.nowMs) === 0;
+function isAvailable(input: StatefulSetInput, pod: Pod): boolean {
+  return !isTerminating(pod) && availableInMs(pod, minReadySecondsOf(input), input.nowMs) === 0;
 }
 
-const minReadySecondsOf = ({ statefulSet }: StatefulSetFacts): number => statefulSet.spec?.minReadySeconds ?? 0;
+const minReadySecondsOf = ({ statefulSet }: StatefulSetInput): number => statefulSet.spec?.minReadySeconds ?? 0;
 
 const revisionOf = (pod: Pod): string | undefined => pod.metadata.labels?.[podRevisionLabel];

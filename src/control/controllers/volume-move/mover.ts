@@ -24,7 +24,7 @@ import {
   kubeletEndpointOf,
   kubeletPortDefault,
   localVolumeAnnotations,
-  localFolderOf,
+  localDirectoryOf,
   localVolumeNodeOf,
   type VolumeTransferRequest,
   type LocalVolumeLocation,
@@ -97,7 +97,7 @@ export class VolumeMover {
     const unique = this.#move.metadata.uid!.slice(0, 8);
     const volumes = group.volumes.map((each) => ({
       name: each.metadata.name!,
-      sourceDirectory: localFolderOf(each),
+      sourceDirectory: localDirectoryOf(each),
       targetDirectory: newVolumeDirectoryName(each, unique),
     }));
     return { phase: "Copying", targetNodeName: choice.nodeName, volumes, completedPasses: 0 };
@@ -123,8 +123,8 @@ export class VolumeMover {
     const volumes = await this.#volumes();
     const annotations = { [localVolumeAnnotations.moving]: this.#move.metadata.name! };
     for (const [index, volume] of volumes.entries()) {
-      if (localFolderOf(volume) === planned[index]!.targetDirectory) continue;
-      await this.#place(volume, { nodeName: targetNodeName!, folder: planned[index]!.targetDirectory, annotations });
+      if (localDirectoryOf(volume) === planned[index]!.targetDirectory) continue;
+      await this.#place(volume, { nodeName: targetNodeName!, directory: planned[index]!.targetDirectory, annotations });
     }
     // Any pod missing from this list will see the updated volumes and will not mount them.
     const pods = await this.#podsOnOldNode(volumes);
@@ -140,7 +140,10 @@ export class VolumeMover {
     const { targetNodeName, volumes = [] } = this.#status;
     const moved: PersistentVolume[] = [];
     for (const { name, targetDirectory } of volumes) {
-      const volume = await this.#release(name, targetDirectory, { nodeName: targetNodeName!, folder: targetDirectory });
+      const volume = await this.#release(name, targetDirectory, {
+        nodeName: targetNodeName!,
+        directory: targetDirectory,
+      });
       if (volume !== undefined && localVolumeNodeOf(volume) === targetNodeName) moved.push(volume);
     }
     // The scheduler may have bound a pod to the old node before it saw the change. Such a pod has never run, so it is
@@ -157,7 +160,7 @@ export class VolumeMover {
     for (const { name, sourceDirectory, targetDirectory } of volumes) {
       const volume = await this.#release(name, targetDirectory, {
         nodeName: this.#move.spec.sourceNodeName,
-        folder: sourceDirectory,
+        directory: sourceDirectory,
       });
       if (volume === undefined || localVolumeNodeOf(volume) === targetNodeName) continue;
       // These pods were waiting on the new node and never ran. Force-delete them, because that node may be down.
@@ -181,17 +184,17 @@ export class VolumeMover {
       const kind = "localVolumes";
       const { isInUse } = await grantVolumeRead(
         this.#client,
-        { nodeName: source.nodeName, kind, folder: sourceDirectory },
+        { nodeName: source.nodeName, kind, directory: sourceDirectory },
         targetNodeName!,
       );
       // A force-deleted pod may still be running.
       if (isInUse && pass === "last") return false;
       const request = {
-        from: { ...source, folder: sourceDirectory },
+        from: { ...source, directory: sourceDirectory },
         sizeBytes: storageBytes(volumes[index]!.spec!.capacity),
         pass,
       };
-      return transferToNode(this.#client, { nodeName: targetNodeName!, kind, folder: targetDirectory }, request);
+      return transferToNode(this.#client, { nodeName: targetNodeName!, kind, directory: targetDirectory }, request);
     };
     return (await Promise.all(planned.map(transfer))).every(Boolean);
   }
@@ -200,7 +203,7 @@ export class VolumeMover {
   #volumes(): Promise<readonly PersistentVolume[]> {
     const read = async ({ name, sourceDirectory, targetDirectory }: MovingVolume): Promise<PersistentVolume> => {
       const volume = await ifFound(this.#client.get(volumeResource, { name }));
-      if (volume !== undefined && [sourceDirectory, targetDirectory].includes(localFolderOf(volume))) return volume;
+      if (volume !== undefined && [sourceDirectory, targetDirectory].includes(localDirectoryOf(volume))) return volume;
       throw new PermanentMoveError(`the volume ${name} was deleted or restored during the move`);
     };
     return Promise.all(this.#status.volumes!.map(read));
@@ -234,8 +237,13 @@ export class VolumeMover {
     return undefined;
   }
 
-  #place(volume: PersistentVolume, place: LocalVolumeLocation): Promise<PersistentVolume> {
-    return this.#client.patch(volumeResource, { name: volume.metadata.name! }, locationPatchOf(volume, place), merge);
+  #place(volume: PersistentVolume, location: LocalVolumeLocation): Promise<PersistentVolume> {
+    return this.#client.patch(
+      volumeResource,
+      { name: volume.metadata.name! },
+      locationPatchOf(volume, location),
+      merge,
+    );
   }
 
   /**
@@ -244,16 +252,16 @@ export class VolumeMover {
   async #release(
     name: string,
     targetDirectory: string,
-    place: LocalVolumeLocation,
+    location: LocalVolumeLocation,
   ): Promise<PersistentVolume | undefined> {
     let volume = await ifFound(this.#client.get(volumeResource, { name }));
     if (volume === undefined) return undefined;
-    if (localFolderOf(volume) === targetDirectory && volume.metadata.annotations?.[localVolumeAnnotations.moving]) {
-      volume = await this.#place(volume, { ...place, annotations: { [localVolumeAnnotations.moving]: null } });
+    if (localDirectoryOf(volume) === targetDirectory && volume.metadata.annotations?.[localVolumeAnnotations.moving]) {
+      volume = await this.#place(volume, { ...location, annotations: { [localVolumeAnnotations.moving]: null } });
     }
     const { namespace, name: claim } = volume.spec!.claimRef ?? {};
-    if (claim !== undefined && volume.status?.phase === "Bound" && localFolderOf(volume) === place.folder) {
-      const patch = claimPatchOf(place.nodeName, this.#move.metadata.uid!);
+    if (claim !== undefined && volume.status?.phase === "Bound" && localDirectoryOf(volume) === location.directory) {
+      const patch = claimPatchOf(location.nodeName, this.#move.metadata.uid!);
       await ifFound(this.#client.patch(claimResource, { namespace, name: claim }, patch, merge));
     }
     return volume;
@@ -263,10 +271,11 @@ export class VolumeMover {
    * Never deletes a directory that the volume currently uses, regardless of the move's status. Also skips a node that
    * is not ready, which reports the directory as unknown when it returns.
    */
-  async #removeDirectory(volumeName: string, nodeName: string, folder: string): Promise<void> {
+  async #removeDirectory(volumeName: string, nodeName: string, directory: string): Promise<void> {
     const volume = await ifFound(this.#client.get(volumeResource, { name: volumeName }));
-    if (volume !== undefined && localVolumeNodeOf(volume) === nodeName && localFolderOf(volume) === folder) return;
+    if (volume !== undefined && localVolumeNodeOf(volume) === nodeName && localDirectoryOf(volume) === directory)
+      return;
     if (!isNodeReady(await ifFound(this.#client.get(nodeResource, { name: nodeName })))) return;
-    await removeFromNode(this.#client, { nodeName, kind: "localVolumes", folder });
+    await removeFromNode(this.#client, { nodeName, kind: "localVolumes", directory });
   }
 }

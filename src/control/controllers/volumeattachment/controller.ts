@@ -31,7 +31,7 @@ import {
 } from "../controller.ts";
 import { byClaim, claimKeysOf } from "../shared/pods.ts";
 import { deleteObject, ifFound } from "../shared/writes.ts";
-import { type DetachFacts, isMultiAttachForbidden, mayDetach, needsVolumes, planAttachments } from "./plan.ts";
+import { type DetachInput, isMultiAttachForbidden, mayDetach, needsVolumes, planAttachments } from "./plan.ts";
 
 const { volumeAttachments, nodes: nodeResource } = resourceReferences;
 
@@ -231,18 +231,18 @@ class AttachDetach implements ControllerParts {
     this.#writes.wrote(key, created.metadata.resourceVersion);
   }
 
-  async #detach(attachment: VolumeAttachment, facts: Omit<DetachFacts, "node">): Promise<void> {
+  async #detach(attachment: VolumeAttachment, input: Omit<DetachInput, "node">): Promise<void> {
     const { client } = this.#context;
     const name = attachment.spec.nodeName;
     if (attachment.metadata.deletionTimestamp) return;
-    if (!mayDetach({ node: this.#objects.nodes.get(name), ...facts })) return;
+    if (!mayDetach({ node: this.#objects.nodes.get(name), ...input })) return;
     // A kubelet reports the volume as in use and then reads the attachment. Marking the attachment and then reading
     // the Node from the API server ensures that at least one side sees the other's write.
-    const { metadata } = await this.#setDetaching(facts.volume, attachment, true);
+    const { metadata } = await this.#setDetaching(input.volume, attachment, true);
     const node = await ifFound(client.get(nodeResource, { name }));
     // A delayed request must not delete an attachment whose mark has been removed.
     const preconditions = { uid: metadata.uid, resourceVersion: metadata.resourceVersion };
-    if (mayDetach({ node, ...facts })) await deleteObject(client, volumeAttachments, attachment, { preconditions });
+    if (mayDetach({ node, ...input })) await deleteObject(client, volumeAttachments, attachment, { preconditions });
   }
 
   async #setDetaching(key: string, { metadata }: VolumeAttachment, isSet: boolean): Promise<VolumeAttachment> {
@@ -255,7 +255,7 @@ class AttachDetach implements ControllerParts {
   }
 
   /** Records an Event on each pending pod whose attachment state has changed. */
-  #report(users: readonly VolumeUser[], { present, blocked, before }: ReportFacts): ReadonlyMap<string, string> {
+  #report(users: readonly VolumeUser[], { present, blocked, before }: ReportInput): ReadonlyMap<string, string> {
     const reported = new Map<string, string>();
     for (const { pod, volume } of users) {
       const nodeName = pod.spec!.nodeName!;
@@ -268,7 +268,7 @@ class AttachDetach implements ControllerParts {
   }
 }
 
-interface ReportFacts {
+interface ReportInput {
   readonly present: ReadonlyMap<string, VolumeAttachment>;
   readonly blocked: readonly string[];
   readonly before: ReadonlyMap<string, string> | undefined;

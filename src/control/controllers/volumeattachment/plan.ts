@@ -10,7 +10,7 @@ export const unmountTimeoutMs = 6 * 60_000;
 /** Time for a partitioned node to flush and unmount the volume after stopping a fenced pod. */
 export const fencedUnmountMs = 20_000;
 
-export interface AttachmentFacts {
+export interface AttachmentInput {
   /** Nodes whose pods need the volume, in priority order. */
   readonly wanted: readonly string[];
   /** Nodes with a VolumeAttachment, including terminating attachments. */
@@ -26,7 +26,7 @@ export interface AttachmentPlan {
   readonly blocked: readonly string[];
 }
 
-export function planAttachments({ wanted, present, isExclusive }: AttachmentFacts): AttachmentPlan {
+export function planAttachments({ wanted, present, isExclusive }: AttachmentInput): AttachmentPlan {
   const missing = wanted.filter((node) => !present.includes(node));
   const spare = isExclusive ? (present.length === 0 ? 1 : 0) : missing.length;
   return {
@@ -50,7 +50,7 @@ export function needsVolumes(pod: Pod): boolean {
   );
 }
 
-export interface DetachFacts {
+export interface DetachInput {
   /** Undefined if the Node has been deleted. */
   readonly node: Node | undefined;
   /** The last state of a deleted Node, whose machine may still be writing to the volume. */
@@ -64,7 +64,7 @@ export interface DetachFacts {
 }
 
 /** Detaching a mounted volume can corrupt its file system, so a volume is never force-detached from a healthy node. */
-export function mayDetach({ node, deletedNode, volume, unwantedForMs, isFenced }: DetachFacts): boolean {
+export function mayDetach({ node, deletedNode, volume, unwantedForMs, isFenced }: DetachInput): boolean {
   const lastKnown = node ?? deletedNode;
   if (!lastKnown?.status?.volumesInUse?.includes(volume) || isOutOfService(lastKnown)) return true;
   const ready = node ? findCondition(node.status?.conditions, "Ready")?.status : "Unknown";

@@ -65,14 +65,14 @@ function configuration({ spec }: ResourceClaim, picked: readonly PickedDevice[])
 }
 
 /** Returns a selector for the nodes that can access all the devices, or undefined for all nodes. */
-function selectorOf(places: readonly DeviceLocation[]): NodeSelector | undefined {
-  const local = places.find(({ nodeName }) => nodeName);
+function selectorOf(locations: readonly DeviceLocation[]): NodeSelector | undefined {
+  const local = locations.find(({ nodeName }) => nodeName);
   if (local) {
     const isThere = { key: "metadata.name", operator: "In" as const, values: [local.nodeName!] };
     return { nodeSelectorTerms: [{ matchFields: [isThere] }] };
   }
   // Validation allows only one term in the selector of a slice.
-  const terms = places.flatMap((each) => (each.allNodes ? [] : (each.nodeSelector?.nodeSelectorTerms ?? [])));
+  const terms = locations.flatMap((each) => (each.allNodes ? [] : (each.nodeSelector?.nodeSelectorTerms ?? [])));
   const matchFields = distinct(terms.flatMap((each) => each.matchFields ?? []));
   const matchExpressions = distinct(terms.flatMap((each) => each.matchExpressions ?? []));
   if (matchFields.length + matchExpressions.length === 0) return undefined;

@@ -20,7 +20,7 @@ import type { DevicePool, NodeDevicePool, PooledDevice } from "./pools.ts";
 import { matchDeviceSelectors } from "./selectors.ts";
 import type { PickedDevice, DeviceRequestOption } from "./picked-device.ts";
 
-export interface DeviceFacts {
+export interface DeviceInput {
   readonly poolsAt: (node: Node) => readonly NodeDevicePool[];
   readonly deviceClass: (name: string) => DeviceClass | undefined;
   readonly usageOf: (device: string) => DeviceUsage | undefined;
@@ -49,13 +49,13 @@ class AllocationError extends Error {
 export function allocateDevices(
   claims: readonly ResourceClaim[],
   node: Node,
-  facts: DeviceFacts,
+  input: DeviceInput,
 ): readonly AllocationResult[] | string {
-  const pools = facts.poolsAt(node);
+  const pools = input.poolsAt(node);
   let picked: readonly PickedDevice[] | undefined;
   try {
-    const requests = claims.map((claim) => optionsOf(claim, pools, facts));
-    picked = new Search(claims, requests, facts).run();
+    const requests = claims.map((claim) => optionsOf(claim, pools, input));
+    picked = new Search(claims, requests, input).run();
   } catch (error) {
     if (error instanceof AllocationError) return error.message;
     throw error;
@@ -76,15 +76,15 @@ const isShared = ({ device }: PooledDevice): boolean => device.allowMultipleAllo
 function optionsOf(
   { metadata: { namespace, name }, spec }: ResourceClaim,
   pools: readonly NodeDevicePool[],
-  facts: DeviceFacts,
+  input: DeviceInput,
 ): readonly (readonly DeviceRequestOption[])[] {
   const claimName = `claim ${namespace}/${name}`;
   const requests = (spec?.devices?.requests ?? []).map(({ name: request, exactly, firstAvailable = [] }) => {
     const where = (own: string) => `${claimName}, request ${own}`;
-    if (exactly) return [prepareOption(exactly, [request], where(request), pools, facts)];
+    if (exactly) return [prepareOption(exactly, [request], where(request), pools, input)];
     return firstAvailable.map((each) => {
       const own = `${request}/${each.name}`;
-      return prepareOption(each, [own, request], where(own), pools, facts);
+      return prepareOption(each, [own, request], where(own), pools, input);
     });
   });
   const least = requests.reduce((sum, options) => sum + Math.min(...options.map(({ count }) => count)), 0);
@@ -101,10 +101,10 @@ function prepareOption(
   names: readonly string[],
   where: string,
   pools: readonly NodeDevicePool[],
-  facts: DeviceFacts,
+  input: DeviceInput,
 ): DeviceRequestOption {
   const className = ask.deviceClassName;
-  const deviceClass = facts.deviceClass(className);
+  const deviceClass = input.deviceClass(className);
   if (!deviceClass) throw new AllocationError(`${where}: device class ${className} does not exist`);
   const known = new Map<PooledDevice, CapacityConsumption | undefined>();
   const suits = (device: PooledDevice) => {
@@ -131,7 +131,7 @@ function prepareOption(
   }
   const all = devices.filter((device) => {
     const consumption = suits(device);
-    return consumption && hasCapacityFor(device.device, facts.usageOf(device.id)?.shares ?? [], consumption);
+    return consumption && hasCapacityFor(device.device, input.usageOf(device.id)?.shares ?? [], consumption);
   });
   return { ...option, devices: all, count: all.length };
 }
@@ -139,7 +139,7 @@ function prepareOption(
 class Search {
   readonly #claims: readonly ResourceClaim[];
   readonly #requests: readonly (readonly (readonly DeviceRequestOption[])[])[];
-  readonly #facts: DeviceFacts;
+  readonly #input: DeviceInput;
   readonly #picked: PickedDevice[] = [];
   /** Each pool's counters that remain after existing allocations. */
   readonly #counters = new Map<DevicePool, Map<string, bigint>>();
@@ -148,11 +148,11 @@ class Search {
   constructor(
     claims: readonly ResourceClaim[],
     requests: readonly (readonly (readonly DeviceRequestOption[])[])[],
-    facts: DeviceFacts,
+    input: DeviceInput,
   ) {
     this.#claims = claims;
     this.#requests = requests;
-    this.#facts = facts;
+    this.#input = input;
   }
 
   run(): readonly PickedDevice[] | undefined {
@@ -204,7 +204,7 @@ class Search {
   #isTaken(device: PooledDevice, { ask }: DeviceRequestOption, claim: number): boolean {
     const same = isShared(device) ? [] : this.#picked.filter((each) => each.device === device);
     if (ask.adminAccess) return same.some((each) => each.claim === claim);
-    return same.length > 0 || (this.#facts.usageOf(device.id)?.isTaken ?? false);
+    return same.length > 0 || (this.#input.usageOf(device.id)?.isTaken ?? false);
   }
 
   #canPick(next: PickedDevice): boolean {
@@ -226,7 +226,7 @@ class Search {
   #hasCapacity({ device, consumption }: PickedDevice): boolean {
     if (isShared(device)) {
       const same = this.#picked.filter((each) => each.device === device);
-      const shares = [...(this.#facts.usageOf(device.id)?.shares ?? []), ...same.map((each) => each.consumption)];
+      const shares = [...(this.#input.usageOf(device.id)?.shares ?? []), ...same.map((each) => each.consumption)];
       if (!hasCapacityFor(device.device, shares, consumption)) return false;
       if (shares.length > 0) return true;
     }
@@ -239,7 +239,7 @@ class Search {
     let left = this.#counters.get(pool);
     if (!left) {
       left = new Map(pool.counters);
-      const used = pool.devices.filter(({ id }) => this.#facts.usageOf(id));
+      const used = pool.devices.filter(({ id }) => this.#input.usageOf(id));
       for (const [key, amount] of used.flatMap((each) => [...each.consumes])) left.set(key, left.get(key)! - amount);
       this.#counters.set(pool, left);
     }

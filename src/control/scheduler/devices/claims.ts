@@ -8,13 +8,13 @@ import {
 } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { AllocationResult, DeviceRequest, ResourceClaim } from "#api/types/resource.v1.ts";
-import { allocateDevices, type DeviceFacts } from "./allocator.ts";
+import { allocateDevices, type DeviceInput } from "./allocator.ts";
 import type { DeviceChanges } from "./pools.ts";
 
 /** Upstream's limit on pods per claim. */
 const consumersMax = 256;
 
-export interface DeviceLister extends DeviceFacts {
+export interface DeviceLister extends DeviceInput {
   /** Finds a claim by `namespace/name`, with its pending allocation. */
   readonly resourceClaim: (key: string) => ResourceClaim | undefined;
   /** Returns the changes to devices, their users and device classes. */

@@ -105,10 +105,10 @@ describe("details", () => {
       "3 in kubernetes.io/hostname=full, 0 in the emptiest",
     ],
   ];
-  test.each(misses)("explain a violation %s", (_, facts, detail) => {
+  test.each(misses)("explain a violation %s", (_, input, detail) => {
     const on = { on: "full", labels: { app: "web" } };
     const { snapshot } = testState(nodes, [testPod("a", { ...on, port: 80 }), testPod("b", on), testPod("c", on)]);
-    const told = explainPod(testPod("p", facts), snapshot).nodes.find((each) => each.node === "full");
+    const told = explainPod(testPod("p", input), snapshot).nodes.find((each) => each.node === "full");
     expect(told?.failures.map((each) => each.detail)).toEqual([detail]);
   });
 });

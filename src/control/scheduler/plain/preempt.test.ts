@@ -17,9 +17,9 @@ interface Placed extends SchedulerTestPodOptions {
   readonly startTime?: string;
 }
 
-/** A pod that requests one CPU unless `facts` say otherwise; nodes have four. */
-function pod(name: string, { priority = 0, startTime, ...facts }: Placed = {}): Pod {
-  const made = testPod(name, { requests: { cpu: "1" }, ...facts, spec: { priority, ...facts.spec } });
+/** A pod that requests one CPU unless `input` say otherwise; nodes have four. */
+function pod(name: string, { priority = 0, startTime, ...input }: Placed = {}): Pod {
+  const made = testPod(name, { requests: { cpu: "1" }, ...input, spec: { priority, ...input.spec } });
   return startTime ? { ...made, status: { startTime } } : made;
 }
 
@@ -46,8 +46,8 @@ function outcome({ cluster, snapshot, engine }: TestState, wanted: Pod): string 
   return `${preemption.nodeName}: ${preemption.victims.map((each) => each.uid.slice("pod-".length)).join()}`;
 }
 
-const on = (node: string, names: readonly string[], facts: Placed = {}) =>
-  names.map((name) => pod(name, { on: node, ...facts }));
+const on = (node: string, names: readonly string[], input: Placed = {}) =>
+  names.map((name) => pod(name, { on: node, ...input }));
 const full = on("n2", ["x1", "x2", "x3", "x4"], { priority: 100 });
 
 test("preempts the fewest pods, and the least important", () => {
@@ -64,7 +64,7 @@ test("of equal pods the youngest is preempted", () => {
 });
 
 test("prefers the node with less important victims, then with fewer, then with younger ones", () => {
-  const other = (facts: Placed, count = 4) => on("n2", ["e", "f", "g", "h"].slice(0, count), facts);
+  const other = (input: Placed, count = 4) => on("n2", ["e", "f", "g", "h"].slice(0, count), input);
   const mine = on("n1", ["a", "b", "c", "d"], { priority: 3, startTime: "2026-01-01T00:00:00Z" });
   const whole = pod("p", { priority: 10, requests: { cpu: "4" } });
   expect(outcome(stateWith([...mine, ...other({ priority: 2 })]), whole)).toBe("n2: e,f,g,h");

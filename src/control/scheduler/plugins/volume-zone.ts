@@ -15,17 +15,17 @@ export const volumeZone: Plugin = {
   events: ["nodeAdded", "nodeLabels", "storage"],
   engine: { filter: "volumes" },
   filter: ({ claims }, { storage }) => {
-    const places = claims.flatMap((key) => {
+    const locations = claims.flatMap((key) => {
       const labels = storage.volume(storage.claim(key)?.spec?.volumeName ?? "")?.metadata.labels ?? {};
       return zoneLabels.flatMap((label) => {
         return labels[label] === undefined ? [] : [{ label, values: labels[label].split(separator) }];
       });
     });
-    if (places.length === 0) return undefined;
+    if (locations.length === 0) return undefined;
     return ({ labels }) => {
       // Nodes without such labels fit.
       if (zoneLabels.every((label) => labels[label] === undefined)) return undefined;
-      const isThere = places.every(({ label, values }) => values.includes(labels[label] ?? ""));
+      const isThere = locations.every(({ label, values }) => values.includes(labels[label] ?? ""));
       return isThere ? undefined : { reasons: ["node(s) had no available volume zone"], isResolvable: false };
     };
   },

@@ -50,14 +50,14 @@ function lister({ claims = [], volumes = [], csiNodes = [], capacities }: Storag
 function claim(
   name: string,
   storageClassName: string,
-  facts: Partial<PersistentVolumeClaim["spec"]> = {},
+  input: Partial<PersistentVolumeClaim["spec"]> = {},
   annotations = {},
 ) {
   const spec = {
     storageClassName,
     accessModes: ["ReadWriteOnce" as const],
     resources: { requests: { storage: "1Gi" } },
-    ...facts,
+    ...input,
   };
   return { metadata: { name, namespace: "default", annotations }, spec };
 }
@@ -71,7 +71,7 @@ const boundClaim = (
 function volume(
   name: string,
   on: string,
-  facts: Partial<PersistentVolume["spec"]> = {},
+  input: Partial<PersistentVolume["spec"]> = {},
   labels = {},
 ): PersistentVolume {
   const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In" as const, values: [on] }];
@@ -82,7 +82,7 @@ function volume(
       accessModes: ["ReadWriteOnce"],
       storageClassName: "local",
       ...(on ? { nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } } } : {}),
-      ...facts,
+      ...input,
     },
   };
 }
@@ -138,11 +138,15 @@ test("an unbound PVC gets a free volume, or one is provisioned", () => {
 });
 
 test("provisioning follows the storage capacity that the driver publishes", () => {
-  const available = (place: string, capacity: string, more: Partial<CSIStorageCapacity> = {}): CSIStorageCapacity => ({
-    metadata: { name: place },
+  const available = (
+    location: string,
+    capacity: string,
+    more: Partial<CSIStorageCapacity> = {},
+  ): CSIStorageCapacity => ({
+    metadata: { name: location },
     storageClassName: "late",
     capacity,
-    nodeTopology: { matchLabels: { [zone]: `z-${place}` } },
+    nodeTopology: { matchLabels: { [zone]: `z-${location}` } },
     ...more,
   });
   const outcomeWith = (...capacities: readonly CSIStorageCapacity[]) =>
@@ -155,13 +159,13 @@ test("provisioning follows the storage capacity that the driver publishes", () =
 });
 
 test("a pod is placed where its new volumes leave the most free capacity", () => {
-  const available = (place: string, capacity: string): CSIStorageCapacity => ({
-    metadata: { name: place },
+  const available = (location: string, capacity: string): CSIStorageCapacity => ({
+    metadata: { name: location },
     storageClassName: "late",
     capacity,
-    nodeTopology: { matchLabels: { [zone]: `z-${place}` } },
+    nodeTopology: { matchLabels: { [zone]: `z-${location}` } },
   });
-  const sized = (place: string, storage: string) => volume(place, place, { capacity: { storage } });
+  const sized = (location: string, storage: string) => volume(location, location, { capacity: { storage } });
   const wanted = using("p", claimed("data"));
   for (const [large, small] of [
     ["a", "b"],

@@ -141,17 +141,17 @@ export type DescriptionItem = readonly [name: string, value: ComponentChildren];
 
 /** A description list. Entries without a value are omitted. */
 export function DescriptionList({
-  facts,
+  items,
   isRow,
 }: {
-  readonly facts: readonly DescriptionItem[];
+  readonly items: readonly DescriptionItem[];
   readonly isRow?: boolean;
 }) {
   const hasValue = ([, value]: DescriptionItem) =>
     Array.isArray(value) ? value.length > 0 : Boolean(value) || value === 0;
   return (
     <dl class={isRow ? "facts in-row" : "facts"}>
-      {facts.filter(hasValue).map(([name, value]) => (
+      {items.filter(hasValue).map(([name, value]) => (
         <div key={name}>
           <dt>{name}</dt>
           <dd>{value}</dd>

@@ -66,13 +66,13 @@ function Course({ title, color, points, note }: CourseProps) {
     most: format(Math.max(...values)),
     since: formatDateTime(timesMs[0]!),
   });
-  const figure = (
+  const amount = (
     <span class="muted">
       <strong>{format(shown[field])}</strong> {pointed === undefined ? note : formatDateTime(shown[0])}
     </span>
   );
   return (
-    <Card title={title} aside={figure}>
+    <Card title={title} aside={amount}>
       <Chart
         description={description}
         timesMs={timesMs}

@@ -40,7 +40,7 @@ export function HistoryTab({ resource, pageRef }: HistoryProps) {
   const wanted = change.object ?? change.before;
   const restore = () =>
     showConfirmation({
-      title: t.restoreQuestion(pageRef.name),
+      title: t.restorePrompt(pageRef.name),
       text: t.restoreText,
       verb: t.restore,
       act: () => write(resource, pageRef, wanted!, value.items[0]!),

@@ -36,7 +36,7 @@ export function ManifestEditor({ text, isChanged, onChange, plan, children }: Wo
   const { run, isBusy, error } = useAsyncAction();
   const bar = useRef<HTMLDivElement>(null);
   useEffect(() => {
-    navigationGuard.value = isChanged ? () => confirm(t.discardQuestion) : undefined;
+    navigationGuard.value = isChanged ? () => confirm(t.discardPrompt) : undefined;
     return () => {
       navigationGuard.value = undefined;
     };

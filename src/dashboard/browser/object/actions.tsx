@@ -57,7 +57,7 @@ function deletion({ resource, object: { metadata } }: KindViewProps): ObjectActi
     if (pageRef?.page === "object" && pageRef.name === name) navigateTo(hrefOf(listPageRefOf(resource)));
     return t.deleted(name);
   };
-  const title = t.deleteQuestion(resource.kind, name);
+  const title = t.deletePrompt(resource.kind, name);
   return {
     icon: "delete",
     label: t.delete,

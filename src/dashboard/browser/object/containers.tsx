@@ -65,7 +65,7 @@ function ContainerCard({ container, spec, namespace }: ContainersProps & { reado
   return (
     <Card title={t.containerNamed(name)} aside={reveal}>
       <DescriptionList
-        facts={[
+        items={[
           [t.image, image],
           [t.ports, chips(portTexts)],
           [t.mounts, mounts],

@@ -47,7 +47,7 @@ async function askDrain(props: KindViewProps<Node>): Promise<void> {
     );
   const { evicted, lost } = await plan();
   showConfirmation({
-    title: t.drainQuestion(name),
+    title: t.drainPrompt(name),
     verb: t.drain,
     isDangerous: true,
     text: [
@@ -105,7 +105,7 @@ function Summary({ object: node }: KindViewProps<Node>) {
       <div class="pair">
         <Card title={t.requestedByPods}>
           <DescriptionList
-            facts={[
+            items={[
               [
                 t.cpu,
                 <Meter share={requested.cores / all.cores}>
@@ -137,7 +137,7 @@ function Summary({ object: node }: KindViewProps<Node>) {
         </Card>
         <Card title={t.machine}>
           <DescriptionList
-            facts={[
+            items={[
               [t.address, node.status?.addresses?.map(({ address }) => address).join(", ")],
               [t.system, [osImage, kernelVersion, architecture].filter(Boolean).join(" · ")],
               [t.version, [kubeletVersion, containerRuntimeVersion].filter(Boolean).join(" · ")],
@@ -160,7 +160,7 @@ function ServerPaths({ node }: { readonly node: Node }) {
   return (
     <Card title={t.serverPaths}>
       <DescriptionList
-        facts={paths.map(({ server, address, observedAddress, direct }) => [
+        items={paths.map(({ server, address, observedAddress, direct }) => [
           server,
           `${observedAddress} → ${address} · ${direct ? t.reachedDirectly : t.reachedByTunnel}`,
         ])}
@@ -175,7 +175,7 @@ function PodPaths({ node }: { readonly node: Node }) {
   return (
     <Card title={t.podNetwork}>
       <DescriptionList
-        facts={paths.map(({ nodes, truncated, encapsulation, relay, mtu, unencrypted }) => [
+        items={paths.map(({ nodes, truncated, encapsulation, relay, mtu, unencrypted }) => [
           nodes.join(", ") + (truncated ? ", …" : ""),
           [
             t.podEncapsulations[encapsulation],

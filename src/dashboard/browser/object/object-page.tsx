@@ -122,7 +122,7 @@ function Fields({ object }: KindViewProps) {
   return (
     <div class="fields">
       <Card title={t.fields} aside={fields.length > fieldsMax && <span class="muted">{t.moreInYaml}</span>}>
-        <DescriptionList facts={fields.slice(0, fieldsMax)} />
+        <DescriptionList items={fields.slice(0, fieldsMax)} />
       </Card>
     </div>
   );
@@ -153,7 +153,7 @@ function Common({ object }: KindViewProps) {
     <div class="pair">
       <Card title={t.metadata}>
         <DescriptionList
-          facts={[
+          items={[
             [t.created, <Age time={creationTimestamp} as={t.ago} />],
             [t.deletion, deletionTimestamp],
             [

@@ -34,7 +34,7 @@ function Summary({ object: pod }: KindViewProps<Pod>) {
       {!spec?.nodeName && !isViewingHistory.value && <SchedulingExplanation pod={pod} />}
       <div class="card">
         <DescriptionList
-          facts={[
+          items={[
             [t.workload, workload.kind !== "Pod" && <ObjectLink to={{ ...workload, namespace }} />],
             [t.node, spec?.nodeName && <ObjectLink to={{ kind: "Node", name: spec.nodeName }} />],
             [t.address, status?.podIPs?.map(({ ip }) => ip).join(", ")],
@@ -84,7 +84,7 @@ function ContainerCard({
   return (
     <Card title={t.containerNamed(name)} aside={state && <StatusBadge tone={tone}>{state}</StatusBadge>}>
       <DescriptionList
-        facts={[
+        items={[
           [t.image, image],
           [t.command, command.length + args.length > 0 && <code>{[...command, ...args].join(" ")}</code>],
           [t.message, status?.state?.waiting?.message],

@@ -47,7 +47,7 @@ export function confirmRollback({ resource, object }: KindViewProps, { number, t
     return t.rolloutStarted(name);
   };
   showConfirmation({
-    title: t.rollbackQuestion(name, number),
+    title: t.rollbackPrompt(name, number),
     text: imagesOf(template).join(", "),
     verb: t.rollBack,
     act,

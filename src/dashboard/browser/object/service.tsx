@@ -50,7 +50,7 @@ function ServiceSummary({ object: service }: KindViewProps<Service>) {
       <div class="card">
         <DescriptionList
           isRow
-          facts={[
+          items={[
             [t.type, spec.type],
             [t.dnsName, `${name}.${namespace}.svc`],
             [t.address, spec.externalName ?? spec.clusterIPs?.join(", ")],

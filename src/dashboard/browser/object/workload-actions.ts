@@ -42,7 +42,7 @@ function scale(props: KindViewProps<Deployment>): ObjectAction {
   return {
     icon: "scale",
     label: t.scale,
-    run: () => showConfirmation({ title: t.scaleQuestion(nameOf(props)), verb: t.scale, fields, act }),
+    run: () => showConfirmation({ title: t.scalePrompt(nameOf(props)), verb: t.scale, fields, act }),
   };
 }
 
@@ -54,14 +54,14 @@ function setImage(props: KindViewProps<Workload>): ObjectAction {
   return {
     icon: "image",
     label: t.setImage,
-    run: () => showConfirmation({ title: t.imageQuestion(nameOf(props)), verb: t.setImage, fields, act }),
+    run: () => showConfirmation({ title: t.imagePrompt(nameOf(props)), verb: t.setImage, fields, act }),
   };
 }
 
 function restart(props: KindViewProps<Deployment>): ObjectAction {
   const act = () => patchViewedObject(props, restartPatch(clock.now())).then(() => t.rolloutStarted(nameOf(props)));
   const run = () =>
-    showConfirmation({ title: t.restartQuestion(nameOf(props)), text: t.restartText, verb: t.restart, act });
+    showConfirmation({ title: t.restartPrompt(nameOf(props)), text: t.restartText, verb: t.restart, act });
   return { icon: "restart", label: t.restart, isDisabled: props.object.spec?.paused, run };
 }
 

@@ -76,7 +76,7 @@ function Summary(props: KindViewProps<Deployment>) {
       <div class="card">
         <DescriptionList
           isRow
-          facts={[
+          items={[
             [t.image, imagesOf(spec?.template).join(", ")],
             [t.host, hosts.map((host) => <HostLink host={host} />)],
             [t.services, services.map(({ metadata }) => <ObjectLink to={{ kind: "Service", ...metadata }} />)],
@@ -169,7 +169,7 @@ function CronJobSummary({ object }: KindViewProps<CronJob>) {
       <div class="card">
         <DescriptionList
           isRow
-          facts={[
+          items={[
             [
               t.schedule,
               <code>

@@ -62,7 +62,7 @@ function MemberCard({ name, role, id, address, apiAddress, zone, behind, isActiv
         <StatusBadge tone={tone}>{isActive === false ? t.silent : t.roles[role]}</StatusBadge>
       </div>
       <DescriptionList
-        facts={[
+        items={[
           [t.role, t.roles[role]],
           [t.address, address],
           [t.apiAddress, apiAddress],

@@ -85,5 +85,5 @@ function askToTest({ metadata: { name = "" } }: AlertReceiver): void {
     await request(`${path}/${name}`, { method: "PATCH", body, contentType: "application/merge-patch+json" });
     return t.workBegun;
   };
-  showConfirmation({ title: t.sendTestQuestion(name), text: t.sendTestText, verb: t.sendTest, act });
+  showConfirmation({ title: t.sendTestPrompt(name), text: t.sendTestText, verb: t.sendTest, act });
 }

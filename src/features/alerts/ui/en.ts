@@ -7,7 +7,7 @@ export const alertEnglish = {
   firingAlerts: "Open problems",
   lastMessage: "Last message",
   sendTest: "Send a test",
-  sendTestQuestion: (name: string) => `Send a test message to ${name}?`,
+  sendTestPrompt: (name: string) => `Send a test message to ${name}?`,
   sendTestText: "The leader sends it exactly like a real alert.",
 };
 

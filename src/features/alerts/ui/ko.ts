@@ -9,6 +9,6 @@ export const alertKorean: typeof alertEnglish = {
   firingAlerts: "진행 중인 문제",
   lastMessage: "마지막 메시지",
   sendTest: "테스트 보내기",
-  sendTestQuestion: (name) => `${name}에 테스트 메시지를 보낼까요?`,
+  sendTestPrompt: (name) => `${name}에 테스트 메시지를 보낼까요?`,
   sendTestText: "리더가 알림과 같은 경로로 보냅니다.",
 };

@@ -43,7 +43,7 @@ export function ApplicationActions({ application }: Shown) {
     return t.removed(name);
   };
   const remove = () =>
-    showConfirmation({ title: t.removeQuestion(name), text: t.removeText, verb: t.remove, isDangerous: true, act });
+    showConfirmation({ title: t.removePrompt(name), text: t.removeText, verb: t.remove, isDangerous: true, act });
   return (
     <>
       {lifecycleActions(application, operations, name, parts).map(({ icon, label, run }) => (
@@ -91,7 +91,7 @@ function lifecycleActions(
     label: t.restart,
     run: () =>
       showConfirmation({
-        title: t.restartQuestion(name),
+        title: t.restartPrompt(name),
         text: t.restartText,
         verb: t.restart,
         act: () => run("restart"),
@@ -102,7 +102,7 @@ function lifecycleActions(
     label: t.stop,
     run: () =>
       showConfirmation({
-        title: t.stopQuestion(name),
+        title: t.stopPrompt(name),
         text: t.stopText,
         verb: t.stop,
         isDangerous: true,
@@ -127,7 +127,7 @@ function deploymentActions(
     {
       icon: "scale",
       label: t.scale,
-      run: () => showConfirmation({ title: t.scaleQuestion(part.name), verb: t.scale, fields, act }),
+      run: () => showConfirmation({ title: t.scalePrompt(part.name), verb: t.scale, fields, act }),
     },
     { icon: "rollback", label: t.rollBack, run: () => confirmRolloutUndo({ resource: part.resource, object }) },
   ];

@@ -33,7 +33,7 @@ export const applicationEnglish = {
   } satisfies Record<string, (detail: string) => string>,
   start: "Start",
   stop: "Stop",
-  stopQuestion: (name: string) => `Stop ${name}?`,
+  stopPrompt: (name: string) => `Stop ${name}?`,
   stopText: "It stays stopped until you start it. Its volumes are kept.",
   operationProgress: {
     restart: (name: string) => `Restarting ${name}…`,
@@ -48,7 +48,7 @@ export const applicationEnglish = {
     scale: (name: string) => `${name} was scaled.`,
   },
   remove: "Remove",
-  removeQuestion: (name: string) => `Remove ${name}?`,
+  removePrompt: (name: string) => `Remove ${name}?`,
   removeText: "Its services and their configuration, including a pasted file, are deleted. Its volumes are kept.",
   removed: (name: string) => `${name} was removed.`,
 };

@@ -36,7 +36,7 @@ export const applicationKorean: typeof applicationEnglish = {
   },
   start: "시작",
   stop: "중지",
-  stopQuestion: (name) => `${name}을(를) 중지할까요?`,
+  stopPrompt: (name) => `${name}을(를) 중지할까요?`,
   stopText: "다시 시작할 때까지 중지된 상태로 남습니다. 볼륨은 유지됩니다.",
   operationProgress: {
     restart: (name) => `${name} 재시작 중…`,
@@ -51,7 +51,7 @@ export const applicationKorean: typeof applicationEnglish = {
     scale: (name) => `${name}의 스케일을 조정했습니다.`,
   },
   remove: "제거",
-  removeQuestion: (name) => `${name}을(를) 제거할까요?`,
+  removePrompt: (name) => `${name}을(를) 제거할까요?`,
   removeText: "서비스와 설정이 삭제되며, 붙여 넣은 파일도 함께 삭제됩니다. 볼륨은 유지됩니다.",
   removed: (name) => `${name}을(를) 제거했습니다.`,
 };

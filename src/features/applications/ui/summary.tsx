@@ -66,7 +66,7 @@ export function ApplicationSummary({ application, found, pods }: SummaryProps) {
     <>
       <Problems namespace={namespace} objects={[...trees.flatMap(itemsOf), ...claims]} />
       <div class="card addresses">
-        <DescriptionList isRow facts={[[t.addresses, addresses.length > 0 ? addresses : absence]]} />
+        <DescriptionList isRow items={[[t.addresses, addresses.length > 0 ? addresses : absence]]} />
       </div>
       {application.origin === "helm" && <HelmRelease application={application} releases={found.releases} />}
       {parts.length > 0 && (
@@ -138,7 +138,7 @@ function HelmRelease({ application: { name, namespace, parts }, releases }: Show
     <div class="card">
       <DescriptionList
         isRow
-        facts={[
+        items={[
           [t.helmChart, chart ?? t.unknown],
           [t.version, release?.appVersion],
           [t.helmRevision, version ?? t.unknown],

@@ -17,7 +17,7 @@ export const nodeAutoscaler = defineHostComponent({
     const user = systemUser("system:node-autoscaler");
     const client = apiServer.clientFor({ user, userAgent: "agent", leaderKey });
     const server = joinHostPort(network.addresses.advertise, config.apiPort);
-    const provider = createProviders({ folder: paths.providers, server, agentCommand: agentCommand() });
+    const provider = createProviders({ directory: paths.providers, server, agentCommand: agentCommand() });
     const autoscaler = new NodeAutoscaler({ world, client, provider, profiles: config.scheduler?.profiles });
     return startedWithCleanup(() => autoscaler.stop());
   },

@@ -21,7 +21,7 @@ export async function planScale(io: Io, { client }: Session, output: string | un
   const view = new ClusterView({ client, world: createSystemWorld({ level: "error" }) });
   await withProgress(io, "reading the cluster state", () => view.informers.synced());
   view.informers.stop();
-  const plan = planScaling(await view.facts(pools, new Map()));
+  const plan = planScaling(await view.input(pools, new Map()));
   const nodes = pools.flatMap((pool) => rowsOf(pool, plan));
   const pendingPods = plan.unhelped.map(keyOf);
   const blockers = pendingPods.length > 0 ? plan.blockers : [];

@@ -17,7 +17,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { equalJson, untilAborted } from "#lib/base/index.ts";
 import { type NodePool, nodePools } from "../api/node-pool.ts";
 import { ClusterView, type ClusterViewOptions } from "./cluster-view.ts";
-import { type MachineTransition, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
+import { type MachineTransition, machinesOf, poolMachinesOf, type ScalingInput } from "./facts.ts";
 import { isUnschedulable, desiredNodeFor, planNodePoolStatus, planScaling, type ScalingPlan } from "./plan.ts";
 import { type MachineProvider, ProviderCalls } from "./provider.ts";
 
@@ -90,12 +90,12 @@ export class NodeAutoscaler {
     await untilAborted(view.informers.synced(), signal).catch(() => undefined);
     if (signal.aborted) return undefined;
     const finalized = await Promise.all(items.map((pool) => this.#keepFinalizer(pool)));
-    const facts = await view.facts(finalized, this.#calls.outcomes);
-    const plan = planScaling(facts);
+    const input = await view.input(finalized, this.#calls.outcomes);
+    const plan = planScaling(input);
     const pools: NodePool[] = [];
-    for (const pool of facts.pools) pools.push(await this.#writeStatus(pool, plan, facts));
-    this.#calls.follow(poolMachinesOf(pools), (name) => facts.nodes.has(name));
-    await this.#updateNodes(pools, facts);
+    for (const pool of input.pools) pools.push(await this.#writeStatus(pool, plan, input));
+    this.#calls.follow(poolMachinesOf(pools), (name) => input.nodes.has(name));
+    await this.#updateNodes(pools, input);
     for (const pod of plan.evictions) await this.#evict(pod);
     const message = `No pool can add a node for this pod. ${plan.blockers.join("; ")}`;
     for (const pod of plan.unhelped.slice(0, podEventsMax)) this.#tellPod(pod, "NotTriggerScaleUp", message);
@@ -128,10 +128,10 @@ export class NodeAutoscaler {
     return isWanted ? saved : pool;
   }
 
-  async #writeStatus(pool: NodePool, plan: ScalingPlan, facts: ScalingFacts): Promise<NodePool> {
+  async #writeStatus(pool: NodePool, plan: ScalingPlan, input: ScalingInput): Promise<NodePool> {
     const { client } = this.#options;
     const changes = plan.changes.filter((each) => each.pool === pool.metadata.name);
-    const status = planNodePoolStatus(pool, plan, facts);
+    const status = planNodePoolStatus(pool, plan, input);
     if (semanticallyEqual(status, pool.status)) return pool;
     // Deleting the Node revokes the machine's access, even if the provider did not really delete the machine.
     for (const { machine, to } of changes) {
@@ -169,7 +169,7 @@ export class NodeAutoscaler {
     this.#recorder.event({ ...pod, apiVersion: "v1", kind: "Pod" }, { type: "Normal", reason, message });
   }
 
-  async #updateNodes(pools: readonly NodePool[], { nodes }: ScalingFacts): Promise<void> {
+  async #updateNodes(pools: readonly NodePool[], { nodes }: ScalingInput): Promise<void> {
     for (const { pool, machine } of poolMachinesOf(pools)) {
       const node = nodes.get(machine.name);
       const wanted = node && desiredNodeFor(pool, machine, node);

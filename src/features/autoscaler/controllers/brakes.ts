@@ -3,7 +3,7 @@ import { type ClusterImage, holdsImage, imageReportOf, isNodeReady } from "#api/
 import { keepPodsLabel, keepsPods } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { NodePool } from "../api/node-pool.ts";
-import { isInService, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
+import { isInService, machinesOf, poolMachinesOf, type ScalingInput } from "./facts.ts";
 
 export interface ScaleDownGuards {
   /** Why a machine must not be deleted, by machine name. */
@@ -18,9 +18,9 @@ const scaleDownDisabled = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
 const unreadyPercentMax = 45;
 const okUnreadyInCluster = 3;
 
-export const scaleDownGuardsOf = (facts: ScalingFacts): ScaleDownGuards => ({
-  protections: protectionsOf(facts),
-  halts: haltsOf(facts),
+export const scaleDownGuardsOf = (input: ScalingInput): ScaleDownGuards => ({
+  protections: protectionsOf(input),
+  halts: haltsOf(input),
 });
 
 /**
@@ -47,7 +47,7 @@ const describe = ({ unready, total }: Readiness, scope: string): string =>
   `${unready} of the ${total} nodes of the ${scope} ${unready === 1 ? "is" : "are"} not ready`;
 
 /** Machines that are starting or being deleted are expected to be unready, so they do not count. */
-function haltsOf({ pools, nodes }: ScalingFacts): ReadonlyMap<string, string> {
+function haltsOf({ pools, nodes }: ScalingInput): ReadonlyMap<string, string> {
   const inTransit = poolMachinesOf(pools).filter(({ machine }) => !isInService(machine));
   const ignored = new Set(inTransit.map(({ machine }) => machine.name));
   const counted = (names: Iterable<string>): readonly Node[] =>
@@ -67,12 +67,12 @@ function haltsOf({ pools, nodes }: ScalingFacts): ReadonlyMap<string, string> {
   return halts;
 }
 
-function protectionsOf(facts: ScalingFacts): ReadonlyMap<string, string> {
-  const protections = lastCopiesOf(facts);
-  for (const name of facts.nodesWithBackups) protections.set(name, "it has the data of a Backup");
-  for (const name of facts.nodesWithSnapshots) protections.set(name, "it has the data of a VolumeSnapshot");
-  for (const name of facts.nodesWithVolumes) protections.set(name, "it has the data of a PersistentVolume");
-  for (const [name, node] of facts.nodes) {
+function protectionsOf(input: ScalingInput): ReadonlyMap<string, string> {
+  const protections = lastCopiesOf(input);
+  for (const name of input.nodesWithBackups) protections.set(name, "it has the data of a Backup");
+  for (const name of input.nodesWithSnapshots) protections.set(name, "it has the data of a VolumeSnapshot");
+  for (const name of input.nodesWithVolumes) protections.set(name, "it has the data of a PersistentVolume");
+  for (const [name, node] of input.nodes) {
     if (keepsPods(node)) protections.set(name, `it has the label ${keepPodsLabel}`);
     if (node.metadata.annotations?.[scaleDownDisabled] !== "true") continue;
     protections.set(name, `it has the annotation ${scaleDownDisabled}`);
@@ -87,7 +87,7 @@ const stateRanks = { Starting: 1, Running: 1, Unneeded: 2, Draining: 3, Deleting
  * For each loaded image, protects one ready node that has a copy. Otherwise two nodes could both be removed, each
  * because the other has a copy. If no node with a copy is ready, all nodes with a copy are protected.
  */
-function lastCopiesOf({ loadedImages, nodes, pools }: ScalingFacts): Map<string, string> {
+function lastCopiesOf({ loadedImages, nodes, pools }: ScalingInput): Map<string, string> {
   const ranks = new Map(poolMachinesOf(pools).map(({ machine }) => [machine.name, stateRanks[machine.state]]));
   const rankOf = (name: string): number => ranks.get(name) ?? 0;
   const kept = new Map<string, string>();
@@ -107,7 +107,7 @@ function lastCopiesOf({ loadedImages, nodes, pools }: ScalingFacts): Map<string,
  * The node that loaded the image counts as having a copy until that node reports otherwise, even if its Node object is
  * deleted.
  */
-function holdersOf(image: ClusterImage, nodes: ScalingFacts["nodes"]): readonly string[] {
+function holdersOf(image: ClusterImage, nodes: ScalingInput["nodes"]): readonly string[] {
   const holders = [...nodes].filter(([, node]) => holdsImage(node, image)).map(([name]) => name);
   const origin = nodes.get(image.spec.nodeName);
   const hasReported = origin !== undefined && imageReportOf(origin) !== undefined;

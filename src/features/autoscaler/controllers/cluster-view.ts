@@ -14,7 +14,7 @@ import { watchSchedulerSnapshot, type SchedulerProfile, SchedulingSimulator } fr
 import { type Backup, backups, repositoryHostOf } from "#features/backup/api/index.ts";
 import type { World } from "#lib/base/index.ts";
 import type { NodePool } from "../api/node-pool.ts";
-import type { ScalingFacts } from "./facts.ts";
+import type { ScalingInput } from "./facts.ts";
 
 export interface ClusterViewOptions {
   readonly client: Client;
@@ -41,7 +41,7 @@ export class ClusterView {
     this.#volumes = this.informers.informer(resourceReferences.persistentVolumes);
   }
 
-  async facts(pools: readonly NodePool[], outcomes: ScalingFacts["outcomes"]): Promise<ScalingFacts> {
+  async input(pools: readonly NodePool[], outcomes: ScalingInput["outcomes"]): Promise<ScalingInput> {
     const { world, client, profiles } = this.#options;
     const [snapshots, loadedImages, allBackups] = await Promise.all([
       listIfServed(client, snapshotResources.contents),

@@ -6,7 +6,7 @@ import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 import type { SchedulingSimulator } from "#control/scheduler/index.ts";
 import type { Machine, NodePool } from "../api/node-pool.ts";
 
-export interface ScalingFacts {
+export interface ScalingInput {
   readonly pools: readonly NodePool[];
   readonly nodes: ReadonlyMap<string, Node>;
   /** Pods that have no node. */

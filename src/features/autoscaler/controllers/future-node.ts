@@ -2,7 +2,7 @@
 import { nodePoolLabel } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { NodePool } from "../api/node-pool.ts";
-import type { ScalingFacts } from "./facts.ts";
+import type { ScalingInput } from "./facts.ts";
 
 export const poolNodeLabelsOf = ({ metadata, spec }: NodePool): Readonly<Record<string, string>> => ({
   ...spec.labels,
@@ -10,7 +10,7 @@ export const poolNodeLabelsOf = ({ metadata, spec }: NodePool): Readonly<Record<
 });
 
 /** Adds the node to the simulation, along with the pods that DaemonSets will start on it. */
-export function addUpcomingNode({ whatIf, daemonSets, nodes }: ScalingFacts, pool: NodePool, name: string): void {
+export function addUpcomingNode({ whatIf, daemonSets, nodes }: ScalingInput, pool: NodePool, name: string): void {
   const [other] = nodes.values();
   // A Node that has registered but is not ready may already have some of these pods.
   whatIf.deleteNode(name);

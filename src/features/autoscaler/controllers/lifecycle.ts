@@ -14,18 +14,18 @@ import {
   type MachineTransition,
   machineTransitionOf,
   type PoolMachine,
-  type ScalingFacts,
+  type ScalingInput,
   secondsSince,
 } from "./facts.ts";
 import { podsToMove } from "./scale-down.ts";
 
 export function planMachineLifecycle(
   poolMachine: PoolMachine,
-  facts: ScalingFacts,
+  input: ScalingInput,
   brakes: ScaleDownGuards,
 ): MachineTransition | undefined {
   const { machine } = poolMachine;
-  const outcome = facts.outcomes.get(machine.name);
+  const outcome = input.outcomes.get(machine.name);
   const protection = brakes.protections.get(machine.name);
   if (outcome?.verb === "delete" && outcome.error === undefined) {
     return machineTransitionOf(poolMachine, "Gone", "the provider deleted the machine");
@@ -33,27 +33,27 @@ export function planMachineLifecycle(
   if (machine.state === "Deleting") {
     return protection === undefined ? undefined : machineTransitionOf(poolMachine, "Running", protection);
   }
-  if (machine.state === "Starting") return planStart(poolMachine, facts, protection);
-  if (facts.nodes.has(machine.name) || protection !== undefined) return undefined;
+  if (machine.state === "Starting") return planStart(poolMachine, input, protection);
+  if (input.nodes.has(machine.name) || protection !== undefined) return undefined;
   return machineTransitionOf(poolMachine, "Deleting", "its Node was deleted");
 }
 
 function planStart(
   poolMachine: PoolMachine,
-  facts: ScalingFacts,
+  input: ScalingInput,
   protection: string | undefined,
 ): MachineTransition | undefined {
   const { machine } = poolMachine;
-  const node = facts.nodes.get(machine.name);
+  const node = input.nodes.get(machine.name);
   if (node && takesPods(node)) return machineTransitionOf(poolMachine, "Running", "the node is ready");
-  const deletion = abortedStart(poolMachine, facts);
+  const deletion = abortedStart(poolMachine, input);
   if (deletion === undefined) return undefined;
   // The node may have been ready and in use while no autoscaler was running.
-  const use = protection ?? (node && podsToMove(machine.name, facts).length > 0 ? "it has pods" : undefined);
+  const use = protection ?? (node && podsToMove(machine.name, input).length > 0 ? "it has pods" : undefined);
   return use === undefined ? deletion : machineTransitionOf(poolMachine, "Running", use);
 }
 
-function abortedStart(poolMachine: PoolMachine, { outcomes, nowMs }: ScalingFacts): MachineTransition | undefined {
+function abortedStart(poolMachine: PoolMachine, { outcomes, nowMs }: ScalingInput): MachineTransition | undefined {
   const { pool, machine } = poolMachine;
   const timeout = pool.spec.startTimeoutSeconds;
   const error = outcomes.get(machine.name)?.error;

@@ -11,7 +11,7 @@ import {
   poolSizeLimitsOf,
   machinesOf,
   poolMachinesOf,
-  type ScalingFacts,
+  type ScalingInput,
 } from "./facts.ts";
 import { poolNodeLabelsOf } from "./future-node.ts";
 import { planMachineLifecycle } from "./lifecycle.ts";
@@ -32,28 +32,28 @@ const backoff = { initialMs: 30_000, maxMs: 30 * 60_000 };
 /** Keeps new pods off a node that will be removed. Its value is the machine's state. */
 const unneededTaint = "kubun.dev/scale-down-candidate";
 
-export function planScaling(facts: ScalingFacts): ScalingPlan {
-  const brakes = scaleDownGuardsOf(facts);
-  const poolMachines = poolMachinesOf(facts.pools);
-  const changes = poolMachines.flatMap((poolMachine) => planMachineLifecycle(poolMachine, facts, brakes) ?? []);
+export function planScaling(input: ScalingInput): ScalingPlan {
+  const brakes = scaleDownGuardsOf(input);
+  const poolMachines = poolMachinesOf(input.pools);
+  const changes = poolMachines.flatMap((poolMachine) => planMachineLifecycle(poolMachine, input, brakes) ?? []);
   const changed = new Set(changes.map(({ machine }) => machine.name));
-  const poolsNow = () => facts.pools.map((pool) => ({ ...pool, status: poolStatusAfter(pool, changes, facts) }));
+  const poolsNow = () => input.pools.map((pool) => ({ ...pool, status: poolStatusAfter(pool, changes, input) }));
   // First reserve capacity for the pods that the scheduler is about to place.
-  const waiting = facts.pending.filter((pod) => facts.whatIf.place(pod) === undefined && isUnschedulable(pod));
+  const waiting = input.pending.filter((pod) => input.whatIf.place(pod) === undefined && isUnschedulable(pod));
   const ready = poolMachines.filter(
-    ({ machine }) => !changed.has(machine.name) && isInService(machine) && isNodeReady(facts.nodes.get(machine.name)),
+    ({ machine }) => !changed.has(machine.name) && isInService(machine) && isNodeReady(input.nodes.get(machine.name)),
   );
   // Plan the scale-down before adding future nodes, so that no node is removed in favor of a machine that may never
   // start.
-  const down = planScaleDown(facts, ready, brakes);
+  const down = planScaleDown(input, ready, brakes);
   const pools = poolsNow();
-  const surging = new Set(pools.filter((pool) => planMachineReplacement(pool, facts, brakes).needsSurge));
-  const up = planScaleUp({ ...facts, pools }, waiting, surging);
+  const surging = new Set(pools.filter((pool) => planMachineReplacement(pool, input, brakes).needsSurge));
+  const up = planScaleUp({ ...input, pools }, waiting, surging);
   changes.push(...down.changes, ...up.changes);
   // Plan replacements again, because they must wait for the machines that this plan adds and deletes.
-  const replacements = poolsNow().map((pool) => planMachineReplacement(pool, facts, brakes));
+  const replacements = poolsNow().map((pool) => planMachineReplacement(pool, input, brakes));
   const kept = new Map([...down.kept, ...replacements.flatMap((each) => [...each.kept])]);
-  const surplus = facts.pools.flatMap((pool) => (brakes.halts.has(pool.metadata.name!) ? [] : surplusOf(pool, down)));
+  const surplus = input.pools.flatMap((pool) => (brakes.halts.has(pool.metadata.name!) ? [] : surplusOf(pool, down)));
   const stuck = [...surplus, ...replacements.flatMap((each) => each.blocked)];
   return {
     ...up,
@@ -61,7 +61,7 @@ export function planScaling(facts: ScalingFacts): ScalingPlan {
     changes: [...changes, ...replacements.flatMap((each) => each.changes)],
     kept,
     halts: brakes.halts,
-    blocked: new Map([...stuck.map((name) => [name, kept.get(name)!] as const), ...failedDeletions(facts)]),
+    blocked: new Map([...stuck.map((name) => [name, kept.get(name)!] as const), ...failedDeletions(input)]),
   };
 }
 
@@ -71,7 +71,7 @@ function surplusOf(pool: NodePool, { kept }: ScaleDownPlan): readonly string[] {
   return staying.length > poolSizeLimitsOf(pool).max ? staying : [];
 }
 
-function failedDeletions({ pools, outcomes }: ScalingFacts): readonly (readonly [name: string, why: string])[] {
+function failedDeletions({ pools, outcomes }: ScalingInput): readonly (readonly [name: string, why: string])[] {
   return poolMachinesOf(pools).flatMap(({ machine: { name, state } }) => {
     const { verb, error } = outcomes.get(name) ?? {};
     const hasFailed = state === "Deleting" && verb === "delete" && error !== undefined;
@@ -86,8 +86,8 @@ export const isUnschedulable = ({ metadata, status }: Pod): boolean =>
   !metadata.deletionTimestamp;
 
 /** Returns the status after the plan's changes, with conditions that explain why machines are not deleted. */
-export function planNodePoolStatus(pool: NodePool, plan: ScalingPlan, facts: ScalingFacts): NodePoolStatus {
-  const status = poolStatusAfter(pool, plan.changes, facts);
+export function planNodePoolStatus(pool: NodePool, plan: ScalingPlan, input: ScalingInput): NodePoolStatus {
+  const status = poolStatusAfter(pool, plan.changes, input);
   const blocked = machinesOf(pool).filter(({ name }) => plan.blocked.has(name));
   const sentences = blocked.slice(0, blockedNamesMax).map(({ name }) => `${name}: ${plan.blocked.get(name)}`);
   if (blocked.length > blockedNamesMax)
@@ -96,7 +96,7 @@ export function planNodePoolStatus(pool: NodePool, plan: ScalingPlan, facts: Sca
     { type: "Halted", reason: "TooManyNodesNotReady", message: plan.halts.get(pool.metadata.name!) ?? "" },
     { type: "DeletionBlocked", reason: "MachineKept", message: sentences.join("; ") },
   ];
-  const now = formatTime(facts.nowMs);
+  const now = formatTime(input.nowMs);
   let { conditions } = status;
   for (const blocker of blockers) {
     const isPresent = blocker.message !== "";
@@ -111,10 +111,10 @@ export function planNodePoolStatus(pool: NodePool, plan: ScalingPlan, facts: Sca
 export function poolStatusAfter(
   pool: NodePool,
   all: readonly MachineTransition[],
-  facts: Pick<ScalingFacts, "nodes" | "nowMs">,
+  input: Pick<ScalingInput, "nodes" | "nowMs">,
 ): NodePoolStatus {
   const { metadata, status = {} } = pool;
-  const now = formatTime(facts.nowMs);
+  const now = formatTime(input.nowMs);
   const changes = all.filter((each) => each.pool === metadata.name);
   const machines = new Map(machinesOf(pool).map((each) => [each.name, each]));
   const started = changes.find(
@@ -137,8 +137,8 @@ export function poolStatusAfter(
     observedGeneration: metadata.generation,
     nodes: [...machines.values()].filter(isInService).length,
     machines: [...machines.values()],
-    allocatable: started ? facts.nodes.get(started.machine.name)?.status?.allocatable : known.allocatable,
-    ...(failures > 0 && { failures, retryTime: failure ? formatTime(facts.nowMs + waitMs) : known.retryTime }),
+    allocatable: started ? input.nodes.get(started.machine.name)?.status?.allocatable : known.allocatable,
+    ...(failures > 0 && { failures, retryTime: failure ? formatTime(input.nowMs + waitMs) : known.retryTime }),
     lastScaleUpTime: started ? now : status.lastScaleUpTime,
     conditions: isSettled
       ? status.conditions

@@ -15,7 +15,7 @@ import {
   poolSizeLimitsOf,
   machinesOf,
   poolMachinesOf,
-  type ScalingFacts,
+  type ScalingInput,
   secondsSince,
 } from "./facts.ts";
 import { podsToMove, drainBlockReason } from "./scale-down.ts";
@@ -33,10 +33,10 @@ export interface MachineReplacementPlan {
 /** The status of `pool` must already include the plan's other changes. */
 export function planMachineReplacement(
   pool: NodePool,
-  facts: ScalingFacts,
+  input: ScalingInput,
   brakes: ScaleDownGuards,
 ): MachineReplacementPlan {
-  const { nodes, nowMs } = facts;
+  const { nodes, nowMs } = input;
   const inService = machinesOf(pool).filter(isInService);
   const changes: MachineTransition[] = [];
   const kept = new Map<string, string>();
@@ -44,8 +44,8 @@ export function planMachineReplacement(
   const lost: Machine[] = [];
   for (const machine of inService.filter(({ name }) => !isNodeReady(nodes.get(name)))) {
     const { name, state } = machine;
-    const delay = nodes.has(name) ? delayOf(pool, machine, facts, brakes) : undefined;
-    const protection = brakes.protections.get(name) ?? drainBlockReason(podsToMove(name, facts));
+    const delay = nodes.has(name) ? delayOf(pool, machine, input, brakes) : undefined;
+    const protection = brakes.protections.get(name) ?? drainBlockReason(podsToMove(name, input));
     if (state !== "Running") changes.push(machineTransitionOf({ pool, machine }, "Running", "its node is not ready"));
     else if (delay !== undefined) kept.set(name, delay);
     else if (protection === undefined) lost.push(machine);
@@ -83,7 +83,7 @@ export function planMachineReplacement(
 function delayOf(
   pool: NodePool,
   machine: Machine,
-  { pools, nodes, nowMs }: ScalingFacts,
+  { pools, nodes, nowMs }: ScalingInput,
   brakes: ScaleDownGuards,
 ): string | undefined {
   const halt = brakes.halts.get(pool.metadata.name!);

@@ -19,7 +19,7 @@ import {
   poolSizeLimitsOf,
   machinesOf,
   type PoolMachine,
-  type ScalingFacts,
+  type ScalingInput,
   secondsSince,
 } from "./facts.ts";
 
@@ -51,13 +51,13 @@ interface Candidate extends PoolMachine {
  * `poolMachines` are the machines with ready nodes. Each removable node is treated as gone when the next is evaluated.
  */
 export function planScaleDown(
-  facts: ScalingFacts,
+  input: ScalingInput,
   poolMachines: readonly PoolMachine[],
   brakes: ScaleDownGuards,
 ): ScaleDownPlan {
-  const candidates = poolMachines.map((poolMachine) => candidateOf(poolMachine, facts)).sort(compareCandidates);
+  const candidates = poolMachines.map((poolMachine) => candidateOf(poolMachine, input)).sort(compareCandidates);
   const sizes = new Map([...Map.groupBy(poolMachines, ({ pool }) => pool)].map(([pool, { length }]) => [pool, length]));
-  const unready = new Map(facts.pools.map((pool) => [pool, unreadyToReplace(pool, facts, brakes)]));
+  const unready = new Map(input.pools.map((pool) => [pool, unreadyToReplace(pool, input, brakes)]));
   const changes = [] as MachineTransition[];
   const evictions = [] as Pod[];
   const kept = new Map<string, string>();
@@ -68,10 +68,10 @@ export function planScaleDown(
     const { pool, machine, pods } = candidate;
     const size = sizes.get(pool)!;
     let blocker =
-      brakeOn(candidate, { ready: size, unready: unready.get(pool)! }, brakes) ?? ruleAgainst(candidate, size, facts);
+      brakeOn(candidate, { ready: size, unready: unready.get(pool)! }, brakes) ?? ruleAgainst(candidate, size, input);
     if (blocker === undefined) {
       blocker =
-        misfits < misfitsMax || pods.length === 0 ? moveAway(candidate, facts) : "even emptier nodes are needed";
+        misfits < misfitsMax || pods.length === 0 ? moveAway(candidate, input) : "even emptier nodes are needed";
       if (blocker !== undefined) misfits++;
     }
     if (blocker !== undefined) {
@@ -80,7 +80,7 @@ export function planScaleDown(
       continue;
     }
     sizes.set(pool, size - 1);
-    const change = nextStep(candidate, { isUrgent: size > poolSizeLimitsOf(pool).max, isMoving }, facts.nowMs);
+    const change = nextStep(candidate, { isUrgent: size > poolSizeLimitsOf(pool).max, isMoving }, input.nowMs);
     if (change) changes.push(change);
     if (machine.state === "Draining") evictions.push(...pods.filter(({ metadata }) => !metadata.deletionTimestamp));
     if (pods.length > 0 && (change?.to ?? machine.state) === "Draining") isMoving = true;
@@ -113,7 +113,7 @@ const isCooling = ({ spec, status }: NodePool, nowMs: number): boolean =>
   secondsSince(status?.lastScaleUpTime, nowMs) < spec.scaleDown.cooldownSeconds;
 
 /** Returns the number of unready nodes in the pool, or 0 if none of them can be replaced. */
-function unreadyToReplace(pool: NodePool, { nodes }: ScalingFacts, { protections }: ScaleDownGuards): number {
+function unreadyToReplace(pool: NodePool, { nodes }: ScalingInput, { protections }: ScaleDownGuards): number {
   const unready = machinesOf(pool).filter(
     (machine) => isInService(machine) && nodes.has(machine.name) && !isNodeReady(nodes.get(machine.name)),
   );
@@ -133,19 +133,19 @@ function brakeOn(
 }
 
 /** Returns why the node must stay, or undefined if it can be removed as long as its pods fit elsewhere. */
-function ruleAgainst(candidate: Candidate, poolSize: number, facts: ScalingFacts): string | undefined {
+function ruleAgainst(candidate: Candidate, poolSize: number, input: ScalingInput): string | undefined {
   const { pool, machine, pods, percent } = candidate;
   const { min, max } = poolSizeLimitsOf(pool);
   if (poolSize <= min) return `the pool must have ${min} nodes`;
   if (machine.state === "Draining") {
-    const isStuck = pods.length > 0 && secondsSince(machine.lastTransitionTime, facts.nowMs) > drainSecondsMax;
+    const isStuck = pods.length > 0 && secondsSince(machine.lastTransitionTime, input.nowMs) > drainSecondsMax;
     if (isStuck) return `its pods were not evicted within ${drainSecondsMax} seconds`;
   } else if (pods.length > 0 && poolSize <= max && percent >= pool.spec.scaleDown.utilizationThresholdPercent) {
     return `${percent.toFixed(0)}% of its resources are requested`;
   }
   // Ignore PodDisruptionBudgets while draining, because the drain itself briefly exhausts them. The API server still
   // enforces the budgets.
-  return drainBlockReason(pods, (pod) => (machine.state === "Draining" ? undefined : budgetAgainst(pod, facts)));
+  return drainBlockReason(pods, (pod) => (machine.state === "Draining" ? undefined : budgetAgainst(pod, input)));
 }
 
 /** Returns why one of the pods must not be evicted, if so. `otherRule` is also checked for each pod. */
@@ -170,7 +170,7 @@ function whyPinned(pod: Pod): string | undefined {
   return hasFiles ? `has files on the node; set the annotation ${safeToEvict}: "true" to allow eviction` : undefined;
 }
 
-function budgetAgainst({ metadata }: Pod, { budgetsOf }: ScalingFacts): string | undefined {
+function budgetAgainst({ metadata }: Pod, { budgetsOf }: ScalingInput): string | undefined {
   const exhausted = [...budgetsOf(metadata.namespace!)].find(
     ({ spec, status }) =>
       (status?.disruptionsAllowed ?? 0) === 0 &&
@@ -180,7 +180,7 @@ function budgetAgainst({ metadata }: Pod, { budgetsOf }: ScalingFacts): string |
 }
 
 /** Cordons the node in the simulation and moves its pods. If a pod fits nowhere, reverts and returns the reason. */
-function moveAway({ node, machine }: Candidate, { whatIf }: ScalingFacts): string | undefined {
+function moveAway({ node, machine }: Candidate, { whatIf }: ScalingInput): string | undefined {
   // Includes pods that this plan has already moved here.
   const pods = whatIf.podsOn(machine.name).filter((pod) => !staysWithNode(pod) && !pod.metadata.deletionTimestamp);
   whatIf.putNode({ ...node, spec: { ...node.spec, unschedulable: true } });
@@ -195,9 +195,9 @@ function moveAway({ node, machine }: Candidate, { whatIf }: ScalingFacts): strin
   return `the pod ${keyOf(misfit)} fits on no other node`;
 }
 
-function candidateOf(poolMachine: PoolMachine, facts: ScalingFacts): Candidate {
-  const node = facts.nodes.get(poolMachine.machine.name)!;
-  const pods = podsToMove(poolMachine.machine.name, facts);
+function candidateOf(poolMachine: PoolMachine, input: ScalingInput): Candidate {
+  const node = input.nodes.get(poolMachine.machine.name)!;
+  const pods = podsToMove(poolMachine.machine.name, input);
   const requests = pods.map(({ spec }) => aggregateRequests(spec!));
   const percents = ["cpu", "memory"].map((name) => {
     const requested = requests.reduce((sum, each) => sum + Number(each.get(name)?.nanos ?? 0n), 0);
@@ -206,7 +206,7 @@ function candidateOf(poolMachine: PoolMachine, facts: ScalingFacts): Candidate {
   return { ...poolMachine, node, pods, percent: Math.max(...percents) };
 }
 
-export const podsToMove = (nodeName: string, { whatIf }: ScalingFacts): readonly Pod[] =>
+export const podsToMove = (nodeName: string, { whatIf }: ScalingInput): readonly Pod[] =>
   whatIf.podsOn(nodeName).filter((pod) => !staysWithNode(pod));
 
 /** DaemonSet pods and static pods are not moved. */

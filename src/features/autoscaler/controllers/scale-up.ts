@@ -8,7 +8,7 @@ import {
   poolSizeLimitsOf,
   machinesOf,
   poolMachinesOf,
-  type ScalingFacts,
+  type ScalingInput,
 } from "./facts.ts";
 import { addUpcomingNode } from "./future-node.ts";
 import { poolHostsOf } from "./hosts.ts";
@@ -27,17 +27,17 @@ interface NewNode {
 }
 
 /** Pools in `surging` grow to `minNodes` + 1, to replace a lost machine. */
-export function planScaleUp(facts: ScalingFacts, waiting: readonly Pod[], surging: ReadonlySet<NodePool>): ScaleUpPlan {
-  const { pools } = facts;
-  const growth = new Growth(facts);
+export function planScaleUp(input: ScalingInput, waiting: readonly Pod[], surging: ReadonlySet<NodePool>): ScaleUpPlan {
+  const { pools } = input;
+  const growth = new Growth(input);
   let rest = largestFirst(waiting);
   for (const { pool, machine } of poolMachinesOf(pools)) {
-    if (machine.state === "Starting") rest = without(rest, [fill(facts, pool, machine.name, rest)]);
+    if (machine.state === "Starting") rest = without(rest, [fill(input, pool, machine.name, rest)]);
   }
   for (const pool of pools) {
     const { min } = poolSizeLimitsOf(pool);
     while (growth.sizeOf(pool) < min + (surging.has(pool) ? 1 : 0) && growth.headroomOf(pool) > 0) {
-      const node = fill(facts, pool, nameIn(pool, facts), rest);
+      const node = fill(input, pool, nameIn(pool, input), rest);
       const isBelowMin = growth.sizeOf(pool) < min;
       growth.add(
         pool,
@@ -48,10 +48,10 @@ export function planScaleUp(facts: ScalingFacts, waiting: readonly Pod[], surgin
     }
   }
   while (rest.length > 0) {
-    const options = pools.map((pool) => ({ pool, nodes: tryPool(facts, pool, rest, growth.headroomOf(pool)) }));
+    const options = pools.map((pool) => ({ pool, nodes: tryPool(input, pool, rest, growth.headroomOf(pool)) }));
     const [best] = options.filter(({ nodes }) => nodes.length > 0).sort((a, b) => pricePerPod(a) - pricePerPod(b));
     if (best === undefined) break;
-    for (const { name, pods } of best.nodes) growth.add(best.pool, fill(facts, best.pool, name, pods), reasonFor(pods));
+    for (const { name, pods } of best.nodes) growth.add(best.pool, fill(input, best.pool, name, pods), reasonFor(pods));
     rest = without(rest, best.nodes);
   }
   const blockers = pools.map((pool) => `${pool.metadata.name}: ${growth.blockerOf(pool) ?? "the pod would not fit"}`);
@@ -59,21 +59,21 @@ export function planScaleUp(facts: ScalingFacts, waiting: readonly Pod[], surgin
 }
 
 /** Returns the nodes that this pool would need to fit as many pods as possible. The simulation is left unchanged. */
-function tryPool(facts: ScalingFacts, pool: NodePool, pods: readonly Pod[], headroom: number): readonly NewNode[] {
+function tryPool(input: ScalingInput, pool: NodePool, pods: readonly Pod[], headroom: number): readonly NewNode[] {
   const tried: NewNode[] = [];
   let rest = pods;
   while (tried.length < headroom && rest.length > 0 && tried.at(-1)?.pods.length !== 0) {
-    tried.push(fill(facts, pool, nameIn(pool, facts), rest));
+    tried.push(fill(input, pool, nameIn(pool, input), rest));
     rest = without(rest, tried.slice(-1));
   }
-  for (const { name } of tried) facts.whatIf.deleteNode(name);
+  for (const { name } of tried) input.whatIf.deleteNode(name);
   return tried.filter((each) => each.pods.length > 0);
 }
 
 /** Adds one of the pool's nodes to the simulation, with the pods that fit on it. */
-function fill(facts: ScalingFacts, pool: NodePool, name: string, pods: readonly Pod[]): NewNode {
-  const { whatIf } = facts;
-  addUpcomingNode(facts, pool, name);
+function fill(input: ScalingInput, pool: NodePool, name: string, pods: readonly Pod[]): NewNode {
+  const { whatIf } = input;
+  addUpcomingNode(input, pool, name);
   const refused = new Set<object>();
   const fits = (pod: Pod): boolean => {
     if (refused.has(whatIf.classOf(pod))) return false;
@@ -88,11 +88,11 @@ function fill(facts: ScalingFacts, pool: NodePool, name: string, pods: readonly 
 class Growth {
   readonly changes: MachineTransition[] = [];
   readonly #nowMs: number;
-  readonly #nodes: ScalingFacts["nodes"];
+  readonly #nodes: ScalingInput["nodes"];
   readonly #added = new Map<NodePool, number>();
   readonly #usedHosts: Set<string | undefined>;
 
-  constructor({ pools, nodes, nowMs }: ScalingFacts) {
+  constructor({ pools, nodes, nowMs }: ScalingInput) {
     this.#nodes = nodes;
     this.#nowMs = nowMs;
     this.#usedHosts = new Set(poolMachinesOf(pools).map(({ machine }) => machine.host));
@@ -141,7 +141,7 @@ class Growth {
 }
 
 /** Node names are also used as label values, which are limited to 63 characters. */
-const nameIn = ({ metadata }: NodePool, { newSuffix }: ScalingFacts): string =>
+const nameIn = ({ metadata }: NodePool, { newSuffix }: ScalingInput): string =>
   `${metadata.name!.slice(0, 50).replaceAll(".", "-")}-${newSuffix()}`;
 
 const pricePerPod = ({ pool, nodes }: { readonly pool: NodePool; readonly nodes: readonly NewNode[] }): number =>

@@ -53,10 +53,10 @@ export interface BackupSourceInput {
   readonly nodeNames: readonly string[];
 }
 
-export const findBackupSources = (facts: BackupSourceInput): readonly BackupSource[] => [
-  ...volumeSources(facts),
-  ...hostPathSources(facts),
-  ...nfsSources(facts),
+export const findBackupSources = (input: BackupSourceInput): readonly BackupSource[] => [
+  ...volumeSources(input),
+  ...hostPathSources(input),
+  ...nfsSources(input),
 ];
 
 /** Filters out host paths that the last backup identified as sockets or devices. */

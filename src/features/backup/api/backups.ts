@@ -46,17 +46,17 @@ export const sequenceOfSnapshot = (snapshot: ResticSnapshot): number =>
 /**
  * Parses a `node:NODE[:/DIRECTORY]` target into the repository host and its directory.
  *
- * @returns undefined for any other kind of target. `folder` is absent for the default inside the data directory.
+ * @returns undefined for any other kind of target. `directory` is absent for the default inside the data directory.
  */
 export function repositoryHostOf(
   location: string,
-): { readonly nodeName: string; readonly folder?: string } | undefined {
-  const [, nodeName, folder] = /^node:([^:]+)(?::(.+))?$/.exec(location) ?? [];
-  return nodeName === undefined ? undefined : { nodeName, ...(folder && { folder }) };
+): { readonly nodeName: string; readonly directory?: string } | undefined {
+  const [, nodeName, directory] = /^node:([^:]+)(?::(.+))?$/.exec(location) ?? [];
+  return nodeName === undefined ? undefined : { nodeName, ...(directory && { directory }) };
 }
 
-export const targetOnNode = (nodeName: string, folder?: string): string =>
-  folder === undefined ? `node:${nodeName}` : `node:${nodeName}:${folder}`;
+export const targetOnNode = (nodeName: string, directory?: string): string =>
+  directory === undefined ? `node:${nodeName}` : `node:${nodeName}:${directory}`;
 
 /** Returns the URL or path of the repository `name` under a base URL or path. */
 export const repositoryUrl = (location: string, name: string): string =>
@@ -215,7 +215,7 @@ export function failoverAfterMs({ metadata }: PersistentVolumeClaim): number | u
 /** Tells a kubelet to serve one repository, for one minute, to any client that presents the token. */
 export interface RepositoryGrant {
   readonly token: string;
-  readonly folder?: string | undefined;
+  readonly directory?: string | undefined;
   readonly name: string;
   readonly access: RepositoryAccess;
 }
@@ -232,7 +232,7 @@ export interface VolumeBackupJob {
 
 export interface VolumeToSave {
   /** Directory name of a local volume. If `hostPath` or `mount` is set, this is only the name of the temporary copy. */
-  readonly folder: string;
+  readonly directory: string;
   readonly hostPath?: { readonly path: string; readonly isFile: boolean };
   /** A volume mounted by a pod on the node. */
   readonly mount?: { readonly podUid: string; readonly volumeName: string };
@@ -258,7 +258,7 @@ export interface HostPathJob extends HostPathTarget {
 export interface RestoreJob {
   readonly repository: Repository;
   readonly snapshotId: string;
-  readonly folder: string;
+  readonly directory: string;
   readonly capacityBytes: number;
   readonly sizeBytes: number;
 }

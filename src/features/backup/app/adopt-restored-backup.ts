@@ -39,7 +39,7 @@ export async function adoptRestoredBackup(
   nodeName: string,
 ): Promise<void> {
   const { name: backupName = "" } = backup.metadata;
-  const placeOf = (location: string) => (location === moved?.from ? moved.to : location);
+  const locationOf = (location: string) => (location === moved?.from ? moved.to : location);
   const secretName = { namespace: backupSecretNamespace, name: backup.spec.target.secretName };
   const stored = await ifFound(client.get(resourceReferences.secrets, secretName));
   // Node passwords are derived from the exact bytes in the stored Secret. Those may include whitespace, which the CLI
@@ -54,7 +54,7 @@ export async function adoptRestoredBackup(
     const annotations = spec.suspend ? {} : { [suspendedByRestoreAnnotation]: backupName };
     const patch = {
       metadata: { annotations },
-      spec: { suspend: true, target: { location: placeOf(spec.target.location) } },
+      spec: { suspend: true, target: { location: locationOf(spec.target.location) } },
     };
     await client.patch(backupSchedules, { name: metadata.name! }, patch, merge);
   }
@@ -67,12 +67,12 @@ export async function adoptRestoredBackup(
       await client.delete(backups, name);
     else {
       const metadata = { annotations: { [restoredBackupAnnotation]: backupName } };
-      const spec = { target: { location: placeOf(each.spec.target.location) } };
+      const spec = { target: { location: locationOf(each.spec.target.location) } };
       await client.patch(backups, name, { metadata, spec }, merge);
       await client.patch(
         backups,
         name,
-        { status: { ...withPlaces(status!, placeOf), message: null } },
+        { status: { ...withPlaces(status!, locationOf), message: null } },
         { ...merge, subresource: "status" },
       );
     }
@@ -120,9 +120,9 @@ async function moveReaders(client: Client, to: string): Promise<void> {
   }
 }
 
-function withPlaces(status: BackupStatus, placeOf: (location: string) => string): BackupStatus {
+function withPlaces(status: BackupStatus, locationOf: (location: string) => string): BackupStatus {
   const moved = <T extends { readonly location: string }>(all: readonly T[] = []) =>
-    all.map((each) => ({ ...each, location: placeOf(each.location) }));
+    all.map((each) => ({ ...each, location: locationOf(each.location) }));
   return {
     ...status,
     repositories: moved(status.repositories),

@@ -28,11 +28,11 @@ export interface BackupEngineOptions extends ClusterSnapshotsOptions {
 
 export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
   const { config, paths, clusterId, administrator, nodeAuthorities, dialer, images } = options;
-  const folder = join(paths.backupWork, "leader");
-  const staging = join(folder, "staging");
+  const directory = join(paths.backupWork, "leader");
+  const staging = join(directory, "staging");
   // Clean up after a server that was killed.
   removeTreeSync(staging);
-  const newFolder = () => {
+  const newDirectory = () => {
     const path = join(staging, crypto.randomUUID().slice(0, 8));
     mkdirSync(path, { recursive: true, mode: 0o700 });
     return { path, [Symbol.dispose]: () => removeTreeSync(path) };
@@ -59,7 +59,7 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
     clusterId,
     administrator,
     restic: createRestic({
-      folder,
+      directory,
       agentCommand: agentCommand(),
       nodeAuthorities,
       diskReserves,
@@ -75,7 +75,7 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
     },
     async stageState(backup, passwords) {
       using stack = new DisposableStack();
-      const path = join(stack.use(newFolder()).path, snapshotContents.state);
+      const path = join(stack.use(newDirectory()).path, snapshotContents.state);
       // Read the keys both before and after the store, so that a concurrent key rotation loses none.
       const readKeys = () => linesOfFile(paths.encryptionKeys);
       const before = readKeys();
@@ -95,7 +95,7 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
         archive: (references, signal, onSkipped) =>
           receiveFromSocket(async (socket) => (await images.saveUsable(references, socket)).forEach(onSkipped), signal),
         async load(archive) {
-          using temporary = newFolder();
+          using temporary = newDirectory();
           const path = join(temporary.path, snapshotContents.images);
           await writeFileDurably(path, whileImagesFit(archive));
           const { result, warnings, skipped } = await images.loadUsable(path);

@@ -9,9 +9,9 @@ import { readPendingHostPaths } from "./pending-restore.ts";
 
 export function backupKubeletExtension({ config, paths, nodeAuthorities, reachNode }: KubeletEnvironment) {
   const diskReserves = diskReservesOf(config, paths);
-  const folder = join(paths.backupWork, "kubelet");
+  const directory = join(paths.backupWork, "kubelet");
   return backupExtension({
-    restic: createRestic({ folder, agentCommand: agentCommand(), nodeAuthorities, reachNode, diskReserves }),
+    restic: createRestic({ directory, agentCommand: agentCommand(), nodeAuthorities, reachNode, diskReserves }),
     serve: (request, path, repository) =>
       serveRepository(request, path, { ...repository, diskReserves: diskReserves() }),
     list: listRepository,

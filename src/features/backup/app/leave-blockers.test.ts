@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
 import { type Backup, type BackupSchedule, type BackupStatus, newBackupRule } from "../api/index.ts";
-import { type BackupLeaveFacts, leaveBlockersOf } from "./leave-blockers.ts";
+import { type BackupLeaveInput, leaveBlockersOf } from "./leave-blockers.ts";
 
 const copy = (location: string) => ({ location, snapshotId: "1" });
 const backupAt = (locations: readonly string[], status: Partial<BackupStatus> = {}) => ({
@@ -26,7 +26,7 @@ const writer = (kind: string): Pod => ({
 });
 const included = (source: string) => ({ rules: [newBackupRule({ source, action: "Include" })] });
 
-test.each<[string, Partial<BackupLeaveFacts>, string[]]>([
+test.each<[string, Partial<BackupLeaveInput>, string[]]>([
   ["the only copy of a backup", backupAt(["node:m1:/mnt/disk"]), ["backup monday"]],
   ["a backup with another copy", backupAt(["node:m1", "node:m2"]), []],
   [
@@ -43,7 +43,7 @@ test.each<[string, Partial<BackupLeaveFacts>, string[]]>([
   ["a DaemonSet's host path", { pods: [writer("DaemonSet")] }, []],
   ["a backed-up host path without a pod", included("m1:/srv/db"), ["/srv/db"]],
   ["another node's host path", included("m2:/srv/db"), []],
-])("determines what blocks a node from leaving, given %s", (_title, facts, named) => {
+])("determines what blocks a node from leaving, given %s", (_title, input, named) => {
   const nodes = ["m1", "m2"].map((name) => ({ metadata: { name } }));
   const blockers = leaveBlockersOf({
     nodeName: "m1",
@@ -53,7 +53,7 @@ test.each<[string, Partial<BackupLeaveFacts>, string[]]>([
     backups: [],
     schedules: [],
     rules: [],
-    ...facts,
+    ...input,
   });
   expect(blockers.map(({ what }) => what)).toEqual(named.map((text) => expect.stringContaining(text)));
 });

@@ -1,38 +1,38 @@
 /** Finds the backups and host paths that the cluster would lose if a node left. */
 import { type Client, listIfServed } from "#api/client/index.ts";
 import { controllerOf, localVolumeNodeOf } from "#api/index.ts";
-import type { LeaveBlocker, LeaveFacts } from "#cluster/membership/index.ts";
+import type { LeaveBlocker, LeaveInput } from "#cluster/membership/index.ts";
 import { findBackupSources, withoutSpecialFiles } from "../api/backup-sources.ts";
 import { finishedBackups, isBackupFinished, isCopyLost, partsOfBackup, repositoryHostOf } from "../api/backups.ts";
 import { type BackupRule, backupRules } from "../api/kinds/backup-rule.ts";
 import { type Backup, type BackupSchedule, backups, backupSchedules } from "../api/kinds/backup.ts";
 
-export interface BackupLeaveFacts extends Pick<LeaveFacts, "nodeName" | "nodes" | "pods" | "volumes"> {
+export interface BackupLeaveInput extends Pick<LeaveInput, "nodeName" | "nodes" | "pods" | "volumes"> {
   readonly backups: readonly Backup[];
   readonly schedules: readonly BackupSchedule[];
   readonly rules: readonly BackupRule[];
 }
 
-export async function findLeaveBlockers(client: Client, facts: LeaveFacts): Promise<readonly LeaveBlocker[]> {
+export async function findLeaveBlockers(client: Client, input: LeaveInput): Promise<readonly LeaveBlocker[]> {
   return leaveBlockersOf({
-    ...facts,
+    ...input,
     backups: await listIfServed(client, backups),
     schedules: await listIfServed(client, backupSchedules),
     rules: await listIfServed(client, backupRules),
   });
 }
 
-export const leaveBlockersOf = (facts: BackupLeaveFacts): readonly LeaveBlocker[] => [
-  ...hostPaths(facts),
-  ...hostedBackups(facts),
+export const leaveBlockersOf = (input: BackupLeaveInput): readonly LeaveBlocker[] => [
+  ...hostPaths(input),
+  ...hostedBackups(input),
 ];
 
-function* hostPaths(facts: BackupLeaveFacts): Iterable<LeaveBlocker> {
-  const nodeNames = facts.nodes.map(({ metadata }) => metadata.name!);
-  const sources = withoutSpecialFiles(findBackupSources({ ...facts, nodeNames, claims: [] }), facts.backups);
+function* hostPaths(input: BackupLeaveInput): Iterable<LeaveBlocker> {
+  const nodeNames = input.nodes.map(({ metadata }) => metadata.name!);
+  const sources = withoutSpecialFiles(findBackupSources({ ...input, nodeNames, claims: [] }), input.backups);
   for (const { type, nodeName, path, decision, volume, pods } of sources) {
     // The core reports the volumes that name their node.
-    if (type !== "HostPath" || nodeName !== facts.nodeName || (volume && localVolumeNodeOf(volume) === nodeName))
+    if (type !== "HostPath" || nodeName !== input.nodeName || (volume && localVolumeNodeOf(volume) === nodeName))
       continue;
     // The files of a DaemonSet belong to the node.
     if (decision !== "Included" && pods.every((pod) => controllerOf(pod)?.kind === "DaemonSet")) continue;
@@ -42,14 +42,14 @@ function* hostPaths(facts: BackupLeaveFacts): Iterable<LeaveBlocker> {
   }
 }
 
-function* hostedBackups(facts: BackupLeaveFacts): Iterable<LeaveBlocker> {
-  const isHere = (target: string): boolean => repositoryHostOf(target)?.nodeName === facts.nodeName;
+function* hostedBackups(input: BackupLeaveInput): Iterable<LeaveBlocker> {
+  const isHere = (target: string): boolean => repositoryHostOf(target)?.nodeName === input.nodeName;
   // The loss of another repository host may be too recent to show in a Backup's status.
   const isOnFormerNode = (target: string): boolean => {
     const host = repositoryHostOf(target);
-    return host !== undefined && !facts.nodes.some(({ metadata }) => metadata.name === host.nodeName);
+    return host !== undefined && !input.nodes.some(({ metadata }) => metadata.name === host.nodeName);
   };
-  for (const backup of finishedBackups(facts.backups).filter(({ status }) => status!.phase !== "Failed")) {
+  for (const backup of finishedBackups(input.backups).filter(({ status }) => status!.phase !== "Failed")) {
     const parts = partsOfBackup(backup).map((copies) =>
       copies.filter((copy) => !isCopyLost(backup, copy) && !isOnFormerNode(copy.location)),
     );
@@ -63,11 +63,11 @@ function* hostedBackups(facts: BackupLeaveFacts): Iterable<LeaveBlocker> {
       remedy,
     };
   }
-  for (const { metadata } of facts.schedules.filter(({ spec }) => !spec.suspend && isHere(spec.target.location))) {
+  for (const { metadata } of input.schedules.filter(({ spec }) => !spec.suspend && isHere(spec.target.location))) {
     const remedy = 'Choose another target with "agent backup schedule".';
     yield { type: "backup", what: `The backup schedule ${metadata.name} writes to this node.`, remedy };
   }
-  if (facts.backups.some((backup) => !isBackupFinished(backup) && !backup.spec.discard)) {
+  if (input.backups.some((backup) => !isBackupFinished(backup) && !backup.spec.discard)) {
     yield {
       type: "backup",
       what: "A backup is running.",

@@ -36,10 +36,10 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
   if (password === undefined)
     throw new UsageError("the backup password is required; pass --password-file FILE, or set RESTIC_PASSWORD");
   using stack = new DisposableStack();
-  const { path: folder } = stack.use(temporaryDirectory("kubun-restore-"));
+  const { path: directory } = stack.use(temporaryDirectory("kubun-restore-"));
   const name = repositoryDirectory(clusterRepository, generationOfPassword(password));
   const label = `the repository ${name} in ${url}`;
-  const restic = createRestic({ folder, ...(process.platform === "linux" && { agentCommand: agentCommand() }) });
+  const restic = createRestic({ directory, ...(process.platform === "linux" && { agentCommand: agentCommand() }) });
   const location = { url: repositoryUrl(url, name), label, credentials };
   // Nodes never learn the derived password, so they cannot forge a repository that this password opens (decision 0137).
   const repository = restic.open({ ...location, password: await deriveClusterPassword(password) }, io.signal);
@@ -54,7 +54,7 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
   const kept = stack.move();
   return {
     url,
-    folder,
+    directory,
     repository,
     states,
     secret: secretDataOf(password, credentials),

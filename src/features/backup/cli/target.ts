@@ -55,7 +55,7 @@ export function parseBackupTarget(text: string, options: CredentialOptions): Par
   // ssh would parse such a host or user as an option.
   if (/^sftp:(\/\/)?([^@/]*@)?-/.test(text)) throw new UsageError("a host or user name cannot begin with a dash");
   if (text.includes(",")) throw new UsageError("the backup target must not contain a comma");
-  if (text === otherNodesTarget || repositoryHostOf(text)?.folder?.startsWith("/"))
+  if (text === otherNodesTarget || repositoryHostOf(text)?.directory?.startsWith("/"))
     return { url: text, credentials: {} };
   if (scheme === undefined || scheme === "local") return { url: resolve(text.replace(/^local:/, "")), credentials: {} };
   if (!resticBackends.includes(scheme) || /^s3:\/\/[^./:]+(\/|$)/.test(text)) {
@@ -207,9 +207,9 @@ export const isTargetSecretName = (name: string): boolean => /^backup-[0-9a-f]{1
 
 export const newPassword = (): string => crypto.getRandomValues(new Uint8Array(16)).toHex().match(/.{4}/g)!.join("-");
 
-function localNodeFor(folder: string, options: LocalNodeOptions): string {
+function localNodeFor(directory: string, options: LocalNodeOptions): string {
   const paths = dataPaths(findDataDirectory(options));
-  if (`${folder}/`.startsWith(`${resolve(paths.kubelet)}/`)) {
+  if (`${directory}/`.startsWith(`${resolve(paths.kubelet)}/`)) {
     throw new UsageError(`${paths.kubelet} is reserved for pods and their volumes; choose a directory outside it`);
   }
   const node = readNodeFile(paths.node);

@@ -2,9 +2,9 @@ import { describe, expect, test } from "bun:test";
 import { affinityToNode, formatTime, type KubeObject, localVolumeDriver, serverLabel } from "#api/index.ts";
 import { nodePoolLabel } from "#api/kubun/index.ts";
 import type { Backup, BackupSchedule, SavedVolume } from "../api/kinds/backup.ts";
-import { type BackupFacts, groupBackupSources, planBackup } from "./backup/plan.ts";
+import { type BackupInput, groupBackupSources, planBackup } from "./backup/plan.ts";
 import { planNamespaceRestore } from "./restore/namespace-plan.ts";
-import { planSchedule, type ScheduleFacts } from "./schedule/plan.ts";
+import { planSchedule, type ScheduleInput } from "./schedule/plan.ts";
 
 const target = { location: "nodes", secretName: "s" };
 const hourMs = 3_600_000;
@@ -37,7 +37,7 @@ describe("a backup", () => {
     },
     status: { phase: "Bound" },
   });
-  const plan = (facts: object) =>
+  const plan = (input: object) =>
     planBackup({
       target,
       leader: "s1",
@@ -48,12 +48,12 @@ describe("a backup", () => {
       earlier: [],
       rules: [],
       restores: [],
-      ...facts,
-    } as BackupFacts);
+      ...input,
+    } as BackupInput);
 
   test("is stored on other nodes, servers first, and reuses existing repositories", () => {
-    const placesOf = (facts: object) =>
-      plan({ volumes: [volume("v", "s2")], ...facts }).nodes[0]!.repositories.map(({ location }) => location);
+    const placesOf = (input: object) =>
+      plan({ volumes: [volume("v", "s2")], ...input }).nodes[0]!.repositories.map(({ location }) => location);
     expect(placesOf({})).toEqual(["node:s3", "node:s1"]);
     const earlier = [backup(1, { volumes: [{ node: "s2", copies: [{ location: "node:a" }] }] })];
     expect(placesOf({ earlier })).toEqual(["node:a", "node:s3"]);
@@ -89,7 +89,7 @@ describe("a backup schedule", () => {
   const plan = (
     backups: readonly Backup[],
     spec: Partial<BackupSchedule["spec"]> = {},
-    more: Partial<ScheduleFacts> = {},
+    more: Partial<ScheduleInput> = {},
   ) => {
     const schedule = {
       metadata: { creationTimestamp: formatTime(nowMs - hourMs) },

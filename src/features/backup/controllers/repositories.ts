@@ -233,10 +233,10 @@ export class Repositories implements Disposable {
     const name = repositoryDirectory(owner, this.generation);
     const repositoryHost = repositoryHostOf(location);
     if (repositoryHost === undefined) return { url: repositoryUrl(location, name), credentials: this.#credentials };
-    const { nodeName, folder } = repositoryHost;
-    if (nodeName === user && folder !== undefined) return { url: repositoryUrl(folder, name), credentials: {} };
+    const { nodeName, directory } = repositoryHost;
+    if (nodeName === user && directory !== undefined) return { url: repositoryUrl(directory, name), credentials: {} };
     const key = `${keyOfRepository({ location, name })} ${user} ${access}`;
-    const grant = this.#grants.getOrInsertComputed(key, () => this.#grant(nodeName, { folder, name, access }));
+    const grant = this.#grants.getOrInsertComputed(key, () => this.#grant(nodeName, { directory, name, access }));
     try {
       return await grant;
     } catch (error) {
@@ -332,9 +332,9 @@ export async function runKubeletJob<S extends v.GenericSchema>(
 export async function listHostedRepository(
   context: BackupContext,
   nodeName: string,
-  { folder, name }: Pick<RepositoryGrant, "folder" | "name">,
+  { directory, name }: Pick<RepositoryGrant, "directory" | "name">,
 ): Promise<RepositoryListing> {
-  for await (const line of post(context, { nodeName, path: "listing" }, { folder, name })) {
+  for await (const line of post(context, { nodeName, path: "listing" }, { directory, name })) {
     return decodeJson(repositoryListingSchema, line, `the list of snapshots from the node ${nodeName}`);
   }
   throw new Error(`the node ${nodeName} sent no list of snapshots`);

@@ -43,12 +43,12 @@ test.each([
 test("a repository is served for a minute after its grant, and never outside its directory", () => {
   let nowMs = 0;
   const clock = { monotonicMs: () => nowMs };
-  const kept = new HostedRepositories({ clock, folder: "/kept", list: async () => ({ snapshotIds: [] }) });
+  const kept = new HostedRepositories({ clock, directory: "/kept", list: async () => ({ snapshotIds: [] }) });
   const grant = { token: "t".repeat(48), name: "m2", access: "append" } as const;
   for (const wrong of [{ name: ".." }, { name: "a/b" }, { token: "" }])
     expect(() => kept.grant({ ...grant, ...wrong })).toThrow("invalid");
   kept.grant(grant);
-  expect([kept.find(grant.token), kept.find("")]).toEqual([{ folder: "/kept/m2", access: "append" }, undefined]);
+  expect([kept.find(grant.token), kept.find("")]).toEqual([{ directory: "/kept/m2", access: "append" }, undefined]);
   nowMs = 60_001;
   expect(kept.find(grant.token)).toBeUndefined();
 });

@@ -37,7 +37,7 @@ test("a path that fails its check is unusable for a backup, and the other paths 
   paths.check.mockImplementationOnce(() => Promise.reject(new Error("no answer")));
   await host.makeDirectory("/srv/db", 0o700);
   expect(await restores.inspect({ paths: ["/nas/db", "/srv/db"] }, signal)).toEqual([
-    { type: "Unusable", obstacle: "no answer" },
+    { type: "Unusable", reason: "no answer" },
     { type: "Directory" },
   ]);
 });

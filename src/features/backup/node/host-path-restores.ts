@@ -53,7 +53,7 @@ export class HostPathRestores {
     const usable = paths.filter((_, index) => checks[index]!.status === "fulfilled");
     const found = [...(await host.storage.inspectHostPaths({ paths: usable, reserved }, signal))];
     const inspections = checks.map((check): PathInspection =>
-      check.status === "fulfilled" ? found.shift()! : { type: "Unusable", obstacle: errorMessage(check.reason) },
+      check.status === "fulfilled" ? found.shift()! : { type: "Unusable", reason: errorMessage(check.reason) },
     );
     for (const [index, path] of paths.entries()) {
       const exists = inspections[index]!.type === "Directory" || inspections[index]!.type === "File";

@@ -9,10 +9,10 @@ export interface HostedRepositoriesOptions {
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly list: ListRepository;
   /** Default parent directory of the repositories. A grant may specify another. */
-  readonly folder: string;
+  readonly directory: string;
 }
 
-type RepositoryLocation = Pick<RepositoryGrant, "folder" | "name">;
+type RepositoryLocation = Pick<RepositoryGrant, "directory" | "name">;
 
 const grantMs = 60_000;
 const tokenLengthMin = 32;
@@ -30,11 +30,11 @@ export class HostedRepositories {
 
   /** Throws if the name could escape the directory, or if the token is short enough to guess. */
   grant({ token, access, ...location }: RepositoryGrant): void {
-    const folder = this.#pathOf(location);
+    const directory = this.#pathOf(location);
     if (token.length < tokenLengthMin) throw new Error("invalid repository grant");
     const nowMs = this.#options.clock.monotonicMs();
     for (const [key, { untilMs }] of this.#grants) if (untilMs < nowMs) this.#grants.delete(key);
-    const repository = { folder, access };
+    const repository = { directory, access };
     this.#grants.set(token, { repository, untilMs: nowMs + grantMs });
   }
 
@@ -49,8 +49,8 @@ export class HostedRepositories {
     return this.#listings.getOrInsertComputed(path, list);
   }
 
-  #pathOf({ folder = this.#options.folder, name }: RepositoryLocation): string {
-    if (/^[a-z0-9_][a-z0-9.-]*$/.test(name) && folder.startsWith("/")) return `${folder}/${name}`;
+  #pathOf({ directory = this.#options.directory, name }: RepositoryLocation): string {
+    if (/^[a-z0-9_][a-z0-9.-]*$/.test(name) && directory.startsWith("/")) return `${directory}/${name}`;
     throw new Error("invalid repository name or directory");
   }
 }

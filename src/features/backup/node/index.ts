@@ -25,8 +25,8 @@ export function backupExtension(options: BackupExtensionOptions): KubeletExtensi
       const { clock } = kubelet.world;
       const backups = {
         serve,
-        probe: (folder = repositoriesDir) => host.storage.findBrokenMounts([folder]),
-        kept: new HostedRepositories({ clock, list, folder: repositoriesDir }),
+        probe: (directory = repositoriesDir) => host.storage.findBrokenMounts([directory]),
+        kept: new HostedRepositories({ clock, list, directory: repositoriesDir }),
         hostPaths: new HostPathRestores({ host, paths, restic, kubeletDir }),
         volumes: new VolumeBackups({ ...kubelet, clock, restic, volumes: new VolumeCaptures(kubelet) }),
       };

@@ -23,7 +23,7 @@ export interface NodeBackups {
   readonly kept: HostedRepositories;
   readonly serve: ServeRepository;
   /** Rejects if a backup directory is on a mount that hangs. Serving it would block the whole kubelet. */
-  readonly probe: (folder: string | undefined) => Promise<unknown>;
+  readonly probe: (directory: string | undefined) => Promise<unknown>;
 }
 
 const repositoryPath = "/backups/repository/";
@@ -53,13 +53,13 @@ export function backupRoutes(
   });
   routes.post("/backups/grant", needs(["proxy"]), async (c) => {
     const grant = await c.req.json<RepositoryGrant>();
-    await probe(grant.folder);
+    await probe(grant.directory);
     kept.grant(grant);
     return new Response("ok");
   });
   routes.post("/backups/listing", needs(["proxy"]), async ({ req }) => {
     const location = await req.json<RepositoryGrant>();
-    await probe(location.folder);
+    await probe(location.directory);
     const listing = await kept.list(location);
     return new Response(`${JSON.stringify(listing)}\n`);
   });

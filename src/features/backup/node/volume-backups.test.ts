@@ -7,7 +7,7 @@ import { VolumeBackups, type VolumeBackupsOptions } from "./volume-backups.ts";
 type Activity = "rests" | "changes meanwhile" | "is busy";
 
 const job: VolumeBackupJob = {
-  volumes: [{ folder: "data", tags: [] }],
+  volumes: [{ directory: "data", tags: [] }],
   hookBudgetMs: 600_000,
   podUids: ["uid"],
   repositories: [{ url: "/disk/n1", label: "/disk", password: "", credentials: {} }],

@@ -67,10 +67,10 @@ export class VolumeBackups {
     return this.#saving.run(() => this.#save(job, control));
   }
 
-  async restore({ repository, snapshotId, folder, ...sizes }: RestoreJob, { signal }: JobControl): Promise<void> {
+  async restore({ repository, snapshotId, directory, ...sizes }: RestoreJob, { signal }: JobControl): Promise<void> {
     const { restic, localVolumes } = this.#options;
     const write = (path: string, until: AbortSignal) => restic.open(repository, until).restore(snapshotId, path);
-    await localVolumes.fill(folder, { ...sizes, inner: snapshotContents.volume, write }, signal);
+    await localVolumes.fill(directory, { ...sizes, inner: snapshotContents.volume, write }, signal);
   }
 
   async #save(job: VolumeBackupJob, control: JobControl): Promise<VolumeBackupResult> {
@@ -90,12 +90,12 @@ export class VolumeBackups {
 
   /** Throws if a volume is read through a pod's mount and the pod no longer mounts it. */
   #originsOf(job: VolumeBackupJob): readonly BackupOrigin[] {
-    return job.volumes.map(({ folder, hostPath, mount }) => {
-      if (mount === undefined) return { folder, ...hostPath };
+    return job.volumes.map(({ directory, hostPath, mount }) => {
+      if (mount === undefined) return { directory, ...hostPath };
       const pod = this.#podsOf(job).find(({ metadata }) => metadata.uid === mount.podUid);
       const path = pod && this.#options.mountPathOf(pod, mount.volumeName);
       if (path === undefined) throw new Error("its pod no longer mounts it");
-      return { folder, path };
+      return { directory, path };
     });
   }
 
@@ -103,10 +103,10 @@ export class VolumeBackups {
    * Returns undefined if a volume is being written to. A snapshot invalidated by a write is deleted with its backup.
    */
   async #saveInPlace(job: VolumeBackupJob, control: JobControl): Promise<VolumeBackupResult | undefined> {
-    const folders = job.volumes.map(({ folder }) => folder);
+    const directories = job.volumes.map(({ directory }) => directory);
     await using sources = await this.#options.volumes.view(this.#originsOf(job), control.signal);
     if (sources === undefined) return undefined;
-    const keys = folders.flatMap((folder) => job.repositories.map(({ label }) => `${folder} ${label}`));
+    const keys = directories.flatMap((directory) => job.repositories.map(({ label }) => `${directory} ${label}`));
     const readsAll = !keys.every((key) => this.#provenReads.get(key));
     for (const key of keys) this.#provenReads.delete(key);
     const snapshots = await this.#saveDirectories(job, { paths: sources.paths, readsAll }, control);

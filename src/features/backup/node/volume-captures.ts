@@ -3,9 +3,9 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { type KubeletExtensionContext, temporaryMountsDirectoryOf } from "#node/kubelet/public.ts";
 import { snapshotContents } from "../api/backups.ts";
 
-/** What a backup reads: `path` if it is set, otherwise the local volume `folder`. */
+/** What a backup reads: `path` if it is set, otherwise the local volume `directory`. */
 export interface BackupOrigin {
-  readonly folder: string;
+  readonly directory: string;
   readonly path?: string | undefined;
   readonly isFile?: boolean | undefined;
 }
@@ -38,14 +38,14 @@ export class VolumeCaptures {
     const { world, host, directory, localVolumes } = this.#kubelet;
     const root = temporaryMountsDirectoryOf(directory);
     const sources = origins.map((origin) => this.#sourceOf(origin));
-    const paths = origins.map(({ folder }) => `${root}/${folder}/${snapshotContents.volume}`);
+    const paths = origins.map(({ directory: dir }) => `${root}/${dir}/${snapshotContents.volume}`);
     const remove = () => host.storage.removeMountPoint(root, root);
     await localVolumes.recovered;
-    const folders = await localVolumes.resolveSources(sources.map((from, index) => ({ from, to: paths[index]! })));
+    const directories = await localVolumes.resolveSources(sources.map((from, index) => ({ from, to: paths[index]! })));
     await using stack = new AsyncDisposableStack();
     stack.defer(remove);
     const changedBeforeMs = world.clock.now() - restMs;
-    const fingerprint = await host.storage.viewResting({ folders, changedBeforeMs }, signal);
+    const fingerprint = await host.storage.viewResting({ directories, changedBeforeMs }, signal);
     if (fingerprint === undefined) return undefined;
     stack.move();
     return {
@@ -63,10 +63,10 @@ export class VolumeCaptures {
    */
   async stage(origins: readonly BackupOrigin[], writers: readonly Pod[], signal: AbortSignal): Promise<BackupSources> {
     const { host, localVolumes } = this.#kubelet;
-    const parents = origins.map(({ folder }) => localVolumes.temporaryPathOf(`backup-${folder}`));
+    const parents = origins.map(({ directory }) => localVolumes.temporaryPathOf(`backup-${directory}`));
     const paths = parents.map((parent) => `${parent}/${snapshotContents.volume}`);
     const sources = origins.map((origin) => this.#sourceOf(origin));
-    const folders = sources.map((from, index) => ({
+    const directories = sources.map((from, index) => ({
       from,
       to: paths[index]!,
       sizeBytes: 0,
@@ -82,14 +82,14 @@ export class VolumeCaptures {
     stack.defer(remove);
     // Remove leftovers first, or they would be mistaken for the new copy.
     if ((await Promise.all(parents.map((parent) => host.list(parent)))).flat().length > 0) await remove();
-    await localVolumes.copyTogether(folders, writers, signal);
+    await localVolumes.copyTogether(directories, writers, signal);
     const staged = stack.move();
     return { paths, [Symbol.asyncDispose]: () => staged.disposeAsync() };
   }
 
-  #sourceOf({ folder, path }: BackupOrigin): string {
+  #sourceOf({ directory, path }: BackupOrigin): string {
     // Validate the name in both cases, because it is used in other paths too.
-    const local = this.#kubelet.localVolumes.pathOf("localVolumes", folder);
+    const local = this.#kubelet.localVolumes.pathOf("localVolumes", directory);
     return path ?? local;
   }
 }

@@ -13,7 +13,7 @@ export function execChild([parent, ...rest]: readonly string[]): void {
   // The agent's OOM score makes the agent the last process that the kernel kills. Child processes must not inherit that
   // score.
   setOutOfMemoryScore(0);
-  const [sandboxJson = "", program = "", ...args] = rest;
+  const [sandboxJson = "", binary = "", ...args] = rest;
   try {
     const sandbox = JSON.parse(sandboxJson) as Sandbox | null;
     if (sandbox !== null) enterSandbox(sandbox);
@@ -21,5 +21,5 @@ export function execChild([parent, ...rest]: readonly string[]): void {
     process.stderr.write(`failed to confine restic: ${errorMessage(error)}\n`);
     process.exit(1);
   }
-  process.execve!(program, [program, ...args], process.env);
+  process.execve!(binary, [binary, ...args], process.env);
 }

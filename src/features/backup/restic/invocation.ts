@@ -35,15 +35,15 @@ export interface ResticInvocation {
   readonly files: Readonly<Record<string, string | Uint8Array>>;
 }
 
-/** `folder` must be readable only by this process's user. */
-export function resticInvocationOf({ url, password, credentials }: Repository, folder: string): ResticInvocation {
+/** `directory` must be readable only by this process's user. */
+export function resticInvocationOf({ url, password, credentials }: Repository, directory: string): ResticInvocation {
   const variables = backendEnvFor(url, credentials);
   const files: Record<string, string | Uint8Array> = { password: Uint8Array.fromBase64(password) };
   for (const name of credentialFiles) if (credentials[name]) files[name] = credentials[name];
-  const flags = [`--password-file=${folder}/password`];
-  if (files["caCertificate"]) flags.push(`--cacert=${folder}/caCertificate`);
+  const flags = [`--password-file=${directory}/password`];
+  if (files["caCertificate"]) flags.push(`--cacert=${directory}/caCertificate`);
   if (url.startsWith("sftp:")) {
-    const command = sshCommandOf(url, folder, files).map((word) => `'${word}'`);
+    const command = sshCommandOf(url, directory, files).map((word) => `'${word}'`);
     flags.push(`--option=sftp.command=${command.join(" ")}`);
   }
   return { flags, variables: { ...variables, RESTIC_REPOSITORY: withUser(url, variables) }, files };
@@ -56,14 +56,14 @@ function withUser(url: string, { RESTIC_REST_USERNAME: user, RESTIC_REST_PASSWOR
 }
 
 /** Accepts `sftp:user@host:/path` and `sftp://user@host:port//path`. Batch mode keeps ssh from prompting. */
-function sshCommandOf(url: string, folder: string, files: ResticInvocation["files"]): readonly string[] {
+function sshCommandOf(url: string, directory: string, files: ResticInvocation["files"]): readonly string[] {
   const [, destination = "", port] = /^sftp:\/\/([^/]+?)(?::(\d+))?\//.exec(url) ?? /^sftp:([^:]+):/.exec(url) ?? [];
   const settings = [
     "BatchMode=yes",
     "ServerAliveInterval=15",
     ...(port ? [`Port=${port}`] : []),
-    ...(files["sshKey"] ? [`IdentityFile=${folder}/sshKey`] : []),
-    ...(files["knownHosts"] ? [`UserKnownHostsFile=${folder}/knownHosts`] : []),
+    ...(files["sshKey"] ? [`IdentityFile=${directory}/sshKey`] : []),
+    ...(files["knownHosts"] ? [`UserKnownHostsFile=${directory}/knownHosts`] : []),
   ];
   return ["ssh", ...settings.map((each) => `-o${each}`), "-s", "--", destination.replaceAll(/[[\]]/g, ""), "sftp"];
 }

@@ -22,7 +22,7 @@ const answer = (status: number): Response => new Response(null, { status });
 
 export const serveRepository: ServeRepository = async (request, path, repository) => {
   try {
-    return await inTurn(repository.folder, () => route(request, path, repository));
+    return await inTurn(repository.directory, () => route(request, path, repository));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOENT") return answer(404);
@@ -32,17 +32,17 @@ export const serveRepository: ServeRepository = async (request, path, repository
 };
 
 /** A repository without a config file or keys cannot be opened, so it is reported as having no snapshots. */
-export const listRepository: ListRepository = (folder) =>
-  inTurn(folder, async () => {
+export const listRepository: ListRepository = (directory) =>
+  inTurn(directory, async () => {
     const noneIfMissing = (error: NodeJS.ErrnoException): string[] => {
       if (error.code === "ENOENT" || error.code === "ENOTDIR") return [];
       throw error;
     };
     const filesOf = async (type: string) =>
-      (await filesBelow(join(folder, type)).catch(noneIfMissing))
+      (await filesBelow(join(directory, type)).catch(noneIfMissing))
         .map((path) => basename(path))
         .filter((name) => /[0-9a-f]{64}$/.test(name));
-    const hasConfig = (await readdir(folder).catch(noneIfMissing)).includes("config");
+    const hasConfig = (await readdir(directory).catch(noneIfMissing)).includes("config");
     if (!hasConfig || (await filesOf("keys")).length === 0) return { snapshotIds: [] };
     const dataFileCount = (await filesOf("data")).length + (await filesOf("index")).length;
     return { snapshotIds: await filesOf("snapshots"), dataFileCount };
@@ -56,8 +56,8 @@ const isOnShare = async (path: string): Promise<boolean> => (await pathsOnRemote
  * Runs one request at a time on network shares, so that a share that hangs cannot block the whole thread pool. `work`
  * must make no synchronous call on the share.
  */
-async function inTurn<T>(folder: string, work: () => Promise<T>): Promise<T> {
-  return (await isOnShare(folder)) ? shareTurn.run(work) : work();
+async function inTurn<T>(directory: string, work: () => Promise<T>): Promise<T> {
+  return (await isOnShare(directory)) ? shareTurn.run(work) : work();
 }
 
 /** Reads one directory at a time. A recursive `readdir` would occupy every thread of the pool. */
@@ -72,13 +72,13 @@ async function filesBelow(directory: string): Promise<string[]> {
 }
 
 async function route(request: Request, path: string, repository: ServedRepository): Promise<Response> {
-  const { folder, access } = repository;
+  const { directory, access } = repository;
   const { method } = request;
-  if (path === "" && method === "POST") return access === "full" ? create(folder) : answer(403);
-  if (method === "GET" && types.some((type) => path === `${type}/`)) return list(join(folder, path));
+  if (path === "" && method === "POST") return access === "full" ? create(directory) : answer(403);
+  if (method === "GET" && types.some((type) => path === `${type}/`)) return list(join(directory, path));
   const [whole, type = "config", name] = filePath.exec(path) ?? [];
   if (whole === undefined) return answer(404);
-  const file = join(folder, type === "data" ? `data/${name!.slice(0, 2)}/${name}` : path);
+  const file = join(directory, type === "data" ? `data/${name!.slice(0, 2)}/${name}` : path);
   if (method === "GET" || method === "HEAD") return read(request, file);
   if (!mayChange(access, method, type)) return answer(403);
   if (method === "POST") return write(request, { file, type, name }, repository);
@@ -93,14 +93,14 @@ function mayChange(access: RepositoryAccess, method: string, type: string): bool
   return access === "full" || type === "locks" || (method === "POST" && type !== "keys" && type !== "config");
 }
 
-async function create(folder: string): Promise<Response> {
-  for (const type of types) await makeDirectory(join(folder, type));
+async function create(directory: string): Promise<Response> {
+  for (const type of types) await makeDirectory(join(directory, type));
   return answer(200);
 }
 
-async function list(folder: string): Promise<Response> {
+async function list(directory: string): Promise<Response> {
   const files: { name: string; size: number }[] = [];
-  for (const path of await filesBelow(folder)) {
+  for (const path of await filesBelow(directory)) {
     // A lock may be removed concurrently.
     const found = await stat(path).catch(() => undefined);
     if (found) files.push({ name: basename(path), size: found.size });
@@ -141,7 +141,7 @@ async function write(request: Request, { file, type, name }: Upload, repository:
     for await (const _ of request.body ?? []);
     return answer(507);
   }
-  const uploads = join(repository.folder, "uploads");
+  const uploads = join(repository.directory, "uploads");
   await makeDirectory(uploads);
   if (type === "locks") await removeStaleUploads(uploads);
   const upload = join(uploads, randomUUID());
@@ -172,14 +172,14 @@ async function receive({ body }: Request, path: string): Promise<string> {
   return hash.digest("hex");
 }
 
-async function hasSpace({ folder, access, diskReserves = [] }: ServedRepository, type: string, bytes: number) {
-  if (type === "locks") return (await readdir(join(folder, type))).length < locksMax;
+async function hasSpace({ directory, access, diskReserves = [] }: ServedRepository, type: string, bytes: number) {
+  if (type === "locks") return (await readdir(join(directory, type))).length < locksMax;
   // A full share evicts no pod, and fails the write by itself.
-  if (await isOnShare(folder)) return true;
+  if (await isOnShare(directory)) return true;
   // Pruning frees space, but must be able to write its new index first.
   const isPruning = access === "full";
   const reserves = isPruning && type !== "data" ? [] : diskReserves;
-  return findDiskShortage(folder, reserves, { bytes, marginShare: isPruning ? 0.25 : 1 }) === undefined;
+  return findDiskShortage(directory, reserves, { bytes, marginShare: isPruning ? 0.25 : 1 }) === undefined;
 }
 
 async function removeStaleUploads(uploads: string): Promise<void> {

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cannotRun } from "#test/support/skip.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { serveRepository } from "./rest-server.ts";
 import { createRestic, findRestic } from "./runner.ts";
 import type { RepositoryAccess } from "./types.ts";
@@ -14,10 +14,10 @@ const { signal } = new AbortController();
 
 /** The basic auth password selects the access level. */
 function start() {
-  const folder = testFolder();
-  const root = join(folder, "repository");
+  const directory = testDirectory();
+  const root = join(directory, "repository");
   const serve = (request: Request, access: RepositoryAccess) =>
-    serveRepository(request, new URL(request.url).pathname.slice(1), { folder: root, access });
+    serveRepository(request, new URL(request.url).pathname.slice(1), { directory: root, access });
   const server = Bun.serve({
     port: 0,
     hostname: "127.0.0.1",
@@ -28,7 +28,7 @@ function start() {
       ),
   });
   onTestFinished(() => server.stop(true));
-  const restic = createRestic({ folder: join(folder, "work") });
+  const restic = createRestic({ directory: join(directory, "work") });
   const open = (access: RepositoryAccess, password = "secret") => {
     const credentials = { RESTIC_REST_USERNAME: "kubun", RESTIC_REST_PASSWORD: access };
     return restic.open({ url: `rest:${server.url}`, label: "it", password: btoa(password), credentials }, signal);
@@ -37,23 +37,23 @@ function start() {
     const headers = { "Content-Length": String(body?.length ?? 0) };
     return (await serve(new Request(`http://node/${path}`, { method, headers, body }), access)).status;
   };
-  return { folder, root, open, ask };
+  return { directory, root, open, ask };
 }
 
 describe.skipIf(cannotRun(findRestic() ? undefined : "restic is not installed"))("restic", () => {
   test("saves, restores, checks and forgets through the server, and classifies each failure", async () => {
-    const { folder, open } = start();
+    const { directory, open } = start();
     await expect(open("full").keyDigest()).rejects.toMatchObject({ reason: "NoRepository" });
     await open("full").init();
     await expect(open("append", "other").keyDigest()).rejects.toMatchObject({ reason: "WrongPassword" });
     await open("full").addPassword(btoa("other"));
     expect(await open("read", "other").keyDigest()).toBe(await open("read").keyDigest());
-    mkdirSync(join(folder, "volume"));
-    writeFileSync(join(folder, "volume/file"), "text");
-    const { snapshotId, sizeBytes } = await open("append", "other").saveDirectory(join(folder, "volume"), options);
-    mkdirSync(join(folder, "back/volume"), { recursive: true });
-    await open("read").restore(snapshotId, join(folder, "back/volume"));
-    expect([sizeBytes, readFileSync(join(folder, "back/volume/file"), "utf8")]).toEqual([4, "text"]);
+    mkdirSync(join(directory, "volume"));
+    writeFileSync(join(directory, "volume/file"), "text");
+    const { snapshotId, sizeBytes } = await open("append", "other").saveDirectory(join(directory, "volume"), options);
+    mkdirSync(join(directory, "back/volume"), { recursive: true });
+    await open("read").restore(snapshotId, join(directory, "back/volume"));
+    expect([sizeBytes, readFileSync(join(directory, "back/volume/file"), "utf8")]).toEqual([4, "text"]);
 
     async function* failing() {
       yield new Uint8Array(1_000_000);
@@ -63,7 +63,7 @@ describe.skipIf(cannotRun(findRestic() ? undefined : "restic is not installed"))
     expect(await open("read").snapshots()).toMatchObject([{ tags: options.tags }]);
     await open("read").check();
     await open("full").forget([snapshotId]);
-    expect([await open("read").snapshots(), readdirSync(join(folder, "work/runs"))]).toEqual([[], []]);
+    expect([await open("read").snapshots(), readdirSync(join(directory, "work/runs"))]).toEqual([[], []]);
   });
 });
 

@@ -28,7 +28,7 @@ import {
 
 export interface ResticOptions {
   /** Directory for restic's cache and temporary files. It must not be shared with another process. */
-  readonly folder: string;
+  readonly directory: string;
   /**
    * Command that starts this binary (Linux only). If set, restic never outlives this process, and is sandboxed when run
    * as root.
@@ -63,7 +63,7 @@ export const findRestic = (): string | undefined =>
 
 export function createRestic(options: ResticOptions): Restic {
   // Clean up after a process that was killed.
-  removeTreeSync(join(options.folder, "runs"));
+  removeTreeSync(join(options.directory, "runs"));
   return { open: (repository, signal) => new ResticRepository(options, repository, signal) };
 }
 
@@ -191,12 +191,12 @@ class ResticRepository implements OpenRepository {
     let shortage = findShortage?.();
     if (shortage !== undefined) throw new ResticError("Full", shortage);
     await using stack = new AsyncDisposableStack();
-    const runs = join(this.#options.folder, "runs");
+    const runs = join(this.#options.directory, "runs");
     mkdirSync(runs, { recursive: true, mode: 0o700 });
-    const folder = stack.adopt(mkdtempSync(`${runs}/`), (path) => removeTreeSync(path));
+    const directory = stack.adopt(mkdtempSync(`${runs}/`), (path) => removeTreeSync(path));
     const proxy = stack.use(await this.#openProxy());
     signal.throwIfAborted();
-    const child = this.#spawn(run, folder, proxy);
+    const child = this.#spawn(run, directory, proxy);
     const stop = (): void => {
       child.kill("SIGINT");
       const timer = setTimeout(() => child.kill("SIGKILL"), stopMs);
@@ -249,9 +249,9 @@ class ResticRepository implements OpenRepository {
     if (!isBackup && !isRepacking) return undefined;
     const guards = localPath ? [guard(localPath, isBackup ? 1 : 0.25, `${label} has too little free space`)] : [];
     // restic builds its packs in temporary files. A node that is already under disk pressure can still be backed up.
-    const { folder } = this.#options;
-    if (findDiskShortage(folder, reserves, { marginShare: 0 }) === undefined)
-      guards.push(guard(folder, 0.25, "the node has too little free disk space for restic"));
+    const { directory: dir } = this.#options;
+    if (findDiskShortage(dir, reserves, { marginShare: 0 }) === undefined)
+      guards.push(guard(dir, 0.25, "the node has too little free disk space for restic"));
     return () => guards.map((each) => each()).find(Boolean);
   }
 
@@ -271,19 +271,19 @@ class ResticRepository implements OpenRepository {
     return isPlain ? undefined : openNodeProxy(() => reachNode(repositoryHost));
   }
 
-  #spawn(run: Run, folder: string, proxy: NodeProxy | undefined) {
+  #spawn(run: Run, dir: string, proxy: NodeProxy | undefined) {
     const { args, directory, newPassword } = run;
-    const program = findRestic();
-    if (program === undefined) throw new ResticError("NotInstalled", `restic is not installed. ${resticInstallHint}`);
+    const binary = findRestic();
+    if (binary === undefined) throw new ResticError("NotInstalled", `restic is not installed. ${resticInstallHint}`);
     const { agentCommand } = this.#options;
     const { url, repositoryHost } = this.#repository;
     const named = proxy && { url: url.replace(/\/\/[^/]+/, `//${repositoryHost!.nodeName}`) };
-    const { flags, variables, files } = resticInvocationOf({ ...this.#repository, ...named }, folder);
-    for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content, { mode: 0o600 });
+    const { flags, variables, files } = resticInvocationOf({ ...this.#repository, ...named }, dir);
+    for (const [name, content] of Object.entries(files)) writeFileSync(join(dir, name), content, { mode: 0o600 });
     const [verb = "", ...rest] = args;
     if (newPassword !== undefined) {
-      writeFileSync(join(folder, "new-password"), Uint8Array.fromBase64(newPassword), { mode: 0o600 });
-      rest.push(`--new-password-file=${folder}/new-password`);
+      writeFileSync(join(dir, "new-password"), Uint8Array.fromBase64(newPassword), { mode: 0o600 });
+      rest.push(`--new-password-file=${dir}/new-password`);
     }
     const env = {
       ...Object.fromEntries(inheritedVariables.map((name) => [name, process.env[name]])),
@@ -291,30 +291,30 @@ class ResticRepository implements OpenRepository {
       ...(proxy && { NO_PROXY: "", HTTPS_PROXY: proxy.url }),
       ...variables,
       HOME: homedir(),
-      TMPDIR: folder,
+      TMPDIR: dir,
       RESTIC_PROGRESS_FPS: "1",
     };
     // During a restore, restic can write only to the destination directory.
     const isUnpacking = directory?.access === "writeUntrusted";
-    const cacheDirectory = join(this.#options.folder, "cache");
+    const cacheDirectory = join(this.#options.directory, "cache");
     const cacheFlags = isUnpacking ? ["--no-cache"] : [`--cache-dir=${cacheDirectory}`, "--cleanup-cache"];
     const paths: SandboxPath[] = [
       ...backendPathsOf(url, env),
-      ...[realpathSync(program), ...helpersOf(url)].map((path) => ({ path, access: "system" as const })),
-      { path: folder, access: isUnpacking ? "read" : "write" },
+      ...[realpathSync(binary), ...helpersOf(url)].map((path) => ({ path, access: "system" as const })),
+      { path: dir, access: isUnpacking ? "read" : "write" },
     ];
     if (!isUnpacking) paths.push({ path: cacheDirectory, access: "write" });
     if (url.startsWith("/")) paths.push({ path: url, access: args.includes("--no-lock") ? "read" : "write" });
     if (directory) paths.push(directory);
     const sandbox: Sandbox = {
-      root: join(this.#options.folder, "sandbox"),
+      root: join(this.#options.directory, "sandbox"),
       paths,
-      workingDirectory: directory ? dirname(directory.path) : folder,
+      workingDirectory: directory ? dirname(directory.path) : dir,
     };
     for (const path of [cacheDirectory, sandbox.root]) mkdirSync(path, { recursive: true, mode: 0o700 });
     const sandboxJson = JSON.stringify(process.getuid?.() === 0 ? sandbox : null);
     const launcher = agentCommand ? [...agentCommand, "exec-child", String(process.pid), sandboxJson] : [];
-    return Bun.spawn([...launcher, realpathSync(program), verb, ...flags, ...cacheFlags, ...rest], {
+    return Bun.spawn([...launcher, realpathSync(binary), verb, ...flags, ...cacheFlags, ...rest], {
       cwd: sandbox.workingDirectory,
       env,
       stdin: "pipe",

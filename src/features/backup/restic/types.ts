@@ -71,7 +71,7 @@ export interface SaveOptions {
 export type RepositoryAccess = "read" | "append" | "full";
 
 export interface ServedRepository {
-  readonly folder: string;
+  readonly directory: string;
   readonly access: RepositoryAccess;
   /** The free space that uploads must leave. */
   readonly diskReserves?: readonly DiskReserve[];
@@ -82,7 +82,7 @@ export type ServeRepository = (request: Request, path: string, repository: Serve
 
 /** Lists the files of the repository in a directory. Needs no password. */
 export type ListRepository = (
-  folder: string,
+  directory: string,
 ) => Promise<{ readonly snapshotIds: readonly string[]; readonly dataFileCount?: number }>;
 
 export class ResticError extends Error {

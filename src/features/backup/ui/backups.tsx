@@ -172,7 +172,7 @@ function askToBackUp({ metadata, spec: { target } }: BackupSchedule): void {
     });
     return t.workBegun;
   };
-  showConfirmation({ title: t.backUpQuestion(target.location), text: t.backUpText, verb: t.backUpNow, act });
+  showConfirmation({ title: t.backUpPrompt(target.location), text: t.backUpText, verb: t.backUpNow, act });
 }
 
 function askToVerify({ metadata }: Backup): void {
@@ -185,5 +185,5 @@ function askToVerify({ metadata }: Backup): void {
     });
     return t.workBegun;
   };
-  showConfirmation({ title: t.verifyQuestion(metadata.name!), text: t.verifyText, verb: t.verify, act });
+  showConfirmation({ title: t.verifyPrompt(metadata.name!), text: t.verifyText, verb: t.verify, act });
 }

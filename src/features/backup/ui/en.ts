@@ -19,11 +19,11 @@ export const backupEnglish = {
     Deleting: "Deleting",
   },
   backUpNow: "Back up now",
-  backUpQuestion: (location: string) => `Back up to ${location} now?`,
+  backUpPrompt: (location: string) => `Back up to ${location} now?`,
   backUpText: "Pods that write to a local volume may be paused briefly.",
   verify: "Verify",
   verified: "Verified",
-  verifyQuestion: (name: string) => `Verify ${name}?`,
+  verifyPrompt: (name: string) => `Verify ${name}?`,
   verifyText: "The cluster reads and checks all data in this backup's repositories.",
 };
 

@@ -21,10 +21,10 @@ export const backupKorean: typeof backupEnglish = {
     Deleting: "삭제 중",
   },
   backUpNow: "지금 백업",
-  backUpQuestion: (location: string) => `지금 ${location}에 백업할까요?`,
+  backUpPrompt: (location: string) => `지금 ${location}에 백업할까요?`,
   backUpText: "로컬 볼륨에 쓰는 파드가 잠시 멈출 수 있습니다.",
   verify: "검증",
   verified: "검증됨",
-  verifyQuestion: (name: string) => `${name} 백업을 검증할까요?`,
+  verifyPrompt: (name: string) => `${name} 백업을 검증할까요?`,
   verifyText: "클러스터가 이 백업의 저장소에 있는 모든 데이터를 읽고 확인합니다.",
 };

@@ -1,5 +1,5 @@
 export { serviceImageOf } from "./convert/container.ts";
-export { localPortsAnnotation, sharedFoldersAnnotation, type TargetCluster } from "./convert/context.ts";
+export { localPortsAnnotation, sharedDirectoriesAnnotation, type TargetCluster } from "./convert/context.ts";
 export { type ConvertedProject, convertProject, objectsInApplyOrder } from "./convert/convert.ts";
 export { type LoadedProject, loadProject, readEnvironment } from "./load/load-project.ts";
 export { loadPastedProject } from "./load/pasted.ts";
@@ -19,7 +19,7 @@ export type { ContainerState } from "./run/container-state.ts";
 export { down, stop } from "./run/down.ts";
 export { restart, scale, start } from "./run/restart.ts";
 export { isServiceDown, isStopped, replicasToRun, workloadsOf } from "./run/workloads.ts";
-export { imageFactsOf } from "./convert/anonymous-volumes.ts";
+export { imageInfoOf } from "./convert/anonymous-volumes.ts";
 export { hasHealthcheck, type Workload } from "./convert/workload.ts";
 export { pullProjectImages, readClusterInventory } from "./run/images.ts";
 export { deleteObject } from "./run/objects.ts";

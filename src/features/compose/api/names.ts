@@ -21,7 +21,7 @@ export const composeAnnotations = {
   awaits: "compose.kubun.dev/wait-for",
   /** The number of replicas that `start` gives a stopped Deployment. */
   replicas: "compose.kubun.dev/replicas",
-  /** On a workload, its `ImageFacts` as JSON. */
+  /** On a workload, its `ImageInfo` as JSON. */
   image: "compose.kubun.dev/image",
   /** On the claim of an anonymous volume, the service that it was created for. */
   anonymousVolumeOf: "compose.kubun.dev/anonymous-volume-of",

@@ -44,8 +44,8 @@ export async function buildService(
   const reference = normalizeImageName(image);
   if (reference === undefined)
     throw new UsageError(`${JSON.stringify(image)}, the image of ${name}, is not a valid image name such as shop:1`);
-  using folder = temporaryDirectory("kubun-build-");
-  const archive = join(folder.path, "image.tar");
+  using directory = temporaryDirectory("kubun-build-");
+  const archive = join(directory.path, "image.tar");
   const env = { ...builderDefaults, ...environment };
   const run = async (args: readonly string[]) => {
     // Send the builder's output to stderr, because stdout is reserved for results.
@@ -57,7 +57,7 @@ export async function buildService(
     if ((await child.exited) !== 0)
       throw new UsageError(`"${builder} ${args[0]}" failed for ${name}; see its output above`);
   };
-  const args = buildArgs(loaded, service.build!, { ...flags, folder: folder.path, builder });
+  const args = buildArgs(loaded, service.build!, { ...flags, directory: directory.path, builder });
   await run(["build", "--tag", reference, ...(service.platform ? ["--platform", service.platform] : []), ...args]);
   await run(
     builder.endsWith("buildah")
@@ -70,17 +70,17 @@ export async function buildService(
 
 /**
  * Returns the build arguments, which are nearly the same for all three builders. An inline Dockerfile is written to
- * `folder`.
+ * `directory`.
  */
 export function buildArgs(
   { project }: Pick<LoadedProject, "project">,
   build: ServiceBuildConfig,
-  flags: BuildFlags & { folder: string; builder: string },
+  flags: BuildFlags & { directory: string; builder: string },
 ): readonly string[] {
   const { context, dockerfile = "Dockerfile", dockerfile_inline: inline } = build;
   const isLocal = existsSync(context);
   const file =
-    inline === undefined ? (isLocal ? resolve(context, dockerfile) : dockerfile) : join(flags.folder, "Dockerfile");
+    inline === undefined ? (isLocal ? resolve(context, dockerfile) : dockerfile) : join(flags.directory, "Dockerfile");
   if (inline !== undefined) writeFileSync(file, inline);
   const pairs = (values: object | undefined) => Object.entries(values ?? {}).map(([key, value]) => `${key}=${value}`);
   const secrets = (build.secrets ?? []).map(({ source, target = source }) => {

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { loadProject } from "../api/index.ts";
 import { localFiles } from "./local-files.ts";
 
 test("an env file is not read through a symlink that a container could have planted", () => {
-  const directory = testFolder();
+  const directory = testDirectory();
   mkdirSync(join(directory, "data"));
   writeFileSync(join(directory, "private"), "A=private");
   symlinkSync("../private", join(directory, "data/env"));

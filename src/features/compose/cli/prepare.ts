@@ -89,5 +89,7 @@ export async function convertForFiles(
 function nodeFinder({ nodes = [] }: Pick<TargetCluster, "nodes">): (path: string) => string | undefined {
   const own = nodeOfThisMachine(nodes);
   return (path) =>
-    own ?? nodes.find(({ sharedFolders }) => sharedFolders.some((folder) => isWithinDirectory(path, folder)))?.name;
+    own ??
+    nodes.find(({ sharedDirectories }) => sharedDirectories.some((directory) => isWithinDirectory(path, directory)))
+      ?.name;
 }

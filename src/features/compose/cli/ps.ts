@@ -4,7 +4,7 @@ import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import {
   type ContainerState,
   hasHealthcheck,
-  imageFactsOf,
+  imageInfoOf,
   isOneOff,
   isStopped,
   servicePodsOf,
@@ -108,7 +108,7 @@ function rowOf(project: string, snapshot: ProjectSnapshot, pod: Pod) {
   const { running, terminated } = pod.status?.containerStatuses?.[0]?.state ?? {};
   const age = formatAge(running?.startedAt ?? terminated?.finishedAt, snapshot.nowMs);
   const [workload] = workloadsOf(snapshot, [composeServiceOf(pod)!]);
-  const isChecked = hasHealthcheck(pod, workload && imageFactsOf(workload));
+  const isChecked = hasHealthcheck(pod, workload && imageInfoOf(workload));
   const health =
     state.type === "starting" || state.type === "unhealthy"
       ? state.type

@@ -21,22 +21,22 @@ export function NewProject({ hrefOf }: Required<Pick<EditorProps, "hrefOf">>) {
   return <Editor hrefOf={hrefOf} />;
 }
 
-export function StoredProject(place: ProjectRef) {
-  const { value, error } = useAsyncResult(`${place.namespace}/${place.project}`, () => open(place));
-  if (value) return <Editor place={place} opened={value} />;
+export function StoredProject(projectRef: ProjectRef) {
+  const { value, error } = useAsyncResult(`${projectRef.namespace}/${projectRef.project}`, () => open(projectRef));
+  if (value) return <Editor projectRef={projectRef} opened={value} />;
   return error ? <ErrorNotice error={error} /> : <Loading />;
 }
 
-async function open(place: ProjectRef): Promise<OpenedProject> {
+async function open(projectRef: ProjectRef): Promise<OpenedProject> {
   const { openProject, handleOf } = await loadCompose();
-  return openProject(handleOf(place));
+  return openProject(handleOf(projectRef));
 }
 
 interface EditorProps {
   /** Absent for a new project, whose name the user chooses. */
-  readonly place?: ProjectRef;
+  readonly projectRef?: ProjectRef;
   readonly opened?: OpenedProject;
-  readonly hrefOf?: (place: ProjectRef) => string;
+  readonly hrefOf?: (projectRef: ProjectRef) => string;
 }
 
 interface Line {
@@ -48,15 +48,15 @@ interface Line {
 const blank: ComposeSource = { file: "", variables: "" };
 const plain = { spellcheck: false, autocapitalize: "off", autocomplete: "off" } as const;
 
-function Editor({ place, hrefOf, ...props }: EditorProps) {
+function Editor({ projectRef, hrefOf, ...props }: EditorProps) {
   const [opened, setOpened] = useState(props.opened);
   const [source, setSource] = useState<ComposeSource>(opened?.stored ?? blank);
-  const [name, setName] = useState(opened?.stored?.name ?? place?.project ?? "");
+  const [name, setName] = useState(opened?.stored?.name ?? projectRef?.project ?? "");
   const [plan, setPlan] = useState<ComposeDeployPlan | undefined>(undefined);
   const [lines, setLines] = useState<readonly Line[]>([]);
   const { run, isBusy, error } = useAsyncAction();
   const hasChanges = textOf(source) !== textOf(opened?.stored ?? blank);
-  useLeaveWarning(isBusy || (place !== undefined && hasChanges));
+  useLeaveWarning(isBusy || (projectRef !== undefined && hasChanges));
 
   const show = (line: Line) => setLines((earlier) => [...earlier, line]);
   const warn = (text: string) => show({ tone: "busy", text });
@@ -65,15 +65,20 @@ function Editor({ place, hrefOf, ...props }: EditorProps) {
     setPlan(undefined);
     try {
       await planned.deploy({ removesOrphans });
-      show({ tone: "good", text: t.composeRuns(planned.place.project), href: hrefOf?.(planned.place) });
+      show({ tone: "good", text: t.composeRuns(planned.projectRef.project), href: hrefOf?.(planned.projectRef) });
     } finally {
-      if (place) setOpened(await open(place));
+      if (projectRef) setOpened(await open(projectRef));
     }
   };
   const review = async () => {
     setLines([]);
     const { planDeployment, handleOf } = await loadCompose();
-    const pasted = { file: source.file, variables: source.variables, name: name.trim(), namespace: place?.namespace };
+    const pasted = {
+      file: source.file,
+      variables: source.variables,
+      name: name.trim(),
+      namespace: projectRef?.namespace,
+    };
     const planned = await planDeployment(pasted, (each) => handleOf({ ...each, report, warn }));
     planned.warnings.forEach(warn);
     if (planned.isNew) await deploy(planned, false);
@@ -126,7 +131,7 @@ function Editor({ place, hrefOf, ...props }: EditorProps) {
               />
             )}
           </FormField>
-          {!place && (
+          {!projectRef && (
             <FormField label={t.composeName} hint={t.composeNameHint}>
               {(ids) => (
                 <input
@@ -145,8 +150,8 @@ function Editor({ place, hrefOf, ...props }: EditorProps) {
               {t.composePrevious}
             </Button>
           )}
-          <Button look="primary" icon={place ? "check" : "deploy"} isDisabled={isBusy}>
-            {place ? t.review : t.deploy}
+          <Button look="primary" icon={projectRef ? "check" : "deploy"} isDisabled={isBusy}>
+            {projectRef ? t.review : t.deploy}
           </Button>
         </div>
       </form>
@@ -159,7 +164,7 @@ const textOf = ({ file, variables }: ComposeSource): string =>
 
 function useLeaveWarning(isNeeded: boolean): void {
   useEffect(() => {
-    navigationGuard.value = isNeeded ? () => confirm(t.discardQuestion) : undefined;
+    navigationGuard.value = isNeeded ? () => confirm(t.discardPrompt) : undefined;
     return () => {
       navigationGuard.value = undefined;
     };

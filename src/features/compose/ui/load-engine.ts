@@ -18,14 +18,14 @@ export async function loadCompose() {
   const engine = await importEngine();
   const client = engine.createClient({ userAgent: "kubun-dashboard", transport });
   const handleOf = (
-    place: Pick<ProjectHandle, "project" | "namespace"> & Partial<Pick<ProjectHandle, "report" | "warn">>,
+    projectRef: Pick<ProjectHandle, "project" | "namespace"> & Partial<Pick<ProjectHandle, "report" | "warn">>,
   ): ProjectHandle => ({
     client,
     clock,
     signal: AbortSignal.timeout(workMsMax),
     report() {},
     warn() {},
-    ...place,
+    ...projectRef,
   });
   return { ...engine, handleOf };
 }

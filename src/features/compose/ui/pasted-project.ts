@@ -35,7 +35,7 @@ export interface OpenedProject {
 
 export interface ComposeDeployPlan extends OpenedProject {
   /** `project` is the value of the project label. */
-  readonly place: ProjectRef;
+  readonly projectRef: ProjectRef;
   readonly isNew: boolean;
   /** The deployed services that the file does not define. */
   readonly orphans: readonly string[];
@@ -57,7 +57,7 @@ export async function openProject(handle: ProjectHandle) {
  */
 export async function planDeployment(
   { namespace, ...pasted }: ComposeSource & { readonly name: string; readonly namespace?: string | undefined },
-  handleOf: (place: ProjectRef) => ProjectHandle,
+  handleOf: (projectRef: ProjectRef) => ProjectHandle,
 ): Promise<ComposeDeployPlan> {
   if (new TextEncoder().encode(pasted.file + pasted.variables).length > sourceBytesMax)
     throw new ComposeError(
@@ -65,8 +65,8 @@ export async function planDeployment(
     );
   const { loaded, files } = loadPastedProject(pasted);
   const { project } = loaded;
-  const place = { project: project.name, namespace: namespace ?? toDnsLabel(project.name) };
-  const reading = handleOf(place);
+  const projectRef = { project: project.name, namespace: namespace ?? toDnsLabel(project.name) };
+  const reading = handleOf(projectRef);
   const [survey, opened] = await Promise.all([readClusterInventory(reading, normalizeImageName), openProject(reading)]);
   const conversion = convertProject(loaded, files, survey);
   for (const [name, service] of Object.entries(project.services)) {
@@ -75,7 +75,7 @@ export async function planDeployment(
   }
 
   const deploy: ComposeDeployPlan["deploy"] = async ({ removesOrphans }) => {
-    const handle = handleOf(place);
+    const handle = handleOf(projectRef);
     const before = await openProject(handle);
     if (before.stored?.resourceVersion !== opened.stored?.resourceVersion)
       throw new ComposeError("the stored file has changed since the review; review your changes again");
@@ -90,7 +90,7 @@ export async function planDeployment(
   };
   return {
     ...opened,
-    place: { ...place, project: projectLabel(project.name) },
+    projectRef: { ...projectRef, project: projectLabel(project.name) },
     isNew: opened.workloads.length === 0,
     orphans: orphansOf(conversion, opened.workloads),
     warnings: conversion.warnings,

@@ -12,7 +12,7 @@ import {
   hostConflictMessage,
   HostOwners,
   type HostUse,
-  type HostUseFacts,
+  type HostUseInput,
   hostUsesOf,
   hostUsesOfRoutes,
   servedIngresses,
@@ -40,7 +40,7 @@ export function ingressHosts({ get, list }: PluginContext): AdmissionPlugin {
       return { list: () => objects.values(), get: (key: string) => objects.get(key) };
     };
     const ingresses = { list: () => objectsOf("ingresses") as readonly Ingress[] };
-    const facts = {
+    const input = {
       gateways: collection("gateways"),
       httpRoutes: collection("httproutes"),
       grpcRoutes: collection("grpcroutes"),
@@ -50,7 +50,7 @@ export function ingressHosts({ get, list }: PluginContext): AdmissionPlugin {
     };
     return [
       ...servedIngresses(ingresses, byName(networking, "ingressclasses")).flatMap(hostUsesOf),
-      ...hostUsesOfRoutes(facts as unknown as HostUseFacts),
+      ...hostUsesOfRoutes(input as unknown as HostUseInput),
     ];
   };
   /**

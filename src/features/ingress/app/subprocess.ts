@@ -14,7 +14,7 @@ import {
   agentLink,
   type AgentLink,
   connectToApi,
-  egressFactsOf,
+  egressInputOf,
   type IngressSetup,
   offlineCache,
   offlineCacheIn,
@@ -133,7 +133,7 @@ async function startHttpProxy({
     nodeName: config.nodeName,
     clusterDomain: config.clusterDomain,
     egress: {
-      ...egressFactsOf(config),
+      ...egressInputOf(config),
       nodes: () => nodes.list(),
       hasNetworkPolicies: (namespace) => !policies.hasSynced || policies.byIndex("namespace", namespace).length > 0,
     },

@@ -54,7 +54,7 @@ async function createLocal(io: Io, given: string | undefined, options: Options):
   if (checkDns1123Label(`${prefixedClusterName(name)}-1`).length > 0)
     throw new UsageError("a cluster name may contain only a-z, 0-9 and -");
   const nodes = parseWholeNumber("--nodes", options.nodes ?? "1", { min: 1, max: nodesMax });
-  const settings = { name, ...portsOf(options), sharedFolders: options.share.map(existingFolder) };
+  const settings = { name, ...portsOf(options), sharedDirectories: options.share.map(existingDirectory) };
   const named = options.image ?? usualImage();
   const path = kubeconfigPathOf(options);
   readKubeconfig(path);
@@ -79,7 +79,7 @@ async function createLocal(io: Io, given: string | undefined, options: Options):
   });
   const url = `https://shop.localhost${settings.httpsPort === 443 ? "" : `:${settings.httpsPort}`}/`;
   io.out(`The cluster ${name} is ready. ${prefixedClusterName(name)} is the current context of ${path}. Next:\n\n`);
-  io.out(`  ${formatUserCommand("agent compose up")}    # in a folder with a compose.yaml\n`);
+  io.out(`  ${formatUserCommand("agent compose up")}    # in a directory with a compose.yaml\n`);
   io.out(`  ${formatUserCommand("agent deploy shop --image nginx --port 80")}    # serves ${url}\n`);
 }
 
@@ -134,7 +134,7 @@ function portsOf({ apiPort = "6443", httpPort = "80", httpsPort = "443", port }:
   };
 }
 
-function existingFolder(path: string): string {
+function existingDirectory(path: string): string {
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory()) return resolve(path);
   throw new UsageError(`--share takes a directory, but ${path} is not one`);
 }

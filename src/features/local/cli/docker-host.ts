@@ -92,9 +92,9 @@ export class DockerHost {
    */
   async createNetwork(name: string): Promise<string> {
     const options = { Name: prefixedClusterName(name), CheckDuplicate: true, Labels: { [clusterLabel]: name } };
-    const trial = await this.#api.createNetwork(options);
-    const { IPAM } = await trial.inspect();
-    await trial.remove();
+    const probe = await this.#api.createNetwork(options);
+    const { IPAM } = await probe.inspect();
+    await probe.remove();
     const Subnet = IPAM!.Config!.find((each) => each["Subnet"]?.includes("."))!["Subnet"]!;
     await this.#api.createNetwork({ ...options, IPAM: { Driver: "default", Config: [{ Subnet }] } });
     return Subnet;

@@ -32,7 +32,7 @@ test.each(["[", "a text", "contexts: 3", "a: 1\n---\nb: 2"])("never overwrites t
 
 test("only the first node publishes ports, and only on the loopback address", () => {
   const ports = { apiPort: 7443, httpPort: 80, httpsPort: 443, otherPorts: [] };
-  const cluster = { name: "a", image: "i", subnet: "192.168.16.0/20", sharedFolders: [], ...ports };
+  const cluster = { name: "a", image: "i", subnet: "192.168.16.0/20", sharedDirectories: [], ...ports };
   expect(nodeContainerOptions(cluster, 1).HostConfig!.PortBindings["6443/tcp"]).toEqual([
     { HostIp: "127.0.0.1", HostPort: "7443" },
   ]);
@@ -48,7 +48,7 @@ test("maps a shared Windows directory to a valid Linux path", () => {
     name: "a",
     image: "i",
     subnet: "192.168.16.0/20",
-    sharedFolders: ["C:\\Users\\me", "/a\\b"],
+    sharedDirectories: ["C:\\Users\\me", "/a\\b"],
     ...ports,
   };
   expect(nodeContainerOptions(cluster, 1).HostConfig!.Mounts!.slice(1)).toMatchObject([

@@ -2,7 +2,7 @@
 import type { ContainerCreateOptions } from "dockerode";
 import { dumpYaml, parseYamlDocuments } from "#api/index.ts";
 import { UsageError } from "#cli/index.ts";
-import { localPortsAnnotation, pathOnNode, sharedFoldersAnnotation } from "#features/compose/api/index.ts";
+import { localPortsAnnotation, pathOnNode, sharedDirectoriesAnnotation } from "#features/compose/api/index.ts";
 import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
 
 export interface LocalCluster {
@@ -16,7 +16,7 @@ export interface LocalCluster {
   readonly httpsPort: number;
   readonly otherPorts: readonly number[];
   /** Host directories, each mounted in the nodes at its `pathOnNode`. */
-  readonly sharedFolders: readonly string[];
+  readonly sharedDirectories: readonly string[];
 }
 
 /** Label on all containers, volumes and networks of a cluster. Its value is the cluster name. */
@@ -35,7 +35,7 @@ const ownCgroups = { CgroupnsMode: "private" };
 
 /** Node 1 bootstraps the cluster and publishes the ports. The other nodes need a join token. */
 export function nodeContainerOptions(cluster: LocalCluster, number: number, token?: string): ContainerCreateOptions {
-  const { apiPort, httpPort, httpsPort, otherPorts, sharedFolders } = cluster;
+  const { apiPort, httpPort, httpsPort, otherPorts, sharedDirectories } = cluster;
   const network = prefixedClusterName(cluster.name);
   const name = `${network}-${number}`;
   const Labels = { [clusterLabel]: cluster.name };
@@ -64,7 +64,7 @@ export function nodeContainerOptions(cluster: LocalCluster, number: number, toke
       Mounts: [
         // The pods' overlay mounts cannot be nested in the container's overlay file system.
         { Type: "volume", Source: name, Target: "/var/lib/kubun", VolumeOptions: { Labels } as never },
-        ...sharedFolders.map((path) => ({ Type: "bind" as const, Source: path, Target: pathOnNode(path) })),
+        ...sharedDirectories.map((path) => ({ Type: "bind" as const, Source: path, Target: pathOnNode(path) })),
       ],
       NetworkMode: network,
       PortBindings: Object.fromEntries(
@@ -78,11 +78,11 @@ export function nodeContainerOptions(cluster: LocalCluster, number: number, toke
 }
 
 /** Tells `agent compose` which host directories the first node can see, and which of its ports are published. */
-export const firstNodePatch = ({ sharedFolders, httpPort, httpsPort, otherPorts }: LocalCluster) => ({
+export const firstNodePatch = ({ sharedDirectories, httpPort, httpsPort, otherPorts }: LocalCluster) => ({
   metadata: {
     annotations: {
       [localPortsAnnotation]: [httpPort, httpsPort, ...otherPorts].join(),
-      ...(sharedFolders.length > 0 && { [sharedFoldersAnnotation]: sharedFolders.join("\n") }),
+      ...(sharedDirectories.length > 0 && { [sharedDirectoriesAnnotation]: sharedDirectories.join("\n") }),
     },
   },
 });

@@ -19,7 +19,7 @@ export const imageRegistry = defineHostComponent({
     const open = async (): Promise<Registry | undefined> => {
       const { Registry } = await import("../server/entry.ts");
       const { nodeName } = config;
-      const disk = { folder: paths.registry, diskReserves: diskReservesOf(config, paths) };
+      const disk = { directory: paths.registry, diskReserves: diskReservesOf(config, paths) };
       return images && (registry ??= new Registry({ world, images, nodeName, architecture, ...disk }));
     };
     // An earlier process may have left uploads behind.

@@ -26,10 +26,10 @@ async function login(io: Io, options: Options): Promise<void> {
   await session.client.raw("/v2/");
   const isRoot = process.getuid?.() === 0;
   const ofUser = [join(homedir(), ".config/containers/certs.d"), join(homedir(), ".docker/certs.d")];
-  const folders = options.certsDir === undefined ? (isRoot ? ["/etc/docker/certs.d"] : ofUser) : [options.certsDir];
-  for (const folder of folders) {
+  const directories = options.certsDir === undefined ? (isRoot ? ["/etc/docker/certs.d"] : ofUser) : [options.certsDir];
+  for (const directory of directories) {
     // Windows file names cannot contain colons, so Docker omits them there.
-    const own = join(folder, process.platform === "win32" ? host.replace(":", "") : host);
+    const own = join(directory, process.platform === "win32" ? host.replace(":", "") : host);
     for (const [name, text] of Object.entries({ "ca.crt": ca, "client.cert": cert, "client.key": key })) {
       if (text) replaceFileSync(join(own, name), text);
     }

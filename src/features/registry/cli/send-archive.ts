@@ -17,8 +17,8 @@ const repository = "/v2/loads";
 const [indexType, manifestType] = manifestMediaTypes;
 
 export async function sendArchive(io: Io, { client }: Session, path: string): Promise<ArchiveUploadResult> {
-  using folder = temporaryDirectory("kubun-image-");
-  using archive = await ImageArchive.open(path, folder.path);
+  using directory = temporaryDirectory("kubun-image-");
+  using archive = await ImageArchive.open(path, directory.path);
   const images = await archive.images();
   if (images.some(({ names }) => names.length === 0)) {
     throw new UsageError("an image in the archive has no name; save it by name and tag, not by ID");

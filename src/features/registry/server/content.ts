@@ -33,15 +33,15 @@ export class RegistryContentStore {
   readonly uploadDir: string;
   /** Keyed by `repository:tag`. */
   readonly #tags: Map<string, Tag>;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #clock: Pick<Clock, "now">;
   readonly #images: Pick<ImageCommands, "blobPath">;
 
-  constructor(folder: string, clock: Pick<Clock, "now">, images: Pick<ImageCommands, "blobPath">) {
-    this.#folder = folder;
+  constructor(directory: string, clock: Pick<Clock, "now">, images: Pick<ImageCommands, "blobPath">) {
+    this.#directory = directory;
     this.#clock = clock;
     this.#images = images;
-    this.uploadDir = join(folder, "uploads");
+    this.uploadDir = join(directory, "uploads");
     removeTreeSync(this.uploadDir);
     for (const path of [this.uploadDir, this.blobDir]) makeDirectorySync(path);
     const text = existsSync(this.#tagsPath) ? readFileSync(this.#tagsPath, "utf8") : "{}";
@@ -49,7 +49,7 @@ export class RegistryContentStore {
   }
 
   get blobDir(): string {
-    return join(this.#folder, "blobs");
+    return join(this.#directory, "blobs");
   }
 
   /** One path is enough, because only one manifest or tag is written at a time. */
@@ -58,7 +58,7 @@ export class RegistryContentStore {
   }
 
   get #tagsPath(): string {
-    return join(this.#folder, "tags.json");
+    return join(this.#directory, "tags.json");
   }
 
   get tags(): ReadonlyMap<string, Tag> {

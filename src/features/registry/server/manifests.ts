@@ -122,7 +122,7 @@ export class ManifestService {
     const entries = references.map((reference) => ({ annotations, spec: { ...spec, reference } }));
     // Dry-run first, so that if one name is rejected, no other name changes and nothing is unpacked.
     for (const entry of entries) await upsertClusterImage(caller, entry, { dryRun: true });
-    await images.stage({ folder: content.blobDir, digest }).catch((error: unknown) => {
+    await images.stage({ directory: content.blobDir, digest }).catch((error: unknown) => {
       throw new RegistryError("MANIFEST_INVALID", errorMessage(error));
     });
     const written: ClusterImage[] = [];

@@ -2,14 +2,14 @@ import { expect, test } from "bun:test";
 import { createClient } from "#api/client/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import type { ImageCommands } from "#node/images/commands.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { digestOf } from "./manifests.ts";
 import { Registry } from "./registry.ts";
 
 /** Opens a registry on a server without images. */
 function openRegistry() {
   const images: Partial<ImageCommands> = { blobPath: async () => undefined, pushed: async () => [] };
-  const options = { world: createSystemWorld({ level: "error" }), folder: testFolder(), architecture: "amd64" };
+  const options = { world: createSystemWorld({ level: "error" }), directory: testDirectory(), architecture: "amd64" };
   const registry = new Registry({ ...options, nodeName: "s1", images: images as ImageCommands });
   const caller = createClient({ transport: () => Promise.reject(new Error("no API server")), userAgent: "test" });
   const statusOf = async (method: string, path: string, body?: string) =>

@@ -21,7 +21,7 @@ import { BlobUploads } from "./uploads.ts";
 
 export interface RegistryOptions {
   readonly world: World;
-  readonly folder: string;
+  readonly directory: string;
   /** Returns the free space that uploads must leave. */
   readonly diskReserves?: () => readonly DiskReserve[];
   readonly images: ImageCommands;
@@ -61,8 +61,8 @@ export class Registry {
   readonly #manifests: ManifestService;
   readonly #stopCollecting: () => void;
 
-  constructor({ world, folder, diskReserves, images, nodeName, architecture }: RegistryOptions) {
-    this.#content = new RegistryContentStore(folder, world.clock, images);
+  constructor({ world, directory, diskReserves, images, nodeName, architecture }: RegistryOptions) {
+    this.#content = new RegistryContentStore(directory, world.clock, images);
     this.#uploads = new BlobUploads(world, this.#content.uploadDir, diskReserves);
     this.#manifests = new ManifestService({
       clock: world.clock,

@@ -24,14 +24,14 @@ interface Upload {
 
 export class BlobUploads {
   readonly #world: World;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #diskReserves: () => readonly DiskReserve[];
   readonly #uploads = new Map<string, Upload>();
 
-  /** `folder` must exist and be empty. */
-  constructor(world: World, folder: string, diskReserves: () => readonly DiskReserve[] = () => []) {
+  /** `directory` must exist and be empty. */
+  constructor(world: World, directory: string, diskReserves: () => readonly DiskReserve[] = () => []) {
     this.#world = world;
-    this.#folder = folder;
+    this.#directory = directory;
     this.#diskReserves = diskReserves;
   }
 
@@ -41,7 +41,7 @@ export class BlobUploads {
       throw new RegistryError("TOOMANYREQUESTS", `${uploadLimits.countMax} uploads are in progress; try again later`);
     }
     const id = this.#world.random.uuid();
-    const upload = { path: join(this.#folder, id), hasher: new Bun.CryptoHasher("sha256"), sizeBytes: 0 };
+    const upload = { path: join(this.#directory, id), hasher: new Bun.CryptoHasher("sha256"), sizeBytes: 0 };
     this.#uploads.set(id, { ...upload, cancelExpiry: this.#expire(id) });
     return id;
   }
@@ -97,7 +97,7 @@ export class BlobUploads {
 
   /** The cluster's store may be on the same disk, and a layer needs the same space again when it is unpacked. */
   #requireSpace(sizeBytes: number): void {
-    const shortage = findDiskShortage(this.#folder, this.#diskReserves(), { bytes: sizeBytes });
+    const shortage = findDiskShortage(this.#directory, this.#diskReserves(), { bytes: sizeBytes });
     if (shortage !== undefined) throw new RegistryError("DENIED", `this server's disk is too full: ${shortage}`, 507);
   }
 

@@ -51,9 +51,9 @@ export interface RotationReport {
 
 export async function collectRotationReport(
   client: Client,
-  facts: ServerSettings & StoredSecretsOutcome & { readonly stalePods: readonly string[] },
+  input: ServerSettings & StoredSecretsOutcome & { readonly stalePods: readonly string[] },
 ): Promise<RotationReport> {
-  const { backupPassword, hasIngressCa, snapshotLocation, encryptionConfigFile } = facts;
+  const { backupPassword, hasIngressCa, snapshotLocation, encryptionConfigFile } = input;
   const targets = await listTargetSecrets(client);
   const targetKeys = new Set(targets.map(keyOf));
   const fieldSelector = "type!=kubernetes.io/service-account-token";
@@ -66,7 +66,7 @@ export async function collectRotationReport(
   });
   const tasks = [
     task("Users", 'Give these users new kubeconfigs with "agent user add"', await findLockedOutUsers(client)),
-    task("Pods", "Restart these pods, which still use an old token", facts.stalePods),
+    task("Pods", "Restart these pods, which still use an old token", input.stalePods),
     task("Secrets", "Change the values of these Secrets", secrets.map(keyOf)),
     task("StorageCredentials", "Change the storage credentials of these backup targets and snapshot locations", [
       ...targets.filter(hasStorageCredentials).map(keyOf),
@@ -79,9 +79,9 @@ export async function collectRotationReport(
     task(
       "HostCertificates",
       'These certificates still have their old keys. Delete unused ones, and see "agent status" for others',
-      facts.unrenewedCertificates,
+      input.unrenewedCertificates,
     ),
-    task("Acme", "Ask your ACME provider to do what kubun could not", facts.acmeRefusals),
+    task("Acme", "Ask your ACME provider to do what kubun could not", input.acmeRefusals),
     task("Files", "If a whole disk was stolen, change the credentials that you keep in", [
       "volumes, ConfigMaps and environment variables",
       "the node's configuration files, such as those for registries, DNS providers, node pools and an external etcd",

@@ -7,7 +7,7 @@ export const userEnglish = {
   credentialExpires: "Expires",
   credentialLastUsed: "Last used",
   revoke: "Revoke",
-  revokeQuestion: (name: string) => `Revoke ${name}?`,
+  revokePrompt: (name: string) => `Revoke ${name}?`,
   revokeText:
     "All kubeconfigs, sessions and join tokens of this user stop working. If you are this user, you lose access.",
   userRevoked: (name: string) =>

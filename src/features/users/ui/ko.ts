@@ -9,7 +9,7 @@ export const userKorean: typeof userEnglish = {
   credentialExpires: "만료",
   credentialLastUsed: "마지막 사용",
   revoke: "폐기",
-  revokeQuestion: (name) => `${name} 사용자의 자격 증명을 폐기할까요?`,
+  revokePrompt: (name) => `${name} 사용자의 자격 증명을 폐기할까요?`,
   revokeText:
     "이 사용자의 모든 kubeconfig, 세션, 조인 토큰을 더 이상 사용할 수 없습니다. 본인이라면 접근 권한을 잃습니다.",
   userRevoked: (name) =>

@@ -25,7 +25,7 @@ export function Users() {
   const askToRevoke = (name: string) => {
     const path = `${usersPath}?name=${encodeURIComponent(name)}`;
     const act = async () => setResult(await requestJson<RevocationResult>(path, { method: "DELETE" }));
-    showConfirmation({ title: t.revokeQuestion(name), text: t.revokeText, verb: t.revoke, isDangerous: true, act });
+    showConfirmation({ title: t.revokePrompt(name), text: t.revokeText, verb: t.revoke, isDangerous: true, act });
   };
   return (
     <Page title={t.users}>

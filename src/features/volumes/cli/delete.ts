@@ -9,10 +9,10 @@ const syntax = defineCommand("delete <node/directory>", "delete a directory that
 
 type Options = OptionsOf<typeof syntax>;
 
-export const volumeDeleteCommand = syntax.runs(deleteFolder);
+export const volumeDeleteCommand = syntax.runs(deleteDirectory);
 
 /** Returns the exit code. */
-async function deleteFolder(io: Io, location: string, options: Options): Promise<number> {
+async function deleteDirectory(io: Io, location: string, options: Options): Promise<number> {
   const { client } = await openSession(io, options);
   const { nodeName, kind, name, claim } = findUnknownDirectory(await readVolumeOverview(client), location);
   const question = `This permanently deletes the files in ${location}${claim ? `. Their last claim was ${claim}` : ""}. Continue?`;

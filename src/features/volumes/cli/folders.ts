@@ -4,7 +4,7 @@ import { localVolumeInventories, snapshotResources, volumeMoves } from "#api/ind
 import { UsageError } from "#cli/index.ts";
 import { backups, restores } from "#features/backup/api/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
-import { directoryIdOf, volumeOverviewOf, type UnknownFolder, type VolumeOverview } from "../problems/survey.ts";
+import { directoryIdOf, volumeOverviewOf, type UnknownDirectory, type VolumeOverview } from "../problems/survey.ts";
 
 export const readVolumeOverview = async (client: Client): Promise<VolumeOverview> =>
   volumeOverviewOf(await readVolumes(client));
@@ -35,9 +35,9 @@ export async function readVolumes(client: Client): Promise<BackupState> {
 }
 
 /** Throws unless `NODE/DIRECTORY` is a directory that belongs to no volume or snapshot. */
-export function findUnknownDirectory({ volumes, unknown }: VolumeOverview, location: string): UnknownFolder {
-  const folder = unknown.find((each) => directoryIdOf(each) === location);
-  if (folder !== undefined) return folder;
+export function findUnknownDirectory({ volumes, unknown }: VolumeOverview, location: string): UnknownDirectory {
+  const directory = unknown.find((each) => directoryIdOf(each) === location);
+  if (directory !== undefined) return directory;
   const owner = volumes.find(({ nodeName, directory: name }) => directoryIdOf({ nodeName, name }) === location);
   throw new UsageError(
     owner === undefined

@@ -7,7 +7,7 @@ import {
   isConditionTrue,
   keyOf,
   localVolumeAnnotations,
-  localFolderOf,
+  localDirectoryOf,
   localVolumeNodeOf,
   type LocalVolumeLocation,
   locationPatchOf,
@@ -24,7 +24,7 @@ import { backupRules, savedPathAnnotation } from "#features/backup/api/index.ts"
 import { restoreSource } from "#features/backup/cli/restore/claim-or-path.ts";
 import { newClaim } from "#features/backup/cli/restore/new-claim.ts";
 import { sourceIdOf } from "#features/backup/cli/volume/rules.ts";
-import type { UnknownFolder } from "../problems/index.ts";
+import type { UnknownDirectory } from "../problems/index.ts";
 import { findUnknownDirectory, readVolumeOverview } from "./folders.ts";
 
 const syntax = defineCommand(
@@ -78,18 +78,18 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
   const volume = claim && (await localVolumeOf(client, claim));
   // An interrupted run may have switched the volume already, without restarting its pods.
   const isSwitched =
-    volume !== undefined && options.directory === `${localVolumeNodeOf(volume)}/${localFolderOf(volume)}`;
-  const folder =
+    volume !== undefined && options.directory === `${localVolumeNodeOf(volume)}/${localDirectoryOf(volume)}`;
+  const dir =
     options.directory === undefined || isSwitched ? undefined : findUnknownDirectory(surveyed, options.directory);
-  if (folder?.kind === "localSnapshots") throw new UsageError(`${options.directory} holds a snapshot, not a volume`);
-  await checkNodeIsReady(client, isSwitched ? localVolumeNodeOf(volume) : folder?.nodeName);
+  if (dir?.kind === "localSnapshots") throw new UsageError(`${options.directory} holds a snapshot, not a volume`);
+  await checkNodeIsReady(client, isSwitched ? localVolumeNodeOf(volume) : dir?.nodeName);
   if (volume === undefined) {
-    if (folder === undefined)
+    if (dir === undefined)
       throw new UsageError(`there is no claim ${claimName} with a volume in the namespace ${namespace}`);
     await createVolume(
       client,
-      claim ?? (await client.create(claimResource, newClaim({ namespace, name: claimName }, folder))),
-      folder,
+      claim ?? (await client.create(claimResource, newClaim({ namespace, name: claimName }, dir))),
+      dir,
     );
     io.out(`persistentvolumeclaim/${claimName} has the files of ${options.directory}\n`);
     return 0;
@@ -98,11 +98,11 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
   const {
     state,
     nodeName: oldNode,
-    directory: oldFolder,
+    directory: oldDirectory,
   } = surveyed.volumes.find((each) => each.volume.metadata.uid === volume.metadata.uid)!;
   if (volume.metadata.annotations?.[localVolumeAnnotations.moving])
     throw new UsageError("the volume is being moved; wait until the move finishes");
-  const directory = isSwitched ? { nodeName: oldNode, name: oldFolder } : folder;
+  const directory = isSwitched ? { nodeName: oldNode, name: oldDirectory } : dir;
   const location = directory ? locationOfDirectory(directory) : await emptyLocation(client, volume, options.node);
   const podsToReplace = async () =>
     (await client.list(podResource, { namespace })).items.filter(
@@ -123,7 +123,7 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
   await client.patch(
     claimResource,
     { namespace, name: claimName },
-    claimPatchOf(location.nodeName, location.folder),
+    claimPatchOf(location.nodeName, location.directory),
     merge,
   );
   const pods = await podsToReplace();
@@ -136,9 +136,9 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
   io.out(
     `persistentvolumeclaim/${claimName} ${directory ? `has the files of ${options.directory}` : `is empty, on ${location.nodeName}`}\n`,
   );
-  if (state === "Present" && !isSwitched) io.out(`Its former files are kept in ${oldNode}/${oldFolder}.\n`);
+  if (state === "Present" && !isSwitched) io.out(`Its former files are kept in ${oldNode}/${oldDirectory}.\n`);
   if (state === "NodeLost") {
-    io.out(`If ${oldNode} returns, its files are kept in ${oldNode}/${oldFolder}, and are not mounted.\n`);
+    io.out(`If ${oldNode} returns, its files are kept in ${oldNode}/${oldDirectory}, and are not mounted.\n`);
     if (pods.some(({ spec }) => spec?.nodeName === oldNode)) {
       io.out(`A pod may still run there. When you know that the machine is off: agent delete node ${oldNode}\n`);
     }
@@ -158,9 +158,9 @@ async function acceptEmptyHostPath(io: Io, client: Client, id: string): Promise<
   return true;
 }
 
-const locationOfDirectory = ({ nodeName, name }: Pick<UnknownFolder, "nodeName" | "name">): LocalVolumeLocation => ({
+const locationOfDirectory = ({ nodeName, name }: Pick<UnknownDirectory, "nodeName" | "name">): LocalVolumeLocation => ({
   nodeName,
-  folder: name,
+  directory: name,
   annotations: { [localVolumeAnnotations.used]: formatTime(Date.now()) },
 });
 
@@ -177,18 +177,18 @@ async function emptyLocation(
       `the node ${nodeName} is ${node ? "not ready" : "not in the cluster"}; name another one with --node`,
     );
   }
-  const folder = newVolumeDirectoryName(volume, crypto.randomUUID().slice(0, 8));
-  return { nodeName, folder, annotations: { [localVolumeAnnotations.used]: null } };
+  const directory = newVolumeDirectoryName(volume, crypto.randomUUID().slice(0, 8));
+  return { nodeName, directory, annotations: { [localVolumeAnnotations.used]: null } };
 }
 
 /** The files are older than this claim, so they are retained when the claim is deleted. */
-async function createVolume(client: Client, claim: PersistentVolumeClaim, folder: UnknownFolder): Promise<void> {
-  const { nodeName, annotations } = locationOfDirectory(folder);
+async function createVolume(client: Client, claim: PersistentVolumeClaim, directory: UnknownDirectory): Promise<void> {
+  const { nodeName, annotations } = locationOfDirectory(directory);
   const volume = newLocalVolume(claim, {
     name: claim.spec?.volumeName || `pvc-${claim.metadata.uid}`,
     nodeName,
     reclaimPolicy: "Retain",
-    annotations: { ...(annotations as Record<string, string>), [localVolumeAnnotations.folder]: folder.name },
+    annotations: { ...(annotations as Record<string, string>), [localVolumeAnnotations.directory]: directory.name },
   });
   await client.create(volumeResource, volume);
 }

@@ -1,5 +1,5 @@
 /** Rules for local volumes: missing or unreachable files, files without a volume, and failed moves. */
-import { inventoryFoldersMax } from "#api/bundled/index.ts";
+import { inventoryDirectoriesMax } from "#api/bundled/index.ts";
 import { formatAge, isConditionTrue, localVolumeAnnotations, localVolumeDriver } from "#api/index.ts";
 import { agentCommandFor, withDescribeCommand, type ProblemObject, type RuleContext } from "#api/problems/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
@@ -67,7 +67,7 @@ function* missingSnapshots(state: BackupState, { isOverdue }: RuleContext): Iter
   for (const { metadata, spec, status } of volumeSnapshotContents) {
     const handle = status?.snapshotHandle ?? "";
     const [node = ""] = handle.split("/");
-    const isListed = ready.has(node) && (inventories.get(node)?.length ?? 0) < inventoryFoldersMax;
+    const isListed = ready.has(node) && (inventories.get(node)?.length ?? 0) < inventoryDirectoriesMax;
     if (spec.driver !== localVolumeDriver || !status?.readyToUse || !isListed || present.has(handle)) continue;
     if (metadata.deletionTimestamp !== undefined || !isOverdue(metadata.creationTimestamp)) continue;
     const { namespace = "", name = "" } = spec.volumeSnapshotRef;

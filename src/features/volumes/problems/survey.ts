@@ -1,11 +1,11 @@
 /** Compares the local PersistentVolumes with the directories that exist on the nodes. */
-import { hasMoveEnded, type LocalFolder } from "#api/bundled/index.ts";
+import { hasMoveEnded, type LocalDirectory } from "#api/bundled/index.ts";
 import {
   findCondition,
   isLocalVolume,
   isLocalVolumeUsed,
   localVolumeAnnotations,
-  localFolderOf,
+  localDirectoryOf,
   localVolumeNodeOf,
 } from "#api/index.ts";
 import type { Node, PersistentVolume } from "#api/types/core.v1.ts";
@@ -33,13 +33,13 @@ export interface InspectedVolume {
 }
 
 /** A directory on a node that belongs to no volume, snapshot, move or restore. */
-export interface UnknownFolder extends LocalFolder {
+export interface UnknownDirectory extends LocalDirectory {
   readonly nodeName: string;
 }
 
 export interface VolumeOverview {
   readonly volumes: readonly InspectedVolume[];
-  readonly unknown: readonly UnknownFolder[];
+  readonly unknown: readonly UnknownDirectory[];
 }
 
 /**
@@ -50,7 +50,7 @@ export function volumeOverviewOf(state: BackupState): VolumeOverview {
   const { persistentVolumes, localVolumeInventories, volumeMoves, nodes, volumeSnapshotContents } = state;
   if (!persistentVolumes || !localVolumeInventories || !volumeMoves || !nodes) return { volumes: [], unknown: [] };
   const directories = localVolumeInventories.flatMap(({ metadata, spec }) =>
-    spec.directories.map((directory): UnknownFolder => ({ ...directory, nodeName: metadata.name! })),
+    spec.directories.map((directory): UnknownDirectory => ({ ...directory, nodeName: metadata.name! })),
   );
   const present = new Set(directories.filter(({ kind }) => kind === "localVolumes").map(directoryIdOf));
   const nodesByName = new Map(nodes.map((node) => [node.metadata.name, node]));
@@ -63,7 +63,7 @@ export function volumeOverviewOf(state: BackupState): VolumeOverview {
   );
   const volumes = persistentVolumes.filter(isLocalVolume).map((volume): InspectedVolume => {
     const nodeName = localVolumeNodeOf(volume);
-    const directory = localFolderOf(volume);
+    const directory = localDirectoryOf(volume);
     const isPresent = present.has(directoryIdOf({ nodeName, name: directory }));
     const found = stateOf(volume, nodesByName.get(nodeName), isPresent);
     const isRestoring = found.state !== "Present" && restoring.has(volume.metadata.name!);
@@ -164,7 +164,7 @@ export function volumeListRows(state: BackupState): readonly VolumeListRow[] {
 }
 
 /** Returns `NODE/DIRECTORY`, the form used by commands and by local snapshot handles. */
-export const directoryIdOf = ({ nodeName, name }: Pick<UnknownFolder, "nodeName" | "name">): string =>
+export const directoryIdOf = ({ nodeName, name }: Pick<UnknownDirectory, "nodeName" | "name">): string =>
   `${nodeName}/${name}`;
 
 function stateOf(

@@ -23,7 +23,7 @@ export const volumeEnglish = {
   backupDecided: "Your decision is saved.",
   noBackup: "None",
   move: "Move",
-  moveQuestion: (claim: string) => `Move ${claim} to another node?`,
+  movePrompt: (claim: string) => `Move ${claim} to another node?`,
   moveText:
     "The files are copied while the pods keep running. Then the pods stop briefly and restart on a node where they fit.",
   moveBegun: "The move has begun. If it fails, the overview says why.",

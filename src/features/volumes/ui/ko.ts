@@ -25,7 +25,7 @@ export const volumeKorean: typeof volumeEnglish = {
   backupDecided: "결정을 저장했습니다.",
   noBackup: "없음",
   move: "이동",
-  moveQuestion: (claim: string) => `${claim} 볼륨을 다른 노드로 옮길까요?`,
+  movePrompt: (claim: string) => `${claim} 볼륨을 다른 노드로 옮길까요?`,
   moveText:
     "파드가 실행되는 동안 파일을 복사합니다. 그런 다음 파드가 잠시 멈췄다가, 배치할 수 있는 노드에서 다시 시작됩니다.",
   moveBegun: "이동을 시작했습니다. 실패하면 개요에 이유가 표시됩니다.",

@@ -166,5 +166,5 @@ function askToMove({ claim, volume: volumeName, node: sourceNodeName }: VolumeLi
     });
     return t.moveBegun;
   };
-  showConfirmation({ title: t.moveQuestion(claim ?? volumeName!), text: t.moveText, verb: t.move, act });
+  showConfirmation({ title: t.movePrompt(claim ?? volumeName!), text: t.moveText, verb: t.move, act });
 }

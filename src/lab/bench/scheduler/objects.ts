@@ -42,10 +42,10 @@ function objectKeyOf(group: PodBatch, index: number) {
 
 export function podOf(group: PodBatch, index: number): Pod {
   const { metadata, spec } = group.template(index);
-  const place = objectKeyOf(group, index);
-  const claim = { name: "data", persistentVolumeClaim: { claimName: place.name } };
+  const location = objectKeyOf(group, index);
+  const claim = { name: "data", persistentVolumeClaim: { claimName: location.name } };
   return {
-    metadata: { ...metadata, ...place },
+    metadata: { ...metadata, ...location },
     spec: {
       ...spec,
       ...(group.volume ? { volumes: [...(spec.volumes ?? []), claim] } : {}),

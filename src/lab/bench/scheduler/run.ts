@@ -240,12 +240,12 @@ class Run {
 
   async #churnOnce({ template, isRecreated }: Churn, index: number): Promise<void> {
     const client = this.#client;
-    const place = { name: `churn-${index}`, namespace: churnNamespace };
+    const location = { name: `churn-${index}`, namespace: churnNamespace };
     await client.create(pods, podOf({ name: "churn", template, namespace: churnNamespace }, index));
     if (!isRecreated) return;
-    const node = { name: place.name, resources: { pods: "0" } };
+    const node = { name: location.name, resources: { pods: "0" } };
     await client.create(nodes, nodeObject(node, this.#options.world.clock.now()));
-    await client.create(services, { metadata: place, spec: { ports: [{ protocol: "TCP", port: 80 }] } });
+    await client.create(services, { metadata: location, spec: { ports: [{ protocol: "TCP", port: 80 }] } });
     if (index === 0) return;
     const last = { name: `churn-${index - 1}`, namespace: churnNamespace };
     await client.delete(pods, last, { gracePeriodSeconds: 0 });

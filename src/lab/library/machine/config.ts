@@ -76,7 +76,7 @@ export function firstNodeFile(machine: Peer, serverCount: number): NodeFile {
       clusterId: "simulated",
       role: machine.isServer ? "server" : "worker",
       memberId: machine.isServer ? machine.id : 0,
-      isFounder: machine.isServer && serverCount === 1,
+      clusterInit: machine.isServer && serverCount === 1,
       settings: { podCidr, serviceCidr, dnsAddress, clusterDomain, nodePorts },
       servers: [],
     },

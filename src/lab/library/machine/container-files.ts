@@ -26,7 +26,7 @@ export function containerFiles(
     listFiles(given) {
       const { mount, path } = locate(given);
       const projected = () =>
-        host.volumes.entries().flatMap(([folder, files]) => files.map((each) => `${folder}/${each.path}`));
+        host.volumes.entries().flatMap(([directory, files]) => files.map((each) => `${directory}/${each.path}`));
       const paths = mount
         ? [...host.files.keys(), ...projected()]
         : [...own.keys(), ...mounts.map((each) => each.containerPath)];

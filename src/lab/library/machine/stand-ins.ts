@@ -103,12 +103,12 @@ export function provideHostFunctions(runner: ComponentRunner, boot: BootContext)
   runner.provide(app.openReplicaIo, async ({ cluster: { clusterId, memberId } }) => {
     const servers = surroundings.machines.filter(({ isServer }) => isServer);
     const addresses = Object.fromEntries(servers.map((each) => [each.id, peerAddressOf(each)]));
-    const founders = { voters: [servers.map(({ id }) => id)], learners: [], addresses };
+    const initialMembers = { voters: [servers.map(({ id }) => id)], learners: [], addresses };
     return {
       memberOptions: {
         disk: boot.disk,
         peers: surroundings.raftNetwork.transport(machine.id, boot.process),
-        origin: { clusterId, memberId, founders },
+        origin: { clusterId, memberId, initialMembers },
         // Keep the log small, because the disk is in memory.
         segmentSizeBytes: 256 * 1024,
         snapshotLogBytes: 2 * 1024 * 1024,

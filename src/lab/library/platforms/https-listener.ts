@@ -77,9 +77,9 @@ export async function listenWithTls(
   });
   const url = `https://${host}:${(server.address() as AddressInfo).port}`;
   const kubeconfig = kubeconfigOf(url, authority.certificate, token);
-  const folder = await mkdtemp(join(tmpdir(), "kubun-cluster-"));
-  stack.defer(() => rm(folder, { recursive: true, force: true }));
-  const kubeconfigPath = join(folder, "kubeconfig");
+  const directory = await mkdtemp(join(tmpdir(), "kubun-cluster-"));
+  stack.defer(() => rm(directory, { recursive: true, force: true }));
+  const kubeconfigPath = join(directory, "kubeconfig");
   await writeFile(kubeconfigPath, kubeconfig, { mode: 0o600 });
   const opened = stack.move();
   return { url, kubeconfig, kubeconfigPath, [Symbol.asyncDispose]: () => opened.disposeAsync() };

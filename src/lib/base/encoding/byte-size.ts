@@ -10,6 +10,6 @@ export function formatBytes(bytes: number): string {
 export function formatBinaryBytes(bytes: number): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
   const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(bytes, 1)) / 10));
-  const figure = bytes / 1024 ** power;
-  return `${Number(figure.toFixed(figure < 100 ? 1 : 0))} ${units[power]}`;
+  const amount = bytes / 1024 ** power;
+  return `${Number(amount.toFixed(amount < 100 ? 1 : 0))} ${units[power]}`;
 }

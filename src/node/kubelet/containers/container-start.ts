@@ -65,7 +65,7 @@ export interface StartRequest {
   readonly sandboxId: string;
   readonly instances: readonly ContainerStatus[];
   readonly leftover?: string;
-  readonly facts: DownwardApiInput;
+  readonly input: DownwardApiInput;
   /** Resolves to undefined once the pod's network allows the start, or to the reason why it does not. */
   readonly network: Promise<string | undefined>;
   /** Aborted when the pod terminates. */
@@ -174,7 +174,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
 
   /** Returns the container ID. `name` is the image's name in the runtime. */
   async function create(request: StartRequest, image: ImageStatus, name: string): Promise<string> {
-    const { pod, container, attempt, round, sandboxId, leftover, facts } = request;
+    const { pod, container, attempt, round, sandboxId, leftover, input } = request;
     const features = options.features;
     checkMountsSupported(pod, container, features);
     const env = containerEnvOf({
@@ -182,7 +182,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       container,
       references: references.in(pod.metadata.namespace!),
       services: options.services(),
-      facts,
+      input,
       files: await readEnvFiles(host, container, (volume) => volumes.directoryOf(pod, volume)),
     });
     const imageMounts = imageVolumeMountsOf(pod, container).map((each) => imageMountOf(each, env));
@@ -233,7 +233,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
    * there.
    */
   async function kubeletMounts(
-    { pod, container, attempt, facts }: StartRequest,
+    { pod, container, attempt, input }: StartRequest,
     own: readonly Mount[],
   ): Promise<readonly Mount[]> {
     const directory = options.podDirectory(pod.metadata.uid!);
@@ -243,7 +243,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       await write(hostPath);
       mounts.push({ hostPath, containerPath, readOnly: false, propagation: "private" });
     };
-    await add("/etc/hosts", generatedPathsOf(directory).hosts, (path) => writeHosts(pod, facts, path));
+    await add("/etc/hosts", generatedPathsOf(directory).hosts, (path) => writeHosts(pod, input, path));
     const messageFile = terminationMessageFile(directory, container.name, attempt);
     // World-writable, because the container may run as any user.
     await add(container.terminationMessagePath ?? "/dev/termination-log", messageFile, (path) =>
@@ -263,12 +263,12 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
    * restarts as if it had crashed.
    */
   async function runPostStart(
-    { pod, container, facts, stop }: StartRequest,
+    { pod, container, input, stop }: StartRequest,
     containerId: string,
   ): Promise<StartFailure | undefined> {
     const hook = container.lifecycle?.postStart;
     if (!hook) return undefined;
-    const target = { pod, container, containerId, podIp: facts.podIps[0] ?? "", timeoutMs: hookTimeoutMs };
+    const target = { pod, container, containerId, podIp: input.podIps[0] ?? "", timeoutMs: hookTimeoutMs };
     const { ok, output, isRefused } = await runHook(options, hook, target);
     if (ok) return undefined;
     const message = isRefused ? `PostStartHook failed: ${output}` : "PostStartHook failed";

@@ -6,6 +6,6 @@ test.each([
   ["limits.hugepages-2Mi", "0"],
 ])("%s of a container without that limit is %s", (resource, expected) => {
   const container = { name: "app", resources: { limits: { cpu: "0" } } };
-  const facts = { nodeName: "", hostIps: [], podIps: [], allocatable: { cpu: "4", "hugepages-2Mi": "1Gi" } };
-  expect(resourceFieldValue({ metadata: {} }, container, { resource }, facts)).toBe(expected);
+  const input = { nodeName: "", hostIps: [], podIps: [], allocatable: { cpu: "4", "hugepages-2Mi": "1Gi" } };
+  expect(resourceFieldValue({ metadata: {} }, container, { resource }, input)).toBe(expected);
 });

@@ -13,7 +13,7 @@ export interface DownwardApiInput {
 }
 
 /** Returns undefined for an unknown field path. */
-export function podFieldValue(pod: Pod, fieldPath: string, facts: DownwardApiInput): string | undefined {
+export function podFieldValue(pod: Pod, fieldPath: string, input: DownwardApiInput): string | undefined {
   const { metadata } = pod;
   const keyed = /^metadata\.(labels|annotations)\['(.*)'\]$/.exec(fieldPath);
   if (keyed) return getKey(metadata[keyed[1] as "labels" | "annotations"], keyed[2]!) ?? "";
@@ -29,19 +29,19 @@ export function podFieldValue(pod: Pod, fieldPath: string, facts: DownwardApiInp
     case "metadata.annotations":
       return formatMap(metadata.annotations);
     case "spec.nodeName":
-      return facts.nodeName;
+      return input.nodeName;
     case "spec.serviceAccountName":
       return specOf(pod).serviceAccountName ?? "";
     case "spec.restartPolicy":
       return specOf(pod).restartPolicy ?? "Always";
     case "status.hostIP":
-      return facts.hostIps[0] ?? "";
+      return input.hostIps[0] ?? "";
     case "status.hostIPs":
-      return facts.hostIps.join(",");
+      return input.hostIps.join(",");
     case "status.podIP":
-      return facts.podIps[0] ?? "";
+      return input.podIps[0] ?? "";
     case "status.podIPs":
-      return facts.podIps.join(",");
+      return input.podIps.join(",");
     default:
       return undefined;
   }
@@ -63,7 +63,7 @@ export function resourceFieldValue(
   pod: Pod,
   own: Container | undefined,
   selector: ResourceFieldSelector,
-  facts: DownwardApiInput,
+  input: DownwardApiInput,
 ): string {
   const spec = specOf(pod);
   const all = [...spec.containers, ...(spec.initContainers ?? [])];
@@ -74,7 +74,7 @@ export function resourceFieldValue(
     throw new Error(`unsupported container resource : ${selector.resource}`);
   }
   const { limits, requests } = container.resources ?? {};
-  const fallbacks = resource.startsWith("hugepages-") ? [] : [spec.resources?.limits, facts.allocatable];
+  const fallbacks = resource.startsWith("hugepages-") ? [] : [spec.resources?.limits, input.allocatable];
   const sources = kind === "limits" ? [limits, ...fallbacks] : [{ ...limits, ...requests }];
   const value = sources.map((each) => parseQuantity(each?.[resource] ?? "0").nanos).find((nanos) => nanos > 0n) ?? 0n;
   const divisor = parseQuantity(selector.divisor && selector.divisor !== "0" ? selector.divisor : "1").nanos;

@@ -22,7 +22,7 @@ export interface EnvironmentInput {
   readonly references: ConfigSourceLookup;
   /** All Services known to this node. */
   readonly services: Iterable<Service>;
-  readonly facts: DownwardApiInput;
+  readonly input: DownwardApiInput;
   /** Contents of env files, keyed by `envFileKey`. */
   readonly files?: ReadonlyMap<string, string>;
 }
@@ -77,14 +77,14 @@ function envFromVariables(
 }
 
 function valueFrom(input: EnvironmentInput, variable: EnvVar): string | undefined {
-  const { pod, container, references, facts } = input;
+  const { pod, container, references, input: observed } = input;
   const { fieldRef, resourceFieldRef, configMapKeyRef, secretKeyRef, fileKeyRef } = variable.valueFrom!;
   if (fieldRef) {
-    const value = podFieldValue(pod, fieldRef.fieldPath, facts);
+    const value = podFieldValue(pod, fieldRef.fieldPath, observed);
     if (value === undefined) throw new ContainerConfigError(`unsupported fieldPath: ${fieldRef.fieldPath}`);
     return value;
   }
-  if (resourceFieldRef) return resourceFieldValue(pod, container, resourceFieldRef, facts);
+  if (resourceFieldRef) return resourceFieldValue(pod, container, resourceFieldRef, observed);
   if (configMapKeyRef) {
     const { name, key, optional } = configMapKeyRef;
     const configMap = references.configMap(name!);

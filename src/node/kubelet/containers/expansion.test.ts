@@ -20,8 +20,8 @@ test("exponentially growing variables stop at the kernel's limit", () => {
   const container: Container = { name: "c", env: [{ name: "V0", value: "0123456789" }, ...doubled] };
   const pod: Pod = { metadata: { name: "p", namespace: "n" }, spec: { containers: [container] } };
   const references = { configMap: () => undefined, secret: () => undefined };
-  const facts = { nodeName: "", hostIps: [], podIps: [] } as never;
-  expect(() => containerEnvOf({ pod, container, references, services: [], facts })).toThrow("argument list too long");
+  const input = { nodeName: "", hostIps: [], podIps: [] } as never;
+  expect(() => containerEnvOf({ pod, container, references, services: [], input })).toThrow("argument list too long");
 });
 
 test("the total limit applies across all of a container's strings", () => {
@@ -51,7 +51,7 @@ test.each(["", "x".repeat(100_000)])("envFrom stops reading its sources at the k
     },
     secret: () => undefined,
   };
-  const facts = { nodeName: "", hostIps: [], podIps: [] } as never;
-  expect(() => containerEnvOf({ pod, container, references, services: [], facts })).toThrow("argument list too long");
+  const input = { nodeName: "", hostIps: [], podIps: [] } as never;
+  expect(() => containerEnvOf({ pod, container, references, services: [], input })).toThrow("argument list too long");
   expect(reads).toBeLessThan(envFrom.length);
 });

@@ -7,7 +7,7 @@ import type { ClientMethod, MessageInit } from "#lib/grpc/index.ts";
 import { createPluginCall } from "../plugins/plugin-call.ts";
 import { getInfo } from "../plugins/registration-api.ts";
 import { driverVersions } from "./driver-api.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 
 const cleanups: (() => void)[] = [];
 afterEach(() => cleanups.splice(0).forEach((each) => each()));
@@ -34,7 +34,7 @@ function answering<Request, Response>(
 }
 
 async function serve(methods: Readonly<Record<string, ReturnType<typeof answering>>>): Promise<string> {
-  const directory = testFolder();
+  const directory = testDirectory();
   const path = join(directory, "dra.sock");
   const server = new grpc.Server();
   cleanups.push(() => {

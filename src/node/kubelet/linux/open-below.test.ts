@@ -10,13 +10,13 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { run } from "#scripts/run.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { openBeneath } from "./open-below.ts";
 
 let root: string;
 
 beforeAll(() => {
-  const outer = testFolder();
+  const outer = testDirectory();
   root = join(outer, "log");
   mkdirSync(join(root, "pods"), { recursive: true });
   writeFileSync(join(outer, "secret"), "secret");

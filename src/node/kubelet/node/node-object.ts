@@ -19,7 +19,7 @@ import {
 export interface NodeObjectOptions {
   readonly world: World;
   readonly client: Client;
-  readonly facts: () => Promise<NodeStatusInput>;
+  readonly input: () => Promise<NodeStatusInput>;
   /** Interval at which an unchanged status is rewritten. */
   readonly statusPeriodMs: number;
   /** Resets the extended resources of an existing Node, because a reinstalled host may lack their devices or plugins. */
@@ -47,39 +47,39 @@ export class NodeObject {
   /** Resolves only after the Node has the current status, including the addresses at which the kubelet is reached. */
   async register(): Promise<void> {
     const { world, client } = this.#options;
-    const facts = await this.#options.facts();
+    const input = await this.#options.input();
     try {
-      this.#node = await client.create(resourceReferences.nodes, newNode(facts, world.clock.now()));
+      this.#node = await client.create(resourceReferences.nodes, newNode(input, world.clock.now()));
       this.#writtenMs = world.clock.monotonicMs();
     } catch (error) {
       if (!isReason(error, "AlreadyExists")) throw error;
-      this.#node = await client.get(resourceReferences.nodes, { name: facts.nodeName });
-      await this.#writeLabels(this.#node, facts);
+      this.#node = await client.get(resourceReferences.nodes, { name: input.nodeName });
+      await this.#writeLabels(this.#node, input);
     }
     // Controllers also write to the Node when the node starts, so several conflicts in a row are possible.
-    for (let attempt = 1; !(await this.writeStatus(facts)); attempt++) {
+    for (let attempt = 1; !(await this.writeStatus(input)); attempt++) {
       if (attempt === registerAttemptsMax) throw new Error("other clients keep changing the Node");
     }
     this.#hasRegistered = true;
   }
 
-  async #writeLabels({ metadata }: Node, facts: NodeStatusInput): Promise<void> {
-    const labels = { ...metadata.labels, ...nodeLabels(facts) };
+  async #writeLabels({ metadata }: Node, input: NodeStatusInput): Promise<void> {
+    const labels = { ...metadata.labels, ...nodeLabels(input) };
     // A label with an empty value, such as the control plane role, differs from a missing label.
     if (equalJson(labels, metadata.labels)) return;
     const patch = { metadata: { labels } };
-    const name = { name: facts.nodeName };
+    const name = { name: input.nodeName };
     this.#node = await this.#options.client.patch(resourceReferences.nodes, name, patch, { type: "merge" });
   }
 
   /** Returns false on a conflict. The object has then been re-read, and the caller should retry. */
   async writeStatus(given?: NodeStatusInput): Promise<boolean> {
     const { world, client, statusPeriodMs, isFirstStart } = this.#options;
-    const facts = given ?? (await this.#options.facts());
-    if (this.#isStale) await this.#read(facts);
+    const input = given ?? (await this.#options.input());
+    if (this.#isStale) await this.#read(input);
     const node = this.#node!;
     const previous = isFirstStart && !this.#hasRegistered ? withZeroExtendedResources(node.status) : node.status;
-    const status = nodeStatus(facts, previous, world.clock.now());
+    const status = nodeStatus(input, previous, world.clock.now());
     const isDue = world.clock.monotonicMs() - this.#writtenMs >= statusPeriodMs;
     const isSame = semanticallyEqual(significantNodeStatus(node.status), significantNodeStatus(status));
     if (isSame && !isDue) return true;
@@ -89,7 +89,7 @@ export class NodeObject {
       return true;
     } catch (error) {
       if (!isReason(error, "Conflict")) throw error;
-      await this.#read(facts);
+      await this.#read(input);
       return false;
     }
   }

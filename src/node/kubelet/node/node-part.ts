@@ -22,7 +22,7 @@ export interface NodeSubsystem extends Disposable {
   readonly problem: ComponentProblem | undefined;
   readonly enforcer: AllocatableEnforcer;
   /** Used by the downward API and by admission. */
-  readonly facts: Omit<DownwardApiInput, "podIps">;
+  readonly downwardApi: Omit<DownwardApiInput, "podIps">;
   /** The node's current state, read from the sources registered with `follow`. */
   readonly state: NodeState;
   /** Registers sources of node state. The owner of a source must call `refresh` when its state changes. */
@@ -111,7 +111,7 @@ export function createNodeSubsystem(base: KubeletBase, hostInfo: HostInfo, setti
     leaseDurationSeconds: settings.leaseDurationSeconds ?? defaultLeaseDurationSeconds,
     isLeaseOnly: () => settings.isLeaseOnly === true && !state.hasFences(),
     onHeartbeat: () => onHeartbeat(),
-    facts: async (): Promise<NodeStatusInput> => ({
+    input: async (): Promise<NodeStatusInput> => ({
       nodeName,
       addresses,
       capacity: { ...hostInfo.capacity, ...state.devices().capacity },
@@ -145,7 +145,7 @@ export function createNodeSubsystem(base: KubeletBase, hostInfo: HostInfo, setti
     get problem() {
       return agent.problem;
     },
-    facts: { nodeName, hostIps, allocatable },
+    downwardApi: { nodeName, hostIps, allocatable },
     state,
     enforcer,
     follow: (sources) => void Object.assign(state, sources),

@@ -53,15 +53,15 @@ export function nodeLabels({ nodeName, machine, labels }: NodeStatusInput): Reco
 }
 
 /** Preserves other clients' fields and conditions, and the transition times of unchanged conditions. */
-export function nodeStatus(facts: NodeStatusInput, previous: NodeStatus | undefined, nowMs: number): NodeStatus {
-  const { machine, runtimeVersion } = facts;
+export function nodeStatus(input: NodeStatusInput, previous: NodeStatus | undefined, nowMs: number): NodeStatus {
+  const { machine, runtimeVersion } = input;
   const { userNamespaces, recursiveReadOnlyMounts, supplementalGroupsPolicy } = runtimeVersion;
   return {
     ...previous,
-    capacity: { ...previous?.capacity, ...facts.capacity },
-    allocatable: { ...allocatableOf(previous), ...facts.allocatable },
-    addresses: facts.addresses.map((each) => ({ ...each })),
-    daemonEndpoints: { kubeletEndpoint: { Port: facts.kubeletPort } },
+    capacity: { ...previous?.capacity, ...input.capacity },
+    allocatable: { ...allocatableOf(previous), ...input.allocatable },
+    addresses: input.addresses.map((each) => ({ ...each })),
+    daemonEndpoints: { kubeletEndpoint: { Port: input.kubeletPort } },
     nodeInfo: {
       machineID: machine.machineId,
       systemUUID: machine.systemUuid,
@@ -69,7 +69,7 @@ export function nodeStatus(facts: NodeStatusInput, previous: NodeStatus | undefi
       kernelVersion: machine.kernelVersion,
       osImage: machine.osImage,
       containerRuntimeVersion: `${runtimeVersion.runtimeName}://${runtimeVersion.runtimeVersion}`,
-      kubeletVersion: facts.kubeletVersion,
+      kubeletVersion: input.kubeletVersion,
       kubeProxyVersion: "",
       operatingSystem: machine.operatingSystem,
       architecture: machine.architecture,
@@ -77,9 +77,9 @@ export function nodeStatus(facts: NodeStatusInput, previous: NodeStatus | undefi
     runtimeHandlers: [{ name: "", features: { userNamespaces, recursiveReadOnlyMounts } }],
     features: { supplementalGroupsPolicy },
     declaredFeatures,
-    images: imagesOf(facts.images),
-    volumesInUse: [...(facts.volumesInUse ?? [])],
-    conditions: conditionsOf(facts, previous?.conditions ?? [], nowMs),
+    images: imagesOf(input.images),
+    volumesInUse: [...(input.volumesInUse ?? [])],
+    conditions: conditionsOf(input, previous?.conditions ?? [], nowMs),
   };
 }
 
@@ -108,11 +108,11 @@ function imagesOf(images: readonly ImageStatus[]): ContainerImage[] {
     .map(({ repoTags, repoDigests, sizeBytes }) => ({ names: [...repoDigests, ...repoTags], sizeBytes }));
 }
 
-function conditionsOf(facts: NodeStatusInput, previous: readonly NodeCondition[], nowMs: number): NodeCondition[] {
-  const { notReady } = facts;
+function conditionsOf(input: NodeStatusInput, previous: readonly NodeCondition[], nowMs: number): NodeCondition[] {
+  const { notReady } = input;
   const now = formatTime(nowMs);
   const pressure = (type: PressureCondition, high: [string, string], low: [string, string]) => {
-    const isHigh = facts.pressure.has(type);
+    const isHigh = input.pressure.has(type);
     const [reason, message] = isHigh ? high : low;
     return { type, status: isHigh ? "True" : "False", reason, message };
   };
@@ -154,16 +154,16 @@ export function significantNodeStatus(status: NodeStatus | undefined): unknown {
   return { ...status, conditions: status?.conditions?.map((each) => ({ ...each, lastHeartbeatTime: undefined })) };
 }
 
-export function newNode(facts: NodeStatusInput, nowMs: number): Node {
+export function newNode(input: NodeStatusInput, nowMs: number): Node {
   return {
     apiVersion: "v1",
     kind: "Node",
     metadata: {
-      name: facts.nodeName,
-      labels: nodeLabels(facts),
+      name: input.nodeName,
+      labels: nodeLabels(input),
       annotations: { "volumes.kubernetes.io/controller-managed-attach-detach": "true" },
     },
-    spec: facts.taints.length > 0 ? { taints: [...facts.taints] } : {},
-    status: nodeStatus(facts, undefined, nowMs),
+    spec: input.taints.length > 0 ? { taints: [...input.taints] } : {},
+    status: nodeStatus(input, undefined, nowMs),
   };
 }

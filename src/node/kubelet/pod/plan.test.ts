@@ -534,7 +534,7 @@ describe("after any sequence of events", () => {
     }),
     fc.record({ type: fc.constant("time" as const), ms: fc.constantFrom(0, 500, 10_000, 60_000, 700_000) }),
     fc.record({ type: fc.constant("fail" as const), name: fc.constantFrom(...names) }),
-    fc.record({ type: fc.constant("mend" as const), name: fc.constantFrom(...names) }),
+    fc.record({ type: fc.constant("fix" as const), name: fc.constantFrom(...names) }),
     fc.record({ type: fc.constant("step" as const) }),
     fc.record({ type: fc.constant("sandbox" as const) }),
     fc.record({ type: fc.constant("forget" as const) }),
@@ -550,7 +550,7 @@ describe("after any sequence of events", () => {
       case "fail":
         machine.failing.add(event.name);
         return;
-      case "mend":
+      case "fix":
         machine.failing.delete(event.name);
         return;
       case "step":

@@ -51,13 +51,13 @@ export class PodVolumes {
   }
 
   /** Never rejects: a failure is recorded as an Event and retried later. Returns a refusal if the pod must fail. */
-  async setUp(pod: Pod, facts: DownwardApiInput, signal: AbortSignal): Promise<PodRejection | undefined> {
+  async setUp(pod: Pod, input: DownwardApiInput, signal: AbortSignal): Promise<PodRejection | undefined> {
     const { world, volumes, devices } = this.#options;
     const wasMounted = this.#state.type === "mounted";
     this.#isChanged = false;
     this.#isIncomplete = false;
     try {
-      const { refreshAtMs } = await volumes.setUp(pod, facts, signal);
+      const { refreshAtMs } = await volumes.setUp(pod, input, signal);
       await devices.prepare(pod);
       this.#failures = 0;
       this.#state = {

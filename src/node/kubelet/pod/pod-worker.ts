@@ -71,7 +71,7 @@ import { podResourceVersion } from "./status-writer.ts";
 export interface PodWorkerDependencies {
   readonly base: KubeletBase;
   readonly hostInfo: Pick<HostInfo, "runtimeVersion" | "podPidsLimit">;
-  readonly node: Pick<NodeSubsystem, "enforcer" | "facts" | "object" | "state">;
+  readonly node: Pick<NodeSubsystem, "enforcer" | "downwardApi" | "object" | "state">;
   readonly volumes: VolumeSubsystem;
   readonly containers: ContainerSubsystem;
   readonly runtimeCache: RuntimeCache;
@@ -472,7 +472,7 @@ export class PodWorker {
       plan,
       runtimeName: this.#base.runtime.name,
       features: this.#parts.hostInfo.runtimeVersion,
-      hostIps: this.#parts.node.facts.hostIps,
+      hostIps: this.#parts.node.downwardApi.hostIps,
       acceptedAtMs: this.#acceptedAtMs,
       terminationMessages: this.#messages.byContainer,
       deviceHealth: (name) => this.#parts.volumes.devices.allocations.healthOf(this.#pod.metadata.uid!, name),
@@ -522,11 +522,11 @@ export class PodWorker {
   }
 
   #podIps({ sandboxes }: RuntimePod): readonly string[] {
-    return specOf(this.#pod).hostNetwork ? this.#parts.node.facts.hostIps : (sandboxes[0]?.ips ?? []);
+    return specOf(this.#pod).hostNetwork ? this.#parts.node.downwardApi.hostIps : (sandboxes[0]?.ips ?? []);
   }
 
-  #factsOf(found: RuntimePod): DownwardApiInput {
-    return { ...this.#parts.node.facts, podIps: this.#podIps(found) };
+  #inputOf(found: RuntimePod): DownwardApiInput {
+    return { ...this.#parts.node.downwardApi, podIps: this.#podIps(found) };
   }
 
   /** Runs an action concurrently with other actions. When the action completes, it triggers another pass. */
@@ -562,7 +562,7 @@ export class PodWorker {
     switch (action.type) {
       case "setUpVolumes":
         return this.#volumes
-          .setUp(this.#pod, this.#factsOf(found), this.#starting.signal)
+          .setUp(this.#pod, this.#inputOf(found), this.#starting.signal)
           .then((refusal) => refusal && this.fail(refusal));
       case "unmountClaims":
         return this.#volumes.unmountClaims(this.#pod);
@@ -665,7 +665,7 @@ export class PodWorker {
       sandboxId,
       instances: found.containers,
       ...(leftover === undefined ? {} : { leftover }),
-      facts: this.#factsOf(found),
+      input: this.#inputOf(found),
       network: this.#admitToNetwork(sandboxId, found),
       signal: this.#starting.signal,
       stop: (request) => this.#stops.stop(this.#pod, request),

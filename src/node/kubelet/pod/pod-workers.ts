@@ -260,7 +260,7 @@ export class PodWorkers {
     const counts = (other: Pod) => other.metadata.uid !== pod.metadata.uid && (isStaticPod(other) || !isStaticPod(pod));
     return {
       others: [...this.counted.map((each) => each.pod), ...this.#preemptors.values()].filter(counts),
-      allocatable: this.#parts.node.facts.allocatable,
+      allocatable: this.#parts.node.downwardApi.allocatable,
     };
   }
 

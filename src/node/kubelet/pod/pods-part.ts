@@ -45,7 +45,7 @@ export interface PodSubsystem extends Disposable {
 
 export interface PodSubsystemOptions {
   readonly hostInfo: HostInfo;
-  readonly node: Pick<NodeSubsystem, "enforcer" | "object" | "facts" | "state" | "refresh">;
+  readonly node: Pick<NodeSubsystem, "enforcer" | "object" | "downwardApi" | "state" | "refresh">;
   readonly volumes: VolumeSubsystem;
   readonly containers: ContainerSubsystem;
   /** The pods that are bound to this node. */

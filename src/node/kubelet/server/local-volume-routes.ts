@@ -24,41 +24,41 @@ export function localVolumeRoutes(
   const routes = new Hono<PeerEnv>();
   const progress = (isComplete: boolean) => new Response("ok", { status: isComplete ? 200 : 202 });
   for (const kind of localStorageKinds) {
-    routes.put(`/${kind}/:folder`, needs(["proxy"]), async (c) => {
+    routes.put(`/${kind}/:directory`, needs(["proxy"]), async (c) => {
       const { kind: sourceKind, handle = "", sizeBytes = "0", used } = c.req.query();
       const from = { kind: sourceKind as LocalStorageKind, handle };
       const mayBeMissing = sourceKind === "localVolumes" && used !== "true";
       return progress(
-        await volumes.copy(kind, c.req.param("folder"), { from, sizeBytes: Number(sizeBytes), mayBeMissing }),
+        await volumes.copy(kind, c.req.param("directory"), { from, sizeBytes: Number(sizeBytes), mayBeMissing }),
       );
     });
-    routes.delete(`/${kind}/:folder`, needs(["proxy"]), async (c) => {
-      await volumes.remove(kind, c.req.param("folder"));
+    routes.delete(`/${kind}/:directory`, needs(["proxy"]), async (c) => {
+      await volumes.remove(kind, c.req.param("directory"));
       return new Response("ok");
     });
   }
-  routes.put("/localVolumes/:folder/transfer", needs(["proxy"]), async (c) => {
-    const { node: nodeName = "", address = "", port, folder = "", sizeBytes = "0", pass } = c.req.query();
-    const from = { nodeName, address, port: Number(port), folder };
+  routes.put("/localVolumes/:directory/transfer", needs(["proxy"]), async (c) => {
+    const { node: nodeName = "", address = "", port, directory = "", sizeBytes = "0", pass } = c.req.query();
+    const from = { nodeName, address, port: Number(port), directory };
     const transfer = { from, sizeBytes: Number(sizeBytes), pass: pass === "last" ? pass : Number(pass) } as const;
-    return progress(await volumes.receive(c.req.param("folder"), transfer));
+    return progress(await volumes.receive(c.req.param("directory"), transfer));
   });
-  routes.put("/localVolumes/:folder/reader", needs(["proxy"]), async (c) => {
-    await volumes.check(c.req.param("folder"));
-    return Response.json(volumes.allowReader(c.req.param("folder"), c.req.query("node") ?? ""));
+  routes.put("/localVolumes/:directory/reader", needs(["proxy"]), async (c) => {
+    await volumes.check(c.req.param("directory"));
+    return Response.json(volumes.allowReader(c.req.param("directory"), c.req.query("node") ?? ""));
   });
   // Any node may call this route, but only the volume's destination node is served. API servers can read everything
   // anyway.
-  routes.post("/localVolumes/:folder/content", needs(["volumes"]), async (c) => {
+  routes.post("/localVolumes/:directory/content", needs(["volumes"]), async (c) => {
     const { peer } = c.env;
-    const folder = c.req.param("folder");
+    const directory = c.req.param("directory");
     const nodeName = peer?.type === "user" ? /^system:node:(.+)$/.exec(peer.username)?.[1] : undefined;
-    if (peer?.type !== "apiServer" && (nodeName === undefined || !volumes.mayRead(folder, nodeName))) {
+    if (peer?.type !== "apiServer" && (nodeName === undefined || !volumes.mayRead(directory, nodeName))) {
       throw new RequestError(403, "Forbidden: the volume is not being moved to this client");
     }
     if (!(Number(c.req.header("Content-Length")) <= requestBytesMax))
       throw new RequestError(400, "the request is too long");
-    return new Response(volumes.send(folder, await c.req.raw.bytes(), c.req.raw.signal));
+    return new Response(volumes.send(directory, await c.req.raw.bytes(), c.req.raw.signal));
   });
   return routes;
 }

@@ -24,8 +24,8 @@ export interface KubeletMetricsInput {
 
 const gauge = (name: string, help: string): MetricFamily => ({ name, type: "gauge", help });
 
-export function formatKubeletMetrics(facts: KubeletMetricsInput): string {
-  const { nodeName, version, sandboxes, containers, sample, volumeCounts } = facts;
+export function formatKubeletMetrics(input: KubeletMetricsInput): string {
+  const { nodeName, version, sandboxes, containers, sample, volumeCounts } = input;
   const states = Map.groupBy(containers, ({ state }) => state);
   const ofStates = [...states].map(([state, { length }]) => ({
     labels: formatLabels({ container_state: state }),
@@ -48,7 +48,7 @@ export function formatKubeletMetrics(facts: KubeletMetricsInput): string {
       gauge("volume_manager_total_volumes", "Volumes that pods need (desired) and that are set up (actual)"),
       ofVolumes,
     ),
-    formatVolumes(facts),
+    formatVolumes(input),
     formatMetricFamily(gauge("kubernetes_build_info", "Version of this binary"), [{ labels: build, value: 1 }]),
     formatProcessMetrics(sample.usage.process),
   ].join("");

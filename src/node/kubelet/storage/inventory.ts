@@ -1,6 +1,6 @@
 /** Reports this node's local volume and snapshot directories in its LocalVolumeInventory. */
 import { type Client, ifFound } from "#api/client/index.ts";
-import { inventoryFoldersMax, type LocalFolder, localVolumeInventories, semanticallyEqual } from "#api/index.ts";
+import { inventoryDirectoriesMax, type LocalDirectory, localVolumeInventories, semanticallyEqual } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { type Cancel, repeat, Semaphore, type World } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
@@ -71,9 +71,9 @@ export class VolumeInventory {
   }
 
   /** Lists volumes first, so that snapshots are dropped if there are too many entries. */
-  async #read(): Promise<readonly LocalFolder[]> {
+  async #read(): Promise<readonly LocalDirectory[]> {
     const { host, directory } = this.#options;
-    const directories: LocalFolder[] = [];
+    const directories: LocalDirectory[] = [];
     for (const kind of localStorageKinds) {
       const parent = `${directory}/${localDirectories[kind]}`;
       for (const name of (await host.list(parent)).filter(isVolumeDirectoryName).toSorted()) {
@@ -82,6 +82,6 @@ export class VolumeInventory {
         directories.push({ kind, name, ...(label && parseVolumeLabel(label)) });
       }
     }
-    return directories.slice(0, inventoryFoldersMax);
+    return directories.slice(0, inventoryDirectoriesMax);
   }
 }

@@ -1,6 +1,6 @@
 /** Paths of local volumes and snapshots under the kubelet's directory. */
 import * as v from "valibot";
-import type { LocalFolder, LocalStorageKind } from "#api/index.ts";
+import type { LocalDirectory, LocalStorageKind } from "#api/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 
 export const localDirectories: Readonly<Record<LocalStorageKind, string>> = {
@@ -35,7 +35,7 @@ export const siblingPath = (path: string, what: "partial" | "records" | "removed
 /** Returns true for names left behind by an interrupted copy or deletion. */
 export const isLeftover = (name: string): boolean => /^\..+\.(partial|records|records\.open|removed)$/.test(name);
 
-export type VolumeLabel = Pick<LocalFolder, "claim" | "capacityBytes">;
+export type VolumeLabel = Pick<LocalDirectory, "claim" | "capacityBytes">;
 
 const labelSchema = v.object({ claim: v.string(), capacityBytes: v.pipe(v.number(), v.safeInteger()) });
 

@@ -22,9 +22,9 @@ function start(users: readonly VolumeConsumer[] = [], options: Partial<LocalVolu
   const world = createFakeWorld({ startMs: 0 });
   const host = createMemoryHost();
   const running = new Map<string, RunningCopy>();
-  host.storage.copyLocal = ({ folders, writers }, { signal, onFreeze }) => {
+  host.storage.copyLocal = ({ directories, writers }, { signal, onFreeze }) => {
     const copy = { ...Promise.withResolvers<void>(), writers, onFreeze };
-    running.set(folders[0]!.to.split("/").at(-1)!, copy);
+    running.set(directories[0]!.to.split("/").at(-1)!, copy);
     signal.addEventListener("abort", () => copy.reject(new Error("aborted")));
     return copy.promise;
   };
@@ -93,7 +93,7 @@ test("a new volume gets a directory, but a previously used one never does", asyn
 test("an old directory is not mounted if the volume has another directory or node, or is being moved", async () => {
   const { setUp } = start();
   await setUp({});
-  expect((await setUp({ [localVolumeAnnotations.folder]: "data.2" })).path).toBe("/kubelet/volumes/data.2");
+  expect((await setUp({ [localVolumeAnnotations.directory]: "data.2" })).path).toBe("/kubelet/volumes/data.2");
   await expect(setUp({}, "n2")).rejects.toThrow("is on node n2");
   await expect(setUp({ [localVolumeAnnotations.moving]: "move" })).rejects.toThrow("is being moved");
 });
@@ -268,7 +268,7 @@ test("a restore leaves nothing behind if it fails, and never overwrites a direct
 });
 
 test("a transferred volume appears with the last pass", async () => {
-  const transfer = { from: { nodeName: "n2", address: "192.0.2.2", port: 1, folder: "old" }, sizeBytes: 1, pass: 1 };
+  const transfer = { from: { nodeName: "n2", address: "192.0.2.2", port: 1, directory: "old" }, sizeBytes: 1, pass: 1 };
   await expect(start().volumes.receive("data", transfer)).rejects.toThrow("cannot fetch volumes from other nodes");
   const { host, volumes, inventory } = start([], {
     reachPeer: async (from) => ({ from, tls: { ca: "", cert: "", key: "" } }),
@@ -284,7 +284,7 @@ test("a transferred volume appears with the last pass", async () => {
 });
 
 describe("a backup", () => {
-  const origins = [{ folder: "data" }, { folder: "site", path: "/srv" }];
+  const origins = [{ directory: "data" }, { directory: "site", path: "/srv" }];
   const sources = ["/kubelet/volumes/data", "/srv"];
 
   test("reads idle directories in place, and always removes its mounts", async () => {
@@ -292,12 +292,12 @@ describe("a backup", () => {
     const unmount = spyOn(host.storage, "removeMountPoint");
     expect(await captures.view(origins, signal)).toBeUndefined();
     const mount = spyOn(host.storage, "viewResting").mockResolvedValue("same");
-    expect(await captures.view([...origins, { folder: "file", isFile: true }], signal)).toBeUndefined();
+    expect(await captures.view([...origins, { directory: "file", isFile: true }], signal)).toBeUndefined();
     {
       await using view = (await captures.view(origins, signal))!;
       expect(view.paths).toEqual(["/kubelet/temporary-mounts/data/volume", "/kubelet/temporary-mounts/site/volume"]);
-      const folders = sources.map((from, index) => ({ from, to: view.paths[index] }));
-      expect(mount).toHaveBeenCalledWith({ folders, changedBeforeMs: -10_000 }, signal);
+      const directories = sources.map((from, index) => ({ from, to: view.paths[index] }));
+      expect(mount).toHaveBeenCalledWith({ directories, changedBeforeMs: -10_000 }, signal);
       spyOn(host.storage, "fingerprintOf").mockResolvedValueOnce("same").mockResolvedValueOnce("changed");
       expect([await view.isUnchanged(), await view.isUnchanged()]).toEqual([true, false]);
       expect(unmount).toHaveBeenCalledTimes(1);
@@ -316,7 +316,7 @@ describe("a backup", () => {
     }
     expect([...host.files.keys()]).toEqual(sources);
     expect(copy.mock.calls[0]![0]).toEqual({
-      folders: sources.map((from, index) => ({ from, to: paths[index]!, sizeBytes: 0, mayBeMissing: false })),
+      directories: sources.map((from, index) => ({ from, to: paths[index]!, sizeBytes: 0, mayBeMissing: false })),
       writers: { podUids: [], freezeMsMax: 10_000 },
     });
   });

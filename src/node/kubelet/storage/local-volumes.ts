@@ -7,7 +7,7 @@ import {
   isLocalVolumeUsed,
   localVolumeAnnotations,
   type VolumeCopyRequest,
-  localFolderOf,
+  localDirectoryOf,
   type LocalStorageKind,
   localVolumeNodeOf,
   type VolumeTransferRequest,
@@ -165,7 +165,7 @@ export class LocalVolumes implements VolumePlugin {
   allowReader(name: string, nodeName: string): { readonly isInUse: boolean } {
     const isInUse = this.#options.usersOf(this.pathOf("localVolumes", name)).length > 0;
     const nowMs = this.#options.world.clock.monotonicMs();
-    for (const [folder, { untilMs }] of this.#readers) if (untilMs < nowMs) this.#readers.delete(folder);
+    for (const [directory, { untilMs }] of this.#readers) if (untilMs < nowMs) this.#readers.delete(directory);
     this.#readers.set(name, { nodeName, untilMs: nowMs + readerMs });
     return { isInUse };
   }
@@ -220,10 +220,14 @@ export class LocalVolumes implements VolumePlugin {
     return isComplete;
   }
 
-  async #copy(folders: readonly LocalCopyPaths[], signal: AbortSignal, writers: readonly Pod[] = []): Promise<void> {
+  async #copy(
+    directories: readonly LocalCopyPaths[],
+    signal: AbortSignal,
+    writers: readonly Pod[] = [],
+  ): Promise<void> {
     const { host, events, freezes, usersOf } = this.#options;
     await this.#recovered;
-    const resolved = await this.resolveSources(folders);
+    const resolved = await this.resolveSources(directories);
     const mounting = resolved.flatMap(({ from }) => usersOf(from));
     const others = writers.filter(({ metadata }) => !mounting.some(({ pod }) => pod.metadata.uid === metadata.uid));
     const users = [
@@ -244,7 +248,7 @@ export class LocalVolumes implements VolumePlugin {
     };
     try {
       await host.storage.copyLocal(
-        { folders: resolved, writers: { podUids, freezeMsMax: freezeLimitOf(users) } },
+        { directories: resolved, writers: { podUids, freezeMsMax: freezeLimitOf(users) } },
         { signal, onFreeze },
       );
     } finally {
@@ -253,14 +257,14 @@ export class LocalVolumes implements VolumePlugin {
   }
 
   /** Checks and resolves the sources of a copy. They hold an application's files, so they become untrusted. */
-  async resolveSources<T extends Pick<LocalCopyPaths, "from" | "isResolved">>(folders: readonly T[]): Promise<T[]> {
+  async resolveSources<T extends Pick<LocalCopyPaths, "from" | "isResolved">>(directories: readonly T[]): Promise<T[]> {
     const { paths } = this.#options;
     const resolved: T[] = [];
-    for (const folder of folders) {
-      await paths.check(folder.from);
-      const { path: from, isResolved } = await paths.resolve(folder.from);
+    for (const directory of directories) {
+      await paths.check(directory.from);
+      const { path: from, isResolved } = await paths.resolve(directory.from);
       await paths.distrust(from);
-      resolved.push({ ...folder, from, isResolved });
+      resolved.push({ ...directory, from, isResolved });
     }
     return resolved;
   }
@@ -275,7 +279,7 @@ export class LocalVolumes implements VolumePlugin {
     if (volume.metadata.annotations?.[localVolumeAnnotations.moving]) throw new Error(`volume ${name} is being moved`);
     const owner = localVolumeNodeOf(volume);
     if (owner !== "" && owner !== nodeName) throw new Error(`volume ${name} is on node ${owner}`);
-    const path = this.pathOf("localVolumes", localFolderOf(volume));
+    const path = this.pathOf("localVolumes", localDirectoryOf(volume));
     await this.#options.paths.admit(pod, path);
     let sizeBytes = 0;
     const prepare = async (latest: PersistentVolume) => {
@@ -299,13 +303,13 @@ export class LocalVolumes implements VolumePlugin {
     const expand = async (latest: PersistentVolume) => {
       await prepare(latest);
     };
-    const folder = new DirectoryUsage({ world, host, path, turn: this.#countingTurn });
+    const directory = new DirectoryUsage({ world, host, path, turn: this.#countingTurn });
     return {
       path,
       readOnly,
       appliesFsGroup: true,
       isInDataDirectory: true,
-      usage: () => folder.read(sizeBytes),
+      usage: () => directory.read(sizeBytes),
       expand,
     };
   }

@@ -78,7 +78,11 @@ export interface StorageHost {
    * Returns a value that changes with any modification, or undefined if a directory is missing or has changed since
    * `changedBeforeMs`.
    */
-  fingerprintOf(folders: readonly string[], changedBeforeMs: number, signal: AbortSignal): Promise<string | undefined>;
+  fingerprintOf(
+    directories: readonly string[],
+    changedBeforeMs: number,
+    signal: AbortSignal,
+  ): Promise<string | undefined>;
   /** Makes one transfer pass over another node's volume. `to` appears after the last pass, verified and durable. */
   receiveLocal(receipt: VolumeReceiveRequest, signal: AbortSignal): Promise<void>;
   /** Returns the response to a request from another node's `receiveLocal`. */
@@ -196,7 +200,7 @@ export interface LocalVolumeState {
 }
 
 export interface PointInTimeCopy {
-  readonly folders: readonly LocalCopyPaths[];
+  readonly directories: readonly LocalCopyPaths[];
   readonly writers: VolumeWriters;
 }
 
@@ -238,7 +242,7 @@ export type HostPathRestoreStart =
 export type HostPathRestoreResult = "restored" | "replaced" | "kept" | { readonly refusal: string };
 
 export interface IdleVolumeMounts {
-  readonly folders: readonly Pick<LocalCopyPaths, "from" | "isResolved" | "to">[];
+  readonly directories: readonly Pick<LocalCopyPaths, "from" | "isResolved" | "to">[];
   /** Wall-clock time before which each volume must have last changed. */
   readonly changedBeforeMs: number;
 }

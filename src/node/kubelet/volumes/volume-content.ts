@@ -27,7 +27,7 @@ import type { CertificateSources } from "./certificate-sources.ts";
 export interface VolumeContentInput {
   readonly pod: Pod;
   readonly references: ConfigSourceLookup;
-  readonly facts: DownwardApiInput;
+  readonly input: DownwardApiInput;
   /** The pod's service account tokens, by `tokenKey`. */
   readonly tokens: ReadonlyMap<string, string>;
   readonly certificates: Pick<CertificateSources, "credentialOf" | "trustBundles">;
@@ -195,13 +195,13 @@ function keyedFiles(
 function downwardFiles(
   items: readonly DownwardAPIVolumeFile[],
   defaultMode: number,
-  { pod, facts }: VolumeContentInput,
+  { pod, input }: VolumeContentInput,
 ): readonly VolumeFile[] {
   const count = sizeLimit();
   return items.map(({ path, mode, fieldRef, resourceFieldRef }) => {
     const text = fieldRef
-      ? podFieldValue(pod, fieldRef.fieldPath!, facts)
-      : resourceFieldValue(pod, undefined, resourceFieldRef!, facts);
+      ? podFieldValue(pod, fieldRef.fieldPath!, input)
+      : resourceFieldValue(pod, undefined, resourceFieldRef!, input);
     if (text === undefined) throw new Error(`unsupported fieldPath: ${fieldRef!.fieldPath}`);
     count(text.length);
     return { path: path!, content: encode(text), mode: mode ?? defaultMode };

@@ -34,7 +34,7 @@ export interface VolumeManager {
    * Sets up or refreshes all of the pod's volumes, skipping content that is current. Returns the time of the next
    * refresh, since tokens and certificates expire. Rejects with a VolumeError.
    */
-  setUp(pod: Pod, facts: DownwardApiInput, signal: AbortSignal): Promise<{ readonly refreshAtMs: number | undefined }>;
+  setUp(pod: Pod, input: DownwardApiInput, signal: AbortSignal): Promise<{ readonly refreshAtMs: number | undefined }>;
   /** Makes the next `setUp` replace tokens that another key has signed. Returns whether the pod's files may have one. */
   expireTokens(pod: Pod, keyId: string): boolean;
   /** Unmounts the pod's claim, CSI and NFS volumes. Idempotent. */
@@ -118,17 +118,23 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     storage.get(pod, volume.name!)?.path ??
     `${options.podDirectory(pod.metadata.uid!)}/${volumePathOf(volume)}`;
 
-  async function setUpVolume(pod: Pod, volume: Volume, facts: DownwardApiInput): Promise<void> {
+  async function setUpVolume(pod: Pod, volume: Volume, observed: DownwardApiInput): Promise<void> {
     // Image volumes are mounted by the runtime.
     if (volume.image) return;
     const path = directoryOf(pod, volume);
     // After a kubelet restart, an untyped path is left to the next container start.
     if (volume.hostPath && !volume.hostPath.type && mayHaveContainers(pod)) return;
     if (volume.hostPath) return setUpHostPath(pod, volume);
-    if (volume.emptyDir) return setUpEmptyDir(pod, volume.emptyDir, path, facts);
+    if (volume.emptyDir) return setUpEmptyDir(pod, volume.emptyDir, path, observed);
     if (isContentVolume(volume)) {
       const { namespace, uid } = pod.metadata;
-      const input = { pod, references: references.in(namespace!), facts, tokens: tokens.of(uid!), certificates };
+      const input = {
+        pod,
+        references: references.in(namespace!),
+        input: observed,
+        tokens: tokens.of(uid!),
+        certificates,
+      };
       const { files, owner } = volumeContent(volume, input);
       return host.writeVolume(path, files, owner);
     }
@@ -153,7 +159,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     pod: Pod,
     { medium, sizeLimit }: EmptyDirVolumeSource,
     path: string,
-    facts: DownwardApiInput,
+    input: DownwardApiInput,
   ): Promise<void> {
     const isOnDisk = isEmptyDirOnDisk({ medium });
     if (isOnDisk && medium) throw new Error(`unknown storage medium ${JSON.stringify(medium)}`);
@@ -163,7 +169,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     if (!isReady) await host.makeDirectory(path, 0o777);
     const size = medium?.startsWith("HugePages")
       ? { sizeBytes: parseQuantityValue(sizeLimit), pageBytes: pageBytesOf(pod, medium) }
-      : { sizeBytes: tmpfsBytes(pod, sizeLimit, facts) };
+      : { sizeBytes: tmpfsBytes(pod, sizeLimit, input) };
     // After a reboot, the marker still exists but the mount does not.
     const isNewMount = !isOnDisk && (await host.mountTmpfs(path, size));
     if (isReady && !isNewMount) return;
@@ -185,14 +191,14 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
   }
 
   /** Continues after a failure, so that a deleted ConfigMap does not let the pod's token expire. */
-  async function writeContent(pod: Pod, facts: DownwardApiInput) {
+  async function writeContent(pod: Pod, input: DownwardApiInput) {
     const failures: unknown[] = [];
     const note = (error: unknown) => void failures.push(error);
     const times = [await tokens.renew(pod).catch(note), await certificates.renew(pod).catch(note)];
     let hasOldTokens = false;
     for (const volume of usedVolumesOf(pod).filter(isContentVolume)) {
       try {
-        await measured(volume, () => setUpVolume(pod, volume, facts));
+        await measured(volume, () => setUpVolume(pod, volume, input));
       } catch (error) {
         note(error);
         hasOldTokens ||= volume.projected !== undefined;
@@ -210,9 +216,9 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
   }
 
   return {
-    async setUp(pod, facts, signal) {
+    async setUp(pod, input, signal) {
       await references.synced(pod.metadata.uid!);
-      const { times, failures } = await writeContent(pod, facts);
+      const { times, failures } = await writeContent(pod, input);
       // Setting up one host path can create the parent directories of another host path, so all paths are checked
       // first.
       await untilAborted(admitDirectories(pod, volumeDirectoriesOf(pod, storage), signal), signal);
@@ -222,7 +228,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       }
       for (const volume of usedVolumesOf(pod).filter((each) => !isContentVolume(each))) {
         if (isPluginVolume(volume)) times.push(await measured(volume, () => storage.setUp(pod, volume, signal)));
-        else await measured(volume, () => setUpVolume(pod, volume, facts));
+        else await measured(volume, () => setUpVolume(pod, volume, input));
       }
       if (failures.length > 0) throw failures[0];
       const sources = usedVolumesOf(pod).map((volume) => ({

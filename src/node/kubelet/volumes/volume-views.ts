@@ -107,8 +107,8 @@ export class VolumeViews {
 /** Removes a pod's views, including those of a previous kubelet. Never deletes files in a persistent volume. */
 export async function removeViews({ host, directory, driverDirectory }: Directories, podUid: string): Promise<void> {
   const root = podDirectoriesOf(driverDirectory)(podUid);
-  for (const folder of [...persistentVolumeDirectories, "volumeDevices"].map((relative) => `${root}/${relative}`)) {
-    if ((await host.list(folder)).length > 0) await host.storage.removeMountPoint(folder, folder);
+  for (const dir of [...persistentVolumeDirectories, "volumeDevices"].map((relative) => `${root}/${relative}`)) {
+    if ((await host.list(dir)).length > 0) await host.storage.removeMountPoint(dir, dir);
   }
   if (driverDirectory === directory) return;
   // On a read-only file system, even removing a missing path fails, and that must not block the pod's termination.

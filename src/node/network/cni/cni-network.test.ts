@@ -6,7 +6,7 @@ import { cidrsOf, quietWorld } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { until } from "#test/support/eventually.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { CniNetwork } from "./cni-network.ts";
 
 const result = { cniVersion: "1.1.0", ips: [{ address: "10.42.0.7/24" }] };
@@ -15,7 +15,7 @@ const failDelete = `[ $CNI_COMMAND != DEL ] && { ${succeed}; }`;
 
 /** Each plugin logs its calls, and then runs its script. */
 function setUp(scripts: Record<string, string>) {
-  const root = testFolder();
+  const root = testDirectory();
   const directories = { configuration: join(root, "net.d"), plugins: [root] };
   const install = (type: string, script: string) =>
     writeFileSync(

@@ -6,7 +6,7 @@ import { type Endpoint, isPrivateIp, type MeshMember, inSameSite } from "./membe
 import { type MeshPath, type PathPlanInput, inSameSegment } from "./plan.ts";
 import { memberAddressOf } from "./targets.ts";
 
-export interface ForwardingFacts extends PathPlanInput {
+export interface ForwardingInput extends PathPlanInput {
   /** Returns the address and port from which a node last answered a probe. */
   readonly endpointOf: (peer: MeshMember) => Endpoint | undefined;
   /**
@@ -49,8 +49,8 @@ export function innerMtu(encapsulation: Encapsulation, outer: IpFamily, mtu: num
 /** Combined size of the IP and UDP headers. */
 export const udpHeaderBytes = { IPv4: 28, IPv6: 48 } as const;
 
-export function planForwarding(facts: ForwardingFacts, paths: readonly MeshPath[]): ForwardingPlan {
-  const { self, peers, endpointOf, isTaken } = facts;
+export function planForwarding(input: ForwardingInput, paths: readonly MeshPath[]): ForwardingPlan {
+  const { self, peers, endpointOf, isTaken } = input;
   const claims = Map.groupBy(
     [self, ...peers].flatMap(({ addresses, publicAddresses }) => [...new Set([...addresses, ...publicAddresses])]),
     (address) => address,
@@ -64,7 +64,7 @@ export function planForwarding(facts: ForwardingFacts, paths: readonly MeshPath[
     const endpoint = hops[0].encapsulation === "routes" ? undefined : endpointOf(peer);
     const isBehindNat = relay !== undefined || (endpoint !== undefined && !peer.addresses.includes(endpoint.address));
     return peer.podCidrs.flatMap((podCidr) => {
-      const route = planRoute(facts, path, podCidr);
+      const route = planRoute(input, path, podCidr);
       const address = memberAddressOf(ipFamilyOf(podCidr), peer);
       if (route === undefined) return [];
       return isBehindNat && address && isUnambiguous(address) ? { ...route, nodeAddress: address } : route;
@@ -116,8 +116,8 @@ function commonAddress(self: MeshMember, peer: MeshMember, preferred: IpFamily):
   return usable.find((address) => ipFamilyOf(address) === preferred) ?? usable[0];
 }
 
-function planRoute(facts: ForwardingFacts, { peer, relay, hops }: MeshPath, podCidr: string): PeerRoute | undefined {
-  const { self, endpointOf, isOnLink } = facts;
+function planRoute(input: ForwardingInput, { peer, relay, hops }: MeshPath, podCidr: string): PeerRoute | undefined {
+  const { self, endpointOf, isOnLink } = input;
   const next = relay ?? peer;
   const family = ipFamilyOf(podCidr);
   const [first, second] = hops;

@@ -156,13 +156,13 @@ export class Mesh {
       return network.setPeers(localGuestRoutes(all, isOnLink));
     }
     const peers = all.filter((member) => member !== self);
-    const facts = { self, peers, mustEncrypt: mode === "wireguard", isOnLink };
-    const paths = planPaths(facts);
+    const input = { self, peers, mustEncrypt: mode === "wireguard", isOnLink };
+    const paths = planPaths(input);
     this.#neighbors = neighborsInRing(self, peers);
-    const targets = planProbeTargets(facts, paths, this.#neighbors);
+    const targets = planProbeTargets(input, paths, this.#neighbors);
     this.#measure(self, targets);
     const endpointOf = (peer: MeshMember) => this.#endpointOf(peer);
-    const { routes, wireguard } = planForwarding({ ...facts, endpointOf, isTaken: this.#takenAddresses() }, paths);
+    const { routes, wireguard } = planForwarding({ ...input, endpointOf, isTaken: this.#takenAddresses() }, paths);
     this.paths = new Map(paths.map((path) => [path.peer.name, { ...path, routes: routes.get(path.peer.name)! }]));
 
     const { privateKey } = this.#keyInUse(self);
@@ -170,7 +170,7 @@ export class Mesh {
     const routeProbes = targets.flatMap(({ candidates, gateway }) =>
       gateway ? { address: candidates[0]!.address, gateway } : [],
     );
-    const toHost = facts.mustEncrypt ? [] : rangesOfHost.flatMap((podCidr) => this.#byDefaultRoute(podCidr));
+    const toHost = input.mustEncrypt ? [] : rangesOfHost.flatMap((podCidr) => this.#byDefaultRoute(podCidr));
     const steps = [
       () => wireguard.length > 0 && this.#wireguard.create(),
       () =>

@@ -37,7 +37,7 @@ const member = (
   ...more,
 });
 
-const factsOf = (self: MeshMember, all: readonly MeshMember[]) => ({
+const inputOf = (self: MeshMember, all: readonly MeshMember[]) => ({
   self,
   peers: all.filter((each) => each !== self),
   mustEncrypt: self.record?.mode === "wireguard",
@@ -45,7 +45,7 @@ const factsOf = (self: MeshMember, all: readonly MeshMember[]) => ({
 });
 
 const pathOf = (from: MeshMember, to: MeshMember, all = [from, to]) =>
-  planPaths(factsOf(from, all)).find(({ peer }) => peer === to)!;
+  planPaths(inputOf(from, all)).find(({ peer }) => peer === to)!;
 
 test.each<[string, Partial<NetworkRecord>, Partial<NetworkRecord> | undefined, string]>([
   ["no probe has passed", {}, {}, "vxlan"],
@@ -73,7 +73,7 @@ test.each<[string, Partial<NetworkRecord>, Partial<NetworkRecord> | undefined, s
 
 test("two nodes have no path until both have published a record", () => {
   const pair = [member(1, {}), member(2, undefined)];
-  expect(pair.flatMap((self) => planPaths(factsOf(self, pair)))).toEqual([]);
+  expect(pair.flatMap((self) => planPaths(inputOf(self, pair)))).toEqual([]);
 });
 
 test("both ends and their relay agree, and a node that must encrypt uses only WireGuard", () => {
@@ -89,9 +89,9 @@ test("both ends and their relay agree, and a node that must encrypt uses only Wi
     routes: measurements,
     tunnels: measurements,
   });
-  const place = fc.record({ isServer: fc.boolean(), sites: fc.subarray(["x", "y", "z"], { maxLength: 2 }) });
+  const location = fc.record({ isServer: fc.boolean(), sites: fc.subarray(["x", "y", "z"], { maxLength: 2 }) });
   const members = numbers.map((number) =>
-    fc.tuple(fc.option(record, { nil: undefined }), place).map((parts) => member(number, ...parts)),
+    fc.tuple(fc.option(record, { nil: undefined }), location).map((parts) => member(number, ...parts)),
   );
   let relayed = 0;
   const agree = (a: MeshMember, b: MeshMember, ...others: MeshMember[]) => {
@@ -133,24 +133,24 @@ test("among 5,000 nodes of a segment, a server probes 16, which also probe it, a
   const all = Array.from({ length: 5_000 }, (_, index) =>
     member(index, { routes: { other: 1500 } }, { isServer: index === 0 }),
   );
-  const facts = factsOf(all[0]!, all);
-  const paths = planPaths(facts);
-  const targets = planProbeTargets(facts, paths, neighborsInRing(facts.self, facts.peers));
+  const input = inputOf(all[0]!, all);
+  const paths = planPaths(input);
+  const targets = planProbeTargets(input, paths, neighborsInRing(input.self, input.peers));
   expect(new Set(paths.map(({ hops }) => hops[0].encapsulation))).toEqual(new Set(["routes"]));
   expect(targets).toHaveLength(16);
-  for (const { peer } of targets) expect(neighborsInRing(peer, factsOf(peer, all).peers).has(facts.self)).toBe(true);
+  for (const { peer } of targets) expect(neighborsInRing(peer, inputOf(peer, all).peers).has(input.self)).toBe(true);
 });
 
 test("a node behind NAT gets no packets for an address that could be another's", () => {
   const claims = ["192.168.5.1", "8.8.8.8", "192.168.1.1", "192.168.1.1", "172.16.0.1", "10.43.0.10"];
   const self = member(1, {}, { isServer: true });
   const peers = claims.map((address, index) => member(index + 2, {}, { addresses: [address], sites: ["far"] }));
-  const facts = {
-    ...factsOf(self, peers),
+  const input = {
+    ...inputOf(self, peers),
     endpointOf: () => ({ address: "192.0.2.1", port: 4000 }),
     isTaken: (address: string) => address.startsWith("10.43."),
   };
-  const routes = [...planForwarding(facts, planPaths(facts)).routes.values()].flat();
+  const routes = [...planForwarding(input, planPaths(input)).routes.values()].flat();
   expect(routes.flatMap(({ nodeAddress }) => nodeAddress ?? [])).toEqual(["192.168.5.1"]);
 });
 

@@ -24,7 +24,7 @@ import { releasePorts } from "./release-ports.ts";
 import { NftDataplane } from "./nftables.ts";
 import { createProxy, type Proxy } from "../proxy.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { cannotRun, noIpv6, noRoot } from "#test/support/skip.ts";
 
 const world = createSystemWorld({ level: "error" });
@@ -176,7 +176,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     addresses = addressesByFamily[family];
     newDataplane = () => (name === "nftables" ? new NftDataplane(layout) : new IptablesDataplane(layout));
     cleanUp = [];
-    directory = testFolder();
+    directory = testDirectory();
     home = openSync("/proc/thread-self/ns/net", "r");
     node = new TestNamespace().loopbackUp();
     // The node's own sockets and settings belong to its namespace.

@@ -29,7 +29,7 @@ export const containerName = (owner: string, sandboxId: string, config: Containe
 
 const logConfig = { Type: "json-file", Config: { "max-size": "10m", "max-file": "5" } };
 
-export interface DaemonFacts {
+export interface DaemonProperties {
   /**
    * False if systemd manages Docker's cgroups. Docker then expects slices instead of paths, and pods share Docker's
    * cgroup.
@@ -37,7 +37,7 @@ export interface DaemonFacts {
   readonly hasCgroupPaths: boolean;
 }
 
-export function sandboxOptions(owner: string, config: SandboxConfig, daemon: DaemonFacts): ContainerCreateOptions {
+export function sandboxOptions(owner: string, config: SandboxConfig, daemon: DaemonProperties): ContainerCreateOptions {
   return {
     name: sandboxName(owner, config),
     Image: pauseImage,
@@ -78,7 +78,7 @@ export interface ContainerContext {
   readonly sandbox: Pick<SandboxConfig, "hostPid" | "shareProcessNamespace" | "cgroupParent">;
   /** Path of the file that is mounted over the container's /etc/resolv.conf. */
   readonly resolvConf: string;
-  readonly daemon: DaemonFacts;
+  readonly daemon: DaemonProperties;
   /** Contents of the seccomp profile, if the container specifies a file. */
   readonly seccompProfile?: string | undefined;
 }

@@ -38,7 +38,7 @@ import { DockerContainers } from "./containers.ts";
 import {
   containerName,
   containerOptions,
-  type DaemonFacts,
+  type DaemonProperties,
   dockerLabelKeys,
   resourceOptions,
   sandboxName,
@@ -87,7 +87,7 @@ class DockerRuntime implements Runtime {
   #cancelRepair: Cancel | undefined;
   readonly #usage: ProcessUsage;
   #client: Promise<Docker> | undefined;
-  #daemon: DaemonFacts = { hasCgroupPaths: false };
+  #daemon: DaemonProperties = { hasCgroupPaths: false };
   /** Where the daemon stores images, if it runs on this host. */
   #imageDirectory: string | undefined;
   /** Undefined if pods have no cgroups of their own. */

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { type ShimConnection, connectShim, listenShim } from "./connection.ts";
 
 test("delivers the last message even if an acknowledgment hits the closed socket", async () => {
-  const path = join(testFolder(), "shim.sock");
+  const path = join(testDirectory(), "shim.sock");
   const accepted = Promise.withResolvers<ShimConnection>();
   const listener = listenShim(path, accepted.resolve);
   using _stop = { [Symbol.dispose]: listener.stop };

@@ -115,7 +115,7 @@ export function planMonitor({
     tell: hasSuccessor ? undefined : { statusFd, pidFile: files.record },
     parent: (pid) => [
       ...(hasSuccessor ? [step("wait4", "wait for the first process", [pid, 0, 0, 0])] : []),
-      ...planHelperExec({ program, argv: ["kubun-monitor", directory], files, places: monitorFds }),
+      ...planHelperExec({ program, argv: ["kubun-monitor", directory], files, descriptors: monitorFds }),
     ],
   });
 }

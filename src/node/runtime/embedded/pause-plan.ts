@@ -47,7 +47,7 @@ export function planPause({
     // Signals stay blocked, so that a service manager that stops the agent's cgroup does not stop pods. The exception
     // is PID 1 of a namespace, which ignores signals anyway, and for which blocked signals would pile up.
     ...(isVisible ? [...resetSignals(), ...confine(emptyRoot, architecture)] : []),
-    ...planHelperExec({ program, argv: isVisible ? ["/pause"] : ["/pause", directory], files, places: pauseFds }),
+    ...planHelperExec({ program, argv: isVisible ? ["/pause"] : ["/pause", directory], files, descriptors: pauseFds }),
   ];
 }
 

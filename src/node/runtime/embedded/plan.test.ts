@@ -5,7 +5,7 @@ import { cpuWeight, detectCgroups, cgroupUpdateSettings, cgroupV1Settings, cgrou
 import { decodeExitStatus } from "./exit-status.ts";
 import { describeFailure } from "./become-process.ts";
 import { type ContainerPlan, planContainer, planExec } from "./plan.ts";
-import { findUnmetRequirements, type HostFacts } from "./agent/preflight.ts";
+import { findUnmetRequirements, type HostInfo } from "./agent/preflight.ts";
 import { resolveProcess } from "./process-spec.ts";
 import { resolveUser } from "./users.ts";
 
@@ -237,7 +237,7 @@ describe("cgroups", () => {
 });
 
 test("reports every unmet host requirement", () => {
-  const good: HostFacts = {
+  const good: HostInfo = {
     platform: "linux",
     uid: 0,
     kernelRelease: "6.1.0-13-amd64",

@@ -17,7 +17,7 @@ export interface HelperExecPlan<Name extends string> {
   readonly argv: readonly string[];
   readonly files: Readonly<Record<Name, number | undefined>>;
   /** The descriptor number that each of `files` gets. */
-  readonly places: Readonly<Record<Name, number>>;
+  readonly descriptors: Readonly<Record<Name, number>>;
 }
 
 /** Executes the program with these files and no others. */
@@ -25,21 +25,21 @@ export function planHelperExec<Name extends string>({
   program,
   argv,
   files,
-  places,
+  descriptors,
 }: HelperExecPlan<Name>): SyscallStep[] {
   // A file may occupy another file's target number, so first move all of them above the fixed range.
   const moveAway = (fd: number) => step("fcntl", "duplicate file", [fd, F_DUPFD_CLOEXEC, dynamicFdMin]);
   const executable = moveAway(program);
-  const moves = (Object.keys(places) as Name[]).flatMap((name) => {
+  const moves = (Object.keys(descriptors) as Name[]).flatMap((name) => {
     const fd = files[name];
-    return fd === undefined ? [] : [{ copy: moveAway(fd), place: places[name] }];
+    return fd === undefined ? [] : [{ copy: moveAway(fd), descriptor: descriptors[name] }];
   });
   return [
     step("setsid", "setsid", []),
     executable,
     ...moves.map(({ copy }) => copy),
     markFdsCloseOnExec,
-    ...moves.map(({ copy, place }) => step("dup3", "place file", [{ resultOf: copy }, place, 0])),
+    ...moves.map(({ copy, descriptor }) => step("dup3", "place file", [{ resultOf: copy }, descriptor, 0])),
     step("close_range", "close standard streams", [0, 2, 0]),
     step("execveat", `exec ${argv[0]}`, [
       { resultOf: executable },

@@ -76,17 +76,17 @@ function collectLibraries(binary: string): Map<string, string> {
     const { interpreter, needed, runPath } = dependenciesOf(file);
     if (interpreter !== "") found.set(interpreter, realpathSync(interpreter));
     const directory = dirname(file);
-    const places = [...runPath.map((path) => path.replace(/\$\{?ORIGIN\}?/g, directory)), ...libraryDirectories];
+    const locations = [...runPath.map((path) => path.replace(/\$\{?ORIGIN\}?/g, directory)), ...libraryDirectories];
     const wanted = interpreter === "" ? needed : [...needed, ...extraLibraries];
     for (const name of wanted) {
       if ([...found.keys()].some((path) => basename(path) === name)) continue;
-      const place = places.find((path) => existsSync(join(path, name)));
-      if (place === undefined) {
+      const location = locations.find((path) => existsSync(join(path, name)));
+      if (location === undefined) {
         if (extraLibraries.includes(name)) continue;
         throw new RuntimeError("CreateFailed", `cannot find ${name}, which ${file} needs`);
       }
-      const source = realpathSync(join(place, name));
-      found.set(join(place, name), source);
+      const source = realpathSync(join(location, name));
+      found.set(join(location, name), source);
       queue.push(source);
     }
   }

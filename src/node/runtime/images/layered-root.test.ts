@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { LayeredRoot } from "./layered-root.ts";
 
 function layer(files: Readonly<Record<string, string | { readonly link: string }>>): string {
-  const root = testFolder();
+  const root = testDirectory();
   for (const [path, content] of Object.entries(files)) {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     if (typeof content === "string") writeFileSync(join(root, path), content);

@@ -79,7 +79,7 @@ export interface LocalImage {
 
 export interface PushedImage extends Pick<LocalImage, "digest"> {
   /** A directory of the verified blobs that this node lacks, each named by its hex digest. */
-  readonly folder: string;
+  readonly directory: string;
 }
 
 export interface TaggedImage {

@@ -350,10 +350,10 @@ export class EmbeddedImageService implements EmbeddedImages {
     return repoTags.length > 0 ? repoTags : [id];
   }
 
-  async stage({ folder, digest }: PushedImage): Promise<Disposable> {
+  async stage({ directory, digest }: PushedImage): Promise<Disposable> {
     using stack = new DisposableStack();
     const lease = stack.use(this.#blobs.lease());
-    const link = (blob: string) => lease.link(blob, join(folder, blob.slice("sha256:".length)));
+    const link = (blob: string) => lease.link(blob, join(directory, blob.slice("sha256:".length)));
     await link(digest);
     const { config, layers } = await this.#manifestOf(digest);
     for (const blob of [config, ...layers]) {

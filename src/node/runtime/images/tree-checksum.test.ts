@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { checksumTree } from "./tree-checksum.ts";
 
 function treeAfter(script: string): string {
-  const root = testFolder();
+  const root = testDirectory();
   const base = "mkdir d; echo a > d/f; ln -s f d/l; truncate -s 1M zeros; echo z >> zeros";
   expect(Bun.spawnSync(["sh", "-ec", `${base}; ${script}`], { cwd: root }).exitCode).toBe(0);
   return checksumTree(root);

@@ -5,9 +5,9 @@ import type { LogRecord } from "../index.ts";
 import { decodeLogRecord, encodeLogRecord, formatLogTime } from "./cri-log-format.ts";
 import { type CriLogOptions, readCriLog } from "./read-cri-log.ts";
 import { LogWriter } from "../embedded/shim/log-writer.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 
-const directory = testFolder();
+const directory = testDirectory();
 let count = 0;
 
 function createLog(change: { readonly sizeMax?: number; readonly filesMax?: number } = {}) {
@@ -156,7 +156,7 @@ describe("reading", () => {
 });
 
 test("no line is missing while another process rotates the log", async () => {
-  const path = join(testFolder(), "0.log");
+  const path = join(testDirectory(), "0.log");
   const script = `i=0; while [ $i -lt 3000 ]; do echo "2026-01-01T00:00:00Z stdout F $i" >> "$1"; i=$((i+1))
     if [ $((i % 5)) = 0 ]; then [ -e "$1.1" ] && mv "$1.1" "$1.2"; mv "$1" "$1.1"; fi; done`;
   const writer = Bun.spawn(["sh", "-c", script, "sh", path]);

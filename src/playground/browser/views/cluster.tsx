@@ -1,7 +1,7 @@
 /** The live cluster diagram: Ingresses and Services at the top, then the nodes with their pods, then the object tree. */
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Button, EmptyState, Icon, language } from "#dashboard/browser/index.ts";
-import type { NodeFigure, ClusterDiagram, PodFigure } from "../../engine/index.ts";
+import type { NodeModel, ClusterDiagram, PodModel } from "../../engine/index.ts";
 import type { LessonSession } from "../visit.ts";
 import { localizedTexts } from "../words.ts";
 import { ObjectsView } from "./objects.tsx";
@@ -135,10 +135,10 @@ interface Marks extends Shown {
   readonly marked: ReadonlySet<string>;
 }
 
-function NodeCard({ visit, node: figure, marked }: Marks & { readonly node: NodeFigure }) {
+function NodeCard({ visit, node: model, marked }: Marks & { readonly node: NodeModel }) {
   const t = localizedTexts();
-  const { name: node, isUp, isPartitioned, isServer, raft, pods } = figure;
-  const state = isUp ? (isPartitioned ? "partition" : figure.state) : "off";
+  const { name: node, isUp, isPartitioned, isServer, raft, pods } = model;
+  const state = isUp ? (isPartitioned ? "partition" : model.state) : "off";
   const role = raft?.role === "leader" || raft?.role === "follower" ? raft.role : "candidate";
   return (
     <div class="node" data-node={node} data-state={state} data-role={raft && role} role="group" aria-label={node}>
@@ -172,7 +172,7 @@ function NodeCard({ visit, node: figure, marked }: Marks & { readonly node: Node
   );
 }
 
-function Pods({ visit, pods, marked }: Marks & { readonly pods: readonly PodFigure[] }) {
+function Pods({ visit, pods, marked }: Marks & { readonly pods: readonly PodModel[] }) {
   const t = localizedTexts();
   const isDense = pods.length > namedPodsMax;
   return (

@@ -1,6 +1,6 @@
 /** The objects behind the pods: each controller with what it owns, and each Service with its endpoints. */
 import type { ComponentChildren } from "preact";
-import type { OwnerFigure, ClusterDiagram } from "../../engine/index.ts";
+import type { OwnerModel, ClusterDiagram } from "../../engine/index.ts";
 import { localizedTexts } from "../words.ts";
 
 /** Further pods or endpoints are only counted. */
@@ -32,7 +32,7 @@ export function ObjectsView({ picture: { owners, services } }: { readonly pictur
   );
 }
 
-function Owner({ owner: { kind, name, replicas, owned, pods } }: { readonly owner: OwnerFigure }) {
+function Owner({ owner: { kind, name, replicas, owned, pods } }: { readonly owner: OwnerModel }) {
   return (
     <li class={replicas === 0 && pods.length === 0 ? "retired" : undefined}>
       <span class="object">

@@ -20,7 +20,7 @@ Applications do not need to know the IP addresses of Services. The cluster has i
 
 \`SERVICE.NAMESPACE.svc.cluster.local\`
 
-A **namespace** is like a folder for objects. Yours is \`default\`. Within one namespace, the Service name is enough. From another namespace, use \`SERVICE.NAMESPACE\`.
+A **namespace** is like a directory for objects. Yours is \`default\`. Within one namespace, the Service name is enough. From another namespace, use \`SERVICE.NAMESPACE\`.
 
 The \`client\` application cannot find the Service \`api\`. Where is it?
 

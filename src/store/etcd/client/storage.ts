@@ -315,7 +315,7 @@ function finalError(error: RpcError, isWriting: boolean): unknown {
   // For a write, "leader changed" does not reveal whether it was committed.
   if (type !== undefined && type !== "NotLeader") return storageError(type, error);
   if (error.isUnsent) return undefined;
-  if (error.code === "ResourceExhausted") return storageError("ArchiveTooLargeError", error);
+  if (error.code === "ResourceExhausted") return storageError("TooLarge", error);
   if (permanentCodes.has(error.code)) return error;
   return isWriting ? outcomeUnknown(error) : undefined;
 }

@@ -44,9 +44,9 @@ export class EventEncoder {
     if (this.#answers.size === 0) queueMicrotask(() => this.#answers.clear());
     let answers = this.#answers.get(events);
     if (answers === undefined) this.#answers.set(events, (answers = new Map()));
-    const place = span.from * 2 + Number(span.fragment);
-    let answer = answers.get(place);
-    if (answer === undefined) answers.set(place, (answer = this.#encode(events, span)));
+    const position = span.from * 2 + Number(span.fragment);
+    let answer = answers.get(position);
+    if (answer === undefined) answers.set(position, (answer = this.#encode(events, span)));
     return answer;
   }
 

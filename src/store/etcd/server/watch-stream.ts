@@ -162,12 +162,12 @@ export class WatchStream {
 
   /** Merges feeds with the same selection and position. */
   #merge(): void {
-    const places = new Map<string, Feed>();
+    const feedsByPosition = new Map<string, Feed>();
     for (const feed of this.#feeds) {
-      const place = `${feed.next} ${feed.selection}`;
-      const other = places.get(place);
+      const position = `${feed.next} ${feed.selection}`;
+      const other = feedsByPosition.get(position);
       if (other === undefined) {
-        places.set(place, feed);
+        feedsByPosition.set(position, feed);
         continue;
       }
       for (const id of feed.watches.keys()) this.#join(id, other);

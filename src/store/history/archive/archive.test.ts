@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import type { TimestampedRevision } from "#store/mvcc/index.ts";
 import { HistoryArchive, type ArchivedChange } from "./archive.ts";
 
@@ -60,13 +60,13 @@ test("the state at every revision is preserved, even after the oldest revisions 
 });
 
 test("no file is memory-mapped, because a full disk would kill the process; the file can be reopened immediately", () => {
-  const folder = testFolder();
-  const open = () => new HistoryArchive(join(folder, "history.db"), "cluster", forever);
+  const directory = testDirectory();
+  const open = () => new HistoryArchive(join(directory, "history.db"), "cluster", forever);
   for (let revision = 1; revision < 4; revision++) {
     const archive = open();
     expect(archive.newest?.revision ?? 0).toBe(revision - 1);
     archive.append([change("/a", revision, "x")], moments(revision));
-    expect(readdirSync(folder).sort()).toEqual(["history.db", "history.db-wal"]);
+    expect(readdirSync(directory).sort()).toEqual(["history.db", "history.db-wal"]);
     expect(open).toThrow("locked");
     archive.close();
   }

@@ -36,7 +36,7 @@ export interface RecoveredLog {
 export interface ConsensusStart {
   readonly identity: MemberIdentity;
   /** See MemberOrigin. */
-  readonly founders: Configuration | undefined;
+  readonly initialMembers: Configuration | undefined;
   /** The snapshot that the log continues from. */
   readonly snapshot: SnapshotMeta | undefined;
   /** This member's highest run number in that snapshot, or 0. A run lasts from one start of the member to its exit. */

@@ -12,7 +12,7 @@ import type { PeerMessage } from "../peers/peer-codec.ts";
 import type { PeerHandler, PeerTransport } from "../peers/peer-transport.ts";
 
 test("a vote request during a run's first write is answered after that write", async () => {
-  const founders = { voters: [[1, 2, 3]], learners: [] };
+  const initialMembers = { voters: [[1, 2, 3]], learners: [] };
   const answered = Promise.withResolvers<PeerMessage | undefined>();
   const ask = (handler: PeerHandler): void => {
     const message = { type: "vote", from: 2, to: 1, term: 9, lastIndex: 5, lastTerm: 8 } as const;
@@ -32,7 +32,7 @@ test("a vote request during a run's first write is answered after that write", a
     disk: new FaultyDisk({ random: seededRandom(1) }),
     directory: "data",
     peers,
-    origin: { clusterId: "test", memberId: 1, founders },
+    origin: { clusterId: "test", memberId: 1, initialMembers },
     onFatal: (error) => answered.reject(error),
   });
   expect(await answered.promise).toMatchObject({ message: { type: "voteResponse", granted: true, term: 9 } });
@@ -40,7 +40,7 @@ test("a vote request during a run's first write is answered after that write", a
 });
 
 test("no proposal is sent before its run number is durable", async () => {
-  const founders = { voters: [[1, 2, 3]], learners: [] };
+  const initialMembers = { voters: [[1, 2, 3]], learners: [] };
   const sent: string[] = [];
   const isProposed = Promise.withResolvers<void>();
   const isSlow = Promise.withResolvers<void>();
@@ -70,7 +70,7 @@ test("no proposal is sent before its run number is durable", async () => {
     world: createTestWorld(),
     disk,
     directory: "data",
-    origin: { clusterId: "test", memberId: 1, founders },
+    origin: { clusterId: "test", memberId: 1, initialMembers },
     onFatal: (error) => isProposed.reject(error),
   };
   await (await openMember(options)).close();
@@ -88,7 +88,7 @@ test("no proposal is sent before its run number is durable", async () => {
 
 test("a member whose peers are removed completes the requests that it had sent to them", async () => {
   const world = createFakeWorld();
-  const founders = { voters: [[1, 2]], learners: [] };
+  const initialMembers = { voters: [[1, 2]], learners: [] };
   const failures: unknown[] = [];
   let handler!: PeerHandler;
   const tell = (message: Extract<Message, { readonly type: "append" | "heartbeat" }>): void =>
@@ -107,7 +107,7 @@ test("a member whose peers are removed completes the requests that it had sent t
     disk: new FaultyDisk({ random: seededRandom(1) }),
     directory: "data",
     peers,
-    origin: { clusterId: "test", memberId: 1, founders },
+    origin: { clusterId: "test", memberId: 1, initialMembers },
     onFatal: (error) => failures.push(error),
   });
   const envelope = { from: 2, to: 1, term: 9 } as const;
@@ -186,7 +186,7 @@ test("a write completes even if the disk has lost an earlier, higher run number"
     disk: new FaultyDisk({ random: seededRandom(1) }),
     directory: "data",
     peers,
-    origin: { clusterId: "test", memberId: 1, founders: { voters: [[1, 2, 3]], learners: [] } },
+    origin: { clusterId: "test", memberId: 1, initialMembers: { voters: [[1, 2, 3]], learners: [] } },
     onFatal: (error) => failures.push(error),
   });
   append(2, new Uint8Array(0));

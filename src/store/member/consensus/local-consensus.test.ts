@@ -28,7 +28,7 @@ test("a log that ends before its snapshot continues after it, and the member con
   expect(await first.open()).toMatchObject({ lastIndex: 3 });
   const ignore = (): void => {};
   const events = { onConfiguration: ignore, onLeader: ignore } as unknown as ConsensusHostEvents;
-  await first.start({ identity, founders: undefined, snapshot, snapshotRun: 0 }, events);
+  await first.start({ identity, initialMembers: undefined, snapshot, snapshotRun: 0 }, events);
   expect(first.status()).toMatchObject({ term: 3, committed: 5, isRecovering: true });
   await first.abandon();
   expect(await open().open()).toMatchObject({ lastIndex: undefined, snapshotIndex: 5 });

@@ -87,7 +87,7 @@ export class LocalConsensus implements ConsensusHost {
     const { identity, snapshot } = start;
     this.#wal ??= await Wal.create(this.#walOptions, identity);
     const contents =
-      (await this.#writeFounders(start)) ?? (await this.#continueBehind(snapshot, this.#wal)) ?? this.#contents;
+      (await this.#writeInitialMembers(start)) ?? (await this.#continueBehind(snapshot, this.#wal)) ?? this.#contents;
     this.#contents = undefined;
     if (start.snapshotRun >= this.#wal.run) this.#wal.renumberRun(start.snapshotRun);
     this.#events = events;
@@ -134,11 +134,11 @@ export class LocalConsensus implements ConsensusHost {
    * Writes the bootstrap entry with the initial configuration, which is identical on all founding members. It is
    * written whenever the log is empty, which covers a crash during bootstrap.
    */
-  async #writeFounders({ identity, founders }: ConsensusStart): Promise<WalContents | undefined> {
+  async #writeInitialMembers({ identity, initialMembers }: ConsensusStart): Promise<WalContents | undefined> {
     const contents = this.#contents;
     const isNew = contents === undefined || (contents.hardState.term === 0 && contents.entries.length === 0);
-    if (!isNew || identity.joined === undefined || founders === undefined) return undefined;
-    const entry: Entry = { index: 1, term: 1, data: new Uint8Array(0), configuration: founders };
+    if (!isNew || identity.joined === undefined || initialMembers === undefined) return undefined;
+    const entry: Entry = { index: 1, term: 1, data: new Uint8Array(0), configuration: initialMembers };
     const hardState = { term: 1, vote: 0, commit: 1 };
     await this.#wal!.append(hardState, [entry]);
     return { identity, hardState, entries: [entry], snapshotIndex: 0, isTorn: false };

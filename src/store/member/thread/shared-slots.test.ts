@@ -3,17 +3,17 @@ import { freeSlot, SharedSlots, slotBytesMax } from "./shared-slots.ts";
 
 test("a message stays in its slot until it is freed", () => {
   const slots = new SharedSlots();
-  const places: Uint8Array[] = [];
-  for (let place = slots.put(Uint8Array.of(0)); place !== undefined; place = slots.put(Uint8Array.of(places.length))) {
-    places.push(place);
+  const buffers: Uint8Array[] = [];
+  for (let slot = slots.put(Uint8Array.of(0)); slot !== undefined; slot = slots.put(Uint8Array.of(buffers.length))) {
+    buffers.push(slot);
   }
-  expect(places.length).toBeGreaterThan(2);
-  expect(places.map(([byte]) => byte)).toEqual([...places.keys()]);
+  expect(buffers.length).toBeGreaterThan(2);
+  expect(buffers.map(([byte]) => byte)).toEqual([...buffers.keys()]);
   // Free it through a separate view, as the other thread does.
-  freeSlot(structuredClone(places[2]!));
+  freeSlot(structuredClone(buffers[2]!));
   expect(slots.put(Uint8Array.of(9, 9))).toEqual(Uint8Array.of(9, 9));
   expect(slots.put(Uint8Array.of(1))).toBeUndefined();
-  expect(places.map(([byte]) => byte)).toEqual([...places.keys()].map((i) => (i === 2 ? 9 : i)));
+  expect(buffers.map(([byte]) => byte)).toEqual([...buffers.keys()].map((i) => (i === 2 ? 9 : i)));
 });
 
 test("a message that is too large gets no slot", () => {

@@ -20,9 +20,9 @@ export class SharedSlots {
     for (let slot = 0; slot < slotCount; slot++) {
       if (Atomics.load(this.#taken, slot) !== 0) continue;
       Atomics.store(this.#taken, slot, 1);
-      const place = new Uint8Array(this.#memory, headBytes + slot * slotBytesMax, bytes.length);
-      place.set(bytes);
-      return place;
+      const buffer = new Uint8Array(this.#memory, headBytes + slot * slotBytesMax, bytes.length);
+      buffer.set(bytes);
+      return buffer;
     }
     return undefined;
   }

@@ -13,7 +13,7 @@ import type { Member } from "../member.ts";
 import { ThreadClient } from "./thread-client.ts";
 import { decodeCommitted, encodeCommitted, readProposals, writeProposal } from "./thread-codec.ts";
 import type { ThreadPort, ThreadMessage } from "./thread-messages.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 
 async function open(directory: string, onFatal: (error: unknown) => void = () => {}): Promise<Member> {
   const consensus = await startConsensusThread({ directory, logLevel: "warn" });
@@ -54,7 +54,7 @@ test("committed entries survive encoding, except for the data of the member's ow
 });
 
 test("a log error keeps its class, and the directory is unlocked", async () => {
-  const directory = testFolder();
+  const directory = testDirectory();
   const member = await open(directory);
   for (let i = 0; i < 20; i++) await write(member.storage, put("a", `${i}`));
   await member.close();
@@ -79,13 +79,13 @@ test("a port that is in use is reported immediately", async () => {
   const tls = { ca: "", cert: "", key: "" };
   const listen = { hostname: "127.0.0.1", port: listener.port };
   const peers = { clusterId: "c", memberId: 1, listen, tls };
-  const thread = startConsensusThread({ directory: testFolder(), logLevel: "warn", peers });
+  const thread = startConsensusThread({ directory: testDirectory(), logLevel: "warn", peers });
   await expect(thread).rejects.toThrow();
   listener.stop();
 });
 
 test("the thread's event loop lag is reported", async () => {
-  const thread = await startConsensusThread({ directory: testFolder(), logLevel: "warn" });
+  const thread = await startConsensusThread({ directory: testDirectory(), logLevel: "warn" });
   let lag = await thread.loopLag();
   while (lag!.count < 2) lag = await thread.loopLag();
   expect(lag!.buckets.at(-1)).toBeLessThanOrEqual(lag!.count);
@@ -101,7 +101,7 @@ test("a thread that exits unexpectedly fails the member and its requests", async
   const fatal: unknown[] = [];
   const events = { onFatal: (error: unknown) => void fatal.push(error) } as Parameters<ThreadClient["start"]>[1];
   const identity = { clusterId: "c", memberId: 1 };
-  const starting = client.start({ identity, founders: undefined, snapshot: undefined, snapshotRun: 0 }, events);
+  const starting = client.start({ identity, initialMembers: undefined, snapshot: undefined, snapshotRun: 0 }, events);
   client.failed(new Error("out of memory"));
   await expect(starting).rejects.toThrow("out of memory");
   expect(fatal).toMatchObject([{ message: "out of memory" }]);

@@ -10,7 +10,7 @@ import type { Io } from "#cli/terminal/io.ts";
 import {
   type CertificateList,
   certificateWarnings,
-  inspectNodeCertificates as describeFolder,
+  inspectNodeCertificates as describeDirectory,
   certificatePurposeOf,
 } from "#cluster/certificates/index.ts";
 import { openPkiDirectory, renewBeforeDays } from "#lib/pki/index.ts";
@@ -140,6 +140,6 @@ const leftOf = (days: number): string => (days < 0 ? "EXPIRED" : `${days}d`);
 
 /** Reads the `pki` directory, so it needs no running agent. */
 function readNodeCertificates(directory: string, nodeName: string): CertificateList {
-  const node = describeFolder(openPkiDirectory(directory), nodeName);
+  const node = describeDirectory(openPkiDirectory(directory), nodeName);
   return { nodes: [node], replacements: [], warnings: certificateWarnings(node, Date.now()) };
 }

@@ -24,13 +24,13 @@ const targetAnswersWithinMs = 30_000;
 
 /** Without a location, lists the snapshots in the data directory and in the schedule's target. */
 async function listSnapshots(io: Io, target: string | undefined, options: Options): Promise<number> {
-  const location = snapshotLocationOf(target ?? defaultFolder(options), options);
+  const location = snapshotLocationOf(target ?? defaultDirectory(options), options);
   const [stored, schedule] = await withProgress(io, "listing the snapshots", () =>
     Promise.all([location.list(), target === undefined ? askForSchedule(io, options) : undefined]),
   );
-  const places = new Map<string, readonly StoredSnapshot[]>([[location.description, stored]]);
-  if (schedule) places.set(schedule.target, schedule.files);
-  const listed = [...places]
+  const targets = new Map<string, readonly StoredSnapshot[]>([[location.description, stored]]);
+  if (schedule) targets.set(schedule.target, schedule.files);
+  const listed = [...targets]
     .flatMap(([target, files]) => filterSnapshotFiles(files).map((snapshot) => ({ ...snapshot, target })))
     .sort((a, b) => a.time.localeCompare(b.time));
   if (isDataFormat(options.output)) {
@@ -40,7 +40,7 @@ async function listSnapshots(io: Io, target: string | undefined, options: Option
     const rows = listed.map(({ name, time, sizeBytes, target }) => [name, time, formatBytes(sizeBytes), target]);
     if (rows.length > 0) io.out(formatTable(["NAME", "TIME", "SIZE", "LOCATION"], rows));
     else if (!schedule?.problem)
-      io.error(`No snapshots in ${[...places.keys()].join(" or ")}. Create one with "agent snapshot save".\n`);
+      io.error(`No snapshots in ${[...targets.keys()].join(" or ")}. Create one with "agent snapshot save".\n`);
   }
   if (schedule?.problem) io.error(`error: the scheduled snapshots cannot be listed: ${schedule.problem}\n`);
   const warnings = schedule?.status.warnings ?? [];
@@ -69,6 +69,6 @@ function formatSchedule({ schedules, success }: ScheduleStatus): string {
   return `${lines.join("")}Last good    ${last}\n\n`;
 }
 
-function defaultFolder({ dataDir }: Options): string {
+function defaultDirectory({ dataDir }: Options): string {
   return dataPaths(findDataDirectory({ dataDir })).backups;
 }

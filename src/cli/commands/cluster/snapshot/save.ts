@@ -52,8 +52,8 @@ async function saveSnapshot(io: Io, target: string | undefined, options: Options
 /** If the target is a directory, returns a timestamped file name inside it. */
 function fileOf(target: string): string {
   const path = resolve(target);
-  const isFolder = target.endsWith("/") || (statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false);
-  if (!isFolder) return path;
+  const isDirectory = target.endsWith("/") || (statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false);
+  if (!isDirectory) return path;
   const isTaken = (name: string) => existsSync(join(path, name));
   return join(path, unusedSnapshotName(Date.now(), isTaken));
 }

@@ -23,7 +23,7 @@ export const benchApiCommand = (composition: ControlPlaneComposition): CommandDe
   syntax.runs((io, ...input) => benchApi(io, composition, ...input));
 
 async function benchApi(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
-  const figures = await withCluster(io, options, "starting", (directory, { update }) =>
+  const results = await withCluster(io, options, "starting", (directory, { update }) =>
     runApiBench({
       ...controlPlaneOptionsOf(options, directory),
       composition,
@@ -33,6 +33,6 @@ async function benchApi(io: Io, composition: ControlPlaneComposition, options: O
       onProgress: update,
     }),
   );
-  printAndSaveResults(io, options, figures, apiBenchReport);
+  printAndSaveResults(io, options, results, apiBenchReport);
   return 0;
 }

@@ -44,13 +44,13 @@ export function podFailuresOf({ startMs, crashing }: OptionsOf<typeof workloadFl
 export function printAndSaveResults(
   io: Io,
   options: BenchOptions,
-  figures: ReconcileBenchResults,
+  results: ReconcileBenchResults,
   reportOf: typeof apiBenchReport,
 ): void {
-  const report = reportOf(figures);
+  const report = reportOf(results);
   const bars = report.rows.flatMap(({ what: label, value, unit }) => (unit === "ms" ? { label, value } : []));
-  saveBenchResults(options, figures, () => barChart("agent bench", "milliseconds", bars));
-  printBenchResults(io, options, figures, report);
+  saveBenchResults(options, results, () => barChart("agent bench", "milliseconds", bars));
+  printBenchResults(io, options, results, report);
 }
 
 export function controlPlaneOptionsOf(options: OptionsOf<typeof controlPlaneFlags>, directory: string) {
@@ -60,8 +60,8 @@ export function controlPlaneOptionsOf(options: OptionsOf<typeof controlPlaneFlag
 }
 
 /** Prints the figures as JSON or YAML, or their report. */
-export function printBenchResults(io: Io, { output }: BenchOptions, figures: unknown, report: BenchReport): void {
-  io.out(isDataFormat(output) ? formatData(figures, output) : formatReport(report));
+export function printBenchResults(io: Io, { output }: BenchOptions, results: unknown, report: BenchReport): void {
+  io.out(isDataFormat(output) ? formatData(results, output) : formatReport(report));
 }
 
 /** Each bar is scaled to the largest row with the same unit. */
@@ -91,8 +91,8 @@ export async function withCluster<T>(
 }
 
 /** Writes the figures to `--file`, and a chart to `--chart`. */
-export function saveBenchResults({ file, chart }: BenchOptions, figures: unknown, draw: () => string): void {
-  if (file) writeFileSync(file, formatData(figures, "json"));
+export function saveBenchResults({ file, chart }: BenchOptions, results: unknown, draw: () => string): void {
+  if (file) writeFileSync(file, formatData(results, "json"));
   if (chart) writeFileSync(chart, draw());
 }
 

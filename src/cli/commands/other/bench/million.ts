@@ -36,7 +36,7 @@ export const benchMillionCommand = (composition: ControlPlaneComposition): Comma
 
 async function benchMillion(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
   const pods = parseCountFlag("--pods", options.pods, 1_000_000);
-  const figures = await withCluster(io, options, "registering nodes", (directory, { update }) =>
+  const results = await withCluster(io, options, "registering nodes", (directory, { update }) =>
     runMillionPodsBench({
       ...controlPlaneOptionsOf(options, directory),
       composition,
@@ -50,17 +50,17 @@ async function benchMillion(io: Io, composition: ControlPlaneComposition, option
     }),
   );
   const series = (name: string, unit: string, valueOf: (sample: MillionPodsResults["samples"][number]) => number) => {
-    return { name, unit, points: figures.samples.map((each) => ({ x: each.seconds, y: valueOf(each) })) };
+    return { name, unit, points: results.samples.map((each) => ({ x: each.seconds, y: valueOf(each) })) };
   };
-  saveBenchResults(options, figures, () =>
-    lineCharts(`${pods} pods on ${figures.nodes} nodes`, "s", [
+  saveBenchResults(options, results, () =>
+    lineCharts(`${pods} pods on ${results.nodes} nodes`, "s", [
       series("Running", "pods", ({ running }) => running),
       series("Rate", "pods a second", ({ podsPerSecond }) => podsPerSecond),
       series("Memory", "MB resident", (each) => each.rssMegabytes),
     ]),
   );
-  const { violations } = figures;
-  printBenchResults(io, options, figures, millionPodsReport(figures));
+  const { violations } = results;
+  printBenchResults(io, options, results, millionPodsReport(results));
   if (!isDataFormat(options.output)) io.out(violations.map((each) => `${each}\n`).join(""));
   return violations.length > 0 ? 1 : 0;
 }

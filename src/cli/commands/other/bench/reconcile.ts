@@ -35,7 +35,7 @@ async function benchReconcile(io: Io, composition: ControlPlaneComposition, opti
   const deployments = (options.deployments ?? "1,100,1000")
     .split(",")
     .map((each) => parseCountFlag("--deployments", each, 0));
-  const figures = await withCluster(io, options, "registering nodes", (directory, { update }) =>
+  const results = await withCluster(io, options, "registering nodes", (directory, { update }) =>
     runReconcileBench({
       ...controlPlaneOptionsOf(options, directory),
       composition,
@@ -48,6 +48,6 @@ async function benchReconcile(io: Io, composition: ControlPlaneComposition, opti
       onProgress: update,
     }),
   );
-  printAndSaveResults(io, options, figures, reconcileBenchReport);
+  printAndSaveResults(io, options, results, reconcileBenchReport);
   return 0;
 }

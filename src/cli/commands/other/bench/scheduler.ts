@@ -43,16 +43,16 @@ export const benchSchedulerCommand = (composition: ControlPlaneComposition): Com
 /** Returns the exit code, which is 1 if a result check fails. */
 async function benchScheduler(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
   const chosen = chosenWorkloads(options.workload ?? "SchedulingBasic");
-  const figures: SchedulerBenchResults[] = [];
+  const results: SchedulerBenchResults[] = [];
   for (const workload of chosen) {
-    if (chosen.length === 1) figures.push(await measure(io, composition, workload, options));
+    if (chosen.length === 1) results.push(await measure(io, composition, workload, options));
     // Run each workload in a new process, so that its memory use and JIT state cannot affect the next.
-    else figures.push(await inOwnProcess<SchedulerBenchResults>(["scheduler", "--workload", workload.name], options));
+    else results.push(await inOwnProcess<SchedulerBenchResults>(["scheduler", "--workload", workload.name], options));
   }
-  const data = figures.length === 1 ? figures[0] : figures;
-  saveBenchResults(options, data, () => schedulerChart(figures));
-  printBenchResults(io, options, data, schedulerBenchReport(figures));
-  const broken = figures.flatMap(({ workload, violations }) => violations.map((each) => `${workload}: ${each}\n`));
+  const data = results.length === 1 ? results[0] : results;
+  saveBenchResults(options, data, () => schedulerChart(results));
+  printBenchResults(io, options, data, schedulerBenchReport(results));
+  const broken = results.flatMap(({ workload, violations }) => violations.map((each) => `${workload}: ${each}\n`));
   if (!isDataFormat(options.output)) io.out(broken.join(""));
   return broken.length > 0 ? 1 : 0;
 }
@@ -105,14 +105,14 @@ async function inOwnProcess<T>(words: readonly string[], options: Options): Prom
   return JSON.parse(text) as T;
 }
 
-function schedulerChart(figures: readonly SchedulerBenchResults[]): string {
-  const [first, ...others] = figures;
+function schedulerChart(results: readonly SchedulerBenchResults[]): string {
+  const [first, ...others] = results;
   const unit = "pods bound a second";
   if (first !== undefined && others.length === 0) {
     const points = first.boundEachSecond.map((y, x) => ({ x, y }));
     return lineCharts(first.workload, "s", [{ name: first.workload, unit, points }]);
   }
-  const bars = figures.map(({ workload, podsPerSecond, upstreamFloorPodsPerSecond: floor }) => ({
+  const bars = results.map(({ workload, podsPerSecond, upstreamFloorPodsPerSecond: floor }) => ({
     label: workload,
     value: podsPerSecond,
     ...(floor === undefined ? {} : { floor }),

@@ -14,7 +14,7 @@ export const benchStoreCommand = syntax.runs(benchStore);
 
 async function benchStore(io: Io, options: Options): Promise<number> {
   const world = createSystemWorld({ level: "error" });
-  const figures = await withCluster(io, options, "writing", (directory) => runStoreBench(world, directory));
-  printAndSaveResults(io, options, figures, storeBenchReport);
+  const results = await withCluster(io, options, "writing", (directory) => runStoreBench(world, directory));
+  printAndSaveResults(io, options, results, storeBenchReport);
   return 0;
 }

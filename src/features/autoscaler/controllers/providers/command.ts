@@ -7,7 +7,7 @@ import { joinArguments, type ProviderSettings, runProviderCommand } from "./join
 export function commandProvider(settings: ProviderSettings): MachineProvider {
   function call(verb: string, { pool, machine }: PoolMachine, signal: AbortSignal, env: Record<string, string> = {}) {
     const { name, args = [] } = pool.spec.provider.command!;
-    const command = [join(settings.folder, name), verb, machine.name, ...args];
+    const command = [join(settings.directory, name), verb, machine.name, ...args];
     return runProviderCommand(command, { signal, env: { KUBUN_NODE_POOL: pool.metadata.name!, ...env } });
   }
   return {

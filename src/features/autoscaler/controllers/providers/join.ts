@@ -8,7 +8,7 @@ export interface ProviderSettings {
    * `<data-dir>/providers`, which holds the executables, keys and tokens that pools reference, and the data of local
    * machines.
    */
-  readonly folder: string;
+  readonly directory: string;
   /** `host:port` of an API server. */
   readonly server: string;
   /** Command that runs this binary. */
@@ -27,21 +27,21 @@ export function joinArguments({ server }: ProviderSettings, { pool, machine }: P
 export const quoteShellWords = (words: readonly string[]): string => words.map(shellQuote).join(" ");
 
 /**
- * An agent that runs in the background on a machine. `agent` is its command, and `folder` holds its data, log and PID
+ * An agent that runs in the background on a machine. `agent` is its command, and `directory` holds its data, log and PID
  * file.
  */
 export interface BackgroundAgent {
   readonly agent: readonly string[];
-  readonly folder: string;
+  readonly directory: string;
 }
 
 /**
  * Returns a script that starts the agent and waits until it is ready. If the agent exits first, the script fails with
  * the end of its log.
  */
-export function startScript({ agent, folder }: BackgroundAgent, join: readonly string[], token: string): string {
+export function startScript({ agent, directory }: BackgroundAgent, join: readonly string[], token: string): string {
   return `
-    mkdir -p -m 700 ${quoteShellWords([folder])} && cd ${quoteShellWords([folder])}
+    mkdir -p -m 700 ${quoteShellWords([directory])} && cd ${quoteShellWords([directory])}
     if ! { ${isRunning}; }; then
       rm -f pid log
       KUBUN_TOKEN=${quoteShellWords([token])} setsid sh -c 'echo $$ >pid; exec "$@"' sh ${quoteShellWords([...agent, ...join])} --data-dir "$PWD/data" >log 2>&1 </dev/null &
@@ -56,24 +56,24 @@ export function startScript({ agent, folder }: BackgroundAgent, join: readonly s
  * Returns a script that fails if the agent has local volume or snapshot data. The API may not know about that data, for
  * example after an older backup was restored.
  */
-export function failIfVolumesScript({ folder }: BackgroundAgent): string {
-  const folders = ["volumes", "snapshots"].map((name) => `${folder}/data/kubelet/${name}`);
+export function failIfVolumesScript({ directory }: BackgroundAgent): string {
+  const directories = ["volumes", "snapshots"].map((name) => `${directory}/data/kubelet/${name}`);
   return `
-    for folder in ${quoteShellWords(folders)}; do
-      if [ -n "$(ls "$folder" 2>/dev/null)" ]; then
-        echo "the machine has data in $folder; move or delete it" >&2
+    for directory in ${quoteShellWords(directories)}; do
+      if [ -n "$(ls "$directory" 2>/dev/null)" ]; then
+        echo "the machine has data in $directory; move or delete it" >&2
         exit 1
       fi
     done`;
 }
 
 /** Returns a script that stops the agent and its containers and removes its files. Volumes and backups are kept. */
-export function stopScript({ agent, folder }: BackgroundAgent): string {
+export function stopScript({ agent, directory }: BackgroundAgent): string {
   return `
-    if cd ${quoteShellWords([folder])} 2>/dev/null; then
+    if cd ${quoteShellWords([directory])} 2>/dev/null; then
       while ${isRunning}; do kill "$(cat pid)" || true; sleep 0.2; done
       [ ! -e data ] || ${quoteShellWords(agent)} reset --yes --data-dir "$PWD/data" </dev/null
-      [ -e data ] || { rm -f pid log && cd / && { rmdir ${quoteShellWords([folder])} || true; }; }
+      [ -e data ] || { rm -f pid log && cd / && { rmdir ${quoteShellWords([directory])} || true; }; }
     fi`;
 }
 

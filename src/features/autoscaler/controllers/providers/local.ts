@@ -20,14 +20,14 @@ import {
 /** Also the name of the nftables table. */
 const bridge = "kubun-local";
 
-type Settings = Pick<ProviderSettings, "folder" | "agentCommand">;
+type Settings = Pick<ProviderSettings, "directory" | "agentCommand">;
 
-const machinesIn = ({ folder }: Settings): string => join(folder, "local");
+const machinesIn = ({ directory }: Settings): string => join(directory, "local");
 const namespaceOf = (name: string): string => `kubun-${name}`;
 
 const agentOf = (settings: Settings, name: string) => ({
   agent: ["nsenter", `--net=/run/netns/${namespaceOf(name)}`, "--", ...settings.agentCommand],
-  folder: join(machinesIn(settings), name),
+  directory: join(machinesIn(settings), name),
 });
 
 export function localProvider(settings: ProviderSettings): MachineProvider {

@@ -15,7 +15,7 @@ import {
   stopScript,
 } from "./join.ts";
 
-const remote = { agent: ["agent"], folder: "/var/lib/kubun-pool" };
+const remote = { agent: ["agent"], directory: "/var/lib/kubun-pool" };
 const removeScript = failIfVolumesScript(remote) + stopScript(remote);
 const retryMs = 3_000;
 const wakePort = 9;
@@ -28,10 +28,10 @@ export function sshProvider(settings: ProviderSettings): MachineProvider {
     const command = [
       "ssh",
       "-i",
-      join(settings.folder, keyFile),
+      join(settings.directory, keyFile),
       "-l",
       user,
-      ...[...options, `UserKnownHostsFile=${join(settings.folder, "known_hosts")}`].flatMap((each) => ["-o", each]),
+      ...[...options, `UserKnownHostsFile=${join(settings.directory, "known_hosts")}`].flatMap((each) => ["-o", each]),
       "--",
       machine.host!,
       user === "root" ? "sh -e" : "sudo -n sh -e",

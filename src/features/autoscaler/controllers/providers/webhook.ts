@@ -7,7 +7,7 @@ import { joinArguments, type ProviderSettings } from "./join.ts";
 export function webhookProvider(settings: ProviderSettings): MachineProvider {
   async function post({ pool, machine }: PoolMachine, body: object, signal: AbortSignal): Promise<void> {
     const { url, caBundle, tokenFile } = pool.spec.provider.webhook!;
-    const bearer = tokenFile && (await Bun.file(join(settings.folder, tokenFile)).text()).trim();
+    const bearer = tokenFile && (await Bun.file(join(settings.directory, tokenFile)).text()).trim();
     const response = await fetch(url, {
       // Following a redirect could leak the join token.
       method: "POST",

@@ -77,7 +77,7 @@ async function writeDataDirectory(
   if (isInFuture(snapshot.time, Date.now())) {
     io.error(`Warning: ${snapshotTagOf(snapshot, "backup")} is dated in the future. Check this machine's clock.\n`);
   }
-  const state = join(source.folder, snapshotContents.state);
+  const state = join(source.directory, snapshotContents.state);
   // Unlike `restic restore`, a dump does not trust file names, links or modes from the repository.
   await withProgress(io, `reading ${snapshotTagOf(snapshot, "backup")}`, async () => {
     for (const file of [stateFiles.store, stateFiles.keys, stateFiles.backup]) {

@@ -1,4 +1,4 @@
-import { formatQuantity, type LocalFolder, quantityFromValue } from "#api/index.ts";
+import { formatQuantity, type LocalDirectory, quantityFromValue } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 
 /** Claim size for a volume directory whose recorded capacity is lost. */
@@ -7,7 +7,7 @@ const capacityBytesDefault = 2 ** 30;
 /** Sets `volumeName`, so that a waiting pod does not make the provisioner create an empty volume first. */
 export function newClaim(
   metadata: { namespace: string; name: string },
-  { capacityBytes }: Pick<LocalFolder, "capacityBytes">,
+  { capacityBytes }: Pick<LocalDirectory, "capacityBytes">,
 ): PersistentVolumeClaim {
   const resources = {
     requests: {

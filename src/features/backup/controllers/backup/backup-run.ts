@@ -268,7 +268,7 @@ export class BackupRun {
       client.list(restores, {}),
       client.list(clusterImages, {}),
     ]);
-    const facts = {
+    const input = {
       nodes,
       volumes: volumes.items,
       claims: claims.items,
@@ -278,7 +278,7 @@ export class BackupRun {
       earlier: this.#earlier,
     };
     return {
-      plan: planBackup({ ...facts, target: this.#backup.spec.target, leader: engine.nodeName, awaited }),
+      plan: planBackup({ ...input, target: this.#backup.spec.target, leader: engine.nodeName, awaited }),
       images: planImageBackup(images.items, { nodes, architecture: engine.images?.architecture }),
     };
   }
@@ -416,8 +416,8 @@ export class BackupRun {
       else if (type === "Missing" && source.project !== undefined && source.pods.length === 0)
         this.#skipped.push({ source: source.id, reason: type });
       else {
-        const obstacle = type === "Unusable" ? inspection.obstacle : `${source.path} is missing or is not a directory`;
-        this.#errors.add(describeUnsavedSource(source, obstacle));
+        const reason = type === "Unusable" ? inspection.reason : `${source.path} is missing or is not a directory`;
+        this.#errors.add(describeUnsavedSource(source, reason));
       }
       return false;
     };

@@ -29,7 +29,7 @@ export async function inspectPaths(
   const host = repositoryHostOf(target.location);
   const query: PathQuery = {
     paths: sources.map(({ path }) => path!),
-    ...(host?.nodeName === nodeName && host.folder !== undefined && { targetDirectory: host.folder }),
+    ...(host?.nodeName === nodeName && host.directory !== undefined && { targetDirectory: host.directory }),
   };
   const resultSchema = v.array(opaqueObject<PathInspection>());
   const ask = () => runKubeletJob(context, { nodeName, path: "inspect", resultSchema }, query);
@@ -37,6 +37,6 @@ export async function inspectPaths(
     const answers = await unreachableNodes.retry(context, nodeName, ask);
     return new Map(sources.map((source, index) => [source, { ...answers[index]! }]));
   } catch (error) {
-    return new Map(sources.map((source) => [source, { type: "Unusable", obstacle: errorMessage(error) }]));
+    return new Map(sources.map((source) => [source, { type: "Unusable", reason: errorMessage(error) }]));
   }
 }

@@ -71,7 +71,7 @@ export async function discardBackups(
     } catch (error) {
       context.signal.throwIfAborted();
       // A missing repository counts as deleted, except in a node directory, whose disk may just be unmounted.
-      if (repositoryHostOf(name.location)?.folder === undefined && hasResticReason(error, "NoRepository")) continue;
+      if (repositoryHostOf(name.location)?.directory === undefined && hasResticReason(error, "NoRepository")) continue;
       // A failed attempt may not have created a repository, or may have found a repository with a different password.
       const hasData = (backup: Backup) =>
         copiedRepositories(backup).some((each) => keyOfRepository(each) === keyOfRepository(name));

@@ -6,7 +6,7 @@ import {
   isLocalVolumeUsed,
   isNodeReady,
   localVolumeAnnotations,
-  localFolderOf,
+  localDirectoryOf,
   serverLabel,
 } from "#api/index.ts";
 import { nodePoolLabel } from "#api/kubun/index.ts";
@@ -33,7 +33,7 @@ import {
 import type { Backup, BackupTarget, PinnedRepository, RepositoryName } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
 
-export interface BackupFacts extends Omit<BackupSourceInput, "nodeNames"> {
+export interface BackupInput extends Omit<BackupSourceInput, "nodeNames"> {
   readonly target: BackupTarget;
   /** Name of the node that saves the store. */
   readonly leader: string;
@@ -69,10 +69,10 @@ export interface SourceGroup {
 
 const copiesDefault = 2;
 
-export function planBackup(facts: BackupFacts): BackupPlan {
-  const nodesByName = new Map(facts.nodes.map((node) => [node.metadata.name!, node]));
+export function planBackup(input: BackupInput): BackupPlan {
+  const nodesByName = new Map(input.nodes.map((node) => [node.metadata.name!, node]));
   // A local volume that no pod has used is empty.
-  const all = findBackupSources({ ...facts, nodeNames: [...nodesByName.keys()] }).filter(
+  const all = findBackupSources({ ...input, nodeNames: [...nodesByName.keys()] }).filter(
     ({ type, volume }) => type !== "Local" || isLocalVolumeUsed(volume!),
   );
   const errors: string[] = [];
@@ -80,9 +80,9 @@ export function planBackup(facts: BackupFacts): BackupPlan {
   const included = all.filter(({ decision }) => decision === "Included");
   for (const [nodeName, sources] of Map.groupBy(included, (source) => source.nodeName)) {
     const node = nodesByName.get(nodeName);
-    const repositories = repositoriesOf({ name: nodeName, writer: nodeName }, facts);
+    const repositories = repositoriesOf({ name: nodeName, writer: nodeName }, input);
     const ofNode =
-      node === undefined || !isAvailable(node, facts)
+      node === undefined || !isAvailable(node, input)
         ? `its node ${nodeName} is ${node ? "not ready" : "no longer in the cluster"}`
         : repositories.length === 0 && "no other node is ready";
     const savable: BackupSource[] = [];
@@ -91,7 +91,7 @@ export function planBackup(facts: BackupFacts): BackupPlan {
         ({ volume }) => volume?.metadata.annotations?.[localVolumeAnnotations.moving],
       );
       for (const source of group.sources) {
-        const reason = skipReasonOf(source, facts) || ofNode || (isMoving && "it is being moved");
+        const reason = skipReasonOf(source, input) || ofNode || (isMoving && "it is being moved");
         if (reason) errors.push(describeUnsavedSource(source, reason));
         else savable.push(source);
       }
@@ -100,14 +100,14 @@ export function planBackup(facts: BackupFacts): BackupPlan {
     if (savable.length > 0) nodes.push({ nodeName, isServer, repositories, sources: savable });
   }
   return {
-    cluster: repositoriesOf({ name: clusterRepository, writer: facts.leader }, facts),
+    cluster: repositoriesOf({ name: clusterRepository, writer: input.leader }, input),
     nodes,
     skipped: all.filter(({ decision }) => decision !== "Included"),
     errors,
   };
 }
 
-function skipReasonOf({ type, nodeName, path, pods }: BackupSource, { restores }: BackupFacts): string | undefined {
+function skipReasonOf({ type, nodeName, path, pods }: BackupSource, { restores }: BackupInput): string | undefined {
   if (type === "Block") return "it is a raw block device";
   if (type === "Mounted" && !pods.some(isRunning)) return "no running pod mounts it";
   if (type !== "HostPath") return undefined;
@@ -127,7 +127,7 @@ export function describeUnsavedSource({ id, type }: BackupSource, reason: string
 
 const isRunning = ({ status }: Pod): boolean => status?.phase === "Running";
 
-const isAvailable = (node: Node, { awaited }: BackupFacts): boolean =>
+const isAvailable = (node: Node, { awaited }: BackupInput): boolean =>
   awaited?.has(node.metadata.name!) === true || isNodeReady(node);
 
 /**
@@ -167,14 +167,14 @@ const hasHooks = ({ pods }: SourceGroup): boolean =>
 /** Returns where the kubelet finds the source, and the tags that identify its snapshots. */
 export function volumeToSave({ id, name, type, path, volume, pods }: BackupSource, isFile: boolean): VolumeToSave {
   const tags = volume ? [`claim=${claimOfVolume(volume)}`, `volume=${name}`] : [`source=${id.replaceAll(",", "%2C")}`];
-  if (type === "Local") return { folder: localFolderOf(volume!), tags };
-  const folder = `source.${fnv1a32(name).toString(16)}`;
-  if (type === "HostPath") return { folder, tags, hostPath: { path: path!, isFile } };
+  if (type === "Local") return { directory: localDirectoryOf(volume!), tags };
+  const directory = `source.${fnv1a32(name).toString(16)}`;
+  if (type === "HostPath") return { directory, tags, hostPath: { path: path!, isFile } };
   const { metadata, spec } = pods.find(isRunning)!;
   const mounted = spec!.volumes!.find(({ nfs, persistentVolumeClaim: claim }) =>
     volume ? claim?.claimName === volume.spec!.claimRef!.name : nfs !== undefined && nfsShareId(nfs) === id,
   );
-  return { folder, tags, mount: { podUid: metadata.uid!, volumeName: mounted!.name! } };
+  return { directory, tags, mount: { podUid: metadata.uid!, volumeName: mounted!.name! } };
 }
 
 /**
@@ -187,15 +187,15 @@ export function volumeToSave({ id, name, type, path, volume, pods }: BackupSourc
  */
 function repositoriesOf(
   { name, writer }: { readonly name: string; readonly writer: string },
-  facts: BackupFacts,
+  input: BackupInput,
 ): readonly RepositoryName[] {
-  const { target, nodes, earlier } = facts;
+  const { target, nodes, earlier } = input;
   if (target.location !== otherNodesTarget) return [{ location: target.location, name }];
   const used = finishedBackups(earlier)
     .flatMap(copiedRepositories)
     .filter((each) => each.name === name);
   const candidates = nodes
-    .filter((node) => node.metadata.name !== writer && isAvailable(node, facts))
+    .filter((node) => node.metadata.name !== writer && isAvailable(node, input))
     .map(({ metadata, spec }) => {
       const location = targetOnNode(metadata.name!);
       const age = used.findIndex((each) => each.location === location);

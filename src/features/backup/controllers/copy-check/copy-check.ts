@@ -122,7 +122,7 @@ export class CopyCheck {
       if (node === undefined) return { snapshotIds: [] };
       if (!isNodeReady(node)) throw new Error(`the node ${host.nodeName} is not ready`);
       return await listHostedRepository(context, host.nodeName, {
-        folder: host.folder,
+        directory: host.directory,
         name: repositoryDirectory(name.name, passwordGenerationOf(backup)),
       });
     }

@@ -71,35 +71,35 @@ export interface ReplacementBackupInput {
  * Returns the replacement Backup and the backup that lost a copy, or undefined if none is needed or could succeed now.
  */
 export function planReplacementBackup(
-  facts: ReplacementBackupInput,
+  input: ReplacementBackupInput,
 ): { readonly backup: Backup; readonly lost: Backup } | undefined {
-  const { location, nowMs } = facts;
+  const { location, nowMs } = input;
   const isHere = ({ spec }: Backup | BackupSchedule) => spec.target.location === location;
-  const here = facts.backups.filter(isHere);
+  const here = input.backups.filter(isHere);
   const [newest] = finishedBackups(here);
   if (newest === undefined) return undefined;
   // Each loss triggers one attempt. If that backup fails, it is reported separately and a schedule retries it.
   const unreplaced = backupsWithLostCopies(here).find(
     ({ status }) => status!.lostAtSequence! >= backupSequenceOf(newest),
   );
-  const lost = unreplaced ?? (lacksCopies(finishedBackups(here), facts.nodes) ? newest : undefined);
+  const lost = unreplaced ?? (lacksCopies(finishedBackups(here), input.nodes) ? newest : undefined);
   if (lost === undefined) return undefined;
   if (here.some((each) => !isBackupFinished(each) && !each.spec.discard)) return undefined;
-  if (newest.status!.keyMismatchError !== undefined || !facts.restores.every(isRestoreFinished)) return undefined;
-  if (location === otherNodesTarget && facts.nodes.filter(isNodeReady).length < 2) return undefined;
+  if (newest.status!.keyMismatchError !== undefined || !input.restores.every(isRestoreFinished)) return undefined;
+  if (location === otherNodesTarget && input.nodes.filter(isNodeReady).length < 2) return undefined;
   const hasClusterRepository = finishedBackups(here).some((backup) =>
     snapshotsOf(backup).some((copy) => copy.name === clusterRepository && !isCopyLost(backup, copy)),
   );
   if (!hasClusterRepository && !mayRecreateTarget(location)) return undefined;
 
-  const schedules = facts.schedules.filter(isHere);
+  const schedules = input.schedules.filter(isHere);
   const schedule = schedules.find(({ spec }) => !spec.suspend);
   // A cluster restored as a drill must not write to the original cluster's target.
   const isInherited = newest.metadata.annotations?.[restoredBackupAnnotation] !== undefined;
   if (schedule === undefined && (schedules.length > 0 || isInherited)) return undefined;
   const scheduleName = schedule?.metadata.name;
   const backup = {
-    metadata: { name: newBackupName(scheduleName ?? "backup", nowMs, facts.backups) },
+    metadata: { name: newBackupName(scheduleName ?? "backup", nowMs, input.backups) },
     spec: { target: (schedule ?? newest).spec.target, ...(scheduleName && { scheduleName }) },
   };
   return { backup, lost };

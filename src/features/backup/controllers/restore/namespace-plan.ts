@@ -43,13 +43,13 @@ const firstKinds = [
 /** Kinds that their owner's controller recreates. */
 const derivedKinds = ["Pod", "ReplicaSet", "Job", "EndpointSlice", "ResourceClaim"];
 
-export function planNamespaceRestore(facts: NamespaceRestoreInput): readonly PlannedObject[] {
+export function planNamespaceRestore(input: NamespaceRestoreInput): readonly PlannedObject[] {
   const rankOf = ({ kind = "" }: KubeObject) =>
     firstKinds.includes(kind) ? firstKinds.indexOf(kind) : firstKinds.length + Number(kind === "ResourceQuota");
-  return facts.objects
-    .filter((object) => isWanted(object, facts))
+  return input.objects
+    .filter((object) => isWanted(object, input))
     .sort((a, b) => rankOf(a) - rankOf(b))
-    .map((saved) => planObject(saved, facts));
+    .map((saved) => planObject(saved, input));
 }
 
 function isWanted(object: KubeObject, { objects }: NamespaceRestoreInput): boolean {
@@ -74,8 +74,8 @@ function isWanted(object: KubeObject, { objects }: NamespaceRestoreInput): boole
   }
 }
 
-function planObject(saved: KubeObject, facts: NamespaceRestoreInput): PlannedObject {
-  const { source, name: namespace } = facts;
+function planObject(saved: KubeObject, input: NamespaceRestoreInput): PlannedObject {
+  const { source, name: namespace } = input;
   const { status: _, ...copy } = structuredClone(saved) as KubeObject & { status?: unknown };
   const { name = "", labels = {}, annotations = {} } = copy.metadata;
   const isNamespace = copy.kind === "Namespace";
@@ -89,7 +89,7 @@ function planObject(saved: KubeObject, facts: NamespaceRestoreInput): PlannedObj
       return {
         saved,
         wanted,
-        ...rebindClaim(wanted as PersistentVolumeClaim, ownVolumesOf(saved, facts), facts.unique),
+        ...rebindClaim(wanted as PersistentVolumeClaim, ownVolumesOf(saved, input), input.unique),
       };
     case "Service":
       releaseAddresses(wanted as Service, { keepsPorts: source === namespace });

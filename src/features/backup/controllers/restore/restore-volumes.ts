@@ -17,7 +17,7 @@ import {
   isNodeReady,
   keyOf,
   localVolumeAnnotations,
-  localFolderOf,
+  localDirectoryOf,
   localVolumeNodeOf,
   locationPatchOf,
   mustRestartFor,
@@ -69,7 +69,7 @@ export class VolumeRestore {
     if (spec.policy === "Missing" && ownNode !== undefined) {
       if (!isNodeReady(ownNode)) return { phase: "Pending", message: `waiting for the node ${own}` };
       // The kubelet keeps an existing directory, whose files are newer than the backup.
-      return { phase: "Restoring", node: own, directories: destinations.map(({ volume }) => localFolderOf(volume)) };
+      return { phase: "Restoring", node: own, directories: destinations.map(({ volume }) => localDirectoryOf(volume)) };
     }
     const node =
       (spec.node ?? own) === own && isNodeReady(ownNode) ? own : await this.#choose(chooseNode, destinations, own);
@@ -85,7 +85,7 @@ export class VolumeRestore {
     const { node: nodeName = "", directories = [] } = this.#restore.status!;
     const planned = await this.#destinations();
     const hasSwitched = planned.some(
-      ({ volume, exists }, index) => exists && localFolderOf(volume) === directories[index],
+      ({ volume, exists }, index) => exists && localDirectoryOf(volume) === directories[index],
     );
     if (!isNodeReady(await ifFound(client.get(nodes, { name: nodeName })))) {
       if (this.#restore.spec.policy === "Missing" || !hasSwitched)
@@ -96,7 +96,7 @@ export class VolumeRestore {
     const destinations = await this.#destinations();
     const unneeded = hasSwitched ? undefined : await this.#whyUnneeded(destinations);
     if (unneeded !== undefined) {
-      for (const folder of directories) await removeFromNode(client, { nodeName, kind: "localVolumes", folder });
+      for (const directory of directories) await removeFromNode(client, { nodeName, kind: "localVolumes", directory });
       return { phase: "Succeeded", message: unneeded };
     }
     for (const [index, destination] of destinations.entries())
@@ -133,7 +133,7 @@ export class VolumeRestore {
       const sizes = { capacityBytes: storageBytes(volume.spec!.capacity), sizeBytes: saved.sizeBytes };
       const read: Parameters<typeof readFromAnyCopy>[2] = async (name, snapshotId) => {
         const repository = await repositories.forNode(name, nodeName, "read");
-        const job: RestoreJob = { repository, snapshotId, folder: directories[index]!, ...sizes };
+        const job: RestoreJob = { repository, snapshotId, directory: directories[index]!, ...sizes };
         using context = withDeadline(this.#context, backupTimeoutOf(this.#backup.spec.target, `the node ${nodeName}`));
         await runKubeletJob(context, { nodeName, path: "restore", resultSchema: v.unknown() }, job);
       };
@@ -141,10 +141,10 @@ export class VolumeRestore {
     }
   }
 
-  async #switch({ volume, exists }: Destination, nodeName: string, folder: string): Promise<void> {
+  async #switch({ volume, exists }: Destination, nodeName: string, directory: string): Promise<void> {
     const { client, world } = this.#context;
     const annotations = { [localVolumeAnnotations.used]: formatTime(world.clock.now()) };
-    const patch = locationPatchOf(volume, { nodeName, folder, annotations });
+    const patch = locationPatchOf(volume, { nodeName, directory, annotations });
     if (!exists) {
       const metadata = {
         ...volume.metadata,
@@ -155,7 +155,7 @@ export class VolumeRestore {
         metadata,
         spec: { ...volume.spec, ...patch.spec },
       } as PersistentVolume);
-    } else if (localFolderOf(volume) !== folder)
+    } else if (localDirectoryOf(volume) !== directory)
       await client.patch(volumes, { name: volume.metadata.name! }, patch, merge);
     const { namespace, name } = volume.spec!.claimRef ?? {};
     if (!exists || name === undefined || volume.status?.phase !== "Bound") return;

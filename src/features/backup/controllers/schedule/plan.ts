@@ -13,7 +13,7 @@ import {
 } from "../../api/backups.ts";
 import type { Backup, BackupSchedule, BackupScheduleStatus } from "../../api/kinds/backup.ts";
 
-export interface ScheduleFacts {
+export interface ScheduleInput {
   readonly schedule: BackupSchedule;
   /** Backups created by this schedule. */
   readonly backups: readonly Backup[];
@@ -39,8 +39,8 @@ const retryMs = { Failed: 15 * minuteMs, PartiallyFailed: 60 * minuteMs };
 const graceMs = 10 * minuteMs;
 const firstBackupMsMax = dayMs;
 
-export function planSchedule(facts: ScheduleFacts): SchedulePlan {
-  const { schedule, backups, nowMs } = facts;
+export function planSchedule(input: ScheduleInput): SchedulePlan {
+  const { schedule, backups, nowMs } = input;
   const { spec, status: before = {} } = schedule;
   const parsed = parseSchedule(spec.schedule);
   const after = (ms: number) => (typeof parsed === "string" ? undefined : nextScheduleTimeMs(parsed, undefined, ms));
@@ -94,7 +94,7 @@ export function planSchedule(facts: ScheduleFacts): SchedulePlan {
     nowMs - (parseTime(known.lastVerificationTime) ?? 0) >= (spec.verificationIntervalDays ?? 7) * dayMs;
   const verify =
     isVerificationDue && !ended.some(isVerificationPending) && !newest?.status!.verification ? newest : undefined;
-  return { status, isDue, verify, discard: expiredOf(ended, facts) };
+  return { status, isDue, verify, discard: expiredOf(ended, input) };
 }
 
 function retryTimeOf(
@@ -120,7 +120,7 @@ const latest = (times: readonly (string | undefined)[]): string | undefined =>
  * Returns the backups to delete. A complete backup can be displaced only by another complete backup. The retention
  * policy is applied separately to the incomplete backups made since the last complete backup.
  */
-function expiredOf(ended: readonly Backup[], { schedule, volumeNames, inUse }: ScheduleFacts): readonly Backup[] {
+function expiredOf(ended: readonly Backup[], { schedule, volumeNames, inUse }: ScheduleInput): readonly Backup[] {
   const { last = 3, daily = 7, weekly = 4, monthly = 6 } = schedule.spec.keep ?? {};
   const timeMsOf = (backup: Backup) => parseTime(timeOfBackup(backup))!;
   const keep = { last, calendar: { daily, weekly, monthly, timeMsOf } };

@@ -16,7 +16,7 @@ export interface DeployedObjects {
 }
 
 /** What a node has read from an image's configuration. */
-export interface ImageFacts {
+export interface ImageInfo {
   /** The name and ID of the image that the facts describe. */
   readonly image: string;
   readonly id?: string | undefined;
@@ -65,16 +65,16 @@ function claimsByPath({ spec }: Workload): ReadonlyMap<string, string> {
 }
 
 /** Returns the facts that `up` recorded on a workload. They may describe an earlier image. */
-export const imageFactsOf = ({ metadata }: Workload): ImageFacts | undefined =>
-  parseImageFacts(metadata.annotations?.[composeAnnotations.image]);
+export const imageInfoOf = ({ metadata }: Workload): ImageInfo | undefined =>
+  parseImageInfo(metadata.annotations?.[composeAnnotations.image]);
 
 /** An image is untrusted, and each path becomes a claim. */
 const imageVolumesMax = 20;
 
 /** Returns undefined unless `text` is valid. Normalizes the paths, and omits those that cannot be volumes. */
-export function parseImageFacts(text: string | undefined): ImageFacts | undefined {
+export function parseImageInfo(text: string | undefined): ImageInfo | undefined {
   try {
-    const { image, id, volumes, hasHealthcheck } = JSON.parse(text ?? "") as ImageFacts;
+    const { image, id, volumes, hasHealthcheck } = JSON.parse(text ?? "") as ImageInfo;
     const paths = volumes
       .map((path) => `/${path.split("/").filter(Boolean).join("/")}`)
       .filter((path) => !/^\/((proc|sys|dev)(\/|$)|$)|\/\.\.?(\/|$)/.test(path));

@@ -4,7 +4,7 @@ import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { ComposeService, Environment, ProjectFileSystem, YamlPath, Project } from "../model.ts";
 import { composeLabels, toDnsLabel, projectLabel, composeServiceOf } from "../names.ts";
 import type { Diagnostics } from "../notes.ts";
-import { type DeployedObjects, type ImageFacts, imageFactsOf } from "./anonymous-volumes.ts";
+import { type DeployedObjects, type ImageInfo, imageInfoOf } from "./anonymous-volumes.ts";
 
 /** The cluster that a project will run on. */
 export interface TargetCluster {
@@ -18,7 +18,7 @@ export interface TargetCluster {
   /** Defaults to an empty namespace. */
   readonly deployed?: DeployedObjects;
   /** By service. Defaults to the facts that are recorded on the deployed workloads. */
-  readonly imageFacts?: ReadonlyMap<string, ImageFacts>;
+  readonly imageInfo?: ReadonlyMap<string, ImageInfo>;
   /** Services that get new anonymous volumes. */
   readonly renewed?: readonly string[];
   /** The service of `agent compose run`, whose anonymous volumes last only as long as its pod. */
@@ -31,13 +31,13 @@ export interface TargetNode {
   /** The kernel's boot ID, which is the same for everything that runs on one host. */
   readonly bootId: string | undefined;
   /** If the node is a container, the host directories that are mounted into it. */
-  readonly sharedFolders: readonly string[];
+  readonly sharedDirectories: readonly string[];
   /** Set for the first node of an `agent local` cluster: the TCP ports that Docker publishes on the user's machine. */
   readonly localPorts?: readonly number[] | undefined;
 }
 
-/** Node annotation that holds `TargetNode.sharedFolders`, one directory per line. */
-export const sharedFoldersAnnotation = "kubun.dev/shared-directories";
+/** Node annotation that holds `TargetNode.sharedDirectories`, one directory per line. */
+export const sharedDirectoriesAnnotation = "kubun.dev/shared-directories";
 
 /** Node annotation that holds `TargetNode.localPorts`, separated by commas. */
 export const localPortsAnnotation = "kubun.dev/local-ports";
@@ -94,9 +94,9 @@ export function serviceMetadata(
 }
 
 /** Returns undefined if no node has inspected an image of the service. */
-export function serviceImageInfo({ target, name }: Pick<ServiceContext, "target" | "name">): ImageFacts | undefined {
+export function serviceImageInfo({ target, name }: Pick<ServiceContext, "target" | "name">): ImageInfo | undefined {
   const workload = target.deployed?.workloads.find((each) => composeServiceOf(each) === name);
-  return target.imageFacts?.get(name) ?? (workload && imageFactsOf(workload));
+  return target.imageInfo?.get(name) ?? (workload && imageInfoOf(workload));
 }
 
 /** Returns the extension, and reports an error for each key or type that is not in `types`. */

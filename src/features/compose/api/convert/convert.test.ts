@@ -8,7 +8,7 @@ import { convertTestProject } from "../test-project.ts";
 import { serviceKeySupport } from "./keys.ts";
 
 const fileOf = (keys: string, rest = "") => `services:\n  web: {image: a, ${keys}}\n${rest}`;
-const nodes = ["m1", "m2"].map((name) => ({ name, address: undefined, bootId: undefined, sharedFolders: [] }));
+const nodes = ["m1", "m2"].map((name) => ({ name, address: undefined, bootId: undefined, sharedDirectories: [] }));
 
 function web(...parameters: Parameters<typeof convertTestProject>) {
   const conversion = convertTestProject(...parameters);
@@ -126,8 +126,8 @@ describe("storage", () => {
   });
 
   test("an image's VOLUME gets a PVC, unless that would hide part of another mount", () => {
-    const imageFacts = new Map([["web", { image: "a", volumes: ["/cache", "/db/data"], hasHealthcheck: false }]]);
-    const { container } = web(fileOf("volumes: ['data:/db']", "volumes: {data: }"), { imageFacts });
+    const imageInfo = new Map([["web", { image: "a", volumes: ["/cache", "/db/data"], hasHealthcheck: false }]]);
+    const { container } = web(fileOf("volumes: ['data:/db']", "volumes: {data: }"), { imageInfo });
     expect(container.volumeMounts!.map(({ mountPath }) => mountPath)).toEqual(["/db", "/cache"]);
   });
 

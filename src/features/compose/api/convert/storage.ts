@@ -198,13 +198,13 @@ function namedVolumeOf(
     const others = options.filter((each) => !/^(addr=.*|rw|ro)$/.test(each));
     if (others.length > 0)
       notes.warn([...at, "driver_opts"], `${others.join()} has no effect; an external volume can have such options`);
-    const [, server, folder = ""] = /^(.*):(\/.*)$/.exec(device) ?? [];
+    const [, server, directory = ""] = /^(.*):(\/.*)$/.exec(device) ?? [];
     return {
       mount: use.mount,
       source: {
         nfs: omitEmptyFields({
           server: valueOf("addr") ?? server ?? "",
-          path: folder,
+          path: directory,
           readOnly: options.includes("ro") || undefined,
         }),
       },
@@ -313,8 +313,8 @@ const isWritten = ({ services }: Project, file: string): boolean =>
   );
 
 /** A directory counts as below itself. Across Windows drives, `relative` returns an absolute path. */
-export function isWithinDirectory(path: string, folder: string): boolean {
-  const relativePath = relative(folder, path);
+export function isWithinDirectory(path: string, directory: string): boolean {
+  const relativePath = relative(directory, path);
   return !relativePath.startsWith("..") && !isAbsolute(relativePath);
 }
 
@@ -413,10 +413,10 @@ function copyOfFile(
   context: ServiceContext,
   section: "secrets" | "configs",
   file: string,
-  place: FileMount,
+  location: FileMount,
 ): ConvertedMount {
-  const copyName = copiedFileVolumeName([section, relative(context.directory, file), place.mountPath]);
-  return { ...copyOf(context, section, context.files.read(file)!, place), copyName };
+  const copyName = copiedFileVolumeName([section, relative(context.directory, file), location.mountPath]);
+  return { ...copyOf(context, section, context.files.read(file)!, location), copyName };
 }
 
 /**
@@ -427,7 +427,7 @@ function copyOf(
   context: ServiceContext,
   section: "secrets" | "configs",
   content: Uint8Array,
-  place: FileMount,
+  location: FileMount,
 ): ConvertedMount {
   const data = { content: toBase64(content) };
   const metadata = serviceMetadata(context, `-file-${shortHash(data)}`);
@@ -435,7 +435,7 @@ function copyOf(
     section === "secrets"
       ? { apiVersion: "v1", kind: "Secret", metadata, data }
       : { apiVersion: "v1", kind: "ConfigMap", metadata, binaryData: data };
-  return { ...mountedKey(section, metadata.name!, "content", place), object };
+  return { ...mountedKey(section, metadata.name!, "content", location), object };
 }
 
 function mountedKey(

@@ -14,7 +14,7 @@ import type { Job } from "#api/types/batch.v1.ts";
 import type { Affinity, HostAlias, PodSpec, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { isIp } from "#lib/base/index.ts";
 import { composeAnnotations, composeLabels, toDnsLabel, projectLabel, shortHash } from "../names.ts";
-import type { ImageFacts } from "./anonymous-volumes.ts";
+import type { ImageInfo } from "./anonymous-volumes.ts";
 import { isNumericId, type ConvertedContainer, durationSecondsOf } from "./container.ts";
 import { copiedFilesOf } from "./copied-files.ts";
 import {
@@ -60,12 +60,12 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
   template.metadata!.annotations![composeAnnotations.templateHash] = shortHash([hashed, restart]);
   const dependencies = Object.entries(service.depends_on ?? {});
   const awaited = dependencies.filter(([, { condition, required }]) => required && condition !== "service_started");
-  const facts = serviceImageInfo(context);
+  const imageInfo = serviceImageInfo(context);
   // These may change without replacing the pods, so they are not in the template.
   const relations = {
     [composeAnnotations.awaits]: awaited.map(([other, { condition }]) => `${other}=${condition}`).join(),
     [composeAnnotations.replicas]: String(replicas),
-    [composeAnnotations.image]: facts ? JSON.stringify(facts) : "",
+    [composeAnnotations.image]: imageInfo ? JSON.stringify(imageInfo) : "",
     [pinnedByAnnotation]: parts.placement.reason ?? "",
     [composeAnnotations.dependsOn]: dependencies.map(([other]) => other).join(),
     [composeAnnotations.restartsWith]: dependencies.flatMap(([other, each]) => (each.restart ? other : [])).join(),
@@ -88,7 +88,7 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
   const strategy: DeploymentStrategy = isExclusive
     ? { type: "Recreate" }
     : { type: "RollingUpdate", rollingUpdate: { maxUnavailable: 0, maxSurge: "25%" } };
-  const minReadySeconds = isExclusive || hasHealthcheck(template, facts) ? undefined : uncheckedReadySeconds;
+  const minReadySeconds = isExclusive || hasHealthcheck(template, imageInfo) ? undefined : uncheckedReadySeconds;
   const spec = { replicas, strategy, ...omitEmptyFields({ minReadySeconds }), ...common };
   return { apiVersion: "apps/v1", kind: "Deployment", metadata, spec };
 }
@@ -96,10 +96,10 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
 /** Without a health check, a new container must run this long before a rolling update stops the old one. */
 const uncheckedReadySeconds = 3;
 
-export function hasHealthcheck({ metadata = {}, spec }: PodTemplateSpec, facts: ImageFacts | undefined): boolean {
+export function hasHealthcheck({ metadata = {}, spec }: PodTemplateSpec, imageInfo: ImageInfo | undefined): boolean {
   const { name, readinessProbe } = spec!.containers[0]!;
   const usesImage = containerOptionsOf({ metadata }, name)?.healthcheck?.fromImage === true;
-  return readinessProbe?.exec !== undefined || (usesImage && facts?.hasHealthcheck === true);
+  return readinessProbe?.exec !== undefined || (usesImage && imageInfo?.hasHealthcheck === true);
 }
 
 /**

@@ -115,8 +115,8 @@ class Loader {
 
   /** Picks the file that contains the longest prefix of the path. On a tie, the file read last wins. */
   readonly locate: SourceLocator = (path) => {
-    const places = [...this.#documents].flatMap(([file, all]) => all.map((each) => ({ file, ...each.find(path) })));
-    const best = places.findLast(({ depth }) => depth > 0 && places.every((other) => other.depth <= depth));
+    const locations = [...this.#documents].flatMap(([file, all]) => all.map((each) => ({ file, ...each.find(path) })));
+    const best = locations.findLast(({ depth }) => depth > 0 && locations.every((other) => other.depth <= depth));
     return best && `${this.#shortName(best.file)}:${best.line}`;
   };
 
@@ -225,9 +225,9 @@ class Loader {
     const document = path === file.path ? file.document : this.#read(path).at(-1)!;
     const services = path === file.path ? file.services : servicesOf(this.#prepare(path, document, next));
     if (!Object.hasOwn(services, service)) {
-      const place = this.locate(["services", name, "extends"]);
+      const location = this.locate(["services", name, "extends"]);
       throw new ComposeError(
-        `${place}: ${name} extends the service ${service}, which is not defined in ${this.#shortName(path)}`,
+        `${location}: ${name} extends the service ${service}, which is not defined in ${this.#shortName(path)}`,
       );
     }
     const replaced = file.document.replaced.filter(

@@ -10,11 +10,11 @@ import {
   isReason,
 } from "#api/index.ts";
 import type { Container, Pod, PodSpec } from "#api/types/core.v1.ts";
-import { type ImageFacts, imageFactsOf, parseImageFacts } from "../convert/anonymous-volumes.ts";
+import { type ImageInfo, imageInfoOf, parseImageInfo } from "../convert/anonymous-volumes.ts";
 import {
   omitEmptyFields,
   localPortsAnnotation,
-  sharedFoldersAnnotation,
+  sharedDirectoriesAnnotation,
   type TargetCluster,
 } from "../convert/context.ts";
 import type { Workload } from "../convert/workload.ts";
@@ -70,7 +70,7 @@ export async function readClusterInventory(
       name: node.metadata.name!,
       address: internalAddressOf(node),
       bootId: node.status?.nodeInfo?.bootID,
-      sharedFolders: node.metadata.annotations?.[sharedFoldersAnnotation]?.split("\n") ?? [],
+      sharedDirectories: node.metadata.annotations?.[sharedDirectoriesAnnotation]?.split("\n") ?? [],
       localPorts: node.metadata.annotations?.[localPortsAnnotation]?.split(",").map(Number),
     })),
     deployed: { claims: claims.items, workloads: workloads.flatMap(({ items }): readonly Workload[] => items) },
@@ -97,7 +97,7 @@ export async function pullProjectImages(handle: ProjectHandle, images: readonly 
   const [pins, { pods }] = await Promise.all([readPins(handle), takeProjectSnapshot(handle)]);
   const pullOne = async (image: string): Promise<readonly string[]> => {
     const outcome = await pullOnNode(handle, observer, { container: { image, imagePullPolicy: "Always" } });
-    if ("obstacle" in outcome) return [`${image}: ${outcome.obstacle}`];
+    if ("reason" in outcome) return [`${image}: ${outcome.reason}`];
     if ("failure" in outcome) return [outcome.failure];
     const running = pods.filter(({ spec }) => spec?.containers[0]?.image === image).map(digestOf);
     const isInUse = running.length > 0 && running.every((digest) => digest === outcome.digest);
@@ -130,14 +130,14 @@ export async function pullProjectImages(handle: ProjectHandle, images: readonly 
 export async function inspectImages(
   { handle, observer, before }: ComposeOperation,
   workloads: readonly Workload[],
-): Promise<ReadonlyMap<string, ImageFacts>> {
+): Promise<ReadonlyMap<string, ImageInfo>> {
   const imageOf = ({ spec }: Workload) => ({
     image: spec!.template.spec!.containers[0]!.image!,
     id: spec!.template.metadata!.annotations?.[imageIdAnnotation],
   });
-  const keyOf = ({ image, id }: Partial<ImageFacts> = {}) => `${image} ${id}`;
-  const unknown = workloads.filter((each) => keyOf(imageFactsOf(each)) !== keyOf(imageOf(each)));
-  const facts = new Map<string, ImageFacts>();
+  const keyOf = ({ image, id }: Partial<ImageInfo> = {}) => `${image} ${id}`;
+  const unknown = workloads.filter((each) => keyOf(imageInfoOf(each)) !== keyOf(imageOf(each)));
+  const imageInfo = new Map<string, ImageInfo>();
   // An interrupted command leaves its pods behind.
   const leftovers = before.pods.filter((pod) => isPull(pod) && pullOutcomeOf(before, pod) !== undefined);
   await Promise.all(leftovers.map((pod) => deleteObject(handle, pod)));
@@ -164,18 +164,18 @@ export async function inspectImages(
       inspects: true,
     }).catch((error: unknown) => {
       if (!isReason(error, "Forbidden", "Invalid")) throw error;
-      return { obstacle: error.message };
+      return { reason: error.message };
     });
     if ("failure" in outcome) return [`${services.join(", ")}: ${outcome.failure}`];
-    const found = "description" in outcome ? parseImageFacts(outcome.description) : undefined;
-    for (const name of found ? services : []) facts.set(name, { ...found!, ...imageOf(users[0]!) });
+    const found = "description" in outcome ? parseImageInfo(outcome.description) : undefined;
+    for (const name of found ? services : []) imageInfo.set(name, { ...found!, ...imageOf(users[0]!) });
     return [];
   };
   const failures = await Promise.all(
     Array.from(Map.groupBy(unknown, (each) => keyOf(imageOf(each))).values(), inspect),
   );
   if (failures.flat().length > 0) throw new ComposeError([...failures.flat(), "No service was changed."].join("\n"));
-  return facts;
+  return imageInfo;
 }
 
 const digestOf = ({ status }: Pod): string | undefined => status?.containerStatuses?.[0]?.imageID?.split("@")[1];
@@ -191,7 +191,7 @@ type PullOutcome =
   /** The image cannot be pulled. */
   | { readonly failure: string }
   /** The pod cannot run, for a reason other than its image. */
-  | { readonly obstacle: string };
+  | { readonly reason: string };
 
 /**
  * The API has no pull operation, so this creates a pod with the image. The pod's command does not exist, so nothing in
@@ -228,7 +228,7 @@ async function pullOnNode(
   try {
     return await observer.until((snapshot) => {
       const now = snapshot.pods.find(({ metadata }) => metadata.uid === pod.metadata.uid);
-      return now ? pullOutcomeOf(snapshot, now) : { obstacle: "its pod was deleted" };
+      return now ? pullOutcomeOf(snapshot, now) : { reason: "its pod was deleted" };
     });
   } finally {
     await deleteObject(handle, { ...pod, kind: "Pod" });
@@ -246,6 +246,6 @@ function pullOutcomeOf(snapshot: ProjectSnapshot, pod: Pod): PullOutcome | undef
     return { failure: `${pod.spec!.containers[0]!.image}: ${waiting.message}` };
   const state = podContainerState(snapshot, pod);
   const unscheduled = pod.status?.conditions?.find(({ reason }) => reason === "Unschedulable");
-  const obstacle = "detail" in state ? state.detail : unscheduled?.message;
-  return obstacle === undefined ? undefined : { obstacle };
+  const reason = "detail" in state ? state.detail : unscheduled?.message;
+  return reason === undefined ? undefined : { reason };
 }

@@ -138,11 +138,11 @@ async function complete(
   options: UpOptions,
 ): Promise<ConvertedProject> {
   const { services, recreated = [], renewsVolumes } = options;
-  const imageFacts = await inspectImages(
+  const imageInfo = await inspectImages(
     operation,
     services.map((name) => given.services.get(name)!.workload),
   );
-  const inspected = imageFacts.size === 0 ? given : given.retarget({ imageFacts });
+  const inspected = imageInfo.size === 0 ? given : given.retarget({ imageInfo });
   if (!renewsVolumes) return inspected;
   const hashOf = (workload?: Workload) =>
     workload?.spec!.template.metadata?.annotations?.[composeAnnotations.templateHash];

@@ -3,12 +3,12 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { checkResultOf } from "#app/checks/check-result.ts";
 import { resolveConfig } from "#app/config/config.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { defaultEvictionPolicy } from "#node/kubelet/eviction/defaults.ts";
 import { evaluateDiskSpace } from "./disk.ts";
 import { checkMachine } from "./index.ts";
 
-const root = testFolder();
+const root = testDirectory();
 
 test("a port in use and a peer that refuses connections fail with a remedy, and nothing is left behind", async () => {
   const listen = () => Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
@@ -40,12 +40,12 @@ test.each([
   [{ ffree: 9 }, "warning"],
   [{ type: 0x01_02_19_94 }, "warning"],
   [{ bavail: 1000 }, "failed"],
-])("a disk with %j is %s", (facts, status) => {
+])("a disk with %j is %s", (input, status) => {
   const disk = { type: 0xef_53, bsize: 4096, blocks: 10_000_000, bavail: 5_000_000, files: 100, ffree: 50 };
   expect(
     checkResultOf(
       "disk",
-      evaluateDiskSpace("/data", { ...disk, ...facts }, { ...defaultEvictionPolicy, holdsImages: true }),
+      evaluateDiskSpace("/data", { ...disk, ...input }, { ...defaultEvictionPolicy, holdsImages: true }),
     ),
   ).toMatchObject({ status });
 });

@@ -24,10 +24,10 @@ export function checkDisk(directory: string, thresholds: readonly Threshold[]): 
 
 export function evaluateDiskSpace(
   directory: string,
-  facts: Pick<StatsFs, "type" | "bsize" | "blocks" | "bavail" | "files" | "ffree">,
+  input: Pick<StatsFs, "type" | "bsize" | "blocks" | "bavail" | "files" | "ffree">,
   { thresholds, holdsImages }: { readonly thresholds: readonly Threshold[]; readonly holdsImages: boolean },
 ): CheckOutcome {
-  const { type, bsize, blocks, bavail, files, ffree } = facts;
+  const { type, bsize, blocks, bavail, files, ffree } = input;
   const percent = Math.floor((100 * bavail) / blocks);
   const space = `${directory} has ${((bavail * bsize) / 1e9).toFixed(1)} GB free (${percent}%)`;
   if (bavail * bsize < 200e6) return { code: "DiskFull", detail: space };

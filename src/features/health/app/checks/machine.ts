@@ -26,7 +26,7 @@ import { findRestic } from "#features/backup/restic/io.ts";
 import { errorMessage, lookupTable } from "#lib/base/index.ts";
 import { isClockSynchronized } from "#lib/linux/io.ts";
 import { probeNftables } from "#node/proxy/io.ts";
-import { detectAppArmor, detectCgroups, findUnmetRequirements, readHostFacts } from "#node/runtime/io.ts";
+import { detectAppArmor, detectCgroups, findUnmetRequirements, readHostInfo } from "#node/runtime/io.ts";
 import { checkDisk, checkFsyncLatency } from "./disk.ts";
 import { checkImages } from "./images.ts";
 
@@ -69,7 +69,7 @@ function checkImagesBriefly({
 function checkRuntime({ config }: MachineCheckContext): CheckOutcome | CheckOutcome[] {
   if (config.runtime === "simulated") return [];
   if (config.runtime === "embedded") {
-    const missing = findUnmetRequirements(readHostFacts(detectCgroups() !== undefined));
+    const missing = findUnmetRequirements(readHostInfo(detectCgroups() !== undefined));
     if (missing.length === 0) return checkPassed(`Linux ${release()} has namespaces and overlayfs`);
     return {
       code: "RuntimeUnavailable",
@@ -212,9 +212,9 @@ async function checkNames({ config }: MachineCheckContext): Promise<CheckOutcome
 
 function checkRestic({ config }: MachineCheckContext): CheckOutcome | CheckOutcome[] {
   if (config.runtime === "simulated") return [];
-  const program = findRestic();
-  return program
-    ? checkPassed(`${program} can make backups`)
+  const binary = findRestic();
+  return binary
+    ? checkPassed(`${binary} can make backups`)
     : {
         code: "ResticMissing",
         detail: 'it is not installed, and "agent backup" needs it',

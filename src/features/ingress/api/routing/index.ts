@@ -5,7 +5,7 @@ export {
   type PlannedCondition,
   plannedCondition,
   gatewayControllerName,
-  type GatewayFacts,
+  type GatewayInput,
   type GatewayObjects,
   isNegativePolarity,
   isProblemCondition,
@@ -15,7 +15,7 @@ export {
   referencesOfPolicy,
   gatewayRoutesOf,
 } from "./gateway/facts.ts";
-export { type HostUseFacts, hostUsesOfRoutes } from "./gateway/host-uses.ts";
+export { type HostUseInput, hostUsesOfRoutes } from "./gateway/host-uses.ts";
 export type { GatewayPlan } from "./gateway/plan.ts";
 export {
   addressRequestsOf,

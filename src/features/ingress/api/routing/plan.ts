@@ -3,7 +3,7 @@ import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import type { HostClaim } from "../kinds/host-claim.ts";
 import { AttachmentCache } from "./gateway/attachments.ts";
-import type { GatewayFacts } from "./gateway/facts.ts";
+import type { GatewayInput } from "./gateway/facts.ts";
 import { type GatewayPlan, GatewayPlanner } from "./gateway/plan.ts";
 import { HostOwners, type HostUse } from "./hosts.ts";
 import { planIngresses } from "./ingress/plan.ts";
@@ -19,15 +19,15 @@ export interface RoutingPlan {
 }
 
 /**
- * `ingresses` must contain only the Ingresses that kubun serves. `facts` is undefined if the cluster has no Gateways.
+ * `ingresses` must contain only the Ingresses that kubun serves. `input` is undefined if the cluster has no Gateways.
  */
 export function planRouting(
   ingresses: readonly Ingress[],
-  facts: GatewayFacts | undefined,
+  input: GatewayInput | undefined,
   claims: Iterable<HostClaim> = [],
   attachments = new AttachmentCache(),
 ): RoutingPlan {
-  const gateways = facts && new GatewayPlanner(facts, attachments);
+  const gateways = input && new GatewayPlanner(input, attachments);
   const uses = [...ingresses.flatMap(hostUsesOf), ...(gateways?.uses ?? [])];
   const owners = new HostOwners(claims, uses);
   return { ingresses: planIngresses(ingresses, owners), gateways: gateways?.finish(owners), owners, uses };
@@ -36,7 +36,7 @@ export function planRouting(
 interface LastPlan {
   readonly plan: RoutingPlan;
   readonly objects: readonly unknown[];
-  readonly lookups: FactLookups;
+  readonly lookups: InputLookups;
 }
 
 /** Returns the same plans as `planRouting`, but reuses earlier work. Callers with the same objects can share one. */
@@ -44,52 +44,52 @@ export class IncrementalPlanner {
   readonly #attachments = new AttachmentCache();
   #last: LastPlan | undefined;
 
-  plan(ingresses: readonly Ingress[], facts: GatewayFacts | undefined, claims: readonly HostClaim[]): RoutingPlan {
-    const objects = [...ingresses, ...claims, ...(facts ? objectsOf(facts) : [undefined])];
+  plan(ingresses: readonly Ingress[], input: GatewayInput | undefined, claims: readonly HostClaim[]): RoutingPlan {
+    const objects = [...ingresses, ...claims, ...(input ? objectsOf(input) : [undefined])];
     const last = this.#last;
-    if (last && areIdentical(objects, last.objects) && (!facts || last.lookups.holdFor(facts))) return last.plan;
-    const lookups = new FactLookups();
-    const plan = planRouting(ingresses, facts && lookups.record(facts), claims, this.#attachments);
+    if (last && areIdentical(objects, last.objects) && (!input || last.lookups.holdFor(input))) return last.plan;
+    const lookups = new InputLookups();
+    const plan = planRouting(ingresses, input && lookups.record(input), claims, this.#attachments);
     this.#last = { plan, objects, lookups };
     return plan;
   }
 }
 
 /** Returns all objects that a plan can list. Services are only looked up. */
-const objectsOf = (facts: GatewayFacts): readonly unknown[] => [
-  ...facts.classes.list(),
-  ...facts.gateways.list(),
-  ...facts.httpRoutes.list(),
-  ...facts.grpcRoutes.list(),
-  ...facts.tlsRoutes.list(),
-  ...facts.tlsPolicies.list(),
-  ...facts.foreignPolicies.list(),
-  ...facts.grants.list(),
-  ...facts.namespaces.list(),
+const objectsOf = (input: GatewayInput): readonly unknown[] => [
+  ...input.classes.list(),
+  ...input.gateways.list(),
+  ...input.httpRoutes.list(),
+  ...input.grpcRoutes.list(),
+  ...input.tlsRoutes.list(),
+  ...input.tlsPolicies.list(),
+  ...input.foreignPolicies.list(),
+  ...input.grants.list(),
+  ...input.namespaces.list(),
 ];
 
-class FactLookups {
+class InputLookups {
   readonly #services = new RecordedLookups<string, Service | undefined>();
   readonly #portUsers = new RecordedLookups<number, string | undefined>();
   readonly #sharedPorts = new RecordedLookups<number, boolean>();
   readonly #dataProblems = new RecordedLookups<DataReference, string | undefined>();
 
-  record(facts: GatewayFacts): GatewayFacts {
+  record(input: GatewayInput): GatewayInput {
     return {
-      ...facts,
-      services: { get: this.#services.record((key) => facts.services.get(key)) },
-      userOfPort: this.#portUsers.record(facts.userOfPort),
-      isSharedPort: this.#sharedPorts.record(facts.isSharedPort),
-      problemOfData: this.#dataProblems.record(facts.problemOfData),
+      ...input,
+      services: { get: this.#services.record((key) => input.services.get(key)) },
+      userOfPort: this.#portUsers.record(input.userOfPort),
+      isSharedPort: this.#sharedPorts.record(input.isSharedPort),
+      problemOfData: this.#dataProblems.record(input.problemOfData),
     };
   }
 
-  holdFor(facts: GatewayFacts): boolean {
+  holdFor(input: GatewayInput): boolean {
     return (
-      this.#services.holdFor((key) => facts.services.get(key)) &&
-      this.#portUsers.holdFor(facts.userOfPort) &&
-      this.#sharedPorts.holdFor(facts.isSharedPort) &&
-      this.#dataProblems.holdFor(facts.problemOfData)
+      this.#services.holdFor((key) => input.services.get(key)) &&
+      this.#portUsers.holdFor(input.userOfPort) &&
+      this.#sharedPorts.holdFor(input.isSharedPort) &&
+      this.#dataProblems.holdFor(input.problemOfData)
     );
   }
 }

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { readDnsZones } from "./acme-dns-file.ts";
 import { publishTxtRecords, findDnsZone } from "./dns-records.ts";
 
@@ -11,11 +11,11 @@ const world = createSystemWorld({ level: "error" });
 const recordOf = (value: string) => ({ name: "_acme-challenge.a.example.com", value });
 
 function zonesWith(...entries: readonly object[]) {
-  const folder = testFolder();
+  const directory = testDirectory();
   const zones = entries.map((each) => ({ name: "example.com", waitSeconds: 0, ...each }));
-  writeFileSync(join(folder, "token"), "secret\n");
-  writeFileSync(join(folder, "zones.yaml"), JSON.stringify({ zones }));
-  return readDnsZones(join(folder, "zones.yaml"));
+  writeFileSync(join(directory, "token"), "secret\n");
+  writeFileSync(join(directory, "zones.yaml"), JSON.stringify({ zones }));
+  return readDnsZones(join(directory, "zones.yaml"));
 }
 
 /** The provider rejects the value `bad`. */
@@ -59,7 +59,7 @@ test("if a webhook rejects a record, the earlier ones are deleted and the error 
 });
 
 test("a command gets the name and the value as arguments", async () => {
-  const log = join(testFolder(), "calls");
+  const log = join(testDirectory(), "calls");
   const zones = zonesWith({ command: ["sh", "-c", `echo "$@" >> ${log}`, "hook"] });
   await (await publishTxtRecords(world, zones, [recordOf("v")]))[Symbol.asyncDispose]();
   expect(readFileSync(log, "utf8")).toBe(

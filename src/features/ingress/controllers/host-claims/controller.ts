@@ -48,8 +48,8 @@ export const hostClaimController: ControllerDescriptor<RoutingOptions> = {
         if (!written.isCaughtUp(all)) return { requeueAfterMs: staleCacheRequeueMs };
         const plan = source.plan(options.ingress);
         awaited = new Set([...plan.owners.list()].flatMap(({ claim, namespace }) => (claim ? [] : [namespace])));
-        const facts = { ...plan, claims: [...claims.list()], namespaceOf: (name: string) => namespaces.get(name) };
-        const { create, update, remove, nextEndMs } = planHostClaims({ ...facts, nowMs: world.clock.now() });
+        const input = { ...plan, claims: [...claims.list()], namespaceOf: (name: string) => namespaces.get(name) };
+        const { create, update, remove, nextEndMs } = planHostClaims({ ...input, nowMs: world.clock.now() });
         await writeAll(create, async (claim) =>
           written.wrote(all, (await client.create(hostClaims, claim)).metadata.resourceVersion),
         );

@@ -35,7 +35,7 @@ const madeBy = (issuer: string, notAfter: string, ...hosts: string[]): ObjectMet
   },
 });
 
-function needs(certificates: RouteCertificate[], secret?: ObjectMeta, facts: Partial<HostCertificateInput> = {}) {
+function needs(certificates: RouteCertificate[], secret?: ObjectMeta, input: Partial<HostCertificateInput> = {}) {
   const ingress: ObjectMeta = { creationTimestamp: "2026-05-31T00:00:00Z" };
   const all = {
     certificates,
@@ -45,7 +45,7 @@ function needs(certificates: RouteCertificate[], secret?: ObjectMeta, facts: Par
     nowMs,
     owners: new HostOwners([], []),
     dnsBlockerOf: () => undefined,
-    ...facts,
+    ...input,
   };
   return neededCertificates(all).map(
     ({ certificate, issuer, blocker }) => `${certificate.hosts.join()} ${blocker ?? issuer}`,
@@ -97,16 +97,16 @@ describe("no certificate is issued", () => {
   });
 
   test("by the cluster to replace an ACME wildcard, when the leader lacks the zone", () => {
-    const facts = { hasAcme: true, dnsBlockerOf: () => "no zone" };
-    expect(needs([named("*.a.test")], madeBy("acme", "2026-08-01T00:00:00Z", "*.a.test"), facts)).toEqual([]);
-    expect(needs([named("*.a.test")], madeBy("acme", "2026-06-02T00:00:00Z", "*.a.test"), facts)).toEqual([
+    const input = { hasAcme: true, dnsBlockerOf: () => "no zone" };
+    expect(needs([named("*.a.test")], madeBy("acme", "2026-08-01T00:00:00Z", "*.a.test"), input)).toEqual([]);
+    expect(needs([named("*.a.test")], madeBy("acme", "2026-06-02T00:00:00Z", "*.a.test"), input)).toEqual([
       "*.a.test no zone",
     ]);
   });
 
   test("for a host that a wildcard covers", () => {
-    const facts = { secret: (key: string) => (key === "n/own" ? {} : undefined) };
-    expect(needs([named("*.a.test"), implicit("x.a.test"), implicit("x.b.test")], undefined, facts)).toEqual([
+    const input = { secret: (key: string) => (key === "n/own" ? {} : undefined) };
+    expect(needs([named("*.a.test"), implicit("x.a.test"), implicit("x.b.test")], undefined, input)).toEqual([
       "x.b.test cluster",
     ]);
   });

@@ -148,11 +148,11 @@ export function challengesFor({
 }
 
 /**
- * `facts.certificates` excludes the Secrets that Gateway listeners reference. The Gateway API requires that such a
+ * `input.certificates` excludes the Secrets that Gateway listeners reference. The Gateway API requires that such a
  * Secret be reported as missing, so it must not be created automatically.
  */
-export function neededCertificates(facts: HostCertificateInput): readonly NeededCertificate[] {
-  const { certificates, hasAcme, owners, dnsBlockerOf } = facts;
+export function neededCertificates(input: HostCertificateInput): readonly NeededCertificate[] {
+  const { certificates, hasAcme, owners, dnsBlockerOf } = input;
   const named = Map.groupBy(
     certificates
       .filter(({ isImplicit }) => !isImplicit)
@@ -171,12 +171,12 @@ export function neededCertificates(facts: HostCertificateInput): readonly Needed
     seen.add(key);
     const wildcards = hosts.filter(isWildcard);
     const issuer: Issuer = hasAcme ? "acme" : "cluster";
-    if (!isNeeded(certificate, issuer, facts)) return [];
+    if (!isNeeded(certificate, issuer, input)) return [];
     // If the Secret does not exist yet, the ingress CA issues the first certificate.
-    const isOrdered = hasAcme && facts.secret(key) !== undefined;
+    const isOrdered = hasAcme && input.secret(key) !== undefined;
     const blockers = isOrdered
       ? (wildcards.length > 0 ? hosts : []).map((host) => dnsBlockerOf(host, ownerNamespace))
-      : wildcards.map((host) => wildcardBlockerOf(host, ownerNamespace, facts));
+      : wildcards.map((host) => wildcardBlockerOf(host, ownerNamespace, input));
     return [{ certificate, issuer, blocker: blockers.find(Boolean) }];
   });
 }
@@ -192,12 +192,12 @@ function wildcardBlockerOf(
   return `it would be valid for ${rival.host} in the namespace ${rival.namespace}; an administrator can allow this with a HostClaim for ${host}`;
 }
 
-function isNeeded(certificate: RouteCertificate, issuer: Issuer, facts: HostCertificateInput): boolean {
+function isNeeded(certificate: RouteCertificate, issuer: Issuer, input: HostCertificateInput): boolean {
   const { hosts, isImplicit, namespace, secret } = certificate;
-  const { nowMs } = facts;
-  const metadata = facts.secret(`${namespace}/${secret}`);
+  const { nowMs } = input;
+  const metadata = input.secret(`${namespace}/${secret}`);
   if (metadata === undefined) {
-    const owner = facts.owner(certificate);
+    const owner = input.owner(certificate);
     if (owner === undefined) return false;
     if (isImplicit) return true;
     const marks = Object.keys(owner.annotations ?? {});

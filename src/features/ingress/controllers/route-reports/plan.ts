@@ -55,9 +55,9 @@ export function requiredDataReferences(object: KubeObject, kind: string): readon
 }
 
 /** Returns the objects that need a report. */
-export function planRouteReports(facts: RouteReportInput): readonly RouteReportSubject[] {
-  const takers = takersOfPorts(facts.services.list());
-  return [...ofIngresses(facts, takers), ...ofGateways(facts, takers)]
+export function planRouteReports(input: RouteReportInput): readonly RouteReportSubject[] {
+  const takers = takersOfPorts(input.services.list());
+  return [...ofIngresses(input, takers), ...ofGateways(input, takers)]
     .filter(({ spec }) => spec.problems?.length || spec.annotations?.length)
     .map(({ spec: { problems = [], annotations = [], ...spec }, ...subject }) => ({
       ...subject,
@@ -75,24 +75,24 @@ export function planRouteReports(facts: RouteReportInput): readonly RouteReportS
     }));
 }
 
-function ofIngresses(facts: RouteReportInput, takers: ReadonlyMap<number, string>): readonly RouteReportSubject[] {
-  const ofRules = Map.groupBy(facts.plan.ingresses.problems, ({ key }) => key);
-  return facts.ingresses.map((ingress) => {
+function ofIngresses(input: RouteReportInput, takers: ReadonlyMap<number, string>): readonly RouteReportSubject[] {
+  const ofRules = Map.groupBy(input.plan.ingresses.problems, ({ key }) => key);
+  return input.ingresses.map((ingress) => {
     const common = { kind: "Ingress", name: ingress.metadata.name! };
     const subject = { object: ingress, apiVersion: "networking.k8s.io/v1" };
-    if (!isServedIngress(ingress, facts.classes))
-      return { ...subject, spec: { ...common, problems: problemsOfClass(ingress, facts) } };
+    if (!isServedIngress(ingress, input.classes))
+      return { ...subject, spec: { ...common, problems: problemsOfClass(ingress, input) } };
     const problems = [
-      ...problemsOfAnnotations(ingress, "Ingress", facts),
+      ...problemsOfAnnotations(ingress, "Ingress", input),
       ...(ofRules.get(keyOf(ingress)) ?? []).map(({ reason, message, subject }) => ({ reason, message, subject })),
-      ...problemsOfPorts(facts.webPorts, takers),
+      ...problemsOfPorts(input.webPorts, takers),
     ];
     return { ...subject, spec: { ...common, problems, annotations: annotationsOfIngress(ingress).verdicts } };
   });
 }
 
-function ofGateways(facts: RouteReportInput, takers: ReadonlyMap<number, string>): readonly RouteReportSubject[] {
-  const { gateways: objects, plan, services } = facts;
+function ofGateways(input: RouteReportInput, takers: ReadonlyMap<number, string>): readonly RouteReportSubject[] {
+  const { gateways: objects, plan, services } = input;
   if (objects === undefined) return [];
   const subject = (kind: string, object: KubeObject, more: Partial<RouteReport["spec"]>): RouteReportSubject => ({
     object,
@@ -115,7 +115,7 @@ function ofGateways(facts: RouteReportInput, takers: ReadonlyMap<number, string>
     ...(plan.gateways?.routes ?? [])
       .filter(({ route, parents }) => parents.length > 0 && mayNeedReport(route))
       .map(({ kind, route }) => {
-        const own = problemsOfAnnotations(route, kind, facts);
+        const own = problemsOfAnnotations(route, kind, input);
         const others = [...conditionProblemsOf(route).values()].filter(
           ({ message }) => !own.some((each) => message.endsWith(each.message)),
         );

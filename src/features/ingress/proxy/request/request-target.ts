@@ -56,8 +56,8 @@ function resolve(path: string): string | undefined {
     if (element === ".." && parts.pop() === undefined) return undefined;
     if (element !== ".." && element !== "." && element !== "") parts.push(element);
   }
-  const isFolder = ["", ".", ".."].includes(elements.at(-1)!);
-  return `/${parts.join("/")}${isFolder && parts.length > 0 ? "/" : ""}`;
+  const isDirectory = ["", ".", ".."].includes(elements.at(-1)!);
+  return `/${parts.join("/")}${isDirectory && parts.length > 0 ? "/" : ""}`;
 }
 
 const surrogateBase = 0xdc00;

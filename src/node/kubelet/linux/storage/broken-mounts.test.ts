@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { mount, unmountTree } from "#lib/linux/io.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { createStorageHost } from "./storage-host.ts";
 
 const host = createStorageHost();
@@ -14,7 +14,7 @@ const replyHeaderBytes = 16;
 const testMs = 180_000;
 
 function mountFuse() {
-  const root = testFolder();
+  const root = testDirectory();
   const path = join(root, "volume");
   mkdirSync(path);
   const device = openSync("/dev/fuse", constants.O_RDWR | constants.O_NONBLOCK);
@@ -82,7 +82,7 @@ describe.skipIf(cannotRun(noRoot, !existsSync("/dev/fuse") && "this machine has 
     async () => {
       await using fuse = await startFuse();
       const apart = createStorageHost(["sh", "-c", `exec stat -f ${fuse.path}`]);
-      const local = testFolder();
+      const local = testDirectory();
       symlinkSync(fuse.path, join(local, "link"));
       using spawn = spyOn(Bun, "spawn");
       const paths = Array.from({ length: 40 }, (_, index) => join(local, "link", String(index)));

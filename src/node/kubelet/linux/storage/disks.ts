@@ -53,16 +53,16 @@ async function fileSystemOn(device: string): Promise<string | undefined> {
     if (stderr === "") return undefined;
     throw new Error(`blkid cannot probe ${device}: ${stderr}`);
   }
-  const facts = new Map(
+  const input = new Map(
     text
       .trim()
       .split("\n")
       .map((line) => line.split("=", 2) as [string, string]),
   );
-  if (facts.get("USAGE") === "filesystem") return facts.get("TYPE");
+  if (input.get("USAGE") === "filesystem") return input.get("TYPE");
   // For an empty partition, blkid reports only its partition table entry.
-  if ([...facts.keys()].every((key) => /^(DEVNAME|DISKSEQ|PART_ENTRY_\w+)$/.test(key))) return undefined;
-  const held = facts.get("TYPE") ?? (facts.has("PTTYPE") ? "a partition table" : undefined);
+  if ([...input.keys()].every((key) => /^(DEVNAME|DISKSEQ|PART_ENTRY_\w+)$/.test(key))) return undefined;
+  const held = input.get("TYPE") ?? (input.has("PTTYPE") ? "a partition table" : undefined);
   if (held === undefined) throw new Error(`unexpected blkid output for ${device}; install blkid from util-linux`);
   throw new Error(
     `${device} holds ${held}, which is not a file system; if its data is not needed, erase it with wipefs`,

@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { mount, unmountTree } from "#lib/linux/io.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { InconsistentCopyError, type VolumeWriters } from "../../storage/storage-host.ts";
 import { createStorageHost } from "./storage-host.ts";
 
@@ -14,7 +14,7 @@ const isVersion2 = fs.existsSync("/sys/fs/cgroup/cgroup.controllers");
 
 /** Starts the writer, in a pod's cgroup unless `isInPod` is false. */
 async function startWriter(method: "write" | "mmap", { isInPod = true, isOnTmpfs = false } = {}) {
-  const directory = testFolder();
+  const directory = testDirectory();
   if (isOnTmpfs) mount({ source: "tmpfs", target: directory, type: "tmpfs" });
   const from = join(directory, "volume");
   fs.mkdirSync(from);
@@ -44,7 +44,7 @@ async function startWriter(method: "write" | "mmap", { isInPod = true, isOnTmpfs
     const writers = { podUids: [uid], freezeMsMax: 60_000, ...more };
     const { signal } = new AbortController();
     await storage.copyLocal(
-      { folders: [{ from, to, sizeBytes: 0, mayBeMissing: false }], writers },
+      { directories: [{ from, to, sizeBytes: 0, mayBeMissing: false }], writers },
       { signal, onFreeze() {}, ...watch },
     );
     return to;

@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { mount, unmountTree } from "#lib/linux/io.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import type { HostPathRestoreRequest } from "../../storage/storage-host.ts";
 import { beginHostPathRestore, discardHostPathRestore, commitHostPathRestore } from "./host-directories.ts";
 import { copyLocalVolumes } from "./local-disk.ts";
@@ -29,7 +29,7 @@ async function restore(path: string, more: Partial<HostPathRestoreRequest> = {},
 
 describe.skipIf(cannotRun(noRoot))("restoring a host path", () => {
   test("creates a missing directory, and moves existing files aside only on request", async () => {
-    const project = join(testFolder(), "project");
+    const project = join(testDirectory(), "project");
     const path = join(project, "pgdata");
     expect([await restore(path), rowsIn(path)]).toEqual(["restored", "saved"]);
     fs.writeFileSync(join(path, "rows"), "newer");
@@ -39,7 +39,7 @@ describe.skipIf(cannotRun(noRoot))("restoring a host path", () => {
   });
 
   test("fills an empty disk that is mounted there", async () => {
-    const path = testFolder();
+    const path = testDirectory();
     mount({ source: "tmpfs", target: path, type: "tmpfs" });
     try {
       fs.mkdirSync(join(path, "lost+found"));
@@ -52,24 +52,24 @@ describe.skipIf(cannotRun(noRoot))("restoring a host path", () => {
 
   test("accepts a mounted symlink that stays in the directory", async () => {
     const unpack = (directory: string) => fs.symlinkSync("v1", join(directory, "current"));
-    expect(await restore(join(testFolder(), "a"), { mountPoints: ["current"] }, unpack)).toBe("restored");
+    expect(await restore(join(testDirectory(), "a"), { mountPoints: ["current"] }, unpack)).toBe("restored");
   });
 
   test("moves no other directory into place if a container replaces the staging directory", async () => {
-    const outside = testFolder();
+    const outside = testDirectory();
     fs.mkdirSync(join(outside, "volume"));
     const swap = (directory: string) => {
       const stage = join(directory, "..");
       fs.renameSync(stage, `${stage}.moved`);
       fs.symlinkSync(outside, stage);
     };
-    await expect(restore(join(testFolder(), "a"), {}, swap)).rejects.toMatchObject({ code: "ELOOP" });
+    await expect(restore(join(testDirectory(), "a"), {}, swap)).rejects.toMatchObject({ code: "ELOOP" });
     expect(fs.readdirSync(outside)).toEqual(["volume"]);
   });
 
   test("accepts no symlink or privilege from a forged snapshot, and follows no symlink", async () => {
-    const root = testFolder();
-    const outside = testFolder();
+    const root = testDirectory();
+    const outside = testDirectory();
     const linkAs = (name: string) => (directory: string) => fs.symlinkSync(outside, join(directory, name));
     expect(await restore(join(root, "a"), { isFile: true }, linkAs("file"))).toEqual({
       refusal: "holds no file",
@@ -93,12 +93,12 @@ describe.skipIf(cannotRun(noRoot))("restoring a host path", () => {
 });
 
 test.skipIf(cannotRun(noRoot))("a file is copied from another file system", async () => {
-  const disk = testFolder();
+  const disk = testDirectory();
   mount({ source: "tmpfs", target: disk, type: "tmpfs" });
   try {
     const content = Buffer.concat([Buffer.alloc(300_000, "rows"), Buffer.alloc(300_000)]);
     fs.writeFileSync(join(disk, "rows"), content);
-    const copy = join(testFolder(), "rows");
+    const copy = join(testDirectory(), "rows");
     const source = fs.openSync(join(disk, "rows"), "r");
     const target = fs.openSync(copy, "w+");
     syncFileContent({ source, target, size: content.length }, () => undefined);
@@ -113,8 +113,8 @@ describe.skipIf(cannotRun(noRoot))("a resolved host path", () => {
   const copy = (from: string, isFile: boolean) =>
     copyLocalVolumes(
       {
-        folders: [
-          { from, to: join(testFolder(), "copy"), sizeBytes: 0, mayBeMissing: false, isResolved: true, isFile },
+        directories: [
+          { from, to: join(testDirectory(), "copy"), sizeBytes: 0, mayBeMissing: false, isResolved: true, isFile },
         ],
         writers: { podUids: [], freezeMsMax: 1 },
       },
@@ -129,8 +129,8 @@ describe.skipIf(cannotRun(noRoot))("a resolved host path", () => {
     ["a backup", (path) => copy(path, false)],
     ["a file backup", (path) => copy(`${path}/rows`, true)],
   ])("follows no symlink that appears after the check: %s", async (_, use) => {
-    const real = testFolder();
-    const link = join(testFolder(), "link");
+    const real = testDirectory();
+    const link = join(testDirectory(), "link");
     writeRows(real);
     fs.symlinkSync(real, link);
     await expect(use(link)).rejects.toThrow(/ELOOP|symbolic links|leads out/);
@@ -139,8 +139,8 @@ describe.skipIf(cannotRun(noRoot))("a resolved host path", () => {
   });
 
   test("shows a user's symlink to the files of another user", () => {
-    const target = testFolder();
-    const path = join(testFolder(), "link");
+    const target = testDirectory();
+    const path = join(testDirectory(), "link");
     fs.symlinkSync(target, path);
     fs.lchownSync(path, 1000, 1000);
     expect(tracePath(path).symlinks).toEqual([{ path, target, changesOwner: true }]);

@@ -32,19 +32,19 @@ export function inspectHostPaths({ paths, reserved }: HostPathQuery): readonly P
     if (info === undefined) return { type: "Missing" };
     if (!info.isDirectory() && !info.isFile()) return { type: "Special" };
     const realPath = fs.realpathSync(path);
-    if (isSystemPath(realPath)) return { type: "Unusable", obstacle: `it leads to the system path ${realPath}` };
+    if (isSystemPath(realPath)) return { type: "Unusable", reason: `it leads to the system path ${realPath}` };
     const overlapped = reserved.find((each) =>
       pathsOverlap(realPath, fs.existsSync(each) ? fs.realpathSync(each) : each),
     );
     if (overlapped !== undefined)
-      return { type: "Unusable", obstacle: `it overlaps ${overlapped}, to which kubun writes` };
+      return { type: "Unusable", reason: `it overlaps ${overlapped}, to which kubun writes` };
     return { type: info.isFile() ? "File" : "Directory" };
   };
   return paths.map((path) => {
     try {
       return inspect(path);
     } catch (error) {
-      return { type: "Unusable", obstacle: errorMessage(error) };
+      return { type: "Unusable", reason: errorMessage(error) };
     }
   });
 }

@@ -59,11 +59,11 @@ export function prepareLocalVolume(
 }
 
 export async function copyLocalVolumes(
-  { folders, writers }: PointInTimeCopy,
+  { directories, writers }: PointInTimeCopy,
   reserves: readonly DiskReserve[],
   onFreeze: (isFrozen: boolean) => void,
 ): Promise<void> {
-  const wanted = folders.filter(({ to }) => !existsSync(to));
+  const wanted = directories.filter(({ to }) => !existsSync(to));
   const found = wanted.filter(({ from }) => existsSync(from));
   for (const { from, to, sizeBytes, mayBeMissing } of wanted.filter((each) => !found.includes(each))) {
     if (!mayBeMissing) throw new Error(`the files to be copied are missing on this node (${from})`);
@@ -84,13 +84,13 @@ export async function copyLocalVolumes(
 
 /** A single subvolume snapshot is atomic, so pods are frozen only when there are several subvolumes. */
 async function snapshotSubvolumes(
-  folders: readonly LocalCopyPaths[],
+  directories: readonly LocalCopyPaths[],
   { podUids, freezeMsMax }: VolumeWriters,
   onFreeze: (isFrozen: boolean) => void,
 ): Promise<void> {
-  const freezer = folders.length > 1 ? await freezePods(podUids, freezeMsMax, onFreeze) : undefined;
+  const freezer = directories.length > 1 ? await freezePods(podUids, freezeMsMax, onFreeze) : undefined;
   try {
-    for (const { from, to } of folders) btrfs.snapshot(from, siblingPath(to, "partial"));
+    for (const { from, to } of directories) btrfs.snapshot(from, siblingPath(to, "partial"));
     freezer?.checkTime();
   } finally {
     await freezer?.thaw();
@@ -127,7 +127,7 @@ async function copyFile(
 }
 
 async function copyDirectories(
-  folders: readonly LocalCopyPaths[],
+  directories: readonly LocalCopyPaths[],
   writers: VolumeWriters,
   reserves: readonly DiskReserve[],
   onFreeze: (isFrozen: boolean) => void,
@@ -137,13 +137,13 @@ async function copyDirectories(
     import("./tree/target-tree.ts"),
   ]);
   using targets = new DisposableStack();
-  const trees = folders.map(({ from, to, sizeBytes }) => {
+  const trees = directories.map(({ from, to, sizeBytes }) => {
     const root = siblingPath(to, "partial");
     makeEmpty(root, sizeBytes);
     return { from, target: targets.use(new TargetTree({ root, records: siblingPath(to, "records") })) };
   });
   const onData = createDiskSpaceCheck(
-    dirname(folders[0]!.to),
+    dirname(directories[0]!.to),
     reserves,
     "the disk has too little free space for a copy of the volume",
   );
@@ -225,7 +225,7 @@ export async function receiveLocalVolume(
   };
   const ask = async (body: Uint8Array<ArrayBuffer>): Promise<ReadableStream<Uint8Array>> => {
     timer.refresh();
-    const url = `https://${joinHostPort(from.address, from.port)}/localVolumes/${from.folder}/content`;
+    const url = `https://${joinHostPort(from.address, from.port)}/localVolumes/${from.directory}/content`;
     // Following a redirect would let a compromised node point this node's client certificate at another kubelet.
     const options = { method: "POST", body, redirect: "manual", decompress: false, signal: silence.signal } as const;
     const response = await fetch(url, {

@@ -4,12 +4,14 @@ import { join } from "node:path";
 import { unmountTree } from "#lib/linux/io.ts";
 import { until } from "#test/support/eventually.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { directoryFingerprintOf, mountIdleVolumes } from "./resting-volumes.ts";
 import { timestampsMmapWrites } from "./tree/source-tree.ts";
 
-const root = testFolder();
-const inexactTimes = timestampsMmapWrites(root) ? undefined : "the temporary folder is not on ext4, xfs, btrfs or f2fs";
+const root = testDirectory();
+const inexactTimes = timestampsMmapWrites(root)
+  ? undefined
+  : "the temporary directory is not on ext4, xfs, btrfs or f2fs";
 
 describe.skipIf(cannotRun(noRoot ?? inexactTimes))("a volume at rest", () => {
   afterEach(() => unmountTree(root));
@@ -31,7 +33,7 @@ describe.skipIf(cannotRun(noRoot ?? inexactTimes))("a volume at rest", () => {
 
   test("is exposed read-only, and no symlink leads out of it", async () => {
     const { from, to, changedBeforeMs } = await newVolume();
-    const fingerprint = mountIdleVolumes({ folders: [{ from, to }], changedBeforeMs });
+    const fingerprint = mountIdleVolumes({ directories: [{ from, to }], changedBeforeMs });
     expect(fs.readFileSync(join(to, "sub/file"), "utf8")).toBe("first");
     expect(fs.readlinkSync(join(to, "out"))).toBe("/etc");
     expect(() => fs.readFileSync(join(to, "out/passwd"))).toThrow("ELOOP");
@@ -53,10 +55,10 @@ describe.skipIf(cannotRun(noRoot ?? inexactTimes))("a volume at rest", () => {
   };
   test.each(Object.keys(changes))("is no longer at rest after %s", async (name) => {
     const { from, to, changedBeforeMs } = await newVolume();
-    expect(mountIdleVolumes({ folders: [{ from, to }], changedBeforeMs })).toBeString();
+    expect(mountIdleVolumes({ directories: [{ from, to }], changedBeforeMs })).toBeString();
     changes[name]!(from);
     expect(directoryFingerprintOf([from], changedBeforeMs)).toBeUndefined();
-    expect(mountIdleVolumes({ folders: [{ from, to: `${to}2` }], changedBeforeMs })).toBeUndefined();
+    expect(mountIdleVolumes({ directories: [{ from, to: `${to}2` }], changedBeforeMs })).toBeUndefined();
   });
 
   test("is no longer at rest after a write to a mapped page that was dirty before", async () => {
@@ -64,7 +66,7 @@ describe.skipIf(cannotRun(noRoot ?? inexactTimes))("a volume at rest", () => {
     const mapped = Bun.mmap(join(from, "sub/file"));
     mapped[0] = 1;
     const { changedBeforeMs } = await newVolume();
-    expect(mountIdleVolumes({ folders: [{ from, to }], changedBeforeMs })).toBeString();
+    expect(mountIdleVolumes({ directories: [{ from, to }], changedBeforeMs })).toBeString();
     mapped[0] = 2;
     expect(directoryFingerprintOf([from], changedBeforeMs)).toBeUndefined();
   });

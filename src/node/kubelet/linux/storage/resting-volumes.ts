@@ -21,11 +21,11 @@ const viewAttributes = {
   isRecursiveReadOnly: true,
 };
 
-export function mountIdleVolumes({ folders: wanted, changedBeforeMs }: IdleVolumeMounts): string | undefined {
+export function mountIdleVolumes({ directories: wanted, changedBeforeMs }: IdleVolumeMounts): string | undefined {
   if (!wanted.every(({ from }) => existsSync(from))) return undefined;
   using stack = new DisposableStack();
-  const folders = pinSources(wanted, stack);
-  const sources = folders.map(({ from }) => from);
+  const directories = pinSources(wanted, stack);
+  const sources = directories.map(({ from }) => from);
   // Subvolumes are snapshotted instead, because a snapshot costs nothing and is unaffected by later writes.
   if (!sources.every((from) => timestampsMmapWrites(from) && !isSubvolume(from))) return undefined;
   // A write through mmap updates the timestamp only if the page was clean, so write back all pages first.
@@ -33,7 +33,7 @@ export function mountIdleVolumes({ folders: wanted, changedBeforeMs }: IdleVolum
   const fingerprint = directoryFingerprintOf(sources, changedBeforeMs);
   if (fingerprint === undefined) return undefined;
   try {
-    for (const { from, to } of folders) {
+    for (const { from, to } of directories) {
       mkdirSync(to, { recursive: true, mode: 0o700 });
       bindWithAttributes(from, to, viewAttributes);
     }
@@ -45,11 +45,11 @@ export function mountIdleVolumes({ folders: wanted, changedBeforeMs }: IdleVolum
   return fingerprint;
 }
 
-export function directoryFingerprintOf(folders: readonly string[], changedBeforeMs: number): string | undefined {
+export function directoryFingerprintOf(directories: readonly string[], changedBeforeMs: number): string | undefined {
   const hash = createHash("sha256");
-  for (const folder of folders) {
-    if (!existsSync(folder)) return undefined;
-    using tree = new SourceTree(folder);
+  for (const directory of directories) {
+    if (!existsSync(directory)) return undefined;
+    using tree = new SourceTree(directory);
     for (const { path, stamp, changedMs } of tree.entries()) {
       if (changedMs >= changedBeforeMs) return undefined;
       hash.update(`${path}\0${stamp}\0`, "latin1");

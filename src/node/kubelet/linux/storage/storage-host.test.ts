@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { join, resolve } from "node:path";
 import { mustRun, run } from "#scripts/run.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import {
   getExtendedAttribute,
@@ -24,25 +24,25 @@ const { signal } = new AbortController();
 const mebibyte = 2 ** 20;
 const sized = (sizeBytes: number) => ({ sizeBytes, mayCreate: true });
 const idleCopy = (paths: Omit<LocalCopyPaths, "mayBeMissing">) => ({
-  folders: [{ ...paths, mayBeMissing: false }],
+  directories: [{ ...paths, mayBeMissing: false }],
   writers: { podUids: [], freezeMsMax: 0 },
 });
 const watch = { signal, onFreeze() {} };
 
-const folders: string[] = [];
-const newFolder = () => {
-  folders.push(testFolder());
-  return folders.at(-1)!;
+const directories: string[] = [];
+const newDirectory = () => {
+  directories.push(testDirectory());
+  return directories.at(-1)!;
 };
 afterEach(async () => {
-  for (const folder of folders.splice(0)) await unmountTree(folder);
+  for (const directory of directories.splice(0)) await unmountTree(directory);
 });
 
 /** Returns undefined if the host lacks the command or the kernel feature. */
 async function newFileSystem(make: readonly string[], options: string): Promise<string | undefined> {
-  const folder = newFolder();
-  const image = join(folder, "image");
-  const root = join(folder, "root");
+  const directory = newDirectory();
+  const image = join(directory, "image");
+  const root = join(directory, "root");
   fs.mkdirSync(root);
   fs.writeFileSync(image, "");
   fs.truncateSync(image, 320 * mebibyte);
@@ -58,7 +58,7 @@ const fileSystems = [
 const supported = new Set<unknown>();
 for (const each of noRoot ? [] : fileSystems) {
   if (await newFileSystem(each.make, each.options)) supported.add(each);
-  await unmountTree(folders.pop()!);
+  await unmountTree(directories.pop()!);
 }
 
 /** As a container, which has no CAP_SYS_RESOURCE. */
@@ -100,7 +100,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
   }
 
   test("report why they have no limit", async () => {
-    const root = newFolder();
+    const root = newDirectory();
     mount({ source: "tmpfs", target: root, type: "tmpfs" });
     expect(await apart.prepareLocal(join(root, "one"), sized(mebibyte))).toEqual({
       isNew: true,
@@ -109,7 +109,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
   });
 
   test("are copied with owners, links, holes and odd names, and no link is followed", async () => {
-    const root = newFolder();
+    const root = newDirectory();
     const from = join(root, "from");
     const to = join(root, "to");
     fs.mkdirSync(join(from, "sub"), { recursive: true });
@@ -140,7 +140,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
   });
 
   test("are neither copied nor restored if that would take the disk below its eviction threshold", async () => {
-    const disk = newFolder();
+    const disk = newDirectory();
     mount({ source: "tmpfs", target: disk, type: "tmpfs", data: "size=200m" });
     const guarded = createStorageHost(undefined, () => [{ directory: disk, bytes: 100 * mebibyte, inodes: 0 }]);
     const from = join(disk, "volume");
@@ -155,7 +155,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
   });
 
   test("are not restored from a snapshot that is missing", async () => {
-    const root = newFolder();
+    const root = newDirectory();
     const copy = idleCopy({ from: join(root, "snapshots/lost"), to: join(root, "volumes/new"), sizeBytes: 0 });
     await expect(apart.copyLocal(copy, watch)).rejects.toThrow("are missing");
     expect(fs.readdirSync(root)).toEqual([]);
@@ -164,16 +164,16 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
 
 /** Returns undefined if the host has no free loop device or lacks a command. */
 async function newDisk() {
-  const folder = newFolder();
-  const image = join(folder, "image");
-  const target = join(folder, "target");
+  const directory = newDirectory();
+  const image = join(directory, "image");
+  const target = join(directory, "target");
   fs.mkdirSync(target);
   fs.writeFileSync(image, "");
   fs.truncateSync(image, 16 * mebibyte);
   const device = (await mustRun(["losetup", "--find", "--show", image])).trim();
   return {
     device,
-    folder,
+    directory,
     target,
     mount: (more: Partial<Disk> = {}) =>
       here.mountDisk({ device, fsType: undefined, options: [], mayFormat: true, ...more }, target, signal),
@@ -189,8 +189,8 @@ const canMakeDisks =
 describe.skipIf(cannotRun(noRoot, !canMakeDisks && "this machine cannot make a loop device"))("disks", () => {
   test("are formatted once, and mounted with their options", async () => {
     await using disk = await newDisk();
-    const { device, folder, target } = disk;
-    const kinds = await Promise.all([device, folder, join(folder, "missing")].map(here.isBlockDevice));
+    const { device, directory, target } = disk;
+    const kinds = await Promise.all([device, directory, join(directory, "missing")].map(here.isBlockDevice));
     expect(kinds).toEqual([true, false, false]);
     await expect(disk.mount({ mayFormat: false })).rejects.toThrow("has no file system");
     await expect(disk.mount({ fsType: "../x" })).rejects.toThrow("is not a valid file system name");
@@ -226,7 +226,7 @@ describe.skipIf(cannotRun(noRoot, !canMakeDisks && "this machine cannot make a l
 
 describe.skipIf(cannotRun(noRoot))("mount points", () => {
   test("are removed without the files of the volume, also behind a link", async () => {
-    const root = newFolder();
+    const root = newDirectory();
     for (const name of ["data", "real/pod/volume/inner"]) fs.mkdirSync(join(root, name), { recursive: true });
     fs.writeFileSync(join(root, "data/precious"), "");
     fs.symlinkSync("real", join(root, "link"));
@@ -238,7 +238,7 @@ describe.skipIf(cannotRun(noRoot))("mount points", () => {
   test.skipIf(cannotRun(!fs.existsSync("/dev/fuse") && "this machine has no /dev/fuse"))(
     "with an unresponsive server block nothing, and can be removed",
     async () => {
-      const root = newFolder();
+      const root = newDirectory();
       const path = join(root, "silent");
       fs.mkdirSync(path);
       // No process serves this FUSE file system, so every access blocks.

@@ -126,7 +126,8 @@ export function createStorageHost(
     prepareLocal: (path, options) => run("prepareLocal", [path, options]),
     copyLocal: (copy, watch) => run("copyLocal", [copy, diskReserves()], watch),
     viewResting: (view, signal) => run("viewResting", [view], { signal }),
-    fingerprintOf: (folders, changedBeforeMs, signal) => run("fingerprintOf", [folders, changedBeforeMs], { signal }),
+    fingerprintOf: (directories, changedBeforeMs, signal) =>
+      run("fingerprintOf", [directories, changedBeforeMs], { signal }),
     receiveLocal: (receipt, signal) => run("receiveLocal", [receipt, diskReserves()], { signal }),
     sendLocal(path, request, signal) {
       if (agentCommand === undefined) return streamOf(sendHere(path, request));

@@ -70,10 +70,10 @@ export function pinOrCreate(realPath: string): PinnedPath {
 
 /** Pins the sources of a copy until `stack` is disposed. */
 export const pinSources = <T extends Pick<LocalCopyPaths, "from" | "isResolved">>(
-  folders: readonly T[],
+  directories: readonly T[],
   stack: DisposableStack,
 ): readonly T[] =>
-  folders.map((each) => (each.isResolved ? { ...each, from: stack.use(pinPath(each.from)).path } : each));
+  directories.map((each) => (each.isResolved ? { ...each, from: stack.use(pinPath(each.from)).path } : each));
 
 export function bindResolved(source: ResolvedPath, target: string): void {
   using pinned = pinIfResolved(source);

@@ -297,7 +297,7 @@ export class CsiVolumes implements VolumePlugin {
     if (left) await this.#release(left);
   }
 
-  async #publish(plan: CsiPlan, record: VolumeRecord, { publishContext, object, pod }: PublishFacts): Promise<void> {
+  async #publish(plan: CsiPlan, record: VolumeRecord, { publishContext, object, pod }: PublishInput): Promise<void> {
     const { client, host } = this.#options;
     const { stagingPath, targetPath, capability, readOnly } = plan;
     await this.#records.save({ ...this.#records.get(record)!, stagedAt: stagingPath });
@@ -431,7 +431,7 @@ export class CsiVolumes implements VolumePlugin {
   }
 }
 
-interface PublishFacts {
+interface PublishInput {
   readonly publishContext: Readonly<Record<string, string>>;
   readonly object: CSIDriver | undefined;
   readonly pod: Pod;

@@ -47,8 +47,8 @@ export const csiDirectoryOf = (root: string, podUid: string): string =>
  * Uses upstream's paths, because drivers and backup tools rely on them. Throws if the driver does not support the
  * volume's lifecycle mode.
  */
-export function planCsiVolume(facts: CsiPlanInput): CsiPlan {
-  const { pod, volume, persistent, object, capabilities, root, digest } = facts;
+export function planCsiVolume(input: CsiPlanInput): CsiPlan {
+  const { pod, volume, persistent, object, capabilities, root, digest } = input;
   const spec = persistent?.spec;
   const source = spec?.csi ?? volume.csi!;
   checkLifecycle(source.driver, persistent ? "Persistent" : "Ephemeral", object);
@@ -68,9 +68,9 @@ export function planCsiVolume(facts: CsiPlanInput): CsiPlan {
     targetPath: isBlock
       ? `${plugins}/volumeDevices/publish/${name}/${pod.metadata.uid}`
       : `${csiDirectoryOf(root, pod.metadata.uid!)}/${name}/mount`,
-    capability: capabilityOf(facts),
-    readOnly: facts.readOnly || source.readOnly === true,
-    appliesFsGroup: !isBlock && appliesFsGroup(facts),
+    capability: capabilityOf(input),
+    readOnly: input.readOnly || source.readOnly === true,
+    appliesFsGroup: !isBlock && appliesFsGroup(input),
     attributes: source.volumeAttributes ?? {},
     podInfo: object?.spec.podInfoOnMount ? podInfoOf(pod, persistent === undefined) : {},
     stageSecret: spec?.csi?.nodeStageSecretRef,

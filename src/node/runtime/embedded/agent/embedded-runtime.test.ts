@@ -30,7 +30,7 @@ import { destroyEmbeddedRuntime } from "../../io.ts";
 import { protectBinary, releaseBinary } from "./agent-binary.ts";
 import { createCgroup, openCgroupProcs, removeCgroup, signalCgroup } from "../cgroup.ts";
 import { defaultRunDirectory } from "./embedded-runtime.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { cannotRun, type SkipReason } from "#test/support/skip.ts";
 
 const canRun = !cannotRun(containersSkipReason());
@@ -103,8 +103,8 @@ describe("isolation", () => {
 
   check("host devices cannot be reached, even by creating a device node", async ({ harness, output }) => {
     const [major, minor] = hostDisk();
-    const places = ["/tmp/disk", "/dev/disk", "/dev/shm/disk", "/volume/disk"];
-    const script = places.map((path) => `mknod ${path} b ${major} ${minor} && head -c 1 ${path}`).join("; ");
+    const locations = ["/tmp/disk", "/dev/disk", "/dev/shm/disk", "/volume/disk"];
+    const script = locations.map((path) => `mknod ${path} b ${major} ${minor} && head -c 1 ${path}`).join("; ");
     const source = join(harness.directory, "nodes");
     mkdirSync(source);
     const text = await output({
@@ -112,7 +112,7 @@ describe("isolation", () => {
       mounts: [{ hostPath: source, containerPath: "/volume", readOnly: false, propagation: "private" }],
     });
     expect([...(text.match(/^head: .*: Permission denied$/gm) ?? [])]).toEqual(
-      places.map((path) => `head: ${path}: Permission denied`),
+      locations.map((path) => `head: ${path}: Permission denied`),
     );
     expect(text).toMatch(/^3$/m);
     expect(text).not.toMatch(/^(kmsg|mem|vda|sda)$/m);
@@ -294,7 +294,7 @@ describe("isolation", () => {
 
   test.skipIf(!canRun)("the protected binary cannot be written, and follows an upgrade", () => {
     const echo = Bun.which("echo")!;
-    const directory = testFolder("/var/tmp");
+    const directory = testDirectory("/var/tmp");
     try {
       const binary = join(directory, "binary");
       const copy = () => Bun.spawnSync(["sh", "-ec", `cp ${echo} ${binary}.new; mv ${binary}.new ${binary}`]);

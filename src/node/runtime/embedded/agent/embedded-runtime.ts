@@ -50,7 +50,7 @@ import { detectCgroups } from "../cgroup.ts";
 import { sinceBootMs } from "../shim/fence.ts";
 import { StateFiles, writeJson } from "../files.ts";
 import { checkKernelMountPoints, layersOf, resolveImageMount, volumeMountsOf } from "./image-mounts.ts";
-import { checkDirectory, checkHost, readHostFacts } from "./preflight.ts";
+import { checkDirectory, checkHost, readHostInfo } from "./preflight.ts";
 import { ShimSupervisor } from "./shim-supervisor.ts";
 import { readSeccompProfile } from "../../seccomp-profile.ts";
 import { resolveExecUser, resolveProcess, resolveStopSignal } from "../process-spec.ts";
@@ -158,7 +158,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   async start(): Promise<void> {
     if (this.#host) return;
     const cgroups = detectCgroups();
-    checkHost(readHostFacts(cgroups !== undefined));
+    checkHost(readHostInfo(cgroups !== undefined));
     for (const path of [sandboxesPath(this.#paths), containersPath(this.#paths), this.#paths.runDirectory]) {
       mkdirSync(path, { recursive: true, mode: 0o700 });
     }

@@ -4,7 +4,7 @@ import { release } from "node:os";
 import { loadFileSystem } from "#lib/linux/io.ts";
 import { RuntimeError } from "../../types.ts";
 
-export interface HostFacts {
+export interface HostInfo {
   readonly platform: string;
   readonly uid: number;
   readonly kernelRelease: string;
@@ -18,7 +18,7 @@ export interface HostFacts {
 const kernelMin = [5, 12] as const;
 const namespacesNeeded = ["net", "uts", "ipc", "pid", "mnt", "cgroup"];
 
-export function readHostFacts(hasControlGroups: boolean): HostFacts {
+export function readHostInfo(hasControlGroups: boolean): HostInfo {
   // Most distributions build overlayfs as a module, which /proc/filesystems lists only after its first use.
   if (process.platform === "linux") loadFileSystem("overlay");
   return {
@@ -32,8 +32,8 @@ export function readHostFacts(hasControlGroups: boolean): HostFacts {
 }
 
 /** Throws `Unsupported` with a list of all unmet requirements. */
-export function checkHost(facts: HostFacts): void {
-  const missing = findUnmetRequirements(facts);
+export function checkHost(input: HostInfo): void {
+  const missing = findUnmetRequirements(input);
   if (missing.length === 0) return;
   const instead = "or choose another runtime with --runtime docker";
   throw new RuntimeError("Unsupported", `the embedded runtime cannot run here: ${missing.join("; ")}; ${instead}`);
@@ -61,18 +61,18 @@ export function checkDirectory(directory: string): void {
   );
 }
 
-export function findUnmetRequirements(facts: HostFacts): readonly string[] {
-  if (facts.platform !== "linux") return [`it needs Linux, this is ${facts.platform}`];
+export function findUnmetRequirements(input: HostInfo): readonly string[] {
+  if (input.platform !== "linux") return [`it needs Linux, this is ${input.platform}`];
   const missing: string[] = [];
-  if (facts.uid !== 0) missing.push("it needs root: run it with sudo");
-  const [major = 0, minor = 0] = facts.kernelRelease.split(".").map(Number);
+  if (input.uid !== 0) missing.push("it needs root: run it with sudo");
+  const [major = 0, minor = 0] = input.kernelRelease.split(".").map(Number);
   if (major < kernelMin[0] || (major === kernelMin[0] && minor < kernelMin[1])) {
-    missing.push(`it needs Linux ${kernelMin.join(".")} or later, this is ${facts.kernelRelease}`);
+    missing.push(`it needs Linux ${kernelMin.join(".")} or later, this is ${input.kernelRelease}`);
   }
-  if (!/\boverlay$/m.test(facts.fileSystems)) missing.push("the kernel has no overlayfs: run `modprobe overlay`");
-  const absent = namespacesNeeded.filter((name) => !facts.namespaces.includes(name));
+  if (!/\boverlay$/m.test(input.fileSystems)) missing.push("the kernel has no overlayfs: run `modprobe overlay`");
+  const absent = namespacesNeeded.filter((name) => !input.namespaces.includes(name));
   if (absent.length > 0) missing.push(`the kernel lacks ${absent.join(", ")} namespaces`);
-  if (!facts.hasControlGroups) {
+  if (!input.hasControlGroups) {
     missing.push("no cgroups are mounted: run `mount -t cgroup2 none /sys/fs/cgroup`");
   }
   return missing;

@@ -6,7 +6,7 @@ test.skipIf(cannotRun(noRoot))("starts processes on a host without the libc deve
   const program = `
     const { spawnProgram } = await import("${join(import.meta.dir, "spawn.ts")}");
     const { step } = await import("${join(import.meta.dir, "../steps.ts")}");
-    const steps = () => [step("chdir", "enter", ["/no/such/folder"])];
+    const steps = () => [step("chdir", "enter", ["/no/such/directory"])];
     const failure = await spawnProgram({ steps, cloneFlags: 0, files: [] }).started;
     console.log(String(failure.errno));`;
   const hide =

@@ -5,7 +5,7 @@ import type { GatewayRoute, ParentReference } from "../../kinds/gateway-api.ts";
 import type { HostUse } from "../hosts.ts";
 import { areIdentical, RecordedLookups } from "../reuse.ts";
 import type { Route } from "../route.ts";
-import { type GatewayFacts, type PlannedCondition, plannedCondition, type RouteKindName } from "./facts.ts";
+import { type GatewayInput, type PlannedCondition, plannedCondition, type RouteKindName } from "./facts.ts";
 import { ForeignPolicies } from "./foreign-policies.ts";
 import { hostClaimantsOf, gatewayKeyOf, intersectHostnames, hostUsesOfRoute, matchesParentRef } from "./host-uses.ts";
 import { admitsNamespace, type ValidatedListener } from "./listeners.ts";
@@ -43,7 +43,7 @@ export interface AttachedHost {
 type Listeners = ReadonlyMap<string, readonly ValidatedListener[]>;
 
 interface Context {
-  readonly facts: GatewayFacts;
+  readonly input: GatewayInput;
   readonly listeners: Listeners;
   readonly foreignPolicies: ForeignPolicies;
 }
@@ -58,21 +58,21 @@ export class AttachmentCache {
 
   attachAll(
     routes: readonly Pick<AttachedRoute, "kind" | "route">[],
-    facts: GatewayFacts,
+    input: GatewayInput,
     listeners: Listeners,
   ): readonly AttachedRoute[] {
-    const policies = [...facts.foreignPolicies.list()];
-    const inputs = [describe(listeners), ...policies, ...facts.grants.list(), ...facts.namespaces.list()];
+    const policies = [...input.foreignPolicies.list()];
+    const inputs = [describe(listeners), ...policies, ...input.grants.list(), ...input.namespaces.list()];
     if (!areIdentical(inputs, this.#inputs)) this.#entries = new WeakMap();
     this.#inputs = inputs;
     const foreignPolicies = new ForeignPolicies(policies);
-    const findService = (key: string) => facts.services.get(key);
+    const findService = (key: string) => input.services.get(key);
     return routes.map(({ kind, route }) => {
       const known = this.#entries.get(route);
       if (known?.services.holdFor(findService)) return known.attached;
       const services = new RecordedLookups<string, Service | undefined>();
-      const recording = { ...facts, services: { get: services.record(findService) } };
-      const attached = attachRoute(kind, route, { facts: recording, listeners, foreignPolicies });
+      const recording = { ...input, services: { get: services.record(findService) } };
+      const attached = attachRoute(kind, route, { input: recording, listeners, foreignPolicies });
       this.#entries.set(route, { attached, services });
       return attached;
     });
@@ -89,9 +89,9 @@ const describe = (listeners: Listeners): string =>
   );
 
 function attachRoute(kind: RouteKindName, route: GatewayRoute, context: Context): AttachedRoute {
-  const subject = { kind, route, rules: compileRouteRules(kind, route, context.facts) };
+  const subject = { kind, route, rules: compileRouteRules(kind, route, context.input) };
   const parents = (route.spec.parentRefs ?? []).flatMap((parentRef) => attach(subject, parentRef, context) ?? []);
-  return { kind, route, parents, uses: hostUsesOfRoute(route, context.facts) };
+  return { kind, route, parents, uses: hostUsesOfRoute(route, context.input) };
 }
 
 interface Subject extends Pick<AttachedRoute, "kind" | "route"> {
@@ -114,7 +114,7 @@ function attach(subject: Subject, parentRef: ParentReference, context: Context):
   const refuse = (reason: string, message: string) => result(plannedCondition("Accepted", false, reason, message), []);
   const named = all.filter(({ listener }) => matchesParentRef(listener, parentRef));
   if (named.length === 0) return refuse("NoMatchingParent", "the Gateway has no such listener");
-  const allowed = named.filter((each) => each.isAccepted && isAllowed(each, kind, route, context.facts));
+  const allowed = named.filter((each) => each.isAccepted && isAllowed(each, kind, route, context.input));
   if (allowed.length === 0) return refuse("NotAllowedByListeners", "the Gateway does not allow this route");
   const hostsAt = ({ listener }: ValidatedListener) =>
     intersectHostnames(listener.hostname, route.spec.hostnames ?? []);
@@ -130,8 +130,8 @@ function attach(subject: Subject, parentRef: ParentReference, context: Context):
   );
 }
 
-const isAllowed = (at: ValidatedListener, kind: string, { metadata }: GatewayRoute, facts: GatewayFacts): boolean =>
-  at.kinds.some((each) => each.kind === kind) && admitsNamespace(at, metadata.namespace ?? "", facts.namespaces);
+const isAllowed = (at: ValidatedListener, kind: string, { metadata }: GatewayRoute, input: GatewayInput): boolean =>
+  at.kinds.some((each) => each.kind === kind) && admitsNamespace(at, metadata.namespace ?? "", input.namespaces);
 
 function unlessProtected(
   { gateway, listener }: ValidatedListener,

@@ -3,7 +3,7 @@ import { keyOf } from "#api/index.ts";
 import type { BackendTlsPolicy, Gateway } from "../../kinds/gateway-api.ts";
 import { byAge } from "../age.ts";
 import type { BackendTls, DataReference, RouteBackend } from "../route.ts";
-import { caReferenceOf, type PlannedCondition, plannedCondition, type GatewayFacts } from "./facts.ts";
+import { caReferenceOf, type PlannedCondition, plannedCondition, type GatewayInput } from "./facts.ts";
 
 export interface PlannedPolicy {
   readonly policy: BackendTlsPolicy;
@@ -21,14 +21,14 @@ interface JudgedPolicy {
 }
 
 export class BackendTlsPolicies {
-  readonly #facts: GatewayFacts;
+  readonly #input: GatewayInput;
   readonly #all: readonly JudgedPolicy[];
   /** Keyed by `namespace/service/port name`. Policies are sorted oldest first, and the first one applies. */
   readonly #byTarget = new Map<string, JudgedPolicy[]>();
 
-  constructor(facts: GatewayFacts) {
-    this.#facts = facts;
-    this.#all = [...facts.tlsPolicies.list()].toSorted(byAge).map((policy) => judge(policy, facts));
+  constructor(input: GatewayInput) {
+    this.#input = input;
+    this.#all = [...input.tlsPolicies.list()].toSorted(byAge).map((policy) => judge(policy, input));
     for (const judged of this.#all) {
       const { metadata, spec } = judged.policy;
       for (const { group, kind, name, sectionName = "" } of spec.targetRefs) {
@@ -57,7 +57,7 @@ export class BackendTlsPolicies {
   apply<Backend extends RouteBackend>(backend: Backend, gateway: Gateway): Backend {
     if (backend.isInvalid) return backend;
     const service = `${backend.namespace}/${backend.service}`;
-    const port = this.#facts.services.get(service)?.spec?.ports?.find((each) => each.port === backend.port);
+    const port = this.#input.services.get(service)?.spec?.ports?.find((each) => each.port === backend.port);
     const policies = [port?.name ?? "", ""].flatMap((name) => this.#byTarget.get(`${service}/${name}`) ?? []);
     for (const { ancestors } of policies) ancestors.add(gateway);
     if (policies[0] === undefined) return backend;
@@ -73,7 +73,7 @@ export class BackendTlsPolicies {
   }
 }
 
-function judge(policy: BackendTlsPolicy, { problemOfData }: GatewayFacts): JudgedPolicy {
+function judge(policy: BackendTlsPolicy, { problemOfData }: GatewayInput): JudgedPolicy {
   const { hostname, subjectAltNames = [], caCertificateRefs = [], wellKnownCACertificates } = policy.spec.validation;
   const authorities: DataReference[] = [];
   const problems = caCertificateRefs.flatMap((reference) => {

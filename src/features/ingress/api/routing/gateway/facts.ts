@@ -37,7 +37,7 @@ export interface GatewayObjects {
   readonly services: Pick<Objects<Service>, "get">;
 }
 
-export interface GatewayFacts extends GatewayObjects {
+export interface GatewayInput extends GatewayObjects {
   /** Returns what already uses a port on the nodes. Ports used for `HTTP` or `HTTPS` can be shared. */
   readonly userOfPort: (port: number) => string | undefined;
   /**

@@ -21,7 +21,7 @@ import { RouteTable } from "../table.ts";
 import {
   type PlannedCondition,
   gatewayControllerName,
-  type GatewayFacts,
+  type GatewayInput,
   isProblemCondition,
   isReferencedByGateway,
 } from "./facts.ts";
@@ -55,10 +55,10 @@ const service = (key: string): Service => ({ metadata: metadata(key), spec: { po
 
 type Objects = { gateways: Gateway[]; httpRoutes?: GatewayRoute<HttpRouteRule>[]; grants?: ReferenceGrant[] };
 
-const plan = (objects: Objects, more: Partial<GatewayFacts> = {}): GatewayPlan =>
-  planRouting([], factsOf(objects, more)).gateways!;
+const plan = (objects: Objects, more: Partial<GatewayInput> = {}): GatewayPlan =>
+  planRouting([], inputOf(objects, more)).gateways!;
 
-function factsOf({ gateways, httpRoutes = [], grants = [] }: Objects, more: Partial<GatewayFacts> = {}): GatewayFacts {
+function inputOf({ gateways, httpRoutes = [], grants = [] }: Objects, more: Partial<GatewayInput> = {}): GatewayInput {
   const classes: GatewayClass[] = [
     { metadata: { name: "kubun" }, spec: { controllerName: gatewayControllerName } },
     { metadata: { name: "other" }, spec: { controllerName: "example.com/other" } },
@@ -324,8 +324,8 @@ describe("Gateways that share the nodes", () => {
 
   test("a stored claim takes precedence over route age", () => {
     const claims = [{ metadata: { name: "shop" }, spec: { host: "shop.test", namespace: "b" } }];
-    const facts = factsOf({ gateways: [gateway("a/g"), gateway("b/g")], httpRoutes: [own("a/r"), own("b/r")] });
-    const found = planRouting([], facts, claims).gateways!;
+    const input = inputOf({ gateways: [gateway("a/g"), gateway("b/g")], httpRoutes: [own("a/r"), own("b/r")] });
+    const found = planRouting([], input, claims).gateways!;
     expect([ofRoute(found, 0), ofRoute(found, 1)]).toEqual([[["Accepted=False:HostConflict"]], [[]]]);
   });
 
@@ -351,7 +351,7 @@ describe("Gateways that share the nodes", () => {
     };
     const { ingresses, gateways } = planRouting(
       [ingress],
-      factsOf({ gateways: [gateway("a/g")], httpRoutes: [own("a/r")] }),
+      inputOf({ gateways: [gateway("a/g")], httpRoutes: [own("a/r")] }),
     );
     expect(ofRoute(gateways!)).toEqual([[]]);
     expect([ingresses.problems.map(({ reason }) => reason), ingresses.certificates]).toEqual([["HostConflict"], []]);
@@ -501,7 +501,7 @@ describe("the incremental planner", () => {
     };
     const answering = (answer: string | undefined) => () => answer;
     let routes = [0, 1, 2, 3].map(randomRoute);
-    const changes: readonly (() => Partial<GatewayFacts>)[] = [
+    const changes: readonly (() => Partial<GatewayInput>)[] = [
       () => {
         const index = pick(0, 1, 2, 3);
         routes = routes.with(index, randomRoute(index));
@@ -518,22 +518,22 @@ describe("the incremental planner", () => {
       () => ({ isSharedPort: pick<(port: number) => boolean>(Boolean, Boolean, (port) => port === 80) }),
     ];
     const planner = new IncrementalPlanner();
-    let facts = factsOf({ gateways: [randomGateway()], httpRoutes: routes });
+    let input = inputOf({ gateways: [randomGateway()], httpRoutes: routes });
     let claims: HostClaim[] = [];
     for (let step = 0; step < 1_000; step++) {
       if (random() < 0.1) claims = some({ metadata: { name: "c" }, spec: { host: host(), namespace: pick("a", "b") } });
-      else facts = { ...facts, ...pick(...changes)() };
-      expect(planner.plan([], facts, claims)).toEqual(planRouting([], facts, claims));
+      else input = { ...input, ...pick(...changes)() };
+      expect(planner.plan([], input, claims)).toEqual(planRouting([], input, claims));
     }
   });
 
   test("reuses the plan, and after a change the routes that it does not affect", () => {
     const routes = ["one", "two"].map((name) => route(`a/${name}`, { hostnames: [`${name}.test`] }));
-    const facts = factsOf({ gateways: [gateway("a/g")], httpRoutes: routes });
+    const input = inputOf({ gateways: [gateway("a/g")], httpRoutes: routes });
     const planner = new IncrementalPlanner();
-    const before = planner.plan([], facts, []);
-    expect(planner.plan([], { ...facts }, [])).toBe(before);
-    const changed = { ...facts, httpRoutes: collection(routes[0]!, route("a/two", { hostnames: ["new.test"] })) };
+    const before = planner.plan([], input, []);
+    expect(planner.plan([], { ...input }, [])).toBe(before);
+    const changed = { ...input, httpRoutes: collection(routes[0]!, route("a/two", { hostnames: ["new.test"] })) };
     expect(planner.plan([], changed, []).gateways!.routes[0]).toBe(before.gateways!.routes[0]!);
   });
 });

@@ -5,23 +5,23 @@ import type { HostUse } from "../hosts.ts";
 import { type GatewayObjects, isServedGateway, gatewayRoutesOf } from "./facts.ts";
 import { admitsNamespace } from "./listeners.ts";
 
-export type HostUseFacts = Pick<GatewayObjects, "classes" | "gateways" | "httpRoutes" | "grpcRoutes" | "tlsRoutes"> & {
+export type HostUseInput = Pick<GatewayObjects, "classes" | "gateways" | "httpRoutes" | "grpcRoutes" | "tlsRoutes"> & {
   readonly namespaces: Pick<GatewayObjects["namespaces"], "get">;
 };
 
-export const hostUsesOfRoutes = (facts: HostUseFacts): readonly HostUse[] =>
-  gatewayRoutesOf(facts).flatMap(({ route }) => hostUsesOfRoute(route, facts));
+export const hostUsesOfRoutes = (input: HostUseInput): readonly HostUse[] =>
+  gatewayRoutesOf(input).flatMap(({ route }) => hostUsesOfRoute(route, input));
 
 /** A route that its Gateway does not allow claims no hosts, because any namespace can create such a route. */
-export function hostUsesOfRoute(route: GatewayRoute, facts: HostUseFacts): readonly HostUse[] {
+export function hostUsesOfRoute(route: GatewayRoute, input: HostUseInput): readonly HostUse[] {
   return (route.spec.parentRefs ?? []).flatMap((parent) => {
-    const gateway = facts.gateways.get(gatewayKeyOf(route, parent) ?? "");
-    if (gateway === undefined || !isServedGateway(gateway, facts.classes)) return [];
+    const gateway = input.gateways.get(gatewayKeyOf(route, parent) ?? "");
+    if (gateway === undefined || !isServedGateway(gateway, input.classes)) return [];
     const { namespace = "", creationTimestamp: since = "" } = route.metadata;
     return gateway.spec.listeners
       .filter(
         (listener) =>
-          matchesParentRef(listener, parent) && admitsNamespace({ gateway, listener }, namespace, facts.namespaces),
+          matchesParentRef(listener, parent) && admitsNamespace({ gateway, listener }, namespace, input.namespaces),
       )
       .flatMap((listener) =>
         intersectHostnames(listener.hostname, route.spec.hostnames ?? []).map((host) => ({

@@ -9,7 +9,7 @@ import {
   caReferenceOf,
   type PlannedCondition,
   plannedCondition,
-  type GatewayFacts,
+  type GatewayInput,
   isReferenceGranted,
 } from "./facts.ts";
 
@@ -40,7 +40,7 @@ export const portProtocolOf = ({ protocol }: GatewayListener): string => (protoc
 /** `userOfPort` returns what else uses a port on the nodes. */
 export function validateGatewayListeners(
   gateway: Gateway,
-  facts: GatewayFacts,
+  input: GatewayInput,
   userOfPort: (port: number) => string | undefined,
 ): readonly ValidatedListener[] {
   const { listeners } = gateway.spec;
@@ -52,8 +52,8 @@ export function validateGatewayListeners(
     const used = others.map(portProtocolOf).find((each) => each !== use) ?? userOfPort(port) ?? use;
     const conflict = unsupported ? undefined : conflictOf(listener, used, others);
     const { kinds, problem } = kindsOf(listener, unsupported === undefined);
-    const { certificates, problem: problemOfTls } = certificatesOf(gateway, listener, facts);
-    const { clientCertificates, problem: problemOfClients } = clientCertificatesOf(gateway, listener, facts);
+    const { certificates, problem: problemOfTls } = certificatesOf(gateway, listener, input);
+    const { clientCertificates, problem: problemOfClients } = clientCertificatesOf(gateway, listener, input);
     const resolved =
       problem ?? problemOfTls ?? problemOfClients ?? plannedCondition("ResolvedRefs", true, "ResolvedRefs");
     const refusal =
@@ -121,7 +121,7 @@ function kindsOf({ protocol, allowedRoutes }: GatewayListener, isSupported: bool
   return { kinds, problem: plannedCondition("ResolvedRefs", false, "InvalidRouteKinds", message) };
 }
 
-function certificatesOf(gateway: Gateway, { hostname = "", protocol, tls }: GatewayListener, facts: GatewayFacts) {
+function certificatesOf(gateway: Gateway, { hostname = "", protocol, tls }: GatewayListener, input: GatewayInput) {
   const none = (reason: string, message: string) => ({
     certificates: [],
     problem: plannedCondition("ResolvedRefs", false, reason, message),
@@ -138,10 +138,10 @@ function certificatesOf(gateway: Gateway, { hostname = "", protocol, tls }: Gate
     if (group !== "" || kind !== "Secret") {
       return none("InvalidCertificateRef", `${kind} ${to.name} is not a Secret`);
     }
-    if (!isReferenceGranted(facts.grants, { group: gatewayGroup, kind: "Gateway", namespace }, to)) {
+    if (!isReferenceGranted(input.grants, { group: gatewayGroup, kind: "Gateway", namespace }, to)) {
       return none("RefNotPermitted", `no ReferenceGrant permits the use of Secret ${key}`);
     }
-    const problem = facts.problemOfData({ ...to, kind: "Secret", use: "certificate" });
+    const problem = input.problemOfData({ ...to, kind: "Secret", use: "certificate" });
     if (problem !== undefined) return none("InvalidCertificateRef", `Secret ${key}: ${problem}`);
     certificates.push({
       owner: `Gateway ${namespace}/${gatewayName}`,
@@ -160,7 +160,7 @@ function certificatesOf(gateway: Gateway, { hostname = "", protocol, tls }: Gate
 function clientCertificatesOf(
   gateway: Gateway,
   { port, protocol }: GatewayListener,
-  facts: GatewayFacts,
+  input: GatewayInput,
 ): { readonly clientCertificates?: ClientCertificates; readonly problem?: PlannedCondition } {
   const { default: forAll, perPort = [] } = gateway.spec.tls?.frontend ?? {};
   const validation = (perPort.find((each) => each.port === port)?.tls ?? forAll)?.validation;
@@ -175,10 +175,10 @@ function clientCertificatesOf(
     if (authority === undefined) {
       return failed("InvalidCACertificateKind", `${reference.kind} ${reference.name} is not a ConfigMap or Secret`);
     }
-    if (!isReferenceGranted(facts.grants, { group: gatewayGroup, kind: "Gateway", namespace }, authority)) {
+    if (!isReferenceGranted(input.grants, { group: gatewayGroup, kind: "Gateway", namespace }, authority)) {
       return failed("RefNotPermitted", `no ReferenceGrant permits the use of ${nameOfReference(authority)}`);
     }
-    const problem = facts.problemOfData(authority);
+    const problem = input.problemOfData(authority);
     if (problem !== undefined) return failed("InvalidCACertificateRef", `${nameOfReference(authority)}: ${problem}`);
     authorities.push(authority);
   }
@@ -189,7 +189,7 @@ function clientCertificatesOf(
 /** Reads `spec.tls.backend` (GEP-3155). If there is a `problem`, TLS backends receive no requests. */
 export function backendCertificateOf(
   { metadata: { namespace = "" }, spec }: Gateway,
-  facts: GatewayFacts,
+  input: GatewayInput,
 ): { readonly certificate?: DataReference; readonly problem?: PlannedCondition } {
   const reference = spec.tls?.backend?.clientCertificateRef;
   if (reference === undefined) return {};
@@ -200,10 +200,10 @@ export function backendCertificateOf(
   if (group !== "" || kind !== "Secret")
     return failed("InvalidClientCertificateRef", `${kind} ${name} is not a Secret`);
   const certificate: DataReference = { kind, namespace: reference.namespace ?? namespace, name, use: "certificate" };
-  if (!isReferenceGranted(facts.grants, { group: gatewayGroup, kind: "Gateway", namespace }, certificate)) {
+  if (!isReferenceGranted(input.grants, { group: gatewayGroup, kind: "Gateway", namespace }, certificate)) {
     return failed("RefNotPermitted", `no ReferenceGrant permits the use of ${nameOfReference(certificate)}`);
   }
-  const problem = facts.problemOfData(certificate);
+  const problem = input.problemOfData(certificate);
   return problem
     ? failed("InvalidClientCertificateRef", `${nameOfReference(certificate)}: ${problem}`)
     : { certificate };
@@ -213,7 +213,7 @@ export function backendCertificateOf(
 export function admitsNamespace(
   { gateway, listener }: Pick<ValidatedListener, "gateway" | "listener">,
   namespace: string,
-  namespaces: Pick<GatewayFacts["namespaces"], "get">,
+  namespaces: Pick<GatewayInput["namespaces"], "get">,
 ): boolean {
   const { from = "Same", selector = {} } = listener.allowedRoutes?.namespaces ?? {};
   if (from === "All") return true;

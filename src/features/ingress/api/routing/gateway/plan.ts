@@ -11,7 +11,7 @@ import { BackendTlsPolicies, type PlannedPolicy } from "./backend-tls.ts";
 import {
   type PlannedCondition,
   plannedCondition,
-  type GatewayFacts,
+  type GatewayInput,
   hasAutomaticCertificates,
   isServedGateway,
   type RouteKindName,
@@ -83,7 +83,7 @@ export class GatewayPlanner {
   readonly uses: readonly HostUse[];
   readonly #ports = new Map<number, OpenPort>();
   readonly #policies: BackendTlsPolicies;
-  readonly #facts: GatewayFacts;
+  readonly #input: GatewayInput;
   /** Oldest first, like `#routes`. */
   readonly #gateways: readonly Gateway[];
   readonly #routes: readonly AttachedRoute[];
@@ -94,13 +94,13 @@ export class GatewayPlanner {
   /** The first route for each combination of port, host and match. */
   readonly #matches = new Map<string, string>();
 
-  constructor(facts: GatewayFacts, cache: AttachmentCache) {
-    this.#facts = facts;
-    this.#policies = new BackendTlsPolicies(facts);
-    this.#gateways = [...facts.gateways.list()].filter((each) => isServedGateway(each, facts.classes)).toSorted(byAge);
+  constructor(input: GatewayInput, cache: AttachmentCache) {
+    this.#input = input;
+    this.#policies = new BackendTlsPolicies(input);
+    this.#gateways = [...input.gateways.list()].filter((each) => isServedGateway(each, input.classes)).toSorted(byAge);
     for (const gateway of this.#gateways) this.#addGateway(gateway);
-    const routes = gatewayRoutesOf(facts).toSorted((a, b) => byAge(a.route, b.route));
-    this.#routes = cache.attachAll(routes, facts, this.#listeners);
+    const routes = gatewayRoutesOf(input).toSorted((a, b) => byAge(a.route, b.route));
+    this.#routes = cache.attachAll(routes, input, this.#listeners);
     this.uses = this.#routes.flatMap(({ uses }) => uses);
   }
 
@@ -112,15 +112,15 @@ export class GatewayPlanner {
   }
 
   #addGateway(gateway: Gateway): void {
-    const facts = this.#facts;
-    const service = findGatewayService(gateway, facts.services);
+    const input = this.#input;
+    const service = findGatewayService(gateway, input.services);
     const ownPorts = service && gatewayNodePortsOf(service);
-    const userOfPort = (port: number) => (ownPorts ? undefined : (facts.userOfPort(port) ?? this.#protocols.get(port)));
-    const listeners = validateGatewayListeners(gateway, facts, userOfPort).map((judged): Listener => {
+    const userOfPort = (port: number) => (ownPorts ? undefined : (input.userOfPort(port) ?? this.#protocols.get(port)));
+    const listeners = validateGatewayListeners(gateway, input, userOfPort).map((judged): Listener => {
       const { port } = judged.listener;
-      const common = { ...judged, backendCertificate: backendCertificateOf(gateway, facts), attachedRoutes: 0 };
+      const common = { ...judged, backendCertificate: backendCertificateOf(gateway, input), attachedRoutes: 0 };
       if (ownPorts) return { ...common, isBalanced: false, open: this.#open(judged, ownPorts.get(port)) };
-      if (!facts.isSharedPort(port)) return { ...common, ...this.#openBehindBalancer(judged) };
+      if (!input.isSharedPort(port)) return { ...common, ...this.#openBehindBalancer(judged) };
       if (judged.isAccepted) this.#protocols.set(port, portProtocolOf(judged.listener));
       return { ...common, isBalanced: false, open: this.#open(judged, port) };
     });
@@ -130,7 +130,7 @@ export class GatewayPlanner {
   /** The listener is pending until its Service has been granted the port. */
   #openBehindBalancer(judged: ValidatedListener): Pick<Listener, "isBalanced" | "open" | "plannedConditions"> {
     const { gateway, listener, isAccepted, isProgrammed, plannedConditions } = judged;
-    const service = findGatewayService(gateway, this.#facts.services, "ports");
+    const service = findGatewayService(gateway, this.#input.services, "ports");
     const open = this.#open(judged, service && gatewayNodePortsOf(service).get(listener.port));
     if (!isProgrammed || (service && hasAllocatedHostPort(service, listener.port))) {
       return { isBalanced: isAccepted, open, plannedConditions };

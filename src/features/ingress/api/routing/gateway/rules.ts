@@ -18,7 +18,7 @@ import type { Cors, HeaderChange, PathChange, Route, RouteFilters, ValueMatch, W
 import {
   type PlannedCondition,
   plannedCondition,
-  type GatewayFacts,
+  type GatewayInput,
   isReferenceGranted,
   type RouteKindName,
 } from "./facts.ts";
@@ -36,14 +36,14 @@ export interface CompiledRouteRules {
   readonly refusal: PlannedCondition | undefined;
 }
 
-export function compileRouteRules(kind: RouteKindName, object: GatewayRoute, facts: GatewayFacts): CompiledRouteRules {
+export function compileRouteRules(kind: RouteKindName, object: GatewayRoute, input: GatewayInput): CompiledRouteRules {
   const { namespace = "", name = "" } = object.metadata;
   const owner = `${kind} ${namespace}/${name}`;
   const problems: PlannedCondition[] = [];
   const report = (reason: string, message: string): void =>
     void problems.push(plannedCondition("ResolvedRefs", false, reason, message));
   const resolve = (reference: BackendReference): WeightedBackend =>
-    backendOf(reference, { kind, namespace, facts, report });
+    backendOf(reference, { kind, namespace, input, report });
   const resolved = () => problems[0] ?? plannedCondition("ResolvedRefs", true, "ResolvedRefs");
   const rules = (object.spec.rules ?? []) as readonly (HttpRouteRule & GrpcRouteRule)[];
   const isPassthrough = kind === "TLSRoute";
@@ -209,12 +209,12 @@ function timeoutOf(...texts: readonly (string | undefined)[]): number | undefine
 interface BackendContext {
   readonly kind: RouteKindName;
   readonly namespace: string;
-  readonly facts: GatewayFacts;
+  readonly input: GatewayInput;
   readonly report: (reason: string, message: string) => void;
 }
 
 /** An invalid backend keeps its share of the requests, and those requests fail. */
-function backendOf(reference: BackendReference, { kind, namespace, facts, report }: BackendContext): WeightedBackend {
+function backendOf(reference: BackendReference, { kind, namespace, input, report }: BackendContext): WeightedBackend {
   const { group = "", kind: toKind = "Service", name, port = 0, weight = 1 } = reference;
   const to = { group, kind: toKind, name, namespace: reference.namespace ?? namespace };
   const backend = {
@@ -230,10 +230,10 @@ function backendOf(reference: BackendReference, { kind, namespace, facts, report
   };
   const key = `${to.namespace}/${name}`;
   if (group !== "" || toKind !== "Service") return refuse("InvalidKind", `${toKind} ${name} is not a Service`);
-  if (!isReferenceGranted(facts.grants, { group: gatewayGroup, kind, namespace }, to)) {
+  if (!isReferenceGranted(input.grants, { group: gatewayGroup, kind, namespace }, to)) {
     return refuse("RefNotPermitted", `no ReferenceGrant permits the use of Service ${key}`);
   }
-  const service = facts.services.get(key);
+  const service = input.services.get(key);
   if (service === undefined) return refuse("BackendNotFound", `there is no Service ${key}`);
   const isKnown = service.spec?.ports?.some((each) => each.port === port) ?? false;
   return isKnown ? backend : refuse("BackendNotFound", `the Service ${key} has no port ${port}`);

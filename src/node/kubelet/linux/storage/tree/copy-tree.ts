@@ -30,13 +30,13 @@ export interface CopyHooks {
  * @throws InconsistentCopyError if the sources cannot be kept still
  */
 export async function copyTrees(
-  folders: readonly { readonly from: string; readonly target: TargetTree }[],
+  directories: readonly { readonly from: string; readonly target: TargetTree }[],
   { podUids, freezeMsMax }: VolumeWriters,
   { onFreeze, onData }: CopyHooks,
 ): Promise<void> {
   using sources = new DisposableStack();
-  const trees = folders.map(({ from, target }) => ({ source: sources.use(new SourceTree(from)), target }));
-  const hasExactTimes = podUids.length === 0 || folders.every(({ from }) => timestampsMmapWrites(from));
+  const trees = directories.map(({ from, target }) => ({ source: sources.use(new SourceTree(from)), target }));
+  const hasExactTimes = podUids.length === 0 || directories.every(({ from }) => timestampsMmapWrites(from));
   const hasLivePassChanges = () =>
     trees.map((tree) => copyChanges(tree, { isLive: true, onProgress: onData })).some(({ changes }) => changes > 0);
   const finish = () => trees.forEach(({ target }) => target.finish());

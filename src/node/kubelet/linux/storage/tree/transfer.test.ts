@@ -8,7 +8,7 @@ import { mulberry32, streamOf } from "#lib/base/index.ts";
 import { getExtendedAttribute, setExtendedAttribute } from "#lib/linux/io.ts";
 import { firstSeed } from "#test/support/seed.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testFolder } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-folder.ts";
 import { copyTrees } from "./copy-tree.ts";
 import type { TreeEntry } from "./entry.ts";
 import { receiveTree } from "./receive-tree.ts";
@@ -24,11 +24,11 @@ import {
 } from "./transfer-format.ts";
 
 function setUp() {
-  const folder = testFolder();
-  const from = join(folder, "from");
-  const to = join(folder, "to");
+  const directory = testDirectory();
+  const from = join(directory, "from");
+  const to = join(directory, "to");
   for (const path of [from, to]) fs.mkdirSync(path);
-  const open = () => new TargetTree({ root: to, records: join(folder, "records") });
+  const open = () => new TargetTree({ root: to, records: join(directory, "records") });
   /** Makes one pass with fresh in-memory state, as a new process would. Returns the number of bytes sent. */
   const pass = async ({ isLast = false, answer = (request: Uint8Array) => sendTree(from, request) } = {}) => {
     let bytes = 0;
@@ -44,7 +44,7 @@ function setUp() {
     if (isLast) target.finish();
     return { ...outcome, bytes };
   };
-  return { folder, from, to, open, pass };
+  return { directory, from, to, open, pass };
 }
 
 /** Returns everything about a tree that a copy must keep. Hard links show as the first name of their file. */
@@ -112,10 +112,10 @@ function* asSettled(chunks: Iterable<Uint8Array>): Generator<Uint8Array> {
 }
 
 /** Waits for the next file system timestamp tick, so that the next change gets a different stamp. */
-function nextTick(folder: string): void {
+function nextTick(directory: string): void {
   const touch = () => {
-    fs.writeFileSync(join(folder, "tick"), "");
-    return fs.statSync(join(folder, "tick"), { bigint: true }).ctimeNs;
+    fs.writeFileSync(join(directory, "tick"), "");
+    return fs.statSync(join(directory, "tick"), { bigint: true }).ctimeNs;
   };
   for (const before = touch(); touch() === before;);
 }
@@ -124,10 +124,10 @@ describe("a transfer", () => {
   test.each(Array.from({ length: 12 }, (_, index) => firstSeed + index))(
     "equals its source after random changes between and during the passes (seed %d)",
     async (seed) => {
-      const { folder, from, to, pass } = setUp();
+      const { directory, from, to, pass } = setUp();
       const random = mulberry32(seed);
       const change = (count: number) => {
-        nextTick(folder);
+        nextTick(directory);
         for (let done = 0; done < count; done++) changeAtRandom(from, random);
       };
       const answer = (request: Uint8Array) => asSettled(sendTree(from, request));
@@ -148,14 +148,14 @@ describe("a transfer", () => {
   );
 
   test("sends only the blocks that have changed, and keeps holes, even across parts", async () => {
-    const { folder, from, to, pass } = setUp();
+    const { directory, from, to, pass } = setUp();
     const fd = fs.openSync(join(from, "table"), "w");
     fs.writeSync(fd, Buffer.alloc(16 * blockBytes, 1));
     fs.writeSync(fd, "end", 3 * partBytesMax);
     const answer = (request: Uint8Array) => asSettled(sendTree(from, request));
     expect((await pass({ answer })).bytes).toBe(16 * blockBytes + 3);
     expect(await pass({ answer })).toEqual({ changes: 0, misses: 0, bytes: 0 });
-    nextTick(folder);
+    nextTick(directory);
     fs.writeSync(fd, "changed", 5 * blockBytes + 1);
     fs.closeSync(fd);
     expect(await pass({ answer, isLast: true })).toEqual({ changes: 1, misses: 0, bytes: blockBytes });
@@ -165,7 +165,7 @@ describe("a transfer", () => {
   });
 
   test("notices directories that were swapped, although their files have the same sizes and times", async () => {
-    const { folder, from, to, pass } = setUp();
+    const { directory, from, to, pass } = setUp();
     for (const name of ["blue", "green"]) {
       fs.mkdirSync(join(from, name));
       fs.writeFileSync(join(from, name, "release"), name.slice(0, 4));
@@ -173,7 +173,7 @@ describe("a transfer", () => {
     }
     const answer = (request: Uint8Array) => asSettled(sendTree(from, request));
     await pass({ answer });
-    nextTick(folder);
+    nextTick(directory);
     for (const [a, b] of [
       ["blue", "spare"],
       ["green", "blue"],
@@ -260,13 +260,13 @@ describe("a hostile node", () => {
   });
 
   test.skipIf(cannotRun(noRoot))("cannot plant a host device node", async () => {
-    const { folder, pass } = setUp();
+    const { directory: dir, pass } = setUp();
     const devices = [
       { ...entry("disk", 0o60666), device: 0x801 },
       { ...entry("null", 0o20666), device: 0x103 },
     ];
     await pass({ answer: sending(devices, "") });
-    expect(devices.map(({ path }) => fs.lstatSync(join(folder, "to", path)).rdev)).toEqual([0, 0x103]);
+    expect(devices.map(({ path }) => fs.lstatSync(join(dir, "to", path)).rdev)).toEqual([0, 0x103]);
   });
 
   test.each([
@@ -274,8 +274,8 @@ describe("a hostile node", () => {
     ["in a later pass", [[link("way")], [link("way"), file("way/planted")], [file("way/planted")]]],
     ["that replaces a directory", [[directory("way"), file("way/planted"), link("way"), file("way/second")]]],
   ])("cannot write through a link %s", async (_title, passes) => {
-    const { folder, pass } = setUp();
-    const outside = join(folder, "outside");
+    const { directory: dir, pass } = setUp();
+    const outside = join(dir, "outside");
     fs.mkdirSync(outside);
     const misses = [];
     for (const entries of passes) misses.push((await pass({ answer: sending(entries, outside) })).misses);
@@ -284,10 +284,10 @@ describe("a hostile node", () => {
   });
 
   test("cannot read through a link of the volume", () => {
-    const { folder, from } = setUp();
-    fs.writeFileSync(join(folder, "secret"), "secret");
-    fs.symlinkSync(folder, join(from, "way"));
-    fs.symlinkSync(join(folder, "secret"), join(from, "direct"));
+    const { directory: dir, from } = setUp();
+    fs.writeFileSync(join(dir, "secret"), "secret");
+    fs.symlinkSync(dir, join(from, "way"));
+    fs.symlinkSync(join(dir, "secret"), join(from, "direct"));
     using source = new SourceTree(from);
     for (const path of ["way/secret", "direct"]) expect(source.open(file(path), { isLive: false })).toBeUndefined();
   });
