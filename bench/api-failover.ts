@@ -7,7 +7,7 @@
  * Needs root and kubectl. Takes about a minute.
  */
 import { formatTable } from "#cli/output/table.ts";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import { FloatingCluster } from "#test/e2e/floating-cluster.ts";
 import { eventually } from "#test/support/eventually.ts";

@@ -19,7 +19,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { parseCa, sha256Hex } from "#lib/pki/index.ts";
 import { RevocationList } from "#lib/pki/io.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { listenLocally, testPki, type TestPki } from "#test/integration/apiserver/certificates.ts";
 import {
   defaultConfigMapsPath,
@@ -30,7 +30,7 @@ import {
 } from "#test/integration/apiserver/fixtures.ts";
 import { admin, startServer, type TestServer } from "#test/integration/apiserver/harness.ts";
 import { webhook } from "#test/integration/apiserver/webhook-server.ts";
-import { removeTestDirectories, testDirectory } from "#test/support/test-folder.ts";
+import { removeTestDirectories, testDirectory } from "#test/support/test-directory.ts";
 import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
 
 /** Sends one request and reads the whole response. Rejects if the code is unexpected. */

@@ -6,7 +6,7 @@
  */
 import { join } from "node:path";
 import { formatTable } from "#cli/output/table.ts";
-import { quantile, round } from "#lab/bench/figures.ts";
+import { quantile, round } from "#lab/bench/statistics.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureInstalled, ensureTool } from "#scripts/tools.ts";

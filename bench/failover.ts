@@ -7,7 +7,7 @@
  * Needs root. A round takes about two minutes for each binary.
  */
 import { formatTable } from "#cli/output/table.ts";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { ThreeMachines } from "#test/e2e/three-machines.ts";
 import { nowMs, type TrafficResult } from "#test/e2e/traffic.ts";
 import { eventually } from "#test/support/eventually.ts";

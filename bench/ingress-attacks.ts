@@ -14,7 +14,7 @@ import { connect as connectTls } from "node:tls";
 import { connect, createServer, type Socket } from "node:net";
 import { setPriority } from "node:os";
 import { Readable } from "node:stream";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { frameFlags, frameTypes, connectionPreface, settingIds } from "#lib/http/http2/frames.ts";
 import { type Header, HpackEncoder } from "#lib/http/http2/hpack.ts";
 import { cpuSeconds, reexecInNetworkNamespace } from "./support/agent.ts";

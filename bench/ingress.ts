@@ -7,7 +7,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import { mustRun } from "#scripts/run.ts";

@@ -10,7 +10,7 @@ import { ensureTool } from "#scripts/tools.ts";
 import { kill } from "#lib/linux/io.ts";
 import { signals } from "#lib/linux/index.ts";
 import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
-import * as node from "#test/e2e/node-facts.ts";
+import * as node from "#test/e2e/node-inspection.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { reexecInNetworkNamespace, printResults } from "./support/agent.ts";

@@ -9,7 +9,7 @@ import { loadavg } from "node:os";
 import { type Client, type ResourceReference, resourceReferences as resources } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import { gatewayResources } from "#features/ingress/api/index.ts";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { inNetworkNamespace } from "#lib/linux/io.ts";
 import { UdpSocket } from "#test/netns/netns.ts";
 import { Cluster } from "#test/support/cluster.ts";

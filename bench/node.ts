@@ -15,7 +15,7 @@
 import { statSync } from "node:fs";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { agentPath, Cluster, run } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { adminClientOf, cpuSeconds, reexecInNetworkNamespace, printResults, memoryMegabytes } from "./support/agent.ts";

@@ -16,7 +16,7 @@ import { mustRun, run } from "#scripts/run.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { busyboxImage, busyboxTar, importBusybox } from "#test/e2e/images.ts";
-import * as node from "#test/e2e/node-facts.ts";
+import * as node from "#test/e2e/node-inspection.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { reexecInNetworkNamespace, memoryMegabytes, printResults, processTreeOf } from "./support/agent.ts";

@@ -7,7 +7,7 @@
  * ```
  */
 import { readFileSync } from "node:fs";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { buildPlayground, compressedScriptBytes } from "#scripts/playground/site.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureTool } from "#scripts/tools.ts";

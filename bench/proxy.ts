@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { createPodNetwork } from "#node/network/io.ts";

@@ -5,7 +5,7 @@
  *     bun bench/pull.ts [--rounds 3] [-o json]
  */
 import { join } from "node:path";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureTool } from "#scripts/tools.ts";
@@ -13,7 +13,7 @@ import { busyboxImage, busyboxTar } from "#test/e2e/images.ts";
 import { agentPath, Cluster } from "#test/support/cluster.ts";
 import { Containerd } from "#test/support/containerd.ts";
 import { startRegistry } from "#test/support/docker-registry.ts";
-import { removeTestDirectories } from "#test/support/test-folder.ts";
+import { removeTestDirectories } from "#test/support/test-directory.ts";
 import { reexecInNetworkNamespace, printResults } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { timeMs } from "./support/timing.ts";

@@ -9,7 +9,7 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureInstalled, ensureTool } from "#scripts/tools.ts";

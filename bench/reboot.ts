@@ -11,7 +11,7 @@
 import { ensureTool } from "#scripts/tools.ts";
 import { startTraffic, SystemdCluster, until, untilReady, webServer } from "#test/e2e/systemd-cluster.ts";
 import type { SystemdMachine } from "#test/e2e/systemd-machine.ts";
-import { removeTestDirectories } from "#test/support/test-folder.ts";
+import { removeTestDirectories } from "#test/support/test-directory.ts";
 import { reexecInNetworkNamespace, printResults } from "./support/agent.ts";
 
 await ensureTool("busybox");

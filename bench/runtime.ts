@@ -8,7 +8,7 @@
  */
 import { mkdtempSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { quantile, round } from "#lab/bench/figures.ts";
+import { quantile, round } from "#lab/bench/statistics.ts";
 import {
   containerConfig,
   collectProcessOutput,

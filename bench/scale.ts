@@ -12,7 +12,7 @@ import { join } from "node:path";
 import type { ScaleRunOptions, ScaleRunResults } from "./scale/run.ts";
 import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
 import { runIsolated } from "./upstream/isolation.ts";
-import { ensureUpstream } from "./upstream/programs.ts";
+import { ensureUpstream } from "./upstream/binaries.ts";
 
 const sizes = stringFlag("--nodes", "250,1000,2500,5000").split(",").map(Number);
 const seconds = numberFlag("--seconds", 300);

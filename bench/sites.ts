@@ -5,12 +5,12 @@
  *     bun bench/sites.ts [--only exec|idle|tunnels] [--rounds 5] [--idle-seconds 300] [-o json]        needs root
  */
 import { join } from "node:path";
-import { connectionTimingsOf } from "#app/config/network/pace.ts";
+import { connectionTimingsOf } from "#app/config/network/connection-timings.ts";
 import { kubernetesVersion } from "#app/config/version.ts";
 import { joiningKeys } from "#cluster/certificates/index.ts";
 import { joinCluster } from "#cluster/membership/index.ts";
 import { acceptsTcp, TunnelClient, dialTunnel } from "#cluster/reverse-tunnel/index.ts";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
 import { ensureTool } from "#scripts/tools.ts";

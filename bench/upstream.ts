@@ -15,7 +15,7 @@ import { readRunConditions } from "#scripts/recording/io.ts";
 import { stringFlag, numberFlag } from "./support/flags.ts";
 import { drawChart } from "./upstream/chart.ts";
 import { runIsolated, type IsolatedRun } from "./upstream/isolation.ts";
-import { ensureUpstream } from "./upstream/programs.ts";
+import { ensureUpstream } from "./upstream/binaries.ts";
 import {
   type UpstreamComparison,
   formatComparisonTables,

@@ -5,7 +5,7 @@
  * `--record` stores each result in bench/results.json, and regenerates the documents that quote it. Without names, it
  * skips the benchmarks already recorded for this commit, so that an interrupted run resumes.
  */
-import { parseBenchmarkOutput } from "./bench/figures.ts";
+import { parseBenchmarkOutput } from "./bench/result-tables.ts";
 import { readBenchmarkRecords, saveBenchmarkRecord } from "./bench/io.ts";
 import { type Benchmark, benchmarks, benchmarkCommandOf } from "./bench/list.ts";
 import { formatBenchmarkRecord } from "./bench/results.ts";

@@ -1,7 +1,7 @@
 /** Implements `npm run build`. For release artifacts, see scripts/release.ts. */
 import { Command, Option } from "commander";
 import { compile, prepareAssets } from "./release/compile.ts";
-import { emptyReleaseDirectory, finishReleaseDirectory, releaseDirectory } from "./release/folder.ts";
+import { emptyReleaseDirectory, finishReleaseDirectory, releaseDirectory } from "./release/directory.ts";
 import { linuxPlatforms, platforms, binaryNameOf } from "./release/platforms.ts";
 
 const options = new Command("npm run build --")

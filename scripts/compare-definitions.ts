@@ -7,7 +7,7 @@
 import { readFileSync } from "node:fs";
 import { parseYamlDocuments, resolveStructType } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
-import { ask } from "#test/e2e/node-facts.ts";
+import { ask } from "#test/e2e/node-inspection.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { type DocumentDifference, diffDocuments, differenceGroupKey } from "./compare/documents.ts";
 import { requestUpstream, startServers } from "./compare/servers.ts";

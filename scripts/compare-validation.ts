@@ -14,7 +14,7 @@ import { fieldChangesBetween } from "#cli/history/fields.ts";
 import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
 import { kindSamples } from "#test/conformance/kinds/samples/index.ts";
 import { type KindSample, withTypeMetaDefaults } from "#test/conformance/kinds/samples/sample.ts";
-import { type AdminApiResponse, ask } from "#test/e2e/node-facts.ts";
+import { type AdminApiResponse, ask } from "#test/e2e/node-inspection.ts";
 import { requestUpstream, startServers } from "./compare/servers.ts";
 import { type FieldVariant, fieldVariantsOf } from "./compare/variants.ts";
 

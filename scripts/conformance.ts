@@ -16,7 +16,7 @@ import {
   upstreamBinaryPath,
   suiteCache,
   suiteVersion,
-} from "./conformance/programs.ts";
+} from "./conformance/binaries.ts";
 import { formatConformanceRun, conformanceReportPath, sectionMarkerOf } from "./conformance/recording.ts";
 import { summarizeSpecs } from "./conformance/report.ts";
 import type { SpecSelectionOptions } from "./conformance/selections.ts";

@@ -5,7 +5,7 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kubernetesRelease, kubernetesTag } from "#api/release.ts";
-import { readUpstreamData } from "./upstream/facts.ts";
+import { readUpstreamData } from "./upstream/upstream-data.ts";
 import { downloadModules } from "./upstream/modules.ts";
 import { generateTypeData } from "./upstream/type-data.ts";
 

@@ -9,7 +9,7 @@ import { normalizeImageName } from "#node/runtime/images/index.ts";
 import { version } from "../package.json";
 import { checkPrebuilt, compile, prepareAssets } from "./release/compile.ts";
 import { findSbomComponents, formatCycloneDx, formatNotices } from "./release/components.ts";
-import { emptyReleaseDirectory, finishReleaseDirectory, releaseDirectory } from "./release/folder.ts";
+import { emptyReleaseDirectory, finishReleaseDirectory, releaseDirectory } from "./release/directory.ts";
 import { makeReleaseImage } from "./release/image.ts";
 import { readSigningKey } from "./release/key.ts";
 import { makeLibraryPackage } from "./release/library-package.ts";

@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { findGo } from "./go-programs.ts";
+import { findGo } from "./go-binaries.ts";
 
 const version = "v0.35.0";
 const directory = resolve(import.meta.dir, "..", ".cache", "tools", "sample-apiserver", version);

@@ -2,7 +2,7 @@
 import { randomInt } from "node:crypto";
 import { Command, Option } from "@commander-js/extra-typings";
 import { checkSteps } from "./check.ts";
-import { openTestResultCache } from "./test/journal.ts";
+import { openTestResultCache } from "./test/result-cache.ts";
 import { planJobs } from "./test/plan.ts";
 import { defaultJobConcurrency, runJobs } from "./test/runner.ts";
 import { filesOfShard, parseShard } from "./test/shard.ts";

@@ -16,7 +16,7 @@ import { AddressPool } from "#node/network/pool.ts";
 import { ImageStore } from "#node/runtime/images/store.ts";
 import { clusterApiPaths, decodeRecord, encodeRecord, nodeRecordSchema } from "#store/cluster/index.ts";
 import type { KeyValue } from "#store/mvcc/index.ts";
-import { testDirectory } from "./support/test-folder.ts";
+import { testDirectory } from "./support/test-directory.ts";
 
 test("docs/guides/upgrade.md lists every format with its versions", () => {
   const rows = readFileSync("docs/guides/upgrade.md", "utf8").matchAll(/^\| `(\w+)` +\| (\d+) +\| (\d+)(?:–(\d+))? /gm);

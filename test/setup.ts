@@ -2,7 +2,7 @@
 import { afterAll, setDefaultTimeout } from "bun:test";
 import fc from "fast-check";
 import { freezeShared } from "#lib/base/index.ts";
-import { removeTestDirectories } from "./support/test-folder.ts";
+import { removeTestDirectories } from "./support/test-directory.ts";
 import { firstSeed } from "./support/seed.ts";
 import { testMsMax } from "./support/timeout.ts";
 

@@ -347,9 +347,9 @@ const filesWithIo: readonly string[] = [
   "features/ingress/proxy/{io,listener/listener,filters/password-hashes}.ts",
   "node/kubelet/linux/**",
   "node/kubelet/server/{https-server,metrics-ports,sockets}.ts",
-  "node/network/{docker-dns,network,pool,probe,router-settings,wiring}.ts",
+  "node/network/{docker-dns,network,pool,probe,router-settings,pod-veth}.ts",
   "node/network/cni/{attachments,cni-network,directories,execute,monitor,named-namespaces}.ts",
-  "node/network/cni/{entry,own-plugin,veth-pair}.ts",
+  "node/network/cni/{entry,built-in-plugin,veth-pair}.ts",
   "node/network/paths/{keys,probe-packet,probe-sockets,state-file,wireguard-go}.ts",
   "node/network/firewall/{firewall,firewalld,host-firewalls,iptables}.ts",
   "node/policy/nft-policy-table.ts",
@@ -360,7 +360,7 @@ const filesWithIo: readonly string[] = [
   "node/runtime/embedded/agent/**",
   "node/runtime/embedded/shim/**",
   "node/runtime/embedded/{cgroup,connection,device-cgroup,files}.ts",
-  "node/runtime/images/{archive-writer,archive,blobs,build-self,fill-volume,layered-root,registry,service,store,tree-checksum,unpack,unpacker,untar}.ts",
+  "node/runtime/images/{archive-writer,archive,blobs,build-self,populate-volume,layered-root,registry,service,store,tree-checksum,unpack,unpacker,untar}.ts",
   "node/runtime/logs/{log-files,read-cri-log}.ts",
   "node/runtime/streams/dial.ts",
   "node/runtime/usage/{open-files,process-usage,usage-reader}.ts",
@@ -383,7 +383,7 @@ const filesWithRawWrites: Readonly<Record<string, readonly string[]>> = {
     "cluster/upgrade/{binaries,upgrade-agent}.ts",
     "features/registry/server/uploads.ts",
     "node/kubelet/linux/storage/{host-directories,local-disk,tree/target-tree}.ts",
-    "node/runtime/images/{blobs,fill-volume,store,untar}.ts",
+    "node/runtime/images/{blobs,populate-volume,store,untar}.ts",
     "store/member/log/file-disk.ts",
   ],
   "they write settings of the kernel": [
@@ -398,7 +398,7 @@ const filesWithRawWrites: Readonly<Record<string, readonly string[]>> = {
     "node/network/{pool,router-settings}.ts",
     "node/proxy/dataplanes/conntrack-settings.ts",
     "node/runtime/{docker/docker-runtime,logs/log-files,pinned-mounts}.ts",
-    "node/runtime/embedded/{agent/sandbox,files,shim/programs}.ts",
+    "node/runtime/embedded/{agent/sandbox,files,shim/helper-binaries}.ts",
   ],
   "their files are temporary, or outputs of tools for development": [
     "app/preflight/preflight.ts",
@@ -484,7 +484,7 @@ describe("repository conventions", () => {
   test("trees are removed with removeTree, which enters no mount, unless the code has just created them", () => {
     const withOwnTrees = [
       "cli/commands/{changes/diff,changes/edit,cluster/upgrade,other/bench/harness,other/chaos/harness}.ts",
-      "lab/{chaos/part-faults,library/platforms/https-listener}.ts",
+      "lab/{chaos/component-faults,library/platforms/https-listener}.ts",
       "lib/{base/io,web-assets/io}.ts",
       "node/kubelet/linux/atomic-volume.ts",
       "node/runtime/images/archive.ts",

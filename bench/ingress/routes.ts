@@ -2,7 +2,7 @@
 import { type Client, type ResourceReference, resourceReferences as resources } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import { gatewayResources } from "#features/ingress/api/index.ts";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { cpuSeconds } from "../support/agent.ts";
 

@@ -1,7 +1,7 @@
 /** The load generators: wrk for plain HTTP, h2load for TLS, and curl for downloads. */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { downloadBytes, type ProxyListenPorts } from "./peers.ts";
 
 export interface HttpLoadOptions {

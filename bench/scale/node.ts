@@ -12,7 +12,7 @@ import { podAddress, runningStatus } from "#lab/hollow/pod.ts";
 import { exactBackoffMs } from "#lib/base/index.ts";
 import type { Header } from "#lib/http/index.ts";
 import { type BenchRequest, type ApiServerConnection, isSuccess, type BenchResponse } from "./connection.ts";
-import type { ScaleRunStats } from "./observations.ts";
+import type { ScaleRunStats } from "./run-stats.ts";
 
 export interface HollowNodeOptions {
   readonly observations: ScaleRunStats;

@@ -1,5 +1,5 @@
 /** Fills one cluster, measures its steady state, and restarts kubun's server. */
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { inParallel } from "#lab/bench/in-parallel.ts";
 import type { UpstreamServer } from "#lib/http/index.ts";
 import { eventually } from "#test/support/eventually.ts";
@@ -14,7 +14,7 @@ import {
   serverFromKubeconfig,
 } from "./connection.ts";
 import { HollowNode, hollowNodeLabels, watchesPerNode } from "./node.ts";
-import { ScaleRunStats } from "./observations.ts";
+import { ScaleRunStats } from "./run-stats.ts";
 
 export interface ScaleRunOptions {
   readonly system: ControlPlaneName;

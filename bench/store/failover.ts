@@ -6,8 +6,8 @@
 import type { Storage } from "#store/mvcc/index.ts";
 import { connectToMembers } from "./clusters.ts";
 import type { MeasuredCluster, MeasuredMember } from "./clusters.ts";
-import { percentile } from "./figures.ts";
-import type { StoreBenchResults } from "./figures.ts";
+import { percentile } from "./results.ts";
+import type { StoreBenchResults } from "./results.ts";
 
 const everyMs = 5;
 const giveUpMs = 30_000;

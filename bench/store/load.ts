@@ -1,7 +1,7 @@
 /** Closed-loop load generator: each client sends its next request after the previous response. */
 import type { Storage } from "#store/mvcc/index.ts";
-import { percentile } from "./figures.ts";
-import type { StoreBenchResults } from "./figures.ts";
+import { percentile } from "./results.ts";
+import type { StoreBenchResults } from "./results.ts";
 
 export interface LoadPlan {
   readonly puts: readonly number[];

@@ -3,7 +3,7 @@ import type { Storage } from "#store/mvcc/index.ts";
 import { memoryMegabytes } from "../support/agent.ts";
 import { connectToMembers } from "./clusters.ts";
 import type { MeasuredCluster, MeasuredMember } from "./clusters.ts";
-import type { StoreBenchResults } from "./figures.ts";
+import type { StoreBenchResults } from "./results.ts";
 
 const historyBytes = 1024 ** 3;
 const historyValueBytes = 4_096;

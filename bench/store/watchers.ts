@@ -7,8 +7,8 @@ import type { ClientMethod, MessageType } from "#lib/grpc/index.ts";
 import { WireWatchRequest } from "#store/etcd/messages.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { world } from "./clusters.ts";
-import { percentile } from "./figures.ts";
-import type { StoreBenchResults } from "./figures.ts";
+import { percentile } from "./results.ts";
+import type { StoreBenchResults } from "./results.ts";
 import { putBenchKey, repeatConcurrently } from "./load.ts";
 
 /** Target number of events per run. `putsMax` caps the puts that produce them. */

@@ -1,5 +1,5 @@
 /** Measurements that need no containers. */
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { timeConcurrently, timeMs } from "../support/timing.ts";
 import { Client } from "./client.ts";
 import {

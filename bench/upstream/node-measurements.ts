@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { cpuTicks, pssKilobytes } from "../support/agent.ts";
 import { timeConcurrently, timeMs } from "../support/timing.ts";

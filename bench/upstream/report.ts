@@ -1,5 +1,5 @@
 /** Compares the systems' measurements, and formats them as tables. Pure. */
-import { quantile } from "#lab/bench/figures.ts";
+import { quantile } from "#lab/bench/statistics.ts";
 import { markdownTable } from "#scripts/recording/sections.ts";
 import {
   type BenchmarkMetric,

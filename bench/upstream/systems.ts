@@ -1,7 +1,7 @@
 /** Sets up and starts each system under test. Setup is not timed. */
 import { existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { suiteVersion } from "#scripts/conformance/programs.ts";
+import { suiteVersion } from "#scripts/conformance/binaries.ts";
 import { mustRun, run } from "#scripts/run.ts";
 import { parseYamlDocuments } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -10,7 +10,7 @@ import { agentPath, Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { sandboxImage, writeSandboxImage, writeWorkloadImage } from "./images.ts";
 import { cgroupRootOf, nodeAddress, nodeName } from "./isolation.ts";
-import { cniPluginDirectory, baselineBinary, binDirectories } from "./programs.ts";
+import { cniPluginDirectory, baselineBinary, binDirectories } from "./binaries.ts";
 import type { SystemName } from "./report.ts";
 
 export interface SystemUnderTest {

@@ -204,7 +204,10 @@ const otherCommands: readonly CommandEntry[] = [
         name: "maintenance",
         load: async () => (await import("#cli/commands/other/chaos/maintenance.ts")).chaosMaintenanceCommand,
       },
-      { name: "components", load: async () => (await import("#cli/commands/other/chaos/parts.ts")).chaosPartsCommand },
+      {
+        name: "components",
+        load: async () => (await import("#cli/commands/other/chaos/components.ts")).chaosPartsCommand,
+      },
       { name: "check", load: async () => (await import("#cli/commands/other/chaos/check.ts")).chaosCheckCommand },
     ]),
   { name: "completion", load: async () => (await import("#cli/commands/other/completion.ts")).completionCommand },

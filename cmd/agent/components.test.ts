@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { probeComponent } from "#api/kubun/index.ts";
 import { adminSocketServer, endNode, nodeIdentity, onStartedOffline } from "#app/common/node.ts";
-import { validateComponentList, stableDependenciesOf } from "#app/components/check-list.ts";
+import { validateComponentList, stableDependenciesOf } from "#app/components/validate-list.ts";
 import type { ComponentList } from "#app/components/component.ts";
 import { ownRunner } from "#app/components/runner.ts";
 import { leadership } from "#app/leader/leadership.ts";

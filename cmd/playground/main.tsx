@@ -5,7 +5,7 @@ import { translations } from "#cmd/dashboard/translations.ts";
 import { initLanguage, showToast } from "#dashboard/browser/index.ts";
 import { lastLesson } from "#playground/browser/progress.ts";
 import { App } from "#playground/browser/views/app.tsx";
-import { LessonSession } from "#playground/browser/visit.ts";
+import { LessonSession } from "#playground/browser/lesson-session.ts";
 import { localizedTexts } from "#playground/browser/words.ts";
 import { type Scenario, scenarioFromFragment } from "#playground/scenario.ts";
 

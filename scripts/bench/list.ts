@@ -1,7 +1,7 @@
 /** The benchmarks, with their goals and the figures to display, in the order of bench/RESULTS.md. */
 import { drawScaleChart } from "../../bench/scale/chart.ts";
 import { formatComparisonTables, type ComparisonReport } from "../../bench/upstream/report.ts";
-import type { BenchmarkGoal, ResultPathsByTitle, ResultTable } from "./figures.ts";
+import type { BenchmarkGoal, ResultPathsByTitle, ResultTable } from "./result-tables.ts";
 
 export interface Benchmark {
   /** The argument of `npm run bench --`. */

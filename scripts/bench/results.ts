@@ -9,7 +9,7 @@ import {
   evaluateGoal,
   numberAt,
   type ResultPath,
-} from "./figures.ts";
+} from "./result-tables.ts";
 import type { Benchmark } from "./list.ts";
 import type { SummaryRow } from "./summary.ts";
 

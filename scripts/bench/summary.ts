@@ -1,6 +1,6 @@
 /** Selects the figures for the summary table at the top of bench/RESULTS.md. */
 import type { BenchmarkMetricName } from "../../bench/upstream/rows.ts";
-import type { ResultPath } from "./figures.ts";
+import type { ResultPath } from "./result-tables.ts";
 
 export interface SummaryRow {
   readonly title: string;

@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { reexecInNetworkNamespace } from "../../bench/support/agent.ts";
-import type { AdminApiResponse } from "#test/e2e/node-facts.ts";
+import type { AdminApiResponse } from "#test/e2e/node-inspection.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { ensureUpstreamBinaries, upstreamBinaryPath } from "../conformance/programs.ts";
+import { ensureUpstreamBinaries, upstreamBinaryPath } from "../conformance/binaries.ts";
 
 const token = "administrator";
 

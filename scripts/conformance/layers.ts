@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { unpackDebianPackages } from "../debian.ts";
 import { mustRun } from "../run.ts";
-import { type UpstreamBinary, upstreamBinaryPath, suiteCache, upstreamSource } from "./programs.ts";
+import { type UpstreamBinary, upstreamBinaryPath, suiteCache, upstreamSource } from "./binaries.ts";
 
 export interface Layer {
   readonly path: string;

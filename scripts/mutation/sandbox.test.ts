@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { cannotRun, noRoot, noTool } from "#test/support/skip.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { createSandbox, type Sandbox } from "./sandbox.ts";
 
 describe.skipIf(cannotRun(noRoot, noTool("bubblewrap")))("a command in the sandbox", () => {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { run } from "#scripts/run.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { checkPrebuilt } from "./compile.ts";
 
 test("a prebuilt binary must contain the release's commit, key and image name", async () => {

@@ -5,7 +5,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { description, license } from "../../package.json";
-import { builtGoModule, ensureGoModule } from "../go-programs.ts";
+import { builtGoModule, ensureGoModule } from "../go-binaries.ts";
 import { mustRun } from "../run.ts";
 import { noticesName, type ReleasePlan } from "./plan.ts";
 import { binaryNameOf } from "./platforms.ts";

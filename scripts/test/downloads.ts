@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { debianSkipReason } from "../debian.ts";
 import { ensureFutureReleases, gitSkipReason } from "../other-versions.ts";
-import { ensureGoModule, ensureGoBinary, findGo } from "../go-programs.ts";
+import { ensureGoModule, ensureGoBinary, findGo } from "../go-binaries.ts";
 import { ensurePythonPackages, type PythonPackages } from "../python-packages.ts";
 import { ensureInstalled, ensureRuntime, ensureTool, type ToolName } from "../tools.ts";
 

@@ -2,7 +2,7 @@
 import { availableParallelism } from "node:os";
 import { styleText } from "node:util";
 import { executeJob, type ExecuteJobOptions, executionFromOutcome } from "./execute.ts";
-import type { TestResultCache } from "./journal.ts";
+import type { TestResultCache } from "./result-cache.ts";
 import { failedOutcome } from "./outcome.ts";
 import type { TestJob } from "./plan.ts";
 import { nextJob } from "./schedule.ts";

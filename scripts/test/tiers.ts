@@ -111,7 +111,7 @@ export const tierRules: readonly Row[] = [
     "root",
   ],
   [
-    "src/node/kubelet/linux/{linux-host,storage/{storage-host,freezer,host-directories,resting-volumes}}",
+    "src/node/kubelet/linux/{linux-host,storage/{storage-host,freezer,host-directories,idle-volumes}}",
     "default",
     "root",
   ],

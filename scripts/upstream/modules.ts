@@ -1,6 +1,6 @@
 /** Downloads a Kubernetes release's source as Go modules, without compiling it. */
 import { tmpdir } from "node:os";
-import { findGo } from "../go-programs.ts";
+import { findGo } from "../go-binaries.ts";
 import { lastLine, run } from "../run.ts";
 
 /** Maps a path below `k8s.io/`, such as `api/core/v1`, to its local path. */

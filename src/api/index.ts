@@ -57,7 +57,7 @@ export { isMirrorPod, mirrorAnnotation } from "./kinds/core/v1/pod/annotations.t
 export { runAsCommand, signalCommand } from "./kinds/core/v1/pod/exec-commands.ts";
 export { gracePeriodAnnotation, gracePeriodOverrideOf } from "./kinds/core/v1/pod/grace-period.ts";
 export { type AffinityOfClaim, isPinned, pinnedByAnnotation } from "./kinds/core/v1/pod/pinned.ts";
-export { withEffectiveResources } from "./kinds/core/v1/pod/held-resources.ts";
+export { withEffectiveResources } from "./kinds/core/v1/pod/effective-resources.ts";
 export {
   aggregateRequests,
   hasPodLevelResources,

@@ -26,7 +26,7 @@ import {
   type RequestInfo,
   type ResourceRequestInfo,
 } from "./request-info.ts";
-import { createRequestTimeout, type RequestTimeout, requestedTimeoutMs } from "./time-limit.ts";
+import { createRequestTimeout, type RequestTimeout, requestedTimeoutMs } from "./request-timeout.ts";
 import { serveWebAssets, type WebAssetRoutes } from "./web-assets.ts";
 
 export type Middleware = (context: RequestContext, next: Handler) => Promise<Response>;

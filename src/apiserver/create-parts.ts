@@ -2,8 +2,8 @@
 import type { ResourceDefinition } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { cidrsOf, OpenStreams } from "#lib/base/index.ts";
-import { defaultAuthSettings } from "./access-settings.ts";
-import { AuthChain } from "./access.ts";
+import { defaultAuthSettings } from "./auth-settings.ts";
+import { AuthChain } from "./auth-chain.ts";
 import { AdmissionChain } from "./admission/chain.ts";
 import { allAdmissionPlugins, admissionCacheDependencies } from "./admission/index.ts";
 import { createPluginContext } from "./admission/plugin-context.ts";
@@ -49,7 +49,7 @@ import { Registry } from "./registry/registry.ts";
 import { withServerRules } from "./registry/server-rules.ts";
 import { TemplateCache } from "./registry/shortcuts/template-cache.ts";
 import { StoreQuota } from "./registry/store-quota.ts";
-import { ApiScheme } from "./registry/versions.ts";
+import { ApiScheme } from "./registry/scheme.ts";
 import { kubeletMetricsReader } from "./resource-metrics/kubelet-reader.ts";
 import { UsageReader } from "./resource-metrics/usage-reader.ts";
 

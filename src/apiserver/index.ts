@@ -21,7 +21,7 @@ export type {
   UserInfo,
   VersionInfo,
 } from "./types.ts";
-export type { AuthSettings } from "./access-settings.ts";
+export type { AuthSettings } from "./auth-settings.ts";
 export {
   type AuthenticationConfiguration,
   authenticationConfiguration,
@@ -35,4 +35,4 @@ export { requestInfo } from "./request-info.ts";
 export { kubeletKeysClaim, registryPrefix, resourceName } from "./registry/keys.ts";
 export { retainTaints } from "./registry/lifecycle/retained-taints.ts";
 export { httpTransport, type Transport as OutboundTransport } from "./outbound/http-transport.ts";
-export type { ApiServerExtensions } from "./additions.ts";
+export type { ApiServerExtensions } from "./extensions.ts";

@@ -2,8 +2,8 @@
 import type { ClusterDns, ResourceDefinition } from "#api/index.ts";
 import type { Cidr, World } from "#lib/base/index.ts";
 import type { History, Storage } from "#store/mvcc/index.ts";
-import type { AuthSettings } from "./access-settings.ts";
-import type { ApiServerExtensions } from "./additions.ts";
+import type { AuthSettings } from "./auth-settings.ts";
+import type { ApiServerExtensions } from "./extensions.ts";
 import type { AdmissionSettings, DefaultTolerationSeconds } from "./admission/plugin.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
 import type { MemberCheck, UserCertificates } from "./authn/client-certificates.ts";

@@ -21,7 +21,7 @@ import { bootstrap, type BootstrapOptions, publishEndpoints } from "./bootstrap/
 import { buildHandlerChain, composeMiddleware, batchItemChain, invalidCertificateChain } from "./chain.ts";
 import { createRequestContext, type Handler } from "./context.ts";
 import { createServerParts } from "./create-parts.ts";
-import { watchCrds } from "./custom-resources/follow-definitions.ts";
+import { watchCrds } from "./custom-resources/watch-crds.ts";
 import { serverHealthChecks, type StartStep } from "./discovery/health.ts";
 import { createOpenApi } from "./discovery/openapi.ts";
 import type { FlowControl } from "./flow-control/flow-control.ts";
@@ -34,7 +34,7 @@ import { createNonResourcePaths, type NonResourcePathsOptions } from "./non-reso
 import type { ApiServerOptions } from "./options.ts";
 import { startPeriodicTasks } from "./periodic-tasks.ts";
 import { collectFlowControl, collectWatchCache } from "./state-metrics.ts";
-import { createRequestTimeout } from "./time-limit.ts";
+import { createRequestTimeout } from "./request-timeout.ts";
 import type { ApiServer } from "./types.ts";
 
 interface ServerState {

@@ -5,7 +5,7 @@ import type { ByteStream } from "#lib/base/index.ts";
 import type { Tunnel } from "#lib/http/index.ts";
 import type { CertificateIdentity } from "#lib/pki/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
-import type { AuthSettings } from "./access-settings.ts";
+import type { AuthSettings } from "./auth-settings.ts";
 import type { ClientConnection } from "./remote-address.ts";
 
 /**

@@ -55,7 +55,7 @@ export async function probePort(target: { readonly address: string; readonly por
 }
 
 export async function probeReadyz(server: ServerAddress): Promise<number | undefined> {
-  return (await import("./checks/ask-readyz.ts")).probeReadyz(server);
+  return (await import("./checks/probe-readyz.ts")).probeReadyz(server);
 }
 
 export async function updateServers(dataDirectory: string, addresses: ServerAddressUpdates): Promise<boolean> {

@@ -21,7 +21,7 @@ import { addressesOfMachine, withAddressTowardsPeer } from "./config/network/pre
 import type { NodeConfig } from "./config/node-config.ts";
 import { kubernetesVersion } from "./config/version.ts";
 import { usesDataplane } from "./preflight/preflight.ts";
-import { findCidrConflicts } from "./preflight/range-clashes.ts";
+import { findCidrConflicts } from "./preflight/cidr-conflicts.ts";
 
 export function bootstrapNodeFile(config: NodeConfig): NodeFile {
   const { clusterId, memberId } = randomIdentity(systemRandom);

@@ -18,7 +18,7 @@ export {
 export { withUncaughtErrorHandler } from "./components/escaped-errors.host.ts";
 export { isHostFunction } from "./components/on-host.ts";
 export { ComponentRunner } from "./components/runner.ts";
-export { type ComponentStub, stubComponent, withComponentStubs } from "./components/stand-in.ts";
+export { type ComponentStub, stubComponent, withComponentStubs } from "./components/stub.ts";
 export type { NodeAddressPlan } from "./config/network/addresses.ts";
 export type { NodeConfig } from "./config/node-config.ts";
 export type { NodeFile } from "./config/data-directory/node-file.ts";

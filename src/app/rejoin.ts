@@ -15,7 +15,7 @@ import { type NodeFile, readNodeFile, writeNodeFile } from "./config/data-direct
 import { type DataPaths, dataPaths } from "./config/data-directory/paths.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { planRejoin } from "./maintenance/rejoin-plan.ts";
-import { checkArchivedStateLimit, commitRejoin, finishRejoin } from "./maintenance/set-aside.ts";
+import { checkArchivedStateLimit, commitRejoin, finishRejoin } from "./maintenance/archived-state.ts";
 import { joinAsNewNode, locateServers } from "./new-node.ts";
 import { preflight } from "./preflight/preflight.ts";
 

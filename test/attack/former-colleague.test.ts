@@ -14,7 +14,7 @@ import {
   type UserCredential,
   usersPath,
 } from "#api/kubun/index.ts";
-import { defaultAuthSettings } from "#apiserver/access-settings.ts";
+import { defaultAuthSettings } from "#apiserver/auth-settings.ts";
 import { listen, type Listener, type UserInfo } from "#apiserver/index.ts";
 import { type ClusterApiOptions, createClusterApi } from "#cluster/api/index.ts";
 import { CredentialRegistry, expiringCredentials, removeRevokedGrants } from "#cluster/users/index.ts";
@@ -28,7 +28,7 @@ import { admin, startServer, type TestServer } from "../integration/apiserver/ha
 import { pki as ownPki, settings } from "../integration/cluster/harness.ts";
 import { until } from "../support/eventually.ts";
 import { openStream, type TestStream } from "../support/open-stream.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { aggregateClusterRoles } from "./api-server.ts";
 
 // Handshakes use the real clock, and certificates are backdated by five minutes. Only the last test advances further.

@@ -11,7 +11,7 @@ import { capacityConsumptionOf } from "#control/scheduler/devices/capacity.ts";
 import { DevicePool } from "#control/scheduler/devices/pools.ts";
 import { parseDuration } from "#lib/base/index.ts";
 import { pod } from "../integration/apiserver/fixtures.ts";
-import { measureCpuTime } from "../support/processor-time.ts";
+import { measureCpuTime } from "../support/cpu-time.ts";
 import { type AttackedServer, attackerNamespace } from "./api-server.ts";
 import { type Attack, type AttackSteps, get, patch, post, testAttacks } from "./attack.ts";
 import { forbiddenRejection } from "./refusal.ts";

@@ -31,7 +31,7 @@ import {
 } from "#features/ingress/api/routing/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 import { PolicyPlanner } from "#node/policy/planner.ts";
-import { podInfoOf } from "#node/policy/pod-facts.ts";
+import { podInfoOf } from "#node/policy/pod-info.ts";
 import { planService } from "#node/proxy/plan.ts";
 import { ago, hour, KindTester, type UntypedJson, nowMs } from "../conformance/kinds/harness.ts";
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { type ClusterImage, formatTime, imageKey, imageReportAnnotation } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Machine, NodePool, NodePoolSpec } from "#features/autoscaler/api/index.ts";
-import { machinesOf, type ProviderResult } from "#features/autoscaler/controllers/facts.ts";
+import { machinesOf, type ProviderResult } from "#features/autoscaler/controllers/input.ts";
 import { desiredNodeFor, planNodePoolStatus, planScaling } from "#features/autoscaler/controllers/plan.ts";
 import { scalingInputOf, machine, node, pod, pool, startMs } from "./objects.ts";
 

@@ -4,7 +4,7 @@
  */
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { NodePool } from "#features/autoscaler/api/index.ts";
-import { poolMachinesOf, type ProviderResult } from "#features/autoscaler/controllers/facts.ts";
+import { poolMachinesOf, type ProviderResult } from "#features/autoscaler/controllers/input.ts";
 import {
   desiredNodeFor,
   planScaling,

@@ -4,7 +4,7 @@ import type { Node, Pod } from "#api/types/core.v1.ts";
 import { SchedulingSimulator } from "#control/scheduler/index.ts";
 import { noDevices, noStorage } from "#control/scheduler/test-objects.ts";
 import type { Machine, NodePool, NodePoolSpec } from "#features/autoscaler/api/index.ts";
-import type { ScalingInput } from "#features/autoscaler/controllers/facts.ts";
+import type { ScalingInput } from "#features/autoscaler/controllers/input.ts";
 
 export const startMs = Date.parse("2027-01-01T00:00:00Z");
 

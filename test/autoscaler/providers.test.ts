@@ -11,7 +11,7 @@ import {
   stopScript,
 } from "#features/autoscaler/controllers/providers/join.ts";
 import { until } from "../support/eventually.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { machine, pool } from "./objects.ts";
 
 const { signal } = new AbortController();

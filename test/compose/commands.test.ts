@@ -6,7 +6,7 @@ import { mustRun } from "#scripts/run.ts";
 import { agentPath, Cluster, run, skipReason } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { writeBusyboxImages } from "./images.ts";
 
 const server = { image: "server:1" };

@@ -7,7 +7,7 @@ import { mustRun } from "#scripts/run.ts";
 import { agentPath, Cluster, run, skipReason } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { writeImages } from "./images.ts";
 
 /** The node checks its Ingress only at an address that pods can reach. */

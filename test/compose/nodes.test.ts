@@ -6,7 +6,7 @@ import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { Cluster, skipReason } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 
 const file = `name: shop
 services:

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mustRun } from "#scripts/run.ts";
 import { agentPath, Cluster, skipReason } from "../e2e/harness.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { writeImages } from "./images.ts";
 import { projectNames, runProject } from "./projects.ts";
 

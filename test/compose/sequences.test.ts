@@ -15,7 +15,7 @@ import { eventually } from "../support/eventually.ts";
 import { isLongRun } from "../support/long-run.ts";
 import { firstSeed } from "../support/seed.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import {
   type ComposeComparison,
   composeDifferencesOf,

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { ensureUpstreamBinaries, upstreamBinaryPath } from "../../scripts/conformance/programs.ts";
+import { ensureUpstreamBinaries, upstreamBinaryPath } from "#scripts/conformance/binaries.ts";
 import { mustRun } from "../../scripts/run.ts";
 import { generatedScenarios } from "./generators.ts";
 import { startKubun } from "./kubun.ts";

@@ -6,7 +6,7 @@ import { cachedTool } from "#scripts/tools.ts";
 import { accessibilityViolations, type Browser, launchBrowser, type Page } from "../support/browser.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 
 const chromium = cachedTool("chromium");
 const phone = { width: 360, height: 740 };

@@ -7,11 +7,11 @@ import { Resolver } from "node:dns/promises";
 import { AcmeClient } from "#features/ingress/acme/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
-import { builtGoModule } from "#scripts/go-programs.ts";
+import { builtGoModule } from "#scripts/go-binaries.ts";
 import { cachedTool, debianArchitecture } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { agentPath, Cluster, run, skipReason } from "./harness.ts";
 
 const pebble = builtGoModule("pebble");

@@ -6,7 +6,7 @@ import { gatewayAddress, NetworkSegment } from "#lab/chaos/segment.ts";
 import { cachedTool } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { Cluster, skipReason } from "./harness.ts";
 
 const waitMs = 180_000;

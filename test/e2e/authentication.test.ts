@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { type IssuerServer, startIssuer } from "../integration/apiserver/issuer-server.ts";
 import { startReviewWebhook } from "../integration/apiserver/review-webhook.ts";
 import { eventually } from "../support/eventually.ts";

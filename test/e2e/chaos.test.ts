@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { ChaosReport } from "#lab/chaos/index.ts";
 import { noLongRun } from "../support/long-run.ts";
 import { agentPath, skipReason, run } from "./harness.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { cannotRun } from "../support/skip.ts";
 import { firstSeed } from "../support/seed.ts";
 

@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { buildAgentImage, busyboxImage, importBusybox, selfImage } from "./images.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { cannotRun } from "../support/skip.ts";
 
 describe.skipIf(cannotRun(skipReason))("agent", () => {

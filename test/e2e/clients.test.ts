@@ -3,7 +3,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { builtGoBinary } from "#scripts/go-programs.ts";
+import { builtGoBinary } from "#scripts/go-binaries.ts";
 import { installedPythonPackages } from "#scripts/python-packages.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 import { importBusybox } from "./images.ts";

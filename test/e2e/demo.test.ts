@@ -4,7 +4,7 @@ import { readdirSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { run } from "#scripts/run.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { skipReason } from "./harness.ts";
 
 /** Without capabilities, root can do no more than an ordinary user, but can still read this repository. */

@@ -7,9 +7,9 @@ import { cachedTool } from "#scripts/tools.ts";
 import { type Browser, launchBrowser, type Page } from "../support/browser.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { skipReason } from "./harness.ts";
-import { processes } from "./node-facts.ts";
+import { processes } from "./node-inspection.ts";
 
 const waitMs = 300_000;
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Problem } from "#api/problems/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { agentPath, skipReason } from "./harness.ts";
 import { busyboxImage, busyboxTar } from "./images.ts";
 import { noSystemd, SystemdMachine } from "./systemd-machine.ts";

@@ -6,7 +6,7 @@ import { type DockerDaemon, startDocker } from "../support/docker.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { cannotRun } from "../support/skip.ts";
 
 const why = skipReason ?? (Bun.which("dockerd") ? undefined : "no dockerd (apt could not install docker.io)");

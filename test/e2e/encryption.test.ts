@@ -6,11 +6,11 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
-import { directoriesContaining } from "../support/folders-with.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { directoriesContaining } from "../support/directories-containing.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
-import * as node from "./node-facts.ts";
+import * as node from "./node-inspection.ts";
 
 const flags = ["--runtime", "simulated", "--disable", "proxy,dns"];
 const namespace = "/api/v1/namespaces/default";

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
-import { builtGoBinary } from "#scripts/go-programs.ts";
+import { builtGoBinary } from "#scripts/go-binaries.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";

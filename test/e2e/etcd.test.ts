@@ -5,7 +5,7 @@ import { cachedTool } from "#scripts/tools.ts";
 import { createTestCertificates, type TestCertificates } from "../etcd/certificates.ts";
 import { EtcdProcess } from "../etcd/etcd-process.ts";
 import { eventually } from "../support/eventually.ts";
-import { directoriesContaining } from "../support/folders-with.ts";
+import { directoriesContaining } from "../support/directories-containing.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 

@@ -12,8 +12,8 @@ import { isLongRun } from "../support/long-run.ts";
 import { cannotRun } from "../support/skip.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
-import * as node from "./node-facts.ts";
-import type { UntypedJson } from "./node-facts.ts";
+import * as node from "./node-inspection.ts";
+import type { UntypedJson } from "./node-inspection.ts";
 import { firstSeed } from "../support/seed.ts";
 
 const rounds = isLongRun ? 40 : 4;

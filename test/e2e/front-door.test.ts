@@ -11,10 +11,10 @@ import { nginxPrefix } from "#features/ingress/api/routing/index.ts";
 import { basicAuthHeader, sendRawRequest } from "../integration/ingress/raw-http.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { buildAgentImage } from "./images.ts";
-import { processes } from "./node-facts.ts";
+import { processes } from "./node-inspection.ts";
 
 const timeoutMs = 300_000;
 

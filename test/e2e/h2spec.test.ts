@@ -1,7 +1,7 @@
 /** Runs h2spec (RFC 9113, RFC 7541) against both ports that serve HTTP/2 to clients. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { builtGoModule } from "#scripts/go-programs.ts";
+import { builtGoModule } from "#scripts/go-binaries.ts";
 import { sendRawRequest } from "../integration/ingress/raw-http.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";

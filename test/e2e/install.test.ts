@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { architecture } from "#app/index.ts";
 import { sha256OfFile } from "#cluster/upgrade/binaries.ts";
 import { eventually } from "../support/eventually.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { cannotRun } from "../support/skip.ts";
 import { agentPath, Cluster, skipReason } from "./harness.ts";
 import { busyboxImage, busyboxTar } from "./images.ts";

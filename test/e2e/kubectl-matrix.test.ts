@@ -12,7 +12,7 @@ import { deletionCases } from "./kubectl-cases/deletion.ts";
 import { nodeCases } from "./kubectl-cases/nodes.ts";
 import { podCases } from "./kubectl-cases/pods.ts";
 import { readingCases } from "./kubectl-cases/reading.ts";
-import { rbacCases } from "./kubectl-cases/rights.ts";
+import { rbacCases } from "./kubectl-cases/rbac.ts";
 import { workloadCases } from "./kubectl-cases/workloads.ts";
 import { writingCases } from "./kubectl-cases/writing.ts";
 import { findKubectls, Kubectl, type KubectlCase } from "./kubectl-client.ts";

@@ -3,14 +3,14 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { chmodSync, copyFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { finishReleaseDirectory } from "#scripts/release/folder.ts";
+import { finishReleaseDirectory } from "#scripts/release/directory.ts";
 import { mustRun } from "#scripts/run.ts";
 import { architecture } from "#app/index.ts";
 import { formatPublicKey } from "#cli/arguments/release-signature.ts";
 import { writeRunc } from "../support/docker.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { agentPath, skipReason, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
 

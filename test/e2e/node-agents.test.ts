@@ -8,7 +8,7 @@ import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
-import { processes } from "./node-facts.ts";
+import { processes } from "./node-inspection.ts";
 import { diagnosesText } from "../support/problems.ts";
 
 const usualPods = "/var/lib/kubelet/pods";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { StatusReport } from "#features/health/cli/status.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { agentPath, run, skipReason } from "./harness.ts";
 import {
   podsSeenBy,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 import { get, ThreeMachines } from "./three-machines.ts";
 

@@ -7,7 +7,7 @@ import { registryPassword, type Registry, startRegistry, registryUser } from "..
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { cannotRun } from "../support/skip.ts";
 
 const why = skipReason ?? (cachedTool("registry") ? undefined : "docker-registry could not be fetched");

@@ -6,7 +6,7 @@ import { scanDataDirectory } from "#app/config/data-directory/ownership.ts";
 import { bindPrivately, mountPointsBelow, unmount } from "#lib/linux/io.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 

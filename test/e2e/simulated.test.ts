@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mustRun } from "#scripts/run.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { Cluster, skipReason } from "./harness.ts";
 
 const storage = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } };

@@ -8,7 +8,7 @@ import { NetworkSegment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
-import { descendants } from "./node-facts.ts";
+import { descendants } from "./node-inspection.ts";
 
 /** Target number of runnable processes, including unrelated ones. */
 const load = 50;

@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { formatVersions } from "#lib/base/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, skipReason, run, agentPath } from "./harness.ts";
-import * as node from "./node-facts.ts";
+import * as node from "./node-inspection.ts";
 import { serveS3 } from "./s3-server.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { cannotRun } from "../support/skip.ts";
 
 const flags = ["--runtime", "simulated", "--disable", "proxy,dns"];

@@ -10,7 +10,7 @@ import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
-import * as node from "./node-facts.ts";
+import * as node from "./node-inspection.ts";
 
 const rounds = Number(process.env["SOAK_ROUNDS"] ?? 6);
 /** Rounds until caches, pools and the heap reach their final size. */

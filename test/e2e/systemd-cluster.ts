@@ -5,7 +5,7 @@ import { isConditionTrue } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { agentPath } from "./harness.ts";
 import { busyboxImage, busyboxTar } from "./images.ts";
 import { SystemdMachine } from "./systemd-machine.ts";

@@ -7,9 +7,9 @@ import { join } from "node:path";
 import type { SegmentMachine } from "#lab/chaos/segment.ts";
 import { runProgram } from "#lib/base/io.ts";
 import { eventually } from "../support/eventually.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { run } from "./harness.ts";
-import { processes } from "./node-facts.ts";
+import { processes } from "./node-inspection.ts";
 
 export const noSystemd =
   (!existsSync("/lib/systemd/systemd") && "systemd is not installed") ||

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { agentPath, Cluster, run, skipReason } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
-import { ask, monitors, type Process, settled } from "./node-facts.ts";
+import { ask, monitors, type Process, settled } from "./node-inspection.ts";
 
 describe.skipIf(cannotRun(skipReason))("an upgrade of the only node", () => {
   const directory = testDirectory();

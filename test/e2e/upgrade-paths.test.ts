@@ -6,7 +6,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { futureReleaseBinaryPath, futureReleases, gitSkipReason } from "#scripts/other-versions.ts";
-import { finishReleaseDirectory } from "#scripts/release/folder.ts";
+import { finishReleaseDirectory } from "#scripts/release/directory.ts";
 import { kubernetesRelease } from "#api/index.ts";
 import { architecture } from "#app/index.ts";
 import { formatPublicKey } from "#cli/arguments/release-signature.ts";
@@ -15,10 +15,10 @@ import { sha256OfFile } from "#cluster/upgrade/io.ts";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
-import { monitors } from "./node-facts.ts";
+import { monitors } from "./node-inspection.ts";
 
 const timeoutMs = 600_000;
 

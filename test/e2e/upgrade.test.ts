@@ -7,11 +7,11 @@ import type { UpgradeStatus } from "#cluster/api/index.ts";
 import { sha256OfFile } from "#cluster/upgrade/binaries.ts";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { cannotRun } from "../support/skip.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
-import { ask, monitors, pauses } from "./node-facts.ts";
+import { ask, monitors, pauses } from "./node-inspection.ts";
 
 /** A slow machine must not make a node look broken. */
 const patient = ["--min-healthy-time", "500ms", "--timeout", "5m"];

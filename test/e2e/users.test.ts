@@ -8,7 +8,7 @@ import { newCsr } from "../support/certificate-request.ts";
 import { eventually } from "../support/eventually.ts";
 import { openStream } from "../support/open-stream.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { Cluster, skipReason } from "./harness.ts";
 
 describe.skipIf(cannotRun(skipReason))("agent user", () => {

@@ -7,7 +7,7 @@ import { mount, mountPointsBelow, unmount, unmountTree } from "#lib/linux/io.ts"
 import { MS } from "#lib/linux/index.ts";
 import { driverName, startFakeAttacher, TestCsiDriver } from "../support/csi-driver.ts";
 import { eventually } from "../support/eventually.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";

@@ -12,7 +12,7 @@ import { cachedTool } from "#scripts/tools.ts";
 import { EtcdProcess } from "./etcd-process.ts";
 import { createLeasedStorage } from "./memory.ts";
 import { etcdStatus } from "./status.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 
 const etcdctl = cachedTool("etcdctl");

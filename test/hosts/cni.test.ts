@@ -12,7 +12,7 @@ import {
 import { kubectlPath, skipReason } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { waitForHostProblem, waitMs } from "./expectations.ts";
 import type { Host } from "./host.ts";
 import { testWithSites, type Sites } from "./sites.ts";

@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { mustRun } from "#scripts/run.ts";
 import { eventually } from "../support/eventually.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import type { Host } from "./host.ts";
 import { diagnosesText, withConsequences } from "../support/problems.ts";
 

@@ -8,7 +8,7 @@ import { busyboxTar } from "../e2e/images.ts";
 import { run } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { overlayHostConfig, waitForHealthyHost, waitMs } from "./expectations.ts";
 import { Host } from "./host.ts";
 import { startDocker } from "./programs.ts";

@@ -10,7 +10,7 @@ import { importBusybox } from "../e2e/images.ts";
 import { eventually } from "../support/eventually.ts";
 import { withConsequences } from "../support/problems.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { overlayHostConfig, waitForHealthyHost, waitMs } from "./expectations.ts";
 import { Host, podOf } from "./host.ts";
 

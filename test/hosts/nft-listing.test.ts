@@ -8,7 +8,7 @@ import { forwardGuardBatch } from "#node/network/forward-guard.ts";
 import { DestinationLog } from "#node/network/io.ts";
 import { overlayBatch } from "#node/network/overlay-rules.ts";
 import { podNetworkTableBatch } from "#node/network/rules.ts";
-import type { SetDefinition } from "#node/policy/allowances.ts";
+import type { SetDefinition } from "#node/policy/allow-rules.ts";
 import { NftPolicyTable } from "#node/policy/nft-policy-table.ts";
 import { NftDataplane } from "#node/proxy/dataplanes/nftables.ts";
 import { NftPacketCounters } from "#node/proxy/dataplanes/packet-counters.ts";

@@ -16,7 +16,7 @@ import { importBusybox } from "../e2e/images.ts";
 import { eventually } from "../support/eventually.ts";
 import { isLongRun } from "../support/long-run.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { overlayHostConfig, waitForHostProblem, waitMs } from "./expectations.ts";
 import { Host } from "./host.ts";
 import { offlineApplication, secretText, virtualIp } from "./offline-application.ts";

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ensureTool } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import type { Host, Stop } from "./host.ts";
 
 export async function startFirewalld(host: Host): Promise<void> {

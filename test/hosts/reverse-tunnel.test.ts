@@ -8,7 +8,7 @@ import { skipReason } from "../e2e/harness.ts";
 import { kubectlPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { waitForHealthyHost, waitForHostProblem, waitMs } from "./expectations.ts";
 import { type Host, podOf } from "./host.ts";
 import { testWithSites } from "./sites.ts";

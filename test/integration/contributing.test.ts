@@ -6,7 +6,7 @@ import { resolveConfig } from "#app/config/config.ts";
 import { dataPaths } from "#app/config/data-directory/paths.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 
 const root = join(import.meta.dir, "../..");
 const bun = join(root, "node_modules/.bin/bun");

@@ -3,12 +3,12 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { finishReleaseDirectory } from "#scripts/release/folder.ts";
+import { finishReleaseDirectory } from "#scripts/release/directory.ts";
 import { run } from "#scripts/run.ts";
 import { architecture } from "#app/index.ts";
 import { readRelease, type ReleaseOptions } from "#cli/arguments/release.ts";
 import { formatPublicKey } from "#cli/arguments/release-signature.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { cannotRun } from "../support/skip.ts";
 
 const root = testDirectory();

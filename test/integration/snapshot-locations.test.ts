@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } fr
 import { join } from "node:path";
 import { openSnapshotLocation, writeFileDurably } from "#store/cluster-snapshot/index.ts";
 import { serveS3 } from "../e2e/s3-server.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 
 const root = testDirectory();
 const bytes = (text: string) => Buffer.from(text);

@@ -6,7 +6,7 @@ import { buildLibrary } from "#scripts/library/package.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureRuntime, ensureTool } from "#scripts/tools.ts";
 import { launchBrowser } from "../support/browser.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 
 const cwd = testDirectory();
 const timeoutMs = 300_000;

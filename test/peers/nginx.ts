@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 
 const binary = cachedTool("nginx");
 const streamModule = cachedTool("nginx-stream");

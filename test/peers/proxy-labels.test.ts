@@ -7,7 +7,7 @@ import { cachedTool } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { serve } from "./nginx.ts";
 import { backendPort, caddyCases, type LabelCase, splitRawUrl, traefikCases } from "./proxy-label-cases.ts";
 

@@ -2,13 +2,13 @@
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import fc from "fast-check";
-import { findGo } from "#scripts/go-programs.ts";
+import { findGo } from "#scripts/go-binaries.ts";
 import { mustRun } from "#scripts/run.ts";
 import { sendRawRequest } from "../integration/ingress/raw-http.ts";
 import { startTestProxy } from "../integration/ingress/test-proxy.ts";
 import { freePort } from "../support/free-ports.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { noNginx, serve, startNginx } from "./nginx.ts";
 
 const source = (extension: string): string => join(import.meta.dir, "backends", `paths.${extension}`);

@@ -5,9 +5,9 @@ import type { Clock } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { callSocket, connectGrpc, message } from "#lib/grpc/index.ts";
 import { CriConnection } from "#node/runtime/cri/connection.ts";
-import { builtGoBinary } from "#scripts/go-programs.ts";
+import { builtGoBinary } from "#scripts/go-binaries.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 
 const binary = builtGoBinary("slow-server");
 const method = { path: "/csi.v1.Node/NodePublishVolume", request: message({}), response: message({}) };

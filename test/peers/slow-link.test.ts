@@ -6,7 +6,7 @@ import { beforeAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { findGo } from "#scripts/go-programs.ts";
+import { findGo } from "#scripts/go-binaries.ts";
 import { mustRun } from "#scripts/run.ts";
 import { cachedTool } from "#scripts/tools.ts";
 import { skipReason } from "../e2e/harness.ts";
@@ -14,7 +14,7 @@ import { address, startTestProxy } from "../integration/ingress/test-proxy.ts";
 import { freePort } from "../support/free-ports.ts";
 import { isLongRun } from "../support/long-run.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { serve } from "./nginx.ts";
 
 const uploads = isLongRun ? 200 : 5;

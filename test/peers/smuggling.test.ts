@@ -5,14 +5,14 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import fc from "fast-check";
-import { findGo } from "#scripts/go-programs.ts";
+import { findGo } from "#scripts/go-binaries.ts";
 import { installedPythonPackages } from "#scripts/python-packages.ts";
 import { mustRun } from "#scripts/run.ts";
 import { sendRawRequest } from "../integration/ingress/raw-http.ts";
 import { address, startTestProxy } from "../integration/ingress/test-proxy.ts";
 import { freePort } from "../support/free-ports.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { serve } from "./nginx.ts";
 
 const sources = join(import.meta.dir, "backends");

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { dumpYaml, parseYaml } from "#api/codec/yaml.ts";
 import { errorMessage, parseJson } from "#lib/base/index.ts";
-import { builtGoBinary } from "#scripts/go-programs.ts";
+import { builtGoBinary } from "#scripts/go-binaries.ts";
 import { cannotRun } from "../support/skip.ts";
 
 const binary = builtGoBinary("yaml-reader");

@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { ensureRuntime } from "#scripts/tools.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 
 const cluster = join(import.meta.dir, "cluster.ts");
 const pod = { node: "node-1", phase: "Running" };

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { debianSkipReason } from "#scripts/debian.ts";
-import { builtGoModule } from "#scripts/go-programs.ts";
+import { builtGoModule } from "#scripts/go-binaries.ts";
 import { findSbomComponents, formatNotices } from "#scripts/release/components.ts";
 import { makeReleaseImage } from "#scripts/release/image.ts";
 import { makeLibraryPackage } from "#scripts/release/library-package.ts";
@@ -15,7 +15,7 @@ import { mustRun, run } from "#scripts/run.ts";
 import { architecture } from "#app/index.ts";
 import { dependencies } from "../../package.json";
 import { cannotRun, noRoot } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 
 const slowMs = 300_000;
 const missing = (binary: string) => !Bun.which(binary) && `${binary} is not installed`;

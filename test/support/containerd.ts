@@ -6,7 +6,7 @@ import { run } from "#scripts/run.ts";
 import { kill, unmountTree } from "#lib/linux/io.ts";
 import { fileEntry, writeTar } from "#lib/tar/index.ts";
 import { eventually } from "./eventually.ts";
-import { testDirectory } from "./test-folder.ts";
+import { testDirectory } from "./test-directory.ts";
 
 export class Containerd implements AsyncDisposable {
   readonly directory = testDirectory("/var/tmp");

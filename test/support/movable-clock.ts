@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
-import { testDirectory } from "./test-folder.ts";
+import { testDirectory } from "./test-directory.ts";
 
 export class MovableClock {
   readonly #path = join(testDirectory(), "time");

@@ -7,7 +7,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { EmbeddedImageService, type EmbeddedImagesOptions } from "#node/runtime/images/service.ts";
 import { RuntimeError } from "#node/runtime/index.ts";
 import { testAgentCommand } from "../conformance/runtime/embedded-harness.ts";
-import { testDirectory } from "./test-folder.ts";
+import { testDirectory } from "./test-directory.ts";
 
 export const sha256 = (bytes: Uint8Array | string) => `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
 

@@ -6,7 +6,7 @@ import { agentPath, skipReason } from "../e2e/harness.ts";
 import { busyboxImage, busyboxTar } from "../e2e/images.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { emulationMsMax, noVirtualMachine, VirtualMachine } from "./virtual-machine.ts";
 
 const pod = {

@@ -10,7 +10,7 @@ import { busyboxImage, busyboxTar } from "../e2e/images.ts";
 import { agentPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { emulationMsMax, noVirtualMachine, VirtualMachine } from "./virtual-machine.ts";
 
 const share = { server: "192.0.2.2", path: "/srv/share" };

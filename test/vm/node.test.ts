@@ -13,7 +13,7 @@ import { busyboxImage, busyboxTar } from "../e2e/images.ts";
 import { agentPath, kubectlPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { emulationMsMax, noVirtualMachine, VirtualMachine } from "./virtual-machine.ts";
 
 const mebibyte = 2 ** 20;

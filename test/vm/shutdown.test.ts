@@ -7,7 +7,7 @@ import { busyboxImage, busyboxTar } from "../e2e/images.ts";
 import { lifecycleLoggingPodSpec } from "../e2e/systemd-cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { emulationMsMax, noVirtualMachine, VirtualMachine } from "./virtual-machine.ts";
 
 test.skipIf(cannotRun(skipReason, noVirtualMachine()))(

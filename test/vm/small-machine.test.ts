@@ -8,7 +8,7 @@ import { agentPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { buildImage, fakeRegistry, serveImage, tarOf } from "../support/registry.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-folder.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { emulationMsMax, noVirtualMachine, VirtualMachine } from "./virtual-machine.ts";
 
 const replicas = 30;

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { gatewayAddress } from "#lab/chaos/index.ts";
 import { mustRun } from "../../run.ts";
-import { upstreamBinaryPath } from "../programs.ts";
+import { upstreamBinaryPath } from "../binaries.ts";
 import type { SpecResult } from "../report.ts";
 import { suiteLogPath, runSuiteBinary, type ConformanceSuite } from "./suite.ts";
 

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { builtInIngressClassName } from "#api/kubun/feature-names.ts";
 import { ingressControllerName } from "#features/ingress/api/routing/index.ts";
 import { mustRun } from "../../run.ts";
-import { upstreamBinaryPath } from "../programs.ts";
+import { upstreamBinaryPath } from "../binaries.ts";
 import { parseJunit } from "../report.ts";
 import { type SpecSelection, selectSpecs } from "../selections.ts";
 import { junitPath, type SuiteResult, type SuiteRunOptions, runSuiteBinary, type ConformanceSuite } from "./suite.ts";

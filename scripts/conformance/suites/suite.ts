@@ -1,7 +1,7 @@
 /** The interface to third-party test suites, which run unmodified against the cluster. */
 import { closeSync, openSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type UpstreamBinary, upstreamBinaryPath } from "../programs.ts";
+import { type UpstreamBinary, upstreamBinaryPath } from "../binaries.ts";
 import type { SpecResult } from "../report.ts";
 import type { SpecSelectionOptions } from "../selections.ts";
 

@@ -1,7 +1,7 @@
 /** AddressPool: addresses that can be assigned to Services of type LoadBalancer. */
 import type { KubeObject } from "../meta/object.ts";
 import type { Condition } from "../types/meta.v1.ts";
-import { conditionsProperty, defineBundledKind, objectProperty, readyColumn } from "./own-kind.ts";
+import { conditionsProperty, defineBundledKind, objectProperty, readyColumn } from "./bundled-kind.ts";
 
 export interface AddressPool extends KubeObject {
   readonly spec: {

@@ -1,6 +1,6 @@
 /** ClusterImage: maps an image name, cluster-wide, to an image that was loaded on a node. */
 import type { KubeObject } from "../meta/object.ts";
-import { countProperty, defineBundledKind, objectProperty } from "./own-kind.ts";
+import { countProperty, defineBundledKind, objectProperty } from "./bundled-kind.ts";
 
 export interface ClusterImage extends KubeObject {
   readonly spec: {

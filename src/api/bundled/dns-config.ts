@@ -3,7 +3,7 @@ import { dnsServerPort } from "../kubun/index.ts";
 import { canonicalDomain, canonicalIp, isIp, splitHostPort } from "#lib/base/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { duplicate, type FieldError, invalidValue } from "../meta/status.ts";
-import { defineBundledKind, describedString, arrayProperty, objectProperty, stringProperty } from "./own-kind.ts";
+import { defineBundledKind, describedString, arrayProperty, objectProperty, stringProperty } from "./bundled-kind.ts";
 
 export const dnsConfigName = "default";
 

@@ -17,7 +17,7 @@ export {
   objectProperty,
   readyColumn,
   stringProperty,
-} from "./own-kind.ts";
+} from "./bundled-kind.ts";
 export * from "./volume-snapshots.ts";
 export { type AddressPool, addressPools } from "./address-pool.ts";
 export {

@@ -1,7 +1,7 @@
 /** LocalVolumeInventory: the local volume and snapshot directories on one node's disk. */
 import type { LocalStorageKind } from "../kinds/storage/local-volumes.ts";
 import type { KubeObject } from "../meta/object.ts";
-import { countProperty, defineBundledKind, objectProperty } from "./own-kind.ts";
+import { countProperty, defineBundledKind, objectProperty } from "./bundled-kind.ts";
 
 /** Named after its node and written by that node's kubelet. Does not exist until the node has had a directory. */
 export interface LocalVolumeInventory extends KubeObject {

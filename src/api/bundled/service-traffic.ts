@@ -3,7 +3,7 @@
  * named after its Service, and exists only while an autoscaler or a guarded Deployment needs it.
  */
 import type { KubeObject } from "../meta/object.ts";
-import { countProperty, defineBundledKind, objectProperty, stringProperty } from "./own-kind.ts";
+import { countProperty, defineBundledKind, objectProperty, stringProperty } from "./bundled-kind.ts";
 
 export interface ServiceTraffic extends KubeObject {
   readonly spec: ServiceTrafficSpec;

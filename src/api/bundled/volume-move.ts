@@ -8,7 +8,7 @@ import {
   arrayProperty,
   objectProperty,
   stringProperty,
-} from "./own-kind.ts";
+} from "./bundled-kind.ts";
 
 export interface VolumeMove extends KubeObject {
   readonly spec: {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { measureCpuTime } from "#test/support/processor-time.ts";
+import { measureCpuTime } from "#test/support/cpu-time.ts";
 import { CostBudget } from "./values.ts";
 import { Regex } from "./regex.ts";
 

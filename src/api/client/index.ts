@@ -17,12 +17,12 @@ export {
   type EventReport,
   type EventSubject,
 } from "./events/event-recorder.ts";
-export { ignoreAlreadyExists } from "./if-absent.ts";
+export { ignoreAlreadyExists } from "./ignore-already-exists.ts";
 export { ifFound, listIfServed } from "./if-found.ts";
 export { createInformer, type InformerOptions, type RunningInformer } from "./informer/informer.ts";
 export { createInformerSet, type InformerSet } from "./informer/informer-set.ts";
 export type { KubeconfigConnection, PemSource } from "./kubeconfig.ts";
-export { compareResourceVersions, createWriteTracker, type WriteTracker } from "./informer/own-writes.ts";
+export { compareResourceVersions, createWriteTracker, type WriteTracker } from "./informer/write-tracker.ts";
 export { apiVersionOf, resourceReferences } from "./resources.ts";
 export { createWatchDecoder, type WatchDecoder } from "./watch-stream.ts";
 export {

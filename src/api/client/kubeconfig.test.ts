@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { loadKubeconfig } from "./io.ts";
 import { parseKubeconfig } from "./kubeconfig.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 
 const text = `
 apiVersion: v1

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { serverLabel } from "../meta/node-selector.ts";
-import { scrapeTargetOf } from "./measured-components.ts";
+import { scrapeTargetOf } from "./metrics-components.ts";
 import { metricsAddressOf, metricsPortsAnnotation } from "./ports.ts";
 
 test.each([

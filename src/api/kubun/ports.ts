@@ -8,7 +8,7 @@
 import { serverLabel } from "../meta/node-selector.ts";
 import type { Node } from "../types/core.v1.ts";
 import { canonicalIp, cidrHas, cidrOf, joinHostPort, splitHostPort } from "#lib/base/index.ts";
-import { type MetricsComponent, metricsComponents } from "./measured-components.ts";
+import { type MetricsComponent, metricsComponents } from "./metrics-components.ts";
 
 /** The value is a list such as `etcd=10.42.0.1:2381,kube-dns=10.42.0.1:9153`. */
 export const metricsPortsAnnotation = "kubun.dev/metrics-ports";

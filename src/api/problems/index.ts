@@ -30,4 +30,4 @@ export {
   type SourcesOf,
   type StoreMember,
 } from "./state.ts";
-export { FailureTracker } from "./lasting-failure.ts";
+export { FailureTracker } from "./failure-tracker.ts";

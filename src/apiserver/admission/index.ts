@@ -1,6 +1,6 @@
 /** The admission plugins, in execution order. `chain.ts` runs them, and `plugin.ts` defines their interface. */
 import type { ResourceName } from "#api/index.ts";
-import type { ApiServerExtensions } from "../additions.ts";
+import type { ApiServerExtensions } from "../extensions.ts";
 import { admissionConfigurations } from "../registry/lifecycle/server-configuration.ts";
 import { admissionRegistrationGroup } from "./matching.ts";
 import type { AdmissionPlugin, PluginContext } from "./plugin.ts";

@@ -8,7 +8,7 @@ import type { ApiServerMetrics } from "../metrics.ts";
 import type { SendReview } from "../outbound/review-server.ts";
 import type { WebhookClient } from "../outbound/webhook-client.ts";
 import type { ObjectKey } from "../registry/keys.ts";
-import type { ApiScheme } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/scheme.ts";
 import type { PluginContext } from "./plugin.ts";
 
 export interface PluginContextOptions {

@@ -2,7 +2,7 @@
 import type { ClusterDns, KubeObject, ResourceDefinition, ResourceName } from "#api/index.ts";
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import type { Cidr, Clock, DeepReadonly, Logger } from "#lib/base/index.ts";
-import type { ReviewServer } from "../access-settings.ts";
+import type { ReviewServer } from "../auth-settings.ts";
 import type { Attributes } from "../authz/attributes.ts";
 import type { MaybeAsyncDecision } from "../authz/authorizer.ts";
 import type { ApiServerMetrics } from "../metrics.ts";

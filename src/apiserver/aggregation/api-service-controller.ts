@@ -16,7 +16,7 @@ import type { ServiceResolver } from "../outbound/target.ts";
 import { mutateCopy } from "../registry/copy.ts";
 import { statusStrategy } from "../registry/update-strategy.ts";
 import { internalWriteRequest, type Registry, type WriteRequest } from "../registry/registry.ts";
-import type { ApiScheme } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/scheme.ts";
 import { discoveryFailed, endpointProblem, availabilityPassed, type Availability } from "./availability.ts";
 import type { ExtensionClient } from "./extension-client.ts";
 import { planRegistrations } from "./registrations.ts";

@@ -6,7 +6,7 @@ import type { WatchCache } from "../cache/watch-cache.ts";
 import type { ServiceResolver } from "../outbound/target.ts";
 import type { Transport } from "../outbound/http-transport.ts";
 import type { Registry } from "../registry/registry.ts";
-import type { ApiScheme } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/scheme.ts";
 import type { FrontProxy } from "../types.ts";
 import { Aggregator, remoteApiServicesOf } from "./aggregator.ts";
 import { publishAuthenticationConfig } from "./authentication-config.ts";

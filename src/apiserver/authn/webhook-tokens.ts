@@ -7,7 +7,7 @@ import { decodeParsed } from "#api/index.ts";
 import type { TokenReview } from "#api/types/authentication.v1.ts";
 import { type Clock, errorMessage } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
-import type { TokenWebhook } from "../access-settings.ts";
+import type { TokenWebhook } from "../auth-settings.ts";
 import { reviewStatusOf, type SendReview } from "../outbound/review-server.ts";
 import {
   type AuthenticationResult,

@@ -3,7 +3,7 @@ import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding } from "#api/ty
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { decodeStored } from "../registry/stored.ts";
-import type { ApiScheme } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/scheme.ts";
 import { rbacGroup, RbacIndex } from "./rbac-index.ts";
 
 export function watchRbacIndex(cache: WatchCache, versions: ApiScheme): RbacIndex {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { formatCacheMetrics } from "#lib/cache/index.ts";
-import type { AuthorizationWebhook } from "../access-settings.ts";
+import type { AuthorizationWebhook } from "../auth-settings.ts";
 import { accessReviewSpec } from "./access-review.ts";
 import type { Attributes } from "./attributes.ts";
 import type { AuthorizerMode, AuthorizationDecision } from "./authorizer.ts";

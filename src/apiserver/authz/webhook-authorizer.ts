@@ -9,7 +9,7 @@ import { runToCompletion, compileMatchConditions, conditionsMatch, ExpressionErr
 import type { SubjectAccessReview, SubjectAccessReviewStatus } from "#api/types/authorization.v1.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
-import type { AuthorizationWebhook } from "../access-settings.ts";
+import type { AuthorizationWebhook } from "../auth-settings.ts";
 import { reviewStatusOf, type SendReview } from "../outbound/review-server.ts";
 import { conditionEnvironment, type AccessReviewSpec, accessReviewSpec, accessReviewCelType } from "./access-review.ts";
 import type { Attributes } from "./attributes.ts";

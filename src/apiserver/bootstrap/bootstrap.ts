@@ -7,7 +7,7 @@ import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcont
 import type { ServiceCIDR } from "#api/types/networking.v1.ts";
 import type { PriorityClass } from "#api/types/scheduling.v1.ts";
 import type { StorageClass } from "#api/types/storage.v1.ts";
-import type { ApiServerExtensions } from "../additions.ts";
+import type { ApiServerExtensions } from "../extensions.ts";
 import { systemPriorityClasses } from "../admission/plugins/priority.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { BootstrapPolicy } from "../authz/bootstrap-policy.ts";
@@ -16,7 +16,7 @@ import { autoUpdateAnnotation, flowSchemas, priorityLevels } from "../flow-contr
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { mutateCopy } from "../registry/copy.ts";
 import { internalWriteRequest, type Registry, type WriteRequest } from "../registry/registry.ts";
-import type { ApiScheme } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/scheme.ts";
 
 export interface BootstrapOptions {
   readonly registry: Registry;

@@ -12,7 +12,7 @@ import type { WatchCache } from "../cache/watch-cache.ts";
 import { objectKey } from "../registry/keys.ts";
 import { mutateCopy } from "../registry/copy.ts";
 import type { Registry, WriteRequest } from "../registry/registry.ts";
-import type { ApiScheme } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/scheme.ts";
 
 export interface BootstrapRolesOptions {
   readonly registry: Registry;

@@ -2,7 +2,7 @@
 import type { KubeObject, ResourceDefinition, ResourceName } from "#api/index.ts";
 import type { DeepReadonly } from "#lib/base/index.ts";
 import { objectKey, type ObjectKey } from "../registry/keys.ts";
-import type { ApiScheme } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/scheme.ts";
 import { convertEntries } from "./custom-conversion.ts";
 import { deriveFromCache } from "./derived.ts";
 import type { ResourceCache } from "./resource-cache.ts";

@@ -14,7 +14,7 @@ import {
 } from "#api/index.ts";
 import type { YieldIfDue } from "../event-loop.ts";
 import { objectKey, resourcePrefix } from "../registry/keys.ts";
-import type { ApiScheme } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/scheme.ts";
 import { selectableOf, type CacheEntry } from "./entry.ts";
 import { keyTrigger, nodeNameField, nodeNameGetter, type WatchTrigger } from "./field-index.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { defineResource, resources, type ResourceDefinition } from "#api/index.ts";
-import { ApiScheme } from "../registry/versions.ts";
+import { ApiScheme } from "../registry/scheme.ts";
 import {
   aggregatedDiscovery,
   apiGroup,

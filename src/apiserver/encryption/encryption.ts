@@ -6,7 +6,7 @@ import { formatLabels, Registry } from "#lib/metrics/index.ts";
 import { encryptedHistory, encryptedStorage } from "./encrypted-storage.ts";
 import { keyRingAfterRewrite, planKeyRotation, differingServers, serversMissingKey } from "./key-plan.ts";
 import { ClusterKeys, type ClusterKeysOptions } from "./keys.ts";
-import { coalesceRuns } from "./one-at-a-time.ts";
+import { coalesceRuns } from "./coalesce-runs.ts";
 import { ResourceTransformers, type TransformerRule } from "./resource-transformers.ts";
 import { reencryptAll, type RewriteProgress } from "./rewriter.ts";
 import { type ConfigurationFile, EncryptionSettings, type KmsCheck } from "./settings.ts";

@@ -35,7 +35,7 @@ import {
   serverRecordKey,
 } from "./key-records.ts";
 import { type DataKey, KeyRing } from "./key-ring.ts";
-import { coalesceRuns } from "./one-at-a-time.ts";
+import { coalesceRuns } from "./coalesce-runs.ts";
 
 /** The keys on this server's disk, oldest first. `write` is durable when it returns. */
 export interface KeyFile {

@@ -3,7 +3,7 @@ import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcont
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { decodeStored } from "../registry/stored.ts";
-import type { ApiScheme } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/scheme.ts";
 import type { World } from "#lib/base/index.ts";
 import type { ApiServerLimits } from "../limits.ts";
 import { flowSchemas, priorityLevels } from "./bootstrap-flows.ts";

@@ -1,7 +1,7 @@
 /** The parts of the API server that handlers use. */
 import type { OpenStreams, World } from "#lib/base/index.ts";
 import type { History, Storage } from "#store/mvcc/index.ts";
-import type { AuthChain } from "../access.ts";
+import type { AuthChain } from "../auth-chain.ts";
 import type { AdmissionChain } from "../admission/chain.ts";
 import type { StaticDirectories } from "../admission/static/directories.ts";
 import type { ClientCertificateCheck, UserCertificates } from "../authn/client-certificates.ts";
@@ -23,7 +23,7 @@ import type { DisruptionBudgets } from "../registry/lifecycle/disruption-budgets
 import type { Registry } from "../registry/registry.ts";
 import type { TemplateCache } from "../registry/shortcuts/template-cache.ts";
 import type { StoreQuota } from "../registry/store-quota.ts";
-import type { ApiScheme } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/scheme.ts";
 import type { UsageReader } from "../resource-metrics/usage-reader.ts";
 import type { KubeletConnector } from "../types.ts";
 import type { MessageCache } from "./response/message-cache.ts";

@@ -7,7 +7,7 @@ import { type FieldError, type KubeObject, type ResourceDefinition, unknownPath 
 import { tryWithSmallBudget } from "#api/crd/index.ts";
 import { jsonLength } from "#lib/base/index.ts";
 import type { FieldOwners } from "../registry/field-owners.ts";
-import type { ApiScheme } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/scheme.ts";
 import { createOffloadTasks, type OffloadTasks, type ResourceReference, runValidation } from "./tasks.ts";
 import type { EventLoop } from "../event-loop.ts";
 

@@ -20,7 +20,7 @@ import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { encodeObject, type ObjectFormat } from "../handlers/response/encoders.ts";
 import type { FieldOwners, FieldWrite } from "../registry/field-owners.ts";
 import type { StoredValue } from "../registry/stored.ts";
-import type { ApiScheme } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/scheme.ts";
 
 /** Names a resource. */
 export interface ResourceReference {

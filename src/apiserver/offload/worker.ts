@@ -9,7 +9,7 @@ import { UnknownResourceError } from "./offloader.ts";
 import { createOffloadTasks, type OffloadTasks, type ResourceReference } from "./tasks.ts";
 import { FieldOwners } from "../registry/field-owners.ts";
 import { withServerRules } from "../registry/server-rules.ts";
-import { ApiScheme } from "../registry/versions.ts";
+import { ApiScheme } from "../registry/scheme.ts";
 import type { OffloadResult, WorkerFunctions } from "./worker-thread.ts";
 
 const versions = new ApiScheme(resources.map(withServerRules));

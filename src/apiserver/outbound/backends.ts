@@ -4,7 +4,7 @@ import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { objectKey } from "../registry/keys.ts";
-import type { ApiScheme } from "../registry/versions.ts";
+import type { ApiScheme } from "../registry/scheme.ts";
 import type { ServiceResolver } from "./target.ts";
 
 export function createServiceResolver(cache: WatchCache, versions: ApiScheme): ServiceResolver {

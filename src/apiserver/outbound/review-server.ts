@@ -1,6 +1,6 @@
 /** Calls token and access review webhooks at the address in a kubeconfig. */
 import { type World, sleep } from "#lib/base/index.ts";
-import type { ReviewServer } from "../access-settings.ts";
+import type { ReviewServer } from "../auth-settings.ts";
 import { isConnectionReset } from "./failure.ts";
 import type { Transport } from "./http-transport.ts";
 import { sendBuffered, type BufferedResponse } from "./send-buffered.ts";

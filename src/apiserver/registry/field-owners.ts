@@ -23,7 +23,7 @@ import {
 } from "#api/index.ts";
 import type { DeepReadonly, JsonObject } from "#lib/base/index.ts";
 import { stripManagedFields } from "./copy.ts";
-import type { ApiScheme } from "./versions.ts";
+import type { ApiScheme } from "./scheme.ts";
 
 /** With `all`, every object has managedFields. With `applied`, only objects that have been applied have them. */
 export type FieldTracking = "all" | "applied";

@@ -52,7 +52,7 @@ import type { EncodedObject } from "./shortcuts/template-cache.ts";
 import { encodeStored, type StoredValue } from "./stored.ts";
 import type { StoreQuota } from "./store-quota.ts";
 import { finalizersFor, type PropagationPolicy, setGracePeriod } from "./system-metadata.ts";
-import type { ApiScheme } from "./versions.ts";
+import type { ApiScheme } from "./scheme.ts";
 
 export interface ObjectStoreOptions {
   readonly storage: Storage;

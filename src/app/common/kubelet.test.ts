@@ -3,7 +3,7 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { startedComponent } from "../components/component.ts";
 import { ComponentRunner } from "../components/runner.ts";
-import { stubComponent, withComponentStubs } from "../components/stand-in.ts";
+import { stubComponent, withComponentStubs } from "../components/stub.ts";
 import { resolveConfig } from "../config/config.ts";
 import { NodeIdentity } from "../config/data-directory/node-identity.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";

@@ -3,7 +3,7 @@ import { OfflineMode } from "#node/offline-mode/index.ts";
 import { CacheDirectory } from "#node/offline-mode/io.ts";
 import { defineHostComponent, startedComponent } from "../components/component.ts";
 import { hasRealPods } from "../config/features.ts";
-import { connectionTimingsOf } from "../config/network/pace.ts";
+import { connectionTimingsOf } from "../config/network/connection-timings.ts";
 import { nodeIdentity } from "./node.ts";
 
 const electionMs = 3_000;

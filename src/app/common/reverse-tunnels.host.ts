@@ -17,7 +17,7 @@ import { reachableAddress } from "#store/cluster/index.ts";
 import { defineHostComponent, type ComponentHandle, startedComponent, whileRunning } from "../components/component.ts";
 import type { NodeIdentity } from "../config/data-directory/node-identity.ts";
 import { bindAddress } from "../config/network/addresses.ts";
-import { connectionTimingsOf } from "../config/network/pace.ts";
+import { connectionTimingsOf } from "../config/network/connection-timings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { kubeletProcess } from "./kubelet.host.ts";
 import { type NodeAccess, nodeAccess, nodeIdentity, type PodNetwork, podNetwork } from "./node.ts";

@@ -6,7 +6,7 @@ import type { ComponentProblem } from "#api/problems/index.ts";
 import { joinHostPort, repeat } from "#lib/base/index.ts";
 import { tryConnect } from "../checks/try-connect.ts";
 import { defineHostComponent, startedComponent } from "../components/component.ts";
-import { connectionTimingsOf } from "../config/network/pace.ts";
+import { connectionTimingsOf } from "../config/network/connection-timings.ts";
 import { nodeIdentity } from "./node.ts";
 import { reverseTunnels } from "./reverse-tunnels.host.ts";
 

@@ -2,7 +2,7 @@
 import { problemsPerComponentMax } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { assert, type KeepRunning } from "#lib/base/index.ts";
-import { validateComponentList, stableDependenciesOf } from "./check-list.ts";
+import { validateComponentList, stableDependenciesOf } from "./validate-list.ts";
 import {
   type Component,
   type ComponentList,

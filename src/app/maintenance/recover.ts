@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createSystemWorld, makeDirectorySync, readJsonFile, renameDurablySync } from "#lib/base/io.ts";
 import { createFileDisk, restoreMember } from "#store/member/index.ts";
-import { hasQuorumOf } from "../checks/ask-readyz.ts";
+import { hasQuorumOf } from "../checks/probe-readyz.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { firstUnusedPath } from "../config/data-directory/free-name.ts";
 import { keyFile, readEncryptionKeyFile } from "../config/data-directory/key-file.ts";

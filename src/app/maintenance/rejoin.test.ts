@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import type { NodeFile, NodeFileCluster } from "../config/data-directory/node-file.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 import { planRejoin } from "./rejoin-plan.ts";
-import { checkArchivedStateLimit, commitRejoin, finishRejoin } from "./set-aside.ts";
+import { checkArchivedStateLimit, commitRejoin, finishRejoin } from "./archived-state.ts";
 
 describe("agent join on a directory with a node", () => {
   const servers = [{ name: "own", address: "own", port: 1 }];

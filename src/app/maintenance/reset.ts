@@ -28,7 +28,7 @@ import { findDetachedProcesses } from "../config/data-directory/sockets-file.ts"
 import { readStoreRecord } from "../config/data-directory/store-record.ts";
 import { clusterFamilies, firstNodeCidr } from "../config/network/addresses.ts";
 import type { RuntimeName } from "../config/node-config.ts";
-import { lockDataplane } from "../preflight/dataplane-claim.ts";
+import { lockDataplane } from "../preflight/dataplane-lock.ts";
 import { assertAgentNotRunning } from "../preflight/preflight.ts";
 import { killProcesses } from "../preflight/stray-processes.ts";
 import { removeApiRedirect } from "../server/api/hold-api-address.ts";

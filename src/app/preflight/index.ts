@@ -2,4 +2,4 @@
 export { checkPort, type PortCheck } from "./check-port.ts";
 export { findListener } from "./port-owner.ts";
 export { requiredPortsOf, usesDataplane } from "./preflight.ts";
-export { findCidrConflicts } from "./range-clashes.ts";
+export { findCidrConflicts } from "./cidr-conflicts.ts";

@@ -15,7 +15,7 @@ import { createKey } from "#lib/pki/index.ts";
 import { createFileDisk } from "#store/member/index.ts";
 import { freePort } from "#test/support/free-ports.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { callAdminSocket } from "../admin-socket/client.ts";
 import { serveAdminSocket } from "../admin-socket/socket.ts";
 import { resolveConfig } from "../config/config.ts";

@@ -24,8 +24,8 @@ import { bindAddress } from "../config/network/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { isServiceActive } from "../config/systemd.ts";
 import { type PortCheck, PreflightError, waitForPort } from "./check-port.ts";
-import { type DataplaneLock, lockDataplane } from "./dataplane-claim.ts";
-import { findCidrConflicts } from "./range-clashes.ts";
+import { type DataplaneLock, lockDataplane } from "./dataplane-lock.ts";
+import { findCidrConflicts } from "./cidr-conflicts.ts";
 import { killOrphanedProcesses } from "./stray-processes.ts";
 
 export interface PreflightResult extends PriorDirectoryState {

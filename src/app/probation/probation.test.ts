@@ -7,7 +7,7 @@ import type { Clock } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { identifyProcess } from "#lib/linux/io.ts";
 import { until } from "#test/support/eventually.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { probationPassedExitCode } from "./probation-protocol.ts";
 import { runProbation, withoutToken } from "./probation.ts";
 

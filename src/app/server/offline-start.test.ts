@@ -10,7 +10,7 @@ import { preparePodNetwork } from "../common/pod-network.host.ts";
 import { subprocesses } from "../common/subprocesses.host.ts";
 import { startedComponent, startedWithCleanup } from "../components/component.ts";
 import { ComponentRunner } from "../components/runner.ts";
-import { type ComponentStub, stubComponent, withComponentStubs } from "../components/stand-in.ts";
+import { type ComponentStub, stubComponent, withComponentStubs } from "../components/stub.ts";
 import { resolveConfig } from "../config/config.ts";
 import { NodeIdentity } from "../config/data-directory/node-identity.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { serverOnlyName } from "#cluster/reverse-tunnel/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { connectionTimingsOf } from "../config/network/pace.ts";
+import { connectionTimingsOf } from "../config/network/connection-timings.ts";
 import { ApiForwarder } from "./api-forwarder.ts";
 
 function startServer(name: string) {

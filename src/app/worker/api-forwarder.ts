@@ -9,8 +9,8 @@ import { anyAddress, type Cancel, ipFamilyOf, repeat, type World } from "#lib/ba
 import type { LimitedConnection } from "#lib/http/index.ts";
 import { createClientLimits } from "#lib/http/io.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
-import { probeReadyz } from "../checks/ask-readyz.ts";
-import type { ConnectionTimings } from "../config/network/pace.ts";
+import { probeReadyz } from "../checks/probe-readyz.ts";
+import type { ConnectionTimings } from "../config/network/connection-timings.ts";
 import { addressesOfMachine } from "../config/network/preferred-addresses.host.ts";
 
 export interface ApiForwarderOptions {

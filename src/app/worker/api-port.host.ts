@@ -2,7 +2,7 @@
 import { nodeIdentity, podNetwork } from "../common/node.ts";
 import { defineHostComponent, startedComponent } from "../components/component.ts";
 import { chooseAddresses, listenAddresses, localApiServerUrl } from "../config/network/addresses.ts";
-import { connectionTimingsOf } from "../config/network/pace.ts";
+import { connectionTimingsOf } from "../config/network/connection-timings.ts";
 import { ApiForwarder } from "./api-forwarder.ts";
 
 /** Listens on a machine address, because the pod network does not exist yet. */

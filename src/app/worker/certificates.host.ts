@@ -10,7 +10,7 @@ import { endNode, nodeClient } from "../common/node.ts";
 import { offlineMode } from "../common/offline-mode.host.ts";
 import { defineHostComponent, startedComponent, startedWithCleanup } from "../components/component.ts";
 import { localApiServerUrl } from "../config/network/addresses.ts";
-import { connectionTimingsOf } from "../config/network/pace.ts";
+import { connectionTimingsOf } from "../config/network/connection-timings.ts";
 import { apiPort } from "./api-port.host.ts";
 
 /** Renews certificates that expired while the node was off. */

@@ -17,7 +17,7 @@ import { reverseTunnels } from "../common/reverse-tunnels.host.ts";
 import { subprocesses } from "../common/subprocesses.host.ts";
 import { upgradeAgent } from "../common/upgrade-agent.host.ts";
 import { defineHostComponent, startedComponent, whileRunning } from "../components/component.ts";
-import { connectionTimingsOf } from "../config/network/pace.ts";
+import { connectionTimingsOf } from "../config/network/connection-timings.ts";
 import { apiPort, apiPortForPods } from "./api-port.host.ts";
 
 export const serverList = defineHostComponent({

@@ -7,7 +7,7 @@ import type { Session } from "../connection/session.ts";
 import { bufferIo } from "../terminal/test-io.ts";
 import { parseManifest, readManifests } from "./manifests.ts";
 import { selectObjects, parseResourceTargets, targetApiPath } from "./targets.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 
 const base = { version: "v1", shortNames: [], categories: ["all"], verbs: ["get", "list", "delete"] };
 const pods: DiscoveredResource = { ...base, group: "", plural: "pods", singular: "pod", kind: "Pod", namespaced: true };

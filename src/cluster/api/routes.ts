@@ -21,7 +21,7 @@ import {
 } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
-import { expediteCaRotations, rotateCas } from "./authority-handlers.ts";
+import { expediteCaRotations, rotateCas } from "./ca-handlers.ts";
 import { listCertificates, reportCertificates } from "./certificate-handlers.ts";
 import type { ClusterCall, ClusterContext } from "./cluster-call.ts";
 import { handleNodeHeartbeat } from "./heartbeat-handler.ts";

@@ -4,7 +4,7 @@ export { certificateSource } from "./certificate-source.ts";
 export { certificateWarnings, earliestNotAfterMs } from "./certificate-warnings.ts";
 export { isReservedDnsName, rejectReservedSans, type ServingNames, servingNames } from "./kubelet-names.ts";
 export { LiveCertificates } from "./live-certificates.ts";
-export { createCaRecord, replaceCaRecords } from "./new-authorities.ts";
+export { createCaRecord, replaceCaRecords } from "./new-ca.ts";
 export { nextWorkerKeys } from "./next-keys.ts";
 export { inspectNodeCertificates } from "./node-certificates.ts";
 export { certificatePurposeOf } from "./purposes.ts";

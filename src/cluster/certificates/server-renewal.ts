@@ -7,7 +7,7 @@ import { putCertificates } from "./certificate-list.ts";
 import type { LiveCertificates } from "./live-certificates.ts";
 import { inspectNodeCertificates } from "./node-certificates.ts";
 import { certificatePurposes } from "./purposes.ts";
-import { syncCaFiles } from "./server-authorities.ts";
+import { syncCaFiles } from "./server-ca-files.ts";
 
 export interface RenewingServer {
   readonly world: Pick<World, "log">;

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { dirname, join } from "node:path";
 import { streamPair } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { LocalSockets } from "./local-sockets.ts";
 
 test.each(["short", "long".repeat(30)])(

@@ -16,7 +16,7 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { type Clock, formatVersions } from "#lib/base/index.ts";
 import { sha256Hex } from "#lib/pki/index.ts";
 import { statusResponse } from "#test/support/status-response.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { architectureOfFile, copyBinary } from "./binaries.ts";
 import type { UpgradeInstruction, NodeUpgradeReport } from "./records.ts";
 import { hasUpgradeState, readUpgradeState, type UpgradeState, writeUpgradeState } from "./state.ts";

@@ -5,7 +5,7 @@ import { createCa, issueCertificate, parseCa } from "#lib/pki/index.ts";
 import { RevocationList } from "#lib/pki/io.ts";
 import { encodeRecord } from "#store/cluster/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { CredentialRegistry } from "./credential-registry.ts";
 import { type CredentialOrigin, credentialPrefix, credentialRecordsMax, credentialStatusOf } from "./records.ts";
 

@@ -15,7 +15,7 @@ import type {
 import { keyOf, type KubeObject } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
-import type { ProxyPorts, ReservedPorts } from "./load-balancer/facts.ts";
+import type { ProxyPorts, ReservedPorts } from "./load-balancer/input.ts";
 import type { ServedKinds } from "./shared/served-kinds.ts";
 
 /** An RBAC rule in the controller's role. */

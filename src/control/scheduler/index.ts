@@ -16,6 +16,6 @@ export type { SchedulerProfile } from "./configuration/profile.ts";
 export { watchSchedulerSnapshot, takeSnapshot } from "./explain/take-snapshot.ts";
 export { placeReplacements } from "./explain/replacements.ts";
 export { planVolumeMove } from "./explain/volume-move.ts";
-export { SchedulingSimulator } from "./explain/what-if.ts";
+export { SchedulingSimulator } from "./explain/simulator.ts";
 export { withPlannedStorage } from "./explain/planned-storage.ts";
 export { SchedulerMetrics } from "./metrics.ts";

@@ -1,7 +1,7 @@
 /** Benchmarks in-process API requests against a durable store, which measures their cost without the network. */
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { type ControlPlaneOptions, startControlPlane } from "./control-plane.ts";
-import { quantile, roundToSignificant } from "./figures.ts";
+import { quantile, roundToSignificant } from "./statistics.ts";
 import { inParallel } from "./in-parallel.ts";
 
 export interface ApiBenchOptions extends ControlPlaneOptions {

@@ -12,7 +12,7 @@ import { createApplication, namespace } from "./application.ts";
 import { reconcileRatesBetween, type CallRates } from "./calls.ts";
 import { type ControlPlaneOptions, startControlPlane } from "./control-plane.ts";
 import { rssMegabytes, trackProcessUsage } from "./usage.ts";
-import { quantile, round } from "./figures.ts";
+import { quantile, round } from "./statistics.ts";
 import { inParallel } from "./in-parallel.ts";
 import { NodeUsage } from "./invariants.ts";
 

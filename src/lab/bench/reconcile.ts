@@ -15,7 +15,7 @@ import { createApplication, namespace } from "./application.ts";
 import { reconcileRatesBetween, type CallRates } from "./calls.ts";
 import { type ControlPlaneOptions, startControlPlane } from "./control-plane.ts";
 import { trackProcessUsage } from "./usage.ts";
-import { quantile, round } from "./figures.ts";
+import { quantile, round } from "./statistics.ts";
 import { inParallel } from "./in-parallel.ts";
 
 export interface ReconcileBenchOptions extends ControlPlaneOptions {

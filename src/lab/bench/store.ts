@@ -6,7 +6,7 @@ import { closeSync, fdatasync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { World } from "#lib/base/index.ts";
 import { createFileDisk, type Member, openMember } from "#store/member/index.ts";
-import { quantile, roundToSignificant } from "./figures.ts";
+import { quantile, roundToSignificant } from "./statistics.ts";
 
 /** Results by name. Names include the unit, as in `put64WritersPerSecond`. */
 type Results = Readonly<Record<string, number>>;

@@ -14,7 +14,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import { checkQuiescent, checkConverged } from "./convergence.ts";
 import { chooseFault, type Fault } from "./faults.ts";
 import { WatchChecker } from "./watcher.ts";
-import { ContainerChecker } from "./witness.ts";
+import { ContainerChecker } from "./container-checker.ts";
 import { fixturesOf, manifestOf, type DesiredState, type Workload, workloads } from "./workloads.ts";
 
 const startTime = new Date(Date.UTC(2026, 0, 1));

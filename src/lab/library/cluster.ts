@@ -13,7 +13,7 @@ import type { Machine } from "./machine/machine.ts";
 import { observeRequests } from "./machine/messages.ts";
 import { NetworkError } from "./machine/network.ts";
 import { portOfUrl } from "./machine/routing.ts";
-import { canReachPeer, simulatedNetworkSettings } from "./machine/surroundings.ts";
+import { canReachPeer, simulatedNetworkSettings } from "./machine/context.ts";
 import { Machines, type MachinesOptions } from "./machines.ts";
 import { checkNodeOptions, resolveNodeOptions } from "./options.ts";
 import type { Platform } from "./platform.ts";

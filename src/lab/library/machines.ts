@@ -2,7 +2,7 @@
 import { type NetworkProfile, SimNetwork } from "#lab/sim/index.ts";
 import { Machine } from "./machine/machine.ts";
 import { Network } from "./machine/network.ts";
-import type { SimulationContext } from "./machine/surroundings.ts";
+import type { SimulationContext } from "./machine/context.ts";
 import type { NodeOptions } from "./types.ts";
 import type { SimulationComposition } from "./machine/composition.ts";
 

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { IdleGcPolicy, idleGcIntervalMs } from "./os/idle-collections.ts";
+import { IdleGcPolicy, idleGcIntervalMs } from "./os/idle-gc.ts";
 import { escapeControls } from "./encoding/escape-controls.ts";
 import { createTextLogger, type LogLevel } from "./text-logger.ts";
 import { type Clock, type Random, timerMsMax, type World } from "./world.ts";

@@ -2,7 +2,7 @@ import { beforeAll, expect, test } from "bun:test";
 import { closeSync, fstatSync, mkdirSync, realpathSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { openWithoutSymlinks } from "./calls.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 
 let directory: string;
 

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { createKey, isValidFor } from "./certificate.ts";
 import { loadOrCreateClusterPki, restoreCaFiles } from "./cluster-pki.ts";
 import { openPkiDirectory } from "./directory.ts";

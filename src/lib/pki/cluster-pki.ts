@@ -14,7 +14,7 @@ import {
 } from "./certificate.ts";
 import { describeCertificate } from "./describe.ts";
 import type { PkiDirectory } from "./directory.ts";
-import { type CaPemFiles, rotateCa, type RotationStep } from "./rotate-authority.ts";
+import { type CaPemFiles, rotateCa, type RotationStep } from "./rotate-ca.ts";
 
 export interface ClusterPki {
   /** Signs the API server and its clients. */

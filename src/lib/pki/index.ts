@@ -29,7 +29,7 @@ export {
 } from "./cluster-pki.ts";
 export { createKeyRequest, createSigningRequest, isSignedByOwnKey, signCertificateRequest } from "./signing-request.ts";
 export { type CertificateInfo, describeCertificates, describeCertificate, extractPublicKey } from "./describe.ts";
-export type { RotationStep } from "./rotate-authority.ts";
+export type { RotationStep } from "./rotate-ca.ts";
 export { seal, unseal } from "./seal.ts";
 export { openPkiDirectory, type PkiDirectory } from "./directory.ts";
 export {

@@ -8,7 +8,7 @@
  */
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { webAssetResponseFor } from "./answer.ts";
+import { webAssetResponseFor } from "./response.ts";
 import { DownloadLimiter } from "./downloads.ts";
 import type { WebAssets, WebAssetIndex, StoredFile } from "./types.ts";
 

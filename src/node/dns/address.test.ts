@@ -12,7 +12,7 @@ import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { SocketError, TestNamespace } from "#test/netns/netns.ts";
 import { service } from "#test/netns/objects.ts";
 import { createDns, destroyDns } from "./dns.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 
 const world = createSystemWorld({ level: "error" });

@@ -10,7 +10,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { service, slice } from "#test/netns/objects.ts";
 import { until } from "#test/support/eventually.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { createDns, type Dns, type DnsOptions } from "./dns.ts";
 
 const world = createSystemWorld({ level: "error" });

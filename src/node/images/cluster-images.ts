@@ -42,7 +42,7 @@ import {
   localImageStateOf,
 } from "./plan.ts";
 import { ImageReplicator } from "./replicator.ts";
-import { upsertClusterImage } from "./write-entry.ts";
+import { upsertClusterImage } from "./upsert-cluster-image.ts";
 
 export interface ClusterImagesOptions {
   readonly world: World;

@@ -6,7 +6,7 @@ import type { Hono, MiddlewareHandler } from "hono";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { KubeletBase } from "./base.ts";
 import type { RuntimePod } from "./pod/runtime-cache.ts";
-import type { NodeSubresource } from "./server/access/gate.ts";
+import type { NodeSubresource } from "./server/access/kubelet-auth.ts";
 import type { PeerEnv } from "./server/local-volume-routes.ts";
 import type { PathGuard } from "./storage/identity/path-guard.ts";
 import type { LocalVolumes } from "./storage/local-volumes.ts";

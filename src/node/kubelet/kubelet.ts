@@ -9,25 +9,25 @@ import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { LocalPod } from "#node/offline-mode/index.ts";
 import { type KubeletBase, podDirectoriesOf } from "./base.ts";
-import { createContainerSubsystem } from "./containers/containers-part.ts";
+import { createContainerSubsystem } from "./containers/subsystem.ts";
 import { createKubeletEvents } from "./events.ts";
-import { createEvictionSubsystem } from "./eviction/eviction-part.ts";
+import { createEvictionSubsystem } from "./eviction/subsystem.ts";
 import type { KubeletExtensionContext } from "./extension.ts";
 import { readHostInfo } from "./node/host-info.ts";
-import { createNodeSubsystem } from "./node/node-part.ts";
+import { createNodeSubsystem } from "./node/subsystem.ts";
 import type { KubeletOptions } from "./options.ts";
 import { createPluginCall, createPluginWatch } from "./plugins/plugin-call.ts";
-import { createPodSubsystem } from "./pod/pods-part.ts";
+import { createPodSubsystem } from "./pod/subsystem.ts";
 import { kubeletConfigurationOf } from "./server/configuration.ts";
 import { createPodResourcesApi } from "./server/pod-resources-api.ts";
 import { createKubeletApi, type KubeletApi } from "./server/routes.ts";
 import type { SocketMethods } from "./server/socket-paths.ts";
 import { shutDownNode } from "./shutdown/node-shutdown.ts";
 import type { ShutdownPeriod } from "./shutdown/plan.ts";
-import { instrumentRuntime } from "./stats/measured-runtime.ts";
-import { createStatsProvider } from "./stats/reports.ts";
+import { instrumentRuntime } from "./stats/instrumented-runtime.ts";
+import { createStatsProvider } from "./stats/stats-provider.ts";
 import { PodWorkerMetrics } from "./stats/work-metrics.ts";
-import { createVolumeSubsystem, type VolumeSubsystem } from "./volumes/volumes-part.ts";
+import { createVolumeSubsystem, type VolumeSubsystem } from "./volumes/subsystem.ts";
 
 export interface Kubelet {
   /** Resolves once the node is registered or in offline mode, and every admitted pod has a PodWorker. */

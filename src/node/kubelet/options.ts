@@ -15,7 +15,7 @@ import type { HeartbeatInstance } from "./node/node-heartbeats.ts";
 import type { NodeStatusInput } from "./node/node-status.ts";
 import type { PluginCall, PluginWatch } from "./plugins/plugin-call.ts";
 import type { ResolvePeer } from "./storage/storage-host.ts";
-import type { IsQuarantined } from "./server/access/gate.ts";
+import type { IsQuarantined } from "./server/access/kubelet-auth.ts";
 
 export interface KubeletOptions extends Reservations {
   readonly world: World;

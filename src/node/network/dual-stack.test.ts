@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { thrownErrorCode, connectMachines, TestNamespace } from "#test/netns/netns.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { cannotRun, noIpv6, noRoot } from "#test/support/skip.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";

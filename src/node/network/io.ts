@@ -12,6 +12,6 @@ export {
   installBuiltInPlugin,
   removeBuiltInPlugin,
   serveBuiltInPlugin,
-} from "./cni/own-plugin.ts";
+} from "./cni/built-in-plugin.ts";
 export { redirectDockerDns } from "./docker-dns.ts";
 export { DestinationLog } from "./outliers/destination-log.ts";

@@ -9,7 +9,7 @@ import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { thrownErrorCode, connectMachines, TestNamespace } from "#test/netns/netns.ts";
 import { createPodNetwork, type NodePodNetwork } from "./network.ts";
 import type { AttachRequest } from "./types.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 
 const world = createSystemWorld({ level: "error" });

@@ -38,7 +38,7 @@ import { noPathProbes, Overlay } from "./overlay.ts";
 import { ipv6MtuMin } from "./paths/forwarding.ts";
 import { AddressPool, poolDirectoryOf, type IpReservation } from "./pool.ts";
 import { documentationAddresses, findUplinks } from "./uplinks.ts";
-import { hostMacOf, setUpPodVeth } from "./wiring.ts";
+import { hostMacOf, setUpPodVeth } from "./pod-veth.ts";
 
 /** For dual stack, each CIDR is a comma-separated list: `10.42.0.0/24,fd00:42::/64`. */
 export interface PodNetworkOptions {

@@ -7,7 +7,7 @@ import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { nft, NftBatch, NftSocket, readSysctl, RouteSocket, writeSysctl } from "#lib/netlink/index.ts";
 import { TestNamespace } from "#test/netns/netns.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { createPodNetwork, type PodNetworkOptions } from "./network.ts";
 
 const world = createSystemWorld({ level: "error" });

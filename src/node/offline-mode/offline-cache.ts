@@ -8,10 +8,10 @@ import { ApiError, type KubeObject } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { type Cancel, type Clock, errorMessage, parseJson, untilAborted } from "#lib/base/index.ts";
-import { TerminatedPods } from "./ended-pods.ts";
+import { TerminatedPods } from "./terminated-pods.ts";
 import { adjustOfflineEndpoints } from "./endpoints.ts";
-import { CachedInformerList } from "./followed-list.ts";
-import { ThrottledWriter } from "./paced-writer.ts";
+import { CachedInformerList } from "./cached-informer-list.ts";
+import { ThrottledWriter } from "./throttled-writer.ts";
 import { formatSnapshot, parseSnapshot, type SavedList } from "./snapshot.ts";
 import type { CacheFiles, LinkState } from "./types.ts";
 

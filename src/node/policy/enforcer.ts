@@ -5,7 +5,7 @@ import { type Client, createInformer, type Informer, resourceReferences } from "
 import type { NetworkPolicy } from "#api/types/networking.v1.ts";
 import { addressAt, ApplyLoop, canonicalIpsOf, equalJson, maskedCidr, parseCidr, type World } from "#lib/base/index.ts";
 import { PolicyPlanner } from "./planner.ts";
-import { podInfoOf, slimPod } from "./pod-facts.ts";
+import { podInfoOf, slimPod } from "./pod-info.ts";
 import type { PolicyTable } from "./policy-table.ts";
 
 export interface PolicyEnforcerOptions {

@@ -7,7 +7,7 @@ import { cidrOf, ipBytes } from "#lib/base/index.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { type Expression, NftBatch, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 import { thrownErrorCode, connectMachines, type Listener, TestNamespace } from "#test/netns/netns.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
 import { PolicyPlanner } from "./planner.ts";

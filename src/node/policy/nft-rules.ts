@@ -16,7 +16,7 @@
 import { dnsServerPort } from "#api/kubun/index.ts";
 import { bytesOfIp, concatBytes, ipBytes, type IpFamily } from "#lib/base/index.ts";
 import { type NftElement, type Expression, type KeyType, nft, NftBatch } from "#lib/netlink/index.ts";
-import { type Direction, directions, type SetDefinition } from "./allowances.ts";
+import { type Direction, directions, type SetDefinition } from "./allow-rules.ts";
 import {
   type SetElement,
   type NamedSet,

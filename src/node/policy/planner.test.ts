@@ -14,8 +14,8 @@ import type {
   PolicyType,
 } from "#api/types/networking.v1.ts";
 import { canonicalIpsOf, cidrContains, type IpFamily, parseCidr, parseIp } from "#lib/base/index.ts";
-import { type Direction, directions } from "./allowances.ts";
-import { podInfoOf } from "./pod-facts.ts";
+import { type Direction, directions } from "./allow-rules.ts";
+import { podInfoOf } from "./pod-info.ts";
 import {
   type SetElement,
   type NamedSet,

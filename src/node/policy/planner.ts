@@ -19,9 +19,9 @@ import {
   type NamedPorts,
   type PodAddresses,
   type SetDefinition,
-} from "./allowances.ts";
+} from "./allow-rules.ts";
 import { ChangeMap } from "./change-map.ts";
-import type { PodInfo } from "./pod-facts.ts";
+import type { PodInfo } from "./pod-info.ts";
 import type { Protocol } from "./protocol.ts";
 
 /** An address, optionally with a port. */

@@ -2,7 +2,7 @@
 import type { IpFamily } from "#lib/base/index.ts";
 import type { Frontend } from "./plan.ts";
 import type { FrontendChange } from "./rule-table.ts";
-import type { PortConflicts } from "./taken-ports.ts";
+import type { PortConflicts } from "./port-conflicts.ts";
 
 export interface Dataplane {
   readonly name: "nftables" | "iptables" | "userspace";

@@ -2,7 +2,7 @@
 import type { Logger } from "#lib/base/index.ts";
 import { type RequestServer, serveStatus } from "#lib/http/io.ts";
 import { healthCheckResponse, type HealthCheck, type HealthCheckServer } from "./health-check.ts";
-import { PortConflicts } from "./taken-ports.ts";
+import { PortConflicts } from "./port-conflicts.ts";
 
 interface Listening {
   check: HealthCheck;

@@ -4,7 +4,7 @@
 import { serviceIpFamiliesOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import type { PortConflicts } from "./taken-ports.ts";
+import type { PortConflicts } from "./port-conflicts.ts";
 
 export interface HealthCheck {
   readonly port: number;

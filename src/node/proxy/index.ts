@@ -4,6 +4,6 @@ export { type Backend, endpointsOfPort, type Frontend, findServicePort } from ".
 export { createProxy, serviceKeysOfSlice } from "./proxy.ts";
 export type { Proxy, ProxyOptions, ProxyStats } from "./proxy.ts";
 export { respondWithStatus } from "./status.ts";
-export { PortConflicts } from "./taken-ports.ts";
+export { PortConflicts } from "./port-conflicts.ts";
 export { TrafficReporter } from "./traffic-reporter.ts";
 export { EndpointChooser } from "./rules/sessions.ts";

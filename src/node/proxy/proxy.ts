@@ -22,7 +22,7 @@ import { HostListeners, type ListHostListeners } from "./host-listeners.ts";
 import { ProxyMetrics } from "./metrics.ts";
 import { planService } from "./plan.ts";
 import { RuleTable } from "./rule-table.ts";
-import { StaleConntrackCleaner } from "./stale-attempts.ts";
+import { StaleConntrackCleaner } from "./stale-conntrack.ts";
 
 export interface ProxyOptions {
   readonly world: World;

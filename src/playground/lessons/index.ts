@@ -19,7 +19,7 @@ import { controllerLesson } from "./pages/17-controller.ts";
 import { realClusterLesson } from "./pages/18-real-cluster.ts";
 import { freePlayLesson } from "./pages/19-free-play.ts";
 
-export { GoalContext } from "./evidence.ts";
+export { GoalContext } from "./goal-context.ts";
 export type { Lesson, LocalizedText } from "./lesson.ts";
 export { parseMarkdownBlocks, parseMarkdownSpans } from "./markup.ts";
 

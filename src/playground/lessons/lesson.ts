@@ -1,7 +1,7 @@
 /** A lesson is one playground page: a text, files, an initial cluster and a task. */
 import type { Language } from "#dashboard/model/index.ts";
 import type { EditorFiles } from "../scenario.ts";
-import type { GoalContext, LessonGoal } from "./evidence.ts";
+import type { GoalContext, LessonGoal } from "./goal-context.ts";
 
 /** A string in every language. */
 export type LocalizedText = Readonly<Record<Language, string>>;

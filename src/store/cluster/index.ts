@@ -7,7 +7,7 @@ export {
   readCaRecords,
   readCertificates,
   rotationProofPayload,
-} from "./authority-records.ts";
+} from "./ca-records.ts";
 export type {
   CaName,
   CaRecord,
@@ -17,7 +17,7 @@ export type {
   CaRotationState,
   RotationStep,
   RotationProof,
-} from "./authority-records.ts";
+} from "./ca-records.ts";
 export { planRotation } from "./rotation-plan.ts";
 export type { RotationPlan } from "./rotation-plan.ts";
 export { LeaseElection, TermElection } from "./election.ts";

@@ -2,7 +2,7 @@
 import * as v from "valibot";
 import { ipFamilies } from "#lib/base/index.ts";
 import { dictionary, type Infer } from "#lib/base/schema/index.ts";
-import { rotationProofSchema } from "./authority-records.ts";
+import { rotationProofSchema } from "./ca-records.ts";
 import { rotationNoticeSchema } from "./credential-rotation.ts";
 import { workerCertificates } from "./records.ts";
 import { tokenRoleSchema } from "./token.ts";

@@ -1,5 +1,5 @@
 /** Plans a CA rotation, which advances to the next step once all nodes have completed the current one. Pure. */
-import type { CaName, CaRecord, NodeCertificates, CaRotationState, RotationStep } from "./authority-records.ts";
+import type { CaName, CaRecord, NodeCertificates, CaRotationState, RotationStep } from "./ca-records.ts";
 import type { CredentialRotation } from "./credential-rotation.ts";
 import type { NodeRecord } from "./records.ts";
 

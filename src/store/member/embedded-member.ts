@@ -25,7 +25,7 @@ import { MembershipError } from "./membership-error.ts";
 import { receiveSnapshotStream, sendSnapshotStream } from "./snapshot/snapshot-stream.ts";
 import { ProposalSessions } from "./consensus/sessions.ts";
 import type { SavedSession } from "./consensus/sessions.ts";
-import { CorruptionChecker } from "./state-check.ts";
+import { CorruptionChecker } from "./corruption-checker.ts";
 import { adoptSnapshot, discardSnapshot, saveSnapshot } from "./snapshot/snapshot.ts";
 import type { LoadedSnapshot } from "./snapshot/snapshot.ts";
 import type { ReceivedSnapshot } from "./snapshot/snapshot-stream.ts";

@@ -13,7 +13,7 @@ import { FaultyDisk } from "./log/faulty-disk.ts";
 import { createFileDisk } from "./log/file-disk.ts";
 import { openMember } from "./open-member.ts";
 import type { Member, MemberOptions } from "./member.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 
 const members: Member[] = [];
 afterEach(async () => {

@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Cluster } from "../../e2e/harness.ts";
-import { ask } from "../../e2e/node-facts.ts";
+import { ask } from "../../e2e/node-inspection.ts";
 import type { LoggedEvent } from "../../integration/apiserver/audit-harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { expectAuditEvent, type SentRequest } from "../audit-event.ts";

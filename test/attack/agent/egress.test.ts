@@ -7,7 +7,7 @@ import { gatewayAddress } from "#lab/chaos/segment.ts";
 import { skipReason } from "../../e2e/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { startTenantNode, tenantNamespace, type TenantNode, webPod, webService } from "./node-network.ts";
 
 const privatePort = 7778;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Cluster, skipReason, run } from "../../e2e/harness.ts";
 import { buildAgentImage, selfImage } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { podCgroup } from "../../support/pod-cgroup.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";

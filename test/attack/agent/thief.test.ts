@@ -15,8 +15,8 @@ import { agentPath, Cluster, run, skipReason } from "../../e2e/harness.ts";
 import { busyboxImage, importBusybox } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
-import { testDirectory } from "../../support/test-folder.ts";
-import { type FoundSecret, scanDirectoryForSecrets, scanSnapshotForSecrets } from "./loot.ts";
+import { testDirectory } from "../../support/test-directory.ts";
+import { type FoundSecret, scanDirectoryForSecrets, scanSnapshotForSecrets } from "./secret-scan.ts";
 import {
   callEtcd,
   type Credential,

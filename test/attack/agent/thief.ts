@@ -12,7 +12,7 @@ import {
   publicKeyOf,
 } from "#lib/pki/index.ts";
 import { membershipProofPayload, renewalProofPayload } from "#store/cluster/index.ts";
-import type { FoundSecret } from "./loot.ts";
+import type { FoundSecret } from "./secret-scan.ts";
 
 export interface Credential {
   /** Where its key was found. */

@@ -6,7 +6,7 @@ import { architecture } from "#app/index.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
 import { clusterApiPaths } from "#store/cluster/index.ts";
 import { Cluster, skipReason } from "../../e2e/harness.ts";
-import { ask } from "../../e2e/node-facts.ts";
+import { ask } from "../../e2e/node-inspection.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { forbiddenRejection } from "../refusal.ts";

@@ -33,7 +33,7 @@ import { isLongRun } from "../../support/long-run.ts";
 import { evaluateSeccompFilter } from "../../support/seccomp.ts";
 import { firstSeed } from "../../support/seed.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import {
   type GeneratedContainer,
   generatedContainer,

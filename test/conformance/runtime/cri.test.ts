@@ -11,7 +11,7 @@ import { createLoopbackNetwork, testAgentCommand, testImage } from "./embedded-h
 import { containersSkipReason, createBusyboxRoot } from "./packages.ts";
 import { checkPinnedMounts } from "./pinned-mounts.ts";
 import type { DefineContractTest } from "./pod-features.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { noTool } from "../../support/skip.ts";
 
 const program = cachedTool("containerd");

@@ -7,7 +7,7 @@ import { runtimeContract } from "./contract.ts";
 import { createLoopbackNetwork, testImage } from "./embedded-harness.ts";
 import { containersSkipReason, createBusyboxRoot } from "./packages.ts";
 import { checkPinnedMounts } from "./pinned-mounts.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 
 const skipReason =
   containersSkipReason() || (!process.env.DOCKER_HOST && "there is no DOCKER_HOST; npm test -- FILE starts a daemon");

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { createFileDisk, openMember } from "#store/member/index.ts";
 import { createTestWorld, text } from "./harness.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 
 const directory = testDirectory();
 const member = join(import.meta.dir, "../../../src/store/member/index.ts");

@@ -11,7 +11,7 @@ import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { createTestWorld, seededRandom } from "./harness.ts";
 import type { StorageHarness } from "./harness.ts";
 import { storageSuite } from "./suite.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 
 storageSuite("memory", async () => {
   const world = createTestWorld();

@@ -6,7 +6,7 @@ import type { KubeObject } from "#api/index.ts";
 import { gatewayAddress, NetworkSegment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { eventually } from "../../support/eventually.ts";
 import { MovableClock } from "../../support/movable-clock.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { Cluster } from "../harness.ts";
 import { importBusybox } from "../images.ts";
 import { serveS3 } from "../s3-server.ts";

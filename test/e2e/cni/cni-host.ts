@@ -6,7 +6,7 @@ import { mustRun } from "#scripts/run.ts";
 import { cachedTool } from "#scripts/tools.ts";
 import { type DockerDaemon, startDocker } from "../../support/docker.ts";
 import { eventually } from "../../support/eventually.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import type { Cluster } from "../harness.ts";
 import { busyboxImage, busyboxTar } from "../images.ts";
 

@@ -6,7 +6,7 @@ import { mustRun } from "#scripts/run.ts";
 import { eventually } from "../../support/eventually.ts";
 import { isLongRun } from "../../support/long-run.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { Cluster, skipReason } from "../harness.ts";
 import { busyboxImage, importBusybox } from "../images.ts";
 import {

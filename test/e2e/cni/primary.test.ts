@@ -9,7 +9,7 @@ import { Containerd } from "../../support/containerd.ts";
 import type { DockerDaemon } from "../../support/docker.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { agentPath, Cluster, kubectlPath, run, skipReason } from "../harness.ts";
 import { busyboxImage, busyboxTar, importBusybox } from "../images.ts";
 import {

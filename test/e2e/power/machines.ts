@@ -7,7 +7,7 @@ import { adminRequesterOf } from "#lab/chaos/api-request.ts";
 import { Agent, NetworkSegment } from "#lab/chaos/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { agentPath, skipReason as e2eSkipReason } from "../harness.ts";
 import { busyboxImage, busyboxTar } from "../images.ts";
 

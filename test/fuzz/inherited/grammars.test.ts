@@ -1,7 +1,7 @@
 /** Puts inherited names into strings that have a grammar, and bounds each parser's CPU time and memory. */
 import { afterAll, expect, test } from "bun:test";
 import fc from "fast-check";
-import { measureCpuTime } from "../../support/processor-time.ts";
+import { measureCpuTime } from "../../support/cpu-time.ts";
 import { grammars } from "./grammars.ts";
 import { inheritedNames, replaceWords, withOrdinaryNames } from "./names.ts";
 

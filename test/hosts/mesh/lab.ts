@@ -9,7 +9,7 @@ import type { MeshMember } from "#node/network/paths/member.ts";
 import { mustRun } from "#scripts/run.ts";
 import { TestNamespace, UdpSocket } from "../../netns/netns.ts";
 import { eventually } from "../../support/eventually.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import type { Site } from "../internet.ts";
 import type { NodeReport, NodeSetup } from "./node-process.ts";
 

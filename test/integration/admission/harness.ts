@@ -20,7 +20,7 @@ import type { Transport } from "#apiserver/outbound/http-transport.ts";
 import { WebhookClient } from "#apiserver/outbound/webhook-client.ts";
 import { objectKey, resourcePrefix } from "#apiserver/registry/keys.ts";
 import { encodeStored } from "#apiserver/registry/stored.ts";
-import { ApiScheme } from "#apiserver/registry/versions.ts";
+import { ApiScheme } from "#apiserver/registry/scheme.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 

@@ -1,6 +1,6 @@
 /** Tests webhook authorization, and what still works when webhooks fail. */
 import { describe, expect, test } from "bun:test";
-import { type AuthSettings, type AuthorizationWebhook, defaultAuthSettings } from "#apiserver/access-settings.ts";
+import { type AuthSettings, type AuthorizationWebhook, defaultAuthSettings } from "#apiserver/auth-settings.ts";
 import type { UserInfo } from "#apiserver/index.ts";
 import { configMap, defaultConfigMapsPath, mergePatch } from "./fixtures.ts";
 import { startServer } from "./harness.ts";

@@ -1,6 +1,6 @@
 /** Tests non-JWT bearer tokens, and unauthenticated requests. */
 import { describe, expect, test } from "bun:test";
-import { type AuthSettings, defaultAuthSettings } from "#apiserver/access-settings.ts";
+import { type AuthSettings, defaultAuthSettings } from "#apiserver/auth-settings.ts";
 import { configMap, defaultConfigMapsPath } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { startReviewWebhook } from "./review-webhook.ts";

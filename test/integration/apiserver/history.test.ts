@@ -7,7 +7,7 @@ import { HistoryRecorder, openArchive } from "#store/history/index.ts";
 import { createMemoryStorage, type MemoryStorage } from "#store/mvcc/index.ts";
 import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 
 const directory = testDirectory();
 const path = join(directory, "history.db");

@@ -1,9 +1,9 @@
 /** Tests OpenID Connect authentication against a real HTTPS issuer, including malicious tokens. */
 import { describe, expect, test } from "bun:test";
-import { measureCpuTime } from "../../support/processor-time.ts";
+import { measureCpuTime } from "../../support/cpu-time.ts";
 import { createHmac } from "node:crypto";
 import { exportSPKI, importJWK } from "jose";
-import { type AuthSettings, defaultAuthSettings } from "#apiserver/access-settings.ts";
+import { type AuthSettings, defaultAuthSettings } from "#apiserver/auth-settings.ts";
 import type { JwtIssuer } from "#apiserver/authn/jwt/issuer.ts";
 import { supportedJwtAlgorithms } from "#apiserver/authn/jwt/algorithms.ts";
 import { startServer, type TestServer } from "./harness.ts";

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { PodCertificateRequest, PodCertificateRequestSpec } from "#api/types/certificates.v1.ts";
 import { createKeyRequest } from "#lib/pki/index.ts";
 import { withDeniedCondition, withIssuedCertificate, signerName } from "../../support/pod-signer.ts";
-import { testCaCertificate } from "../../support/test-authority.ts";
+import { testCaCertificate } from "../../support/test-ca.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const group = "certificates.k8s.io";

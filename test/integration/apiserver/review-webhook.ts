@@ -1,5 +1,5 @@
 /** An HTTPS server on loopback that responds to token and access reviews. */
-import type { ReviewServer } from "#apiserver/access-settings.ts";
+import type { ReviewServer } from "#apiserver/auth-settings.ts";
 import { testPki } from "./certificates.ts";
 
 // Tests read reviews of several kinds.

@@ -9,7 +9,7 @@ import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import { issueTestCertificate, listenLocally, testPki } from "./certificates.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { type Kubectl, kubectls, openKubectl } from "./kubectl.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { freePort } from "../../support/free-ports.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
 

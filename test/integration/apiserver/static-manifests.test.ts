@@ -6,7 +6,7 @@ import type { NodeConfig } from "#app/config/node-config.ts";
 import { admissionSettings } from "#app/server/api/admission.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { until } from "../../support/eventually.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { configMap, defaultConfigMapsPath, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
 import { startServer } from "./harness.ts";
 import { patchWith, startWebhookServer, webhook } from "./webhook-server.ts";

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
 import { openWebAssets, writeWebAssets } from "#lib/web-assets/io.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const script = "console.log('hello');\n".repeat(100);

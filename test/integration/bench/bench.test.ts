@@ -11,7 +11,7 @@ import {
 } from "#lab/bench/index.ts";
 import { type BenchReport, apiBenchReport, millionPodsReport } from "#lab/bench/report.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 
 function expectWords(report: BenchReport, ofVerdict: string): void {
   expect(JSON.stringify(report)).not.toMatch(/undefined|NaN|null|P\d\d/);

@@ -3,7 +3,7 @@
  * clock per node. Connections are verified as in TLS, using each node's own clock.
  */
 import { join } from "node:path";
-import { expediteCaRotations, rotateCas } from "#cluster/api/authority-handlers.ts";
+import { expediteCaRotations, rotateCas } from "#cluster/api/ca-handlers.ts";
 import type { ClusterCall } from "#cluster/api/cluster-call.ts";
 import { workerPkiFiles } from "#cluster/api/join-files.ts";
 import { renewCertificates, sendCaBundle } from "#cluster/api/join-handlers.ts";
@@ -11,7 +11,7 @@ import { putCertificates } from "#cluster/certificates/certificate-list.ts";
 import type { CertificateSource } from "#cluster/certificates/certificate-source.ts";
 import { inspectNodeCertificates } from "#cluster/certificates/node-certificates.ts";
 import { advanceCaRotations } from "#cluster/certificates/rotation-task.ts";
-import { syncCaFiles } from "#cluster/certificates/server-authorities.ts";
+import { syncCaFiles } from "#cluster/certificates/server-ca-files.ts";
 import { withSuccessorCas } from "#cluster/certificates/rotation-proofs.ts";
 import { renewWorkerCertificates } from "#cluster/certificates/worker-certificates.ts";
 import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
@@ -29,7 +29,7 @@ import {
 } from "#lib/pki/index.ts";
 import { type NodeRecord, putNodeRecord, workerCertificates, type WorkerKeys } from "#store/cluster/index.ts";
 import { createMemoryStorage, type LeaderKey, type Storage } from "#store/mvcc/index.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 
 export class CertificateCluster {
   readonly world: FakeWorld;

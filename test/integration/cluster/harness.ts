@@ -12,7 +12,7 @@ import { type NodeRecord, putNodeRecord } from "#store/cluster/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { until } from "../../support/eventually.ts";
 import { electLeader, serverRecord, stubMember } from "../../support/node-records.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { createFaultyStorage } from "../apiserver/faulty-storage.ts";
 import { admin, type TestResponse, startServer, type TestServer } from "../apiserver/harness.ts";
 

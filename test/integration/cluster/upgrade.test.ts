@@ -17,7 +17,7 @@ import { sha256Hex } from "#lib/pki/index.ts";
 import { putNodeRecord } from "#store/cluster/index.ts";
 import { until } from "../../support/eventually.ts";
 import { electLeader, putRecord, readRecord, serverRecord, workerRecord } from "../../support/node-records.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { formatErrorResponse, nodeUser, useClusters } from "./harness.ts";
 
 const newCluster = useClusters();

@@ -21,7 +21,7 @@ import type { ControllerOptions, Controllers } from "#control/controllers/index.
 import { type Scheduler, startScheduler } from "#control/scheduler/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { testCaCertificate } from "../../support/test-authority.ts";
+import { testCaCertificate } from "../../support/test-ca.ts";
 import { admin, startServer, type TestServer } from "../apiserver/harness.ts";
 
 const { pods: podResource, nodes: nodeResource } = resourceReferences;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { kmsDecryptMethod, kmsEncryptMethod, kmsStatusMethod } from "#apiserver/encryption/kms/kms-api.ts";
 import type { ClientMethod, MessageInit } from "#lib/grpc/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { createTestCluster, startEncryptedServer, type TestCluster, world } from "./cluster.ts";
 
 const secrets = "/api/v1/namespaces/default/secrets";

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { HistoryRecorder, openArchive } from "#store/history/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { createTestCluster, startEncryptedServer, world } from "./cluster.ts";
 
 const secrets = "/api/v1/namespaces/default/secrets";

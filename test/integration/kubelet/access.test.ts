@@ -10,7 +10,7 @@ import { serveKubelet, type KubeletServer } from "#node/kubelet/io.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";
 import { until } from "../../support/eventually.ts";
 import { openStream, type TestStream } from "../../support/open-stream.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 
 const validity = { nowMs: Date.now(), validDays: 1 };
 const revoked = new Set<string>();

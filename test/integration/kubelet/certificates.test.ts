@@ -6,7 +6,7 @@ import type { PodCertificateRequest } from "#api/types/certificates.v1.ts";
 import type { Pod, VolumeProjection } from "#api/types/core.v1.ts";
 import { createCa } from "#lib/pki/index.ts";
 import { withDeniedCondition, withIssuedCertificate, signerName } from "../../support/pod-signer.ts";
-import { testCaCertificate } from "../../support/test-authority.ts";
+import { testCaCertificate } from "../../support/test-ca.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";
 import { isReady } from "./pods.ts";
 

@@ -8,7 +8,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { bytes, byteArrays, callSocket, connectGrpc, int, message, string } from "#lib/grpc/index.ts";
 import { serveSockets } from "#node/kubelet/io.ts";
 import { until } from "../../support/eventually.ts";
-import { testDirectory } from "../../support/test-folder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { startKubelet } from "./harness.ts";
 
 const world = createSystemWorld({ level: "error" });

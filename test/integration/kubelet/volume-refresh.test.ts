@@ -1,7 +1,7 @@
 /** Refreshing the volumes of a running pod must not damage them. */
 import { expect, spyOn, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { testCaCertificate } from "../../support/test-authority.ts";
+import { testCaCertificate } from "../../support/test-ca.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";
 import { isReady, containerStatusByName } from "./pods.ts";
 

@@ -11,7 +11,7 @@ import {
 } from "../../cache/watch-stream.ts";
 import type { CacheEntry, CacheEvent, EncodedWatchEvent } from "../../cache/entry.ts";
 import type { CacheWatcher } from "../../cache/watcher-index.ts";
-import type { ApiScheme } from "../../registry/versions.ts";
+import type { ApiScheme } from "../../registry/scheme.ts";
 import { selectEntries, type SelectionPredicate } from "../../cache/selection.ts";
 import type { WatchCache } from "../../cache/watch-cache.ts";
 import { convertEntries, convertEvents, ConvertingWatcher } from "../../cache/custom-conversion.ts";

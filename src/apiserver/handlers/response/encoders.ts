@@ -21,7 +21,7 @@ import type { WatchEncoders } from "../../cache/watch-stream.ts";
 import { stripManagedFields } from "../../registry/copy.ts";
 import { decodeWithoutManagedFields } from "../../registry/shortcuts/shared-objects.ts";
 import { encodeText, spliceResourceVersion, spliceListItem, type StoredValue } from "../../registry/stored.ts";
-import type { ApiScheme } from "../../registry/versions.ts";
+import type { ApiScheme } from "../../registry/scheme.ts";
 import type { Encoding, NegotiatedFormat } from "./negotiate.ts";
 import { toResponseForm } from "./forms.ts";
 import { partialMetadata, tableOf, type IncludeObject } from "./table.ts";

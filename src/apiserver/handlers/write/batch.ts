@@ -13,7 +13,7 @@ import {
   acceptsLocalObjects,
 } from "#api/index.ts";
 import { concatBytes, readJson } from "#lib/base/index.ts";
-import type { RequestTimeout } from "../../time-limit.ts";
+import type { RequestTimeout } from "../../request-timeout.ts";
 import { type BatchItem, readBody, type RequestContext } from "../../context.ts";
 import { isLongRunning, requestInfo, type RequestInfo, type ResourceRequestInfo } from "../../request-info.ts";
 import { contentTypes } from "../response/negotiate.ts";

@@ -25,7 +25,7 @@ import { mapStorageErrors } from "../errors.ts";
 import { namespacePrefix, objectKey, prefixEnd, resourcePrefix } from "../keys.ts";
 import { noReservation, type Reservation } from "./rules.ts";
 import { encodeStored } from "../stored.ts";
-import type { ApiScheme } from "../versions.ts";
+import type { ApiScheme } from "../scheme.ts";
 
 interface Stored<T> {
   readonly kv: KeyValue;

@@ -6,7 +6,7 @@ import type { KubeObject } from "#api/index.ts";
 import { markShared, type DeepReadonly } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import { decodeStored, encodeStored, type StoredValue } from "../stored.ts";
-import { SubtreeInterner } from "./part-sharing.ts";
+import { SubtreeInterner } from "./subtree-interner.ts";
 
 interface Decoded {
   /** Gets its resourceVersion on the first read, because it is unknown before the write. */

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { keyFile, readEncryptionKeyFile } from "./key-file.ts";
 
 const key = (byte: number) => new Uint8Array(32).fill(byte);

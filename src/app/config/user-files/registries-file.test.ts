@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { parseReference } from "#node/runtime/images/reference.ts";
 import { registryEndpointsOf } from "#node/runtime/images/registries.ts";
 import { readRegistries } from "./registries-file.ts";

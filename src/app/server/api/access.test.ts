@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { AuthSettings } from "#apiserver/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { resolveConfig } from "../../config/config.ts";
 import { watchAccessConfig, loadAccessSettings } from "./access.host.ts";
 

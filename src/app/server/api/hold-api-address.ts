@@ -16,7 +16,7 @@ import { ensurePortRedirect, removePortRedirect } from "#lib/netlink/index.ts";
 import { FloatingAddress } from "#node/announcer/index.ts";
 import { neighborDeviceFor, openNeighborDevice } from "#node/announcer/io.ts";
 import type { ApiAddressLease } from "#store/cluster/index.ts";
-import { probeReadyz } from "../../checks/ask-readyz.ts";
+import { probeReadyz } from "../../checks/probe-readyz.ts";
 import { tryConnect } from "../../checks/try-connect.ts";
 import type { NodeIdentity } from "../../config/data-directory/node-identity.ts";
 import type { NodeAddressPlan } from "../../config/network/addresses.ts";

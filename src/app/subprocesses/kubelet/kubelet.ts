@@ -24,7 +24,7 @@ import { readInstanceId } from "../../config/instance.ts";
 import { kubernetesVersion } from "../../config/version.ts";
 import { agentLink } from "../agent-link.ts";
 import { connectToApi } from "../api-access.host.ts";
-import { egressInputOf } from "../egress-facts.ts";
+import { egressInputOf } from "../egress-input.ts";
 import { formatMemoryMetrics } from "../memory-metrics.ts";
 import { offlineCache } from "../offline-cache.ts";
 import type { NodeTls } from "../protocol.ts";

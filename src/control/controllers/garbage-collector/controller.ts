@@ -14,7 +14,7 @@ import {
 } from "../controller.ts";
 import { ifFound, writeAll } from "../shared/writes.ts";
 import { OwnerGraph, ownersOf, type GraphNode } from "./graph.ts";
-import { GraphBuilder } from "./observer.ts";
+import { GraphBuilder } from "./graph-builder.ts";
 import { canOwn, OwnerStates } from "./owner-states.ts";
 import { planGarbageCollection, type GarbageCollectionPlan, type OwnerState } from "./plan.ts";
 

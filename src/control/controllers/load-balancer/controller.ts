@@ -16,7 +16,7 @@ import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { staleCacheRequeueMs, type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
 import { ignoreConflictOrNotFound, writeAll } from "../shared/writes.ts";
-import type { AddressPoolInput } from "./facts.ts";
+import type { AddressPoolInput } from "./input.ts";
 import { affectsLoadBalancers } from "./node-addresses.ts";
 import { planLoadBalancers } from "./plan.ts";
 import { type PoolReport, usablePools } from "./pools.ts";

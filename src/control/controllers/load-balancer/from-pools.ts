@@ -11,7 +11,7 @@ import {
   loadBalancerIngressOf,
   backendNodesFor,
   noAvailableNodesMessage,
-} from "./facts.ts";
+} from "./input.ts";
 import { type AddressAllocation, allocatePoolAddresses } from "./pools.ts";
 import { groupByAddress, sharingConflict, sharingKeyOf } from "./sharing.ts";
 

@@ -17,7 +17,7 @@ import {
   noAvailableNodesMessage,
   type ProxyPorts,
   type ReservedPorts,
-} from "./facts.ts";
+} from "./input.ts";
 import { preferredNodeAddresses } from "./node-addresses.ts";
 import { allocateHostPorts, type PortClaim, type PortAllocation, formatServicePort } from "./ports.ts";
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Node, Service, ServiceSpec } from "#api/types/core.v1.ts";
 import { startMs, testService } from "../shared/test-objects.ts";
-import type { LoadBalancerInput } from "./facts.ts";
+import type { LoadBalancerInput } from "./input.ts";
 import { planLoadBalancers } from "./plan.ts";
 import { parseAddressRange } from "./pools.ts";
 import { planLoadBalancerCleanup, planServiceStatus, loadBalancerActionFor } from "./status.ts";

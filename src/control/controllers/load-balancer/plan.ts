@@ -6,7 +6,7 @@
  */
 import { keyOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
-import { type LoadBalancerPlan, type LoadBalancerInput, loadBalancerIngressOf } from "./facts.ts";
+import { type LoadBalancerPlan, type LoadBalancerInput, loadBalancerIngressOf } from "./input.ts";
 import { assignPoolAddresses, requestedAddresses } from "./from-pools.ts";
 import { isLoadBalancerNode } from "./node-addresses.ts";
 import { assignNodeAddresses } from "./on-nodes.ts";

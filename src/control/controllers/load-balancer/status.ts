@@ -15,7 +15,7 @@ import {
 } from "#api/index.ts";
 import type { EventReport } from "#api/client/index.ts";
 import type { LoadBalancerIngress, Service } from "#api/types/core.v1.ts";
-import { type LoadBalancerPlan, loadBalancerIngressOf } from "./facts.ts";
+import { type LoadBalancerPlan, loadBalancerIngressOf } from "./input.ts";
 
 export interface ServiceChange {
   /** Written to `/status`, which also accepts metadata changes. */

@@ -16,7 +16,7 @@ import { Throttle, countThrottlePodsPerMs } from "../shared/throttle.ts";
 import { writeStatus } from "../shared/writes.ts";
 import { CordonedPods } from "./cordoned-pods.ts";
 import { countPods, type PodCounts } from "./counts.ts";
-import { StatusUpdateThrottle } from "./crowding.ts";
+import { StatusUpdateThrottle } from "./status-update-throttle.ts";
 import { planReplicas, planReplicaSetStatus } from "./plan.ts";
 import { PodCounter } from "./pod-counter.ts";
 

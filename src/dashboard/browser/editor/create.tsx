@@ -10,7 +10,7 @@ import { discover, resourceForKind, resourceNamed } from "../state/discovery.ts"
 import { showToast } from "../state/messages.ts";
 import { navigateTo, hrefOf, namespace, pageRefOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { type ManifestChangePlan, ManifestEditor } from "./workbench.tsx";
+import { type ManifestChangePlan, ManifestEditor } from "./manifest-editor.tsx";
 
 /** The URL's filter parameter may name a resource to prefill. */
 export function CreateObjectPage() {

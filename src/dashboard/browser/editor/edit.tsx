@@ -10,7 +10,7 @@ import { patch, requestJson } from "../state/api.ts";
 import { showToast } from "../state/messages.ts";
 import { isViewingHistory } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { toDiffableYaml, type ManifestChangePlan, ManifestEditor } from "./workbench.tsx";
+import { toDiffableYaml, type ManifestChangePlan, ManifestEditor } from "./manifest-editor.tsx";
 
 export function EditObjectTab({ resource, object }: KindViewProps) {
   // The text tracks the live object until the user edits it.

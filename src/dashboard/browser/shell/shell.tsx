@@ -6,7 +6,7 @@ import { formatRoute, isNamespace, type PageRef } from "../../model/routes.ts";
 import { Button, ErrorNotice, Notice, type ChildrenProps, Select } from "../components/basics.tsx";
 import { ToastList, ConfirmationHost } from "../components/dialogs.tsx";
 import { Icon, Logo } from "../components/icon.tsx";
-import { PageRouter } from "../pages/page-at.tsx";
+import { PageRouter } from "../pages/page-router.tsx";
 import { discover } from "../state/discovery.ts";
 import { isWatchInterrupted, useObjects } from "../state/lists.ts";
 import { replaceRoute, navigateTo, hrefOf, isViewingHistory, namespace, route } from "../state/navigation.ts";

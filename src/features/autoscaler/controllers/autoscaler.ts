@@ -17,7 +17,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { equalJson, untilAborted } from "#lib/base/index.ts";
 import { type NodePool, nodePools } from "../api/node-pool.ts";
 import { ClusterView, type ClusterViewOptions } from "./cluster-view.ts";
-import { type MachineTransition, machinesOf, poolMachinesOf, type ScalingInput } from "./facts.ts";
+import { type MachineTransition, machinesOf, poolMachinesOf, type ScalingInput } from "./input.ts";
 import { isUnschedulable, desiredNodeFor, planNodePoolStatus, planScaling, type ScalingPlan } from "./plan.ts";
 import { type MachineProvider, ProviderCalls } from "./provider.ts";
 

@@ -14,7 +14,7 @@ import { watchSchedulerSnapshot, type SchedulerProfile, SchedulingSimulator } fr
 import { type Backup, backups, repositoryHostOf } from "#features/backup/api/index.ts";
 import type { World } from "#lib/base/index.ts";
 import type { NodePool } from "../api/node-pool.ts";
-import type { ScalingInput } from "./facts.ts";
+import type { ScalingInput } from "./input.ts";
 
 export interface ClusterViewOptions {
   readonly client: Client;

@@ -2,7 +2,7 @@
 import { nodePoolLabel } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { NodePool } from "../api/node-pool.ts";
-import type { ScalingInput } from "./facts.ts";
+import type { ScalingInput } from "./input.ts";
 
 export const poolNodeLabelsOf = ({ metadata, spec }: NodePool): Readonly<Record<string, string>> => ({
   ...spec.labels,

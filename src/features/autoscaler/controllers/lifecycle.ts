@@ -9,14 +9,14 @@
  */
 import { isNodeReady, notReadyTaint } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import type { ScaleDownGuards } from "./brakes.ts";
+import type { ScaleDownGuards } from "./scale-down-guards.ts";
 import {
   type MachineTransition,
   machineTransitionOf,
   type PoolMachine,
   type ScalingInput,
   secondsSince,
-} from "./facts.ts";
+} from "./input.ts";
 import { podsToMove } from "./scale-down.ts";
 
 export function planMachineLifecycle(

@@ -4,7 +4,7 @@ import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { Condition } from "#api/types/meta.v1.ts";
 import { exactBackoffMs } from "#lib/base/index.ts";
 import type { Machine, NodePool, NodePoolStatus } from "../api/node-pool.ts";
-import { scaleDownGuardsOf } from "./brakes.ts";
+import { scaleDownGuardsOf } from "./scale-down-guards.ts";
 import {
   type MachineTransition,
   isInService,
@@ -12,7 +12,7 @@ import {
   machinesOf,
   poolMachinesOf,
   type ScalingInput,
-} from "./facts.ts";
+} from "./input.ts";
 import { poolNodeLabelsOf } from "./future-node.ts";
 import { planMachineLifecycle } from "./lifecycle.ts";
 import { planMachineReplacement } from "./replacement.ts";

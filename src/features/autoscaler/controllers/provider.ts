@@ -1,7 +1,7 @@
 /** The interface of machine providers, and the tracking of in-flight provider calls. */
 import type { Client } from "#api/client/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
-import type { PoolMachine, ProviderResult } from "./facts.ts";
+import type { PoolMachine, ProviderResult } from "./input.ts";
 
 /**
  * Both methods must be idempotent, because calls are repeated after a leader crash. `delete` must also succeed for a

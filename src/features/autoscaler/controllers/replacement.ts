@@ -6,7 +6,7 @@
  */
 import { findCondition, isNodeReady } from "#api/index.ts";
 import type { Machine, NodePool } from "../api/node-pool.ts";
-import type { ScaleDownGuards } from "./brakes.ts";
+import type { ScaleDownGuards } from "./scale-down-guards.ts";
 import {
   type MachineTransition,
   machineTransitionOf,
@@ -17,7 +17,7 @@ import {
   poolMachinesOf,
   type ScalingInput,
   secondsSince,
-} from "./facts.ts";
+} from "./input.ts";
 import { podsToMove, drainBlockReason } from "./scale-down.ts";
 
 export interface MachineReplacementPlan {

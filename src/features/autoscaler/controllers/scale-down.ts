@@ -11,7 +11,7 @@ import {
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { getKey, lookupTable } from "#lib/base/index.ts";
 import type { NodePool } from "../api/node-pool.ts";
-import { type ScaleDownGuards, isPoolDisrupted } from "./brakes.ts";
+import { type ScaleDownGuards, isPoolDisrupted } from "./scale-down-guards.ts";
 import {
   type MachineTransition,
   machineTransitionOf,
@@ -21,7 +21,7 @@ import {
   type PoolMachine,
   type ScalingInput,
   secondsSince,
-} from "./facts.ts";
+} from "./input.ts";
 
 export interface ScaleDownPlan {
   readonly changes: readonly MachineTransition[];

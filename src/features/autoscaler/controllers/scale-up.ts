@@ -9,7 +9,7 @@ import {
   machinesOf,
   poolMachinesOf,
   type ScalingInput,
-} from "./facts.ts";
+} from "./input.ts";
 import { addUpcomingNode } from "./future-node.ts";
 import { poolHostsOf } from "./hosts.ts";
 

@@ -4,7 +4,7 @@ import { parseTime } from "#api/index.ts";
 import { raceTimeout, type World } from "#lib/base/index.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
 import { backups, backupSchedules } from "../api/kinds/backup.ts";
-import { summarizeBackupTargets } from "../problems/survey.ts";
+import { summarizeBackupTargets } from "../problems/summary.ts";
 
 /** Without a quorum the list requests may hang, and must not block the other metrics. */
 const listsMsMax = 1_000;

@@ -1,4 +1,4 @@
 export * from "./definitions.ts";
 export * from "./rules.ts";
 export * from "./state.ts";
-export * from "./survey.ts";
+export * from "./summary.ts";

@@ -27,7 +27,7 @@ import {
 import type { Backup } from "../api/kinds/backup.ts";
 import type { BackupFinding } from "./definitions.ts";
 import type { BackupState } from "./state.ts";
-import { type BackupTargetSummary, summarizeBackupTargets, backupSourcesOf } from "./survey.ts";
+import { type BackupTargetSummary, summarizeBackupTargets, backupSourcesOf } from "./summary.ts";
 
 export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Iterable<BackupFinding> {
   const { backups = [], backupSchedules = [], restores = [] } = state;

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { closeSync, existsSync, openSync } from "node:fs";
 import { mount, unmount } from "#lib/linux/io.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { listRepository } from "./rest-server.ts";
 
 const noFuse = !existsSync("/dev/fuse") && "this machine has no /dev/fuse";

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cannotRun } from "#test/support/skip.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { serveRepository } from "./rest-server.ts";
 import { createRestic, findRestic } from "./runner.ts";
 import type { RepositoryAccess } from "./types.ts";

@@ -33,4 +33,4 @@ export {
   takeProjectSnapshot,
 } from "./run/observer.ts";
 export { ensureNamespace, orphansOf, up, warnOfOrphans } from "./run/up.ts";
-export { ComposeError } from "./notes.ts";
+export { ComposeError } from "./diagnostics.ts";

@@ -8,7 +8,7 @@ import { getKey } from "#lib/base/index.ts";
 import { toBase64 } from "../api/convert/storage.ts";
 import type { Workload } from "../api/convert/workload.ts";
 import { composeLabels, toDnsLabel, projectLabel, composeServiceOf } from "../api/names.ts";
-import { ComposeError } from "../api/notes.ts";
+import { ComposeError } from "../api/diagnostics.ts";
 import { revisionOf } from "../api/run/conditions.ts";
 import type { ProjectHandle } from "../api/run/observer.ts";
 

@@ -18,7 +18,7 @@ import { errorMessage, formatBytes, parseJson, Semaphore, shellQuoteIfNeeded } f
 import { fileEntry, writeTar } from "#lib/tar/index.ts";
 import { writeFileDurably } from "#store/cluster-snapshot/index.ts";
 import { collectCheckResults } from "./check.ts";
-import { formatMemoryBreakdown } from "./memory-account.ts";
+import { formatMemoryBreakdown } from "./memory-breakdown.ts";
 import { Redactor, withoutCredentials } from "./redaction.ts";
 import { collectStatus } from "./status.ts";
 import { logSources, machineSources, objectSources } from "./support-files.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { createClient } from "#api/client/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import type { ImageCommands } from "#node/images/commands.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { digestOf } from "./manifests.ts";
 import { Registry } from "./registry.ts";
 

@@ -1,6 +1,6 @@
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, isConfirmed, type OptionsOf, withProgress } from "#cli/index.ts";
-import { findUnknownDirectory, readVolumeOverview } from "./folders.ts";
+import { findUnknownDirectory, readVolumeOverview } from "./directories.ts";
 
 const syntax = defineCommand("delete <node/directory>", "delete a directory that belongs to no volume")
   .option("-y, --yes", "do not ask for confirmation")

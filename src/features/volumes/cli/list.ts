@@ -6,8 +6,8 @@ import { formatData, formatTable, isDataFormat } from "#cli/output/index.ts";
 import { backupRules, isInFuture } from "#features/backup/api/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
-import { type VolumeListRow, volumeListRows } from "../problems/survey.ts";
-import { readVolumes } from "./folders.ts";
+import { type VolumeListRow, volumeListRows } from "../problems/overview.ts";
+import { readVolumes } from "./directories.ts";
 
 const syntax = defineCommand("list", "list volumes and host paths with their last backup")
   .outputs("table", "json", "yaml")

@@ -25,7 +25,7 @@ import { restoreSource } from "#features/backup/cli/restore/claim-or-path.ts";
 import { newClaim } from "#features/backup/cli/restore/new-claim.ts";
 import { sourceIdOf } from "#features/backup/cli/volume/rules.ts";
 import type { UnknownDirectory } from "../problems/index.ts";
-import { findUnknownDirectory, readVolumeOverview } from "./folders.ts";
+import { findUnknownDirectory, readVolumeOverview } from "./directories.ts";
 
 const syntax = defineCommand(
   "restore <claim>",

@@ -1,3 +1,3 @@
 export * from "./definitions.ts";
 export * from "./rules.ts";
-export * from "./survey.ts";
+export * from "./overview.ts";

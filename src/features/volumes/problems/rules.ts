@@ -4,7 +4,7 @@ import { formatAge, isConditionTrue, localVolumeAnnotations, localVolumeDriver }
 import { agentCommandFor, withDescribeCommand, type ProblemObject, type RuleContext } from "#api/problems/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import type { VolumeFinding } from "./definitions.ts";
-import { directoryIdOf, type InspectedVolume, volumeOverviewOf } from "./survey.ts";
+import { directoryIdOf, type InspectedVolume, volumeOverviewOf } from "./overview.ts";
 
 export function* localVolumeProblems(state: BackupState, context: RuleContext): Iterable<VolumeFinding> {
   const { volumes, unknown } = volumeOverviewOf(state);

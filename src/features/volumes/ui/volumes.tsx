@@ -19,7 +19,7 @@ import { quantityToNumber, type Tone } from "#dashboard/model/index.ts";
 import { type BackupRule, excludeFromBackupLabel, newBackupRule } from "#features/backup/api/index.ts";
 import { backupSources, type BackupState } from "#features/backup/problems/index.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
-import { type VolumeListRow, volumeListRows } from "../problems/survey.ts";
+import { type VolumeListRow, volumeListRows } from "../problems/overview.ts";
 
 const sources = { ...coreSources, ...backupSources };
 const sourceNames = [

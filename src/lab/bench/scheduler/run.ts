@@ -5,7 +5,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { nodeObject } from "#lab/hollow/index.ts";
 import { type ControlPlaneOptions, type ControlPlane, startControlPlane } from "../control-plane.ts";
 import { trackProcessUsage } from "../usage.ts";
-import { countPerInterval, quantile, round } from "../figures.ts";
+import { countPerInterval, quantile, round } from "../statistics.ts";
 import { inParallel } from "../in-parallel.ts";
 import { findViolations } from "../invariants.ts";
 import {

@@ -22,8 +22,8 @@ import { assert } from "#lib/base/index.ts";
 import { encodeRecord, nodeRecordKey, type NodeRecord } from "#store/cluster/index.ts";
 import type { BootContext } from "./boot.ts";
 import { simulatedNodeConfig } from "./config.ts";
-import { peerAddressOf, provideHostFunctions, type MachineServers, componentStubsOf } from "./stand-ins.ts";
-import { type Peer, simulatedNetworkSettings } from "./surroundings.ts";
+import { peerAddressOf, provideHostFunctions, type MachineServers, componentStubsOf } from "./stubs.ts";
+import { type Peer, simulatedNetworkSettings } from "./context.ts";
 import type { SimulationComposition } from "./composition.ts";
 
 export function createRunner(

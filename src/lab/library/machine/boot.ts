@@ -9,7 +9,7 @@ import type { Runtime } from "#node/runtime/index.ts";
 import type { Disk } from "#store/member/index.ts";
 import type { NodeOptions } from "../types.ts";
 import type { Network } from "./network.ts";
-import type { Peer, SimulationContext } from "./surroundings.ts";
+import type { Peer, SimulationContext } from "./context.ts";
 
 export interface BootContext {
   readonly process: SimProcess;

@@ -1,7 +1,7 @@
 /** The configuration and the `node.json` of a simulated machine. */
 import type { NodeConfig, NodeFile } from "#app/public.ts";
 import { formatVersions } from "#lib/base/index.ts";
-import { type Peer, simulatedNetworkSettings } from "./surroundings.ts";
+import { type Peer, simulatedNetworkSettings } from "./context.ts";
 
 /** The defaults of `agent up`, limited to the settings that simulated components read. */
 export const defaultConfig = {

@@ -2,4 +2,4 @@
 export type { BootContext } from "./boot.ts";
 export type { NodeListener, PortHandler } from "./composition.ts";
 export { NetworkError } from "./network.ts";
-export { simulatedNetworkSettings } from "./surroundings.ts";
+export { simulatedNetworkSettings } from "./context.ts";

@@ -6,7 +6,7 @@ import { createKubelet, type Kubelet, type KubeletHost, testMachine } from "#nod
 import type { Runtime } from "#node/runtime/index.ts";
 import type { BootContext } from "./boot.ts";
 import { portOfUrl } from "./routing.ts";
-import { simulatedNetworkSettings } from "./surroundings.ts";
+import { simulatedNetworkSettings } from "./context.ts";
 
 export const simulatedVersion = `${kubernetesTag}+kubun.simulated`;
 const grpcServing = 1;

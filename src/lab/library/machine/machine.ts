@@ -12,16 +12,10 @@ import type { BootContext } from "./boot.ts";
 import { firstNodeFile } from "./config.ts";
 import { observeRequests, type RequestParticipants } from "./messages.ts";
 import type { Network } from "./network.ts";
-import { SimulatedContainers } from "./programs.ts";
+import { SimulatedContainers } from "./containers.ts";
 import type { NodeRouting } from "./routing.ts";
-import type { MachineServers } from "./stand-ins.ts";
-import {
-  areLinked,
-  pendingForever,
-  type Peer,
-  simulatedNetworkSettings,
-  type SimulationContext,
-} from "./surroundings.ts";
+import type { MachineServers } from "./stubs.ts";
+import { areLinked, pendingForever, type Peer, simulatedNetworkSettings, type SimulationContext } from "./context.ts";
 import type { SimulationComposition } from "./composition.ts";
 
 export interface MachineOptions extends NodeOptions {

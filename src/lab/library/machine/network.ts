@@ -3,7 +3,7 @@ import type { Transport } from "#api/client/index.ts";
 import type { Tunnel, UserInfo } from "#apiserver/index.ts";
 import { joinHostPort, untilAborted } from "#lib/base/index.ts";
 import type { Handler } from "../types.ts";
-import { type Peer, canReachPeer, type SimulationContext } from "./surroundings.ts";
+import { type Peer, canReachPeer, type SimulationContext } from "./context.ts";
 
 /** Extends TypeError to match `fetch`. Messages use Go's wording, because the kubelet copies them into Events. */
 export class NetworkError extends TypeError {}

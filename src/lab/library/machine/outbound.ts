@@ -4,7 +4,7 @@ import { splitHostPort } from "#lib/base/index.ts";
 import { openSessionTunnel } from "#node/kubelet/index.ts";
 import type { BootContext } from "./boot.ts";
 import { NetworkError } from "./network.ts";
-import { type Peer, canReachPeer } from "./surroundings.ts";
+import { type Peer, canReachPeer } from "./context.ts";
 
 const asApiServer = { type: "apiServer" } as const;
 

@@ -8,7 +8,7 @@ import { createProxy, type Dataplane, EndpointChooser, type Frontend } from "#no
 import type { BootContext } from "./boot.ts";
 import { NetworkError } from "./network.ts";
 import type { NodeListener, PortHandler } from "./composition.ts";
-import { simulatedNetworkSettings } from "./surroundings.ts";
+import { simulatedNetworkSettings } from "./context.ts";
 
 interface Rule {
   readonly frontend: Frontend;

@@ -18,7 +18,7 @@ import {
   type UpstreamTlsOptions,
   type TlsContext,
 } from "../message.ts";
-import { fairScheduler } from "./fair-turns.ts";
+import { fairScheduler } from "./fair-scheduler.ts";
 import { HttpSocket } from "./http-socket.ts";
 
 interface UpstreamConnection {

@@ -19,7 +19,7 @@ import { Http1ServerConnection, type Http1ServerOptions } from "../http1/server-
 import { Http2ServerConnection, type Http2ServerOptions } from "../http2/server-connection.ts";
 import type { OnRequest, ServerConnection } from "../message.ts";
 import { readProxyHeader } from "../proxy-protocol.ts";
-import { fairScheduler, unauthenticatedClient } from "./fair-turns.ts";
+import { fairScheduler, unauthenticatedClient } from "./fair-scheduler.ts";
 import { HttpSocket } from "./http-socket.ts";
 
 export interface DownstreamTimeouts {

@@ -10,7 +10,7 @@ import { isIssuedBy } from "#lib/socket/io.ts";
 import type { HttpClient } from "../client.ts";
 import { ClientLimits, type LimitedConnection } from "../client-limits.ts";
 import type { OnRequest, RequestHead, TlsMaterial } from "../message.ts";
-import { fairScheduler, unauthenticatedClient } from "./fair-turns.ts";
+import { fairScheduler, unauthenticatedClient } from "./fair-scheduler.ts";
 import { countGarbage } from "./garbage.ts";
 import { listenHttp } from "./listen.ts";
 import { Exchange, type ExchangeHandler } from "./request-exchange.ts";

@@ -7,7 +7,7 @@ import type { ClientMethod, MessageInit } from "#lib/grpc/index.ts";
 import { createPluginCall } from "../plugins/plugin-call.ts";
 import { getInfo } from "../plugins/registration-api.ts";
 import { driverVersions } from "./driver-api.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 
 const cleanups: (() => void)[] = [];
 afterEach(() => cleanups.splice(0).forEach((each) => each()));

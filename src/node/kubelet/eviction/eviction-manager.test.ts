@@ -4,7 +4,7 @@ import type { KubeletEvents } from "../events.ts";
 import { defaultEvictionPolicy } from "./defaults.ts";
 import { EvictionManager } from "./eviction-manager.ts";
 import type { MeasurePod } from "./measure-pod.ts";
-import { StorageLimitMonitor } from "./storage-watch.ts";
+import { StorageLimitMonitor } from "./storage-limit-monitor.ts";
 
 interface Moment {
   /** Time since the first reading after startup. */

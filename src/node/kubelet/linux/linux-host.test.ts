@@ -15,7 +15,7 @@ import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:
 import { join } from "node:path";
 import type { VolumeFile } from "../host.ts";
 import { createLinuxHost } from "./linux-host.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 
 let directory: string;

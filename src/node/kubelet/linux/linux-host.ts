@@ -25,7 +25,7 @@ import { findDeletedFiles } from "./deleted-files.ts";
 import { readWrittenBytes } from "./written-bytes.ts";
 import { checkGrpc, connectTcp, httpGet } from "./dial.ts";
 import { readMachineUsage } from "./machine-usage.ts";
-import { openBeneath } from "./open-below.ts";
+import { openBeneath } from "./open-beneath.ts";
 import { createStorageHost } from "./storage/storage-host.ts";
 import { listDirectory, undefinedIfMissing } from "./storage/volume-files.ts";
 

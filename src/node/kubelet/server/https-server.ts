@@ -5,7 +5,7 @@
 import type { World } from "#lib/base/index.ts";
 import { type RequestClient, serveRequests } from "#lib/http/io.ts";
 import { identifyCertificate } from "#lib/pki/index.ts";
-import type { TlsPeerIdentity } from "./access/gate.ts";
+import type { TlsPeerIdentity } from "./access/kubelet-auth.ts";
 import type { KubeletApi } from "./routes.ts";
 import { openSessionTunnel } from "./session.ts";
 

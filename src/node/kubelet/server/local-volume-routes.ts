@@ -6,7 +6,7 @@ import { Hono, type MiddlewareHandler } from "hono";
 import type { LocalStorageKind } from "#api/index.ts";
 import { localStorageKinds } from "../storage/local-directories.ts";
 import type { LocalVolumes } from "../storage/local-volumes.ts";
-import type { Caller, NodeSubresource } from "./access/gate.ts";
+import type { Caller, NodeSubresource } from "./access/kubelet-auth.ts";
 import { RequestError } from "./request-error.ts";
 
 /** Legitimate transfer requests stay well below this size. */

@@ -16,7 +16,7 @@ import { errorMessage, type World } from "#lib/base/index.ts";
 import { type RequestServer, serveRequests } from "#lib/http/io.ts";
 import { prometheusContentType } from "#lib/metrics/index.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
-import { createKubeletAuth, type KubeletAuth } from "./access/gate.ts";
+import { createKubeletAuth, type KubeletAuth } from "./access/kubelet-auth.ts";
 import { DelegatedAuth } from "./access/reviews.ts";
 import { RequestError } from "./request-error.ts";
 

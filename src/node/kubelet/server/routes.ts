@@ -11,7 +11,7 @@ import type { Runtime } from "#node/runtime/index.ts";
 import type { RequireAccess } from "../extension.ts";
 import type { KubeletHost } from "../host.ts";
 import type { RuntimePod } from "../pod/runtime-cache.ts";
-import type { StatsProvider } from "../stats/reports.ts";
+import type { StatsProvider } from "../stats/stats-provider.ts";
 import type { LocalVolumes } from "../storage/local-volumes.ts";
 import {
   type Caller,
@@ -19,7 +19,7 @@ import {
   type IsQuarantined,
   type TlsPeerIdentity,
   type NodeSubresource,
-} from "./access/gate.ts";
+} from "./access/kubelet-auth.ts";
 import { DelegatedAuth, type DelegatedAuthOptions } from "./access/reviews.ts";
 import { findContainerForLogs, findPod, findRunningContainer } from "./find-container.ts";
 import { HealthChecks } from "./health.ts";

@@ -7,11 +7,11 @@ import { isOffline } from "#api/client/index.ts";
 import { isShutDown } from "#api/kubun/index.ts";
 import { sleep, raceTimeout } from "#lib/base/index.ts";
 import type { KubeletBase } from "../base.ts";
-import type { NodeSubsystem } from "../node/node-part.ts";
+import type { NodeSubsystem } from "../node/subsystem.ts";
 import { graceSecondsMin } from "../pod/plan.ts";
 import { graceSecondsOf } from "../pod/pod-spec.ts";
 import type { PodWorker } from "../pod/pod-worker.ts";
-import type { PodSubsystem } from "../pod/pods-part.ts";
+import type { PodSubsystem } from "../pod/subsystem.ts";
 import { shutdownGroups, type ShutdownPeriod } from "./plan.ts";
 import { recordStaleCopies, type StaleCopiesOptions } from "./stale-copies.ts";
 

@@ -6,7 +6,7 @@ import { cidrsOf, quietWorld } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { until } from "#test/support/eventually.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { CniNetwork } from "./cni-network.ts";
 
 const result = { cniVersion: "1.1.0", ips: [{ address: "10.42.0.7/24" }] };

@@ -22,7 +22,7 @@ import { type CniDirectories, standardCniDirectories } from "./directories.ts";
 import { CniAddError, PluginExecutor, type PluginFailure } from "./execute.ts";
 import { ConfigurationMonitor } from "./monitor.ts";
 import { NamedNamespaces } from "./named-namespaces.ts";
-import { removeBuiltInPlugin, serveBuiltInPlugin } from "./own-plugin.ts";
+import { removeBuiltInPlugin, serveBuiltInPlugin } from "./built-in-plugin.ts";
 import { type CniResult, podIpsOf } from "./result.ts";
 import { deletePodInterface, readVethPair, routeRepliesThroughNode, setLoopbackUp } from "./veth-pair.ts";
 

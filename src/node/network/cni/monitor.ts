@@ -5,7 +5,7 @@ import { type Diagnosis, errorMessage } from "#lib/base/index.ts";
 import { type CniConfiguration, type CniSelection, selectConfiguration } from "./config-list.ts";
 import { findPlugin, readConfigFiles } from "./directories.ts";
 import { type ExecutorOptions, PluginExecutor } from "./execute.ts";
-import { installBuiltInPlugin } from "./own-plugin.ts";
+import { installBuiltInPlugin } from "./built-in-plugin.ts";
 
 type ConfigurationProblem = Diagnosis<"CniNotInstalled" | "CniNotWorking" | "CniConfigIgnored">;
 

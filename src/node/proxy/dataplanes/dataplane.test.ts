@@ -24,7 +24,7 @@ import { releasePorts } from "./release-ports.ts";
 import { NftDataplane } from "./nftables.ts";
 import { createProxy, type Proxy } from "../proxy.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { cannotRun, noIpv6, noRoot } from "#test/support/skip.ts";
 
 const world = createSystemWorld({ level: "error" });

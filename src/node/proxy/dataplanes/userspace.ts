@@ -19,7 +19,7 @@ import type { Dataplane } from "../dataplane.ts";
 import type { Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
 import { EndpointChooser } from "../rules/sessions.ts";
-import { PortConflicts } from "../taken-ports.ts";
+import { PortConflicts } from "../port-conflicts.ts";
 
 export interface UserspaceOptions {
   readonly world: World;

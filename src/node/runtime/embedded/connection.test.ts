@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { type ShimConnection, connectShim, listenShim } from "./connection.ts";
 
 test("delivers the last message even if an acknowledgment hits the closed socket", async () => {

@@ -18,7 +18,7 @@ import {
   WNOWAIT,
 } from "#lib/linux/index.ts";
 import { type ExitStatus, killedBy } from "./exit-status.ts";
-import { planHelperExec } from "./resident.ts";
+import { planHelperExec } from "./helper-exec.ts";
 import { fork, step, type SyscallStep } from "./steps.ts";
 
 export const monitorFds = {
@@ -30,7 +30,7 @@ export const monitorFds = {
   /** Becomes readable when the shim has stored the exit. */
   release: 6,
   fence: 7,
-  /** The lifeline of the pause process (see `resident.ts`). */
+  /** The lifeline of the pause process (see `helper-exec.ts`). */
   sandbox: 8,
   stdout: 9,
   stderr: 10,

@@ -1,8 +1,8 @@
 /** The system calls that create a sandbox's namespaces and the pause process that holds them. */
 import { type Architecture, CLONE, PR } from "#lib/linux/index.ts";
 import type { SandboxConfig } from "../types.ts";
-import { seccompFilterStep } from "./become-process.ts";
-import { planHelperExec } from "./resident.ts";
+import { seccompFilterStep } from "./execve-plan.ts";
+import { planHelperExec } from "./helper-exec.ts";
 import { buildDefaultFilter } from "./seccomp/default-filter.ts";
 import { resetSignals, step, waitAtGate, type SyscallStep, writeKernelFile } from "./steps.ts";
 import { becomeRoot, idsPerSandbox } from "./user-namespace.ts";

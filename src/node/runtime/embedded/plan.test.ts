@@ -3,7 +3,7 @@ import { RESOLVE } from "#lib/linux/index.ts";
 import type { SyscallStep } from "./steps.ts";
 import { cpuWeight, detectCgroups, cgroupUpdateSettings, cgroupV1Settings, cgroupV2Settings } from "./cgroup.ts";
 import { decodeExitStatus } from "./exit-status.ts";
-import { describeFailure } from "./become-process.ts";
+import { describeFailure } from "./execve-plan.ts";
 import { type ContainerPlan, planContainer, planExec } from "./plan.ts";
 import { findUnmetRequirements, type HostInfo } from "./agent/preflight.ts";
 import { resolveProcess } from "./process-spec.ts";

@@ -22,7 +22,7 @@ import {
   RLIMIT,
   TIOCSCTTY,
 } from "#lib/linux/index.ts";
-import { planExecve, closeFiles, type ExecvePlan } from "./become-process.ts";
+import { planExecve, closeFiles, type ExecvePlan } from "./execve-plan.ts";
 import type { ContainerHook } from "../types.ts";
 import { type KernelMountsPlan, planKernelMounts } from "./kernel-mounts.ts";
 import {

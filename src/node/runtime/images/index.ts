@@ -14,7 +14,7 @@ export type {
   PushedImage,
   SkippedImage,
   TaggedImage,
-} from "./own-images.ts";
+} from "./local-images.ts";
 export {
   digestPattern,
   normalizeImageName,

@@ -26,7 +26,7 @@ import { type ArchivedImage, ImageArchive } from "./archive.ts";
 import { type BlobDescriptor, type BlobLease, BlobStore } from "./blobs.ts";
 import { agentRootfsTar } from "./build-self.ts";
 import { defaultMinTransferRate, type MinTransferRate } from "./download.ts";
-import { populateVolume } from "./fill-volume.ts";
+import { populateVolume } from "./populate-volume.ts";
 import { LayeredRoot } from "./layered-root.ts";
 import { LayerInstaller } from "./layers.ts";
 import {
@@ -49,7 +49,7 @@ import type {
   LocalImageService,
   PushedImage,
   TaggedImage,
-} from "./own-images.ts";
+} from "./local-images.ts";
 import { formatReference, localRegistry, parseReference, type ImageReference, referenceName } from "./reference.ts";
 import {
   registryEndpointsOf,

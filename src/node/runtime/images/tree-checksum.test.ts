@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { checksumTree } from "./tree-checksum.ts";
 
 function treeAfter(script: string): string {

@@ -1,7 +1,7 @@
 /** Verifies the files of images against their checksums, for `agent check`. It changes nothing. */
 import type { BlobStore } from "./blobs.ts";
 import type { LayerInstaller } from "./layers.ts";
-import type { ImageVerification } from "./own-images.ts";
+import type { ImageVerification } from "./local-images.ts";
 import type { ImageRecord, ImageStore } from "./store.ts";
 
 export interface ImageVerifierOptions {

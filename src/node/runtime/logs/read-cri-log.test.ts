@@ -5,7 +5,7 @@ import type { LogRecord } from "../index.ts";
 import { decodeLogRecord, encodeLogRecord, formatLogTime } from "./cri-log-format.ts";
 import { type CriLogOptions, readCriLog } from "./read-cri-log.ts";
 import { LogWriter } from "../embedded/shim/log-writer.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 
 const directory = testDirectory();
 let count = 0;

@@ -8,7 +8,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import { lessons } from "../../lessons/index.ts";
 import { scenarioToFragment } from "../../scenario.ts";
 import { solvedLessons } from "../progress.ts";
-import type { LessonSession } from "../visit.ts";
+import type { LessonSession } from "../lesson-session.ts";
 import { localizedTexts } from "../words.ts";
 import { ClusterView } from "./cluster.tsx";
 import { DashboardView } from "./dashboard.tsx";

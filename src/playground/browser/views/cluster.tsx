@@ -2,7 +2,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Button, EmptyState, Icon, language } from "#dashboard/browser/index.ts";
 import type { NodeModel, ClusterDiagram, PodModel } from "../../engine/index.ts";
-import type { LessonSession } from "../visit.ts";
+import type { LessonSession } from "../lesson-session.ts";
 import { localizedTexts } from "../words.ts";
 import { ObjectsView } from "./objects.tsx";
 import { SlowMotionView } from "./slow-motion.tsx";

@@ -1,5 +1,5 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
-import type { LessonSession } from "../visit.ts";
+import type { LessonSession } from "../lesson-session.ts";
 import { localizedTexts } from "../words.ts";
 
 interface DashboardProps {

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { Button, EmptyState, lazy, loadEditor, saveFile } from "#dashboard/browser/index.ts";
 import { playgroundLimits } from "../../scenario.ts";
-import type { LessonSession } from "../visit.ts";
+import type { LessonSession } from "../lesson-session.ts";
 import { localizedTexts } from "../words.ts";
 
 const Editor = lazy(loadEditor);

@@ -1,6 +1,6 @@
 import { Button, Icon, language, Notice } from "#dashboard/browser/index.ts";
 import { parseMarkdownBlocks, lessons, parseMarkdownSpans } from "../../lessons/index.ts";
-import type { LessonSession } from "../visit.ts";
+import type { LessonSession } from "../lesson-session.ts";
 import { localizedTexts } from "../words.ts";
 
 interface Runs {

@@ -4,7 +4,7 @@ import { Button } from "#dashboard/browser/index.ts";
 import type { Message, Participant } from "#lab/library/public.ts";
 import type { SlowMotionSteps } from "../../engine/index.ts";
 import { describeClusterMessage } from "../../texts.ts";
-import type { LessonSession } from "../visit.ts";
+import type { LessonSession } from "../lesson-session.ts";
 import { localizedTexts } from "../words.ts";
 
 type Component = Participant["component"];

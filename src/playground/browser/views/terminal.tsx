@@ -4,7 +4,7 @@
  */
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { Button } from "#dashboard/browser/index.ts";
-import type { LessonSession } from "../visit.ts";
+import type { LessonSession } from "../lesson-session.ts";
 import { localizedTexts } from "../words.ts";
 
 export function TerminalView({ visit }: { readonly visit: LessonSession }) {

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import type { TimestampedRevision } from "#store/mvcc/index.ts";
 import { HistoryArchive, type ArchivedChange } from "./archive.ts";
 

@@ -5,7 +5,7 @@
 import { unreachable } from "#lib/base/index.ts";
 import type { Entry, FollowerStatus, Message } from "#store/raft/index.ts";
 import { ByteReader, ByteWriter, FormatError } from "../bytes.ts";
-import type { StateDigest } from "../state-check.ts";
+import type { StateDigest } from "../corruption-checker.ts";
 import { decodeConfiguration, encodeConfiguration } from "../log/wal.ts";
 
 export type PeerMessage =
@@ -24,7 +24,7 @@ export type PeerMessage =
       readonly committed: number;
       readonly followers: readonly FollowerStatus[];
     }
-  /** See state-check.ts. */
+  /** See corruption-checker.ts. */
   | StateDigest
   /** Sent by the leader to a member that may not know that it was removed. */
   | { readonly type: "removed" };

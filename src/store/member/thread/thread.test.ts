@@ -13,7 +13,7 @@ import type { Member } from "../member.ts";
 import { ThreadClient } from "./thread-client.ts";
 import { decodeCommitted, encodeCommitted, readProposals, writeProposal } from "./thread-codec.ts";
 import type { ThreadPort, ThreadMessage } from "./thread-messages.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 
 async function open(directory: string, onFatal: (error: unknown) => void = () => {}): Promise<Member> {
   const consensus = await startConsensusThread({ directory, logLevel: "warn" });

@@ -1,6 +1,6 @@
 import { kinds } from "#api/index.ts";
 import { createKeyRequest } from "#lib/pki/index.ts";
-import { testCaCertificate } from "#test/support/test-authority.ts";
+import { testCaCertificate } from "#test/support/test-ca.ts";
 import type { KindSample } from "./sample.ts";
 
 const signerName = "example.com/pods";

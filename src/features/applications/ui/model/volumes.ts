@@ -5,7 +5,7 @@ import { workloadPodTemplate } from "#dashboard/model/index.ts";
 import type { BackupSource } from "#features/backup/api/backup-sources.ts";
 import { newestCopies, timeOfBackup } from "#features/backup/api/backups.ts";
 import type { Backup, BackupRule } from "#features/backup/api/index.ts";
-import { backupSourcesOf } from "#features/backup/problems/survey.ts";
+import { backupSourcesOf } from "#features/backup/problems/summary.ts";
 import { type Application, belongsToApplication, type ApplicationService } from "./applications.ts";
 
 /** Each list is undefined if the user may not read it, or if it is still loading. */

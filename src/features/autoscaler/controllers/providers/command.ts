@@ -1,6 +1,6 @@
 /** The `command` provider, which runs an administrator's executable to create and delete machines. */
 import { join } from "node:path";
-import type { PoolMachine } from "../facts.ts";
+import type { PoolMachine } from "../input.ts";
 import type { MachineProvider } from "../provider.ts";
 import { joinArguments, type ProviderSettings, runProviderCommand } from "./join.ts";
 

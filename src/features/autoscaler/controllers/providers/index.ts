@@ -1,6 +1,6 @@
 /** The machine providers. To add one, add a file, a line here, and a field in `spec.provider`. */
 import type { NodePoolSpec } from "../../api/node-pool.ts";
-import type { PoolMachine } from "../facts.ts";
+import type { PoolMachine } from "../input.ts";
 import type { MachineProvider } from "../provider.ts";
 import { commandProvider } from "./command.ts";
 import type { ProviderSettings } from "./join.ts";

@@ -1,7 +1,7 @@
 /** Helpers for providers: join arguments, shell scripts that start and stop an agent, and running commands. */
 import { ProgramError, runProgram } from "#lib/base/io.ts";
 import { shellQuote } from "#lib/base/index.ts";
-import type { PoolMachine } from "../facts.ts";
+import type { PoolMachine } from "../input.ts";
 
 export interface ProviderSettings {
   /**

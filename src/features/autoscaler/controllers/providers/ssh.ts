@@ -4,7 +4,7 @@
  */
 import { createSocket } from "node:dgram";
 import { join } from "node:path";
-import type { PoolMachine } from "../facts.ts";
+import type { PoolMachine } from "../input.ts";
 import type { MachineProvider } from "../provider.ts";
 import {
   joinArguments,

@@ -3,7 +3,7 @@ import type { KubeObject } from "#api/index.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { ComposeService, Environment, ProjectFileSystem, YamlPath, Project } from "../model.ts";
 import { composeLabels, toDnsLabel, projectLabel, composeServiceOf } from "../names.ts";
-import type { Diagnostics } from "../notes.ts";
+import type { Diagnostics } from "../diagnostics.ts";
 import { type DeployedObjects, type ImageInfo, imageInfoOf } from "./anonymous-volumes.ts";
 
 /** The cluster that a project will run on. */

@@ -3,7 +3,7 @@ import { hostPathId, isSystemPath, type KubeObject, normalizeHostPath } from "#a
 import type { LoadedProject } from "../load/load-project.ts";
 import type { ProjectFileSystem, Project } from "../model.ts";
 import { composeServiceOf } from "../names.ts";
-import { Diagnostics } from "../notes.ts";
+import { Diagnostics } from "../diagnostics.ts";
 import { hasHealthcheck, convertContainer } from "./container.ts";
 import {
   type ConversionContext,

@@ -4,7 +4,7 @@
  */
 import { isJsonObject } from "#lib/base/index.ts";
 import type { YamlPath } from "../model.ts";
-import type { Diagnostics } from "../notes.ts";
+import type { Diagnostics } from "../diagnostics.ts";
 
 /** A nested table applies to the keys below, or to the keys of each list item. `*` matches any name. */
 type KeySupport = true | readonly [action: "warn" | "reject", reason: string] | Table;

@@ -3,7 +3,7 @@
  * could otherwise exhaust memory. Every repetition counts.
  */
 import { type ProjectFileSystem, composeFileBytesMax } from "../model.ts";
-import { TooLargeError } from "../notes.ts";
+import { TooLargeError } from "../diagnostics.ts";
 
 const readsMax = 10_000;
 const bytesMax = 32 * 2 ** 20;

@@ -1,6 +1,6 @@
 /** Project checks that the schema cannot express: references must resolve, and settings must not conflict. */
 import type { ComposeService, Project } from "../model.ts";
-import type { Diagnostics } from "../notes.ts";
+import type { Diagnostics } from "../diagnostics.ts";
 import { dependenciesOf, withDependencies } from "./selection.ts";
 
 /** `disabled` lists the services that no profile enables. */

@@ -1,7 +1,7 @@
 /** Fills in a project's implicit values: the `default` network, names, dependencies, and variables from env files. */
 import { type JsonObject, mapValues } from "#lib/base/index.ts";
 import type { ComposeService, ServiceDependency, ProjectFileSystem, YamlPath, Project } from "../model.ts";
-import type { Diagnostics } from "../notes.ts";
+import type { Diagnostics } from "../diagnostics.ts";
 import { parseDotenv, parseRawEnv } from "./dotenv.ts";
 import type { Variables } from "./interpolate.ts";
 

@@ -1,6 +1,6 @@
 /** Parses `.env` and `env_file` as Docker Compose does. Its rules differ from the dotenv packages. */
 import { lookupTable } from "#lib/base/index.ts";
-import { ComposeError, TooLargeError } from "../notes.ts";
+import { ComposeError, TooLargeError } from "../diagnostics.ts";
 import { interpolate, type Variables } from "./interpolate.ts";
 
 const skipped = /(?:\s|#.*)*/y;

@@ -1,5 +1,5 @@
 /** Replaces `$NAME`, `${NAME}`, `${NAME:-default}`, `${NAME:+other}`, `${NAME:?message}` and `$$`. */
-import { ComposeError } from "../notes.ts";
+import { ComposeError } from "../diagnostics.ts";
 import type { LoadBudget } from "./budget.ts";
 
 export interface Variables {

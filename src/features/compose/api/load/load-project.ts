@@ -7,7 +7,7 @@
 import { basename, dirname, join, relative } from "node:path";
 import { equalJson, getKey, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
 import type { Environment, ProjectFileSystem, YamlPath, Project } from "../model.ts";
-import { ComposeError, type SourceLocator, Diagnostics } from "../notes.ts";
+import { ComposeError, type SourceLocator, Diagnostics } from "../diagnostics.ts";
 import { LoadBudget } from "./budget.ts";
 import { checkProject } from "./checks.ts";
 import { withDefaults, withEnvironment } from "./defaults.ts";

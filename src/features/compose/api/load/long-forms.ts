@@ -5,7 +5,7 @@
 import { isAbsolute, join, posix, resolve } from "node:path";
 import { formatDuration, isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import type { YamlPath } from "../model.ts";
-import type { Diagnostics } from "../notes.ts";
+import type { Diagnostics } from "../diagnostics.ts";
 import {
   parseBoolean,
   parseBytes,

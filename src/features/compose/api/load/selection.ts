@@ -4,7 +4,7 @@
  */
 import { getKey } from "#lib/base/index.ts";
 import type { ComposeService, Project } from "../model.ts";
-import { ComposeError } from "../notes.ts";
+import { ComposeError } from "../diagnostics.ts";
 
 /** A service in `named` activates its own profiles. Throws ComposeError if a named service does not exist. */
 export function selectServices(project: Project, profiles: readonly string[], named: readonly string[]) {

@@ -1,7 +1,7 @@
 /** Parsers for the Compose Specification's short syntax and units. Each throws ComposeError for invalid input. */
 import { split } from "shlex";
 import { durationUnits, errorMessage, isIp, type JsonObject, parseDuration } from "#lib/base/index.ts";
-import { ComposeError } from "../notes.ts";
+import { ComposeError } from "../diagnostics.ts";
 
 const wrong = (text: string, what: string) => new ComposeError(`${JSON.stringify(text)} is not ${what}`);
 

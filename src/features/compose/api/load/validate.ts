@@ -3,7 +3,7 @@ import { type OutputUnit, type Schema, Validator } from "@cfworker/json-schema";
 import { getKey, isJsonObject, type JsonObject, lookupTable } from "#lib/base/index.ts";
 import schema from "./compose-spec.json";
 import type { YamlPath } from "../model.ts";
-import type { Diagnostics } from "../notes.ts";
+import type { Diagnostics } from "../diagnostics.ts";
 
 let validator: Validator | undefined;
 

@@ -2,7 +2,7 @@
 import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import { lineAt, locatePath, parseYamlNodes, toJsonValue, YamlError, type YamlNode } from "#lib/yaml/index.ts";
 import type { YamlPath } from "../model.ts";
-import { ComposeError } from "../notes.ts";
+import { ComposeError } from "../diagnostics.ts";
 import type { LoadBudget } from "./budget.ts";
 
 export interface YamlDocument {

@@ -19,7 +19,7 @@ import {
 } from "../convert/context.ts";
 import type { Workload } from "../convert/workload.ts";
 import { composeLabels, toDnsLabel, projectLabel, projectSelector, composeServiceOf, shortHash } from "../names.ts";
-import { ComposeError } from "../notes.ts";
+import { ComposeError } from "../diagnostics.ts";
 import { deleteObject } from "./objects.ts";
 import {
   emptyIfDenied,

@@ -4,7 +4,7 @@ import type { ConvertedProject } from "../convert/convert.ts";
 import { editedFilesOf } from "../convert/copied-files.ts";
 import type { Workload } from "../convert/workload.ts";
 import { composeAnnotations, composeServiceOf } from "../names.ts";
-import { ComposeError } from "../notes.ts";
+import { ComposeError } from "../diagnostics.ts";
 import { type WaitCondition, evaluateWaitCondition } from "./conditions.ts";
 import { applyObject, deleteObject } from "./objects.ts";
 import {

@@ -14,7 +14,7 @@ import { isProtectedRoute } from "../convert/routes.ts";
 import { defaultClaimSize } from "../convert/storage.ts";
 import type { Workload } from "../convert/workload.ts";
 import { composeAnnotations, composeServiceOf } from "../names.ts";
-import { ComposeError } from "../notes.ts";
+import { ComposeError } from "../diagnostics.ts";
 import { includeInBackups } from "./backup-rules.ts";
 import { type WaitCondition, isUpToDate, evaluateWaitCondition, revisionOf, desiredPodCount } from "./conditions.ts";
 import { closedPortOf } from "./container-state.ts";

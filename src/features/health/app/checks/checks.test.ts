@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { checkResultOf } from "#app/checks/check-result.ts";
 import { resolveConfig } from "#app/config/config.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { defaultEvictionPolicy } from "#node/kubelet/eviction/defaults.ts";
 import { evaluateDiskSpace } from "./disk.ts";
 import { checkMachine } from "./index.ts";

@@ -14,7 +14,7 @@ export {
   referencesOfGateway,
   referencesOfPolicy,
   gatewayRoutesOf,
-} from "./gateway/facts.ts";
+} from "./gateway/input.ts";
 export { type HostUseInput, hostUsesOfRoutes } from "./gateway/host-uses.ts";
 export type { GatewayPlan } from "./gateway/plan.ts";
 export {
@@ -23,7 +23,7 @@ export {
   newGatewayService,
   findGatewayService,
   type GatewayServiceRequest,
-} from "./gateway/own-address.ts";
+} from "./gateway/gateway-service.ts";
 export {
   hostConflictMessage,
   parentDomainsOf,

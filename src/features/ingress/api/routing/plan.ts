@@ -3,7 +3,7 @@ import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import type { HostClaim } from "../kinds/host-claim.ts";
 import { AttachmentCache } from "./gateway/attachments.ts";
-import type { GatewayInput } from "./gateway/facts.ts";
+import type { GatewayInput } from "./gateway/input.ts";
 import { type GatewayPlan, GatewayPlanner } from "./gateway/plan.ts";
 import { HostOwners, type HostUse } from "./hosts.ts";
 import { planIngresses } from "./ingress/plan.ts";

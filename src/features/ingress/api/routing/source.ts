@@ -6,7 +6,7 @@ import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { type Cancel, type Clock, equalJson } from "#lib/base/index.ts";
 import type { GatewayInformers } from "../gateway-informers.ts";
 import type { HostClaim } from "../kinds/host-claim.ts";
-import type { GatewayInput } from "./gateway/facts.ts";
+import type { GatewayInput } from "./gateway/input.ts";
 import { IncrementalPlanner, type RoutingPlan } from "./plan.ts";
 import { servedIngresses, proxySettingsOf } from "./settings.ts";
 

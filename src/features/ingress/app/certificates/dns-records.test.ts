@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { readDnsZones } from "./acme-dns-file.ts";
 import { publishTxtRecords, findDnsZone } from "./dns-records.ts";
 

@@ -33,7 +33,7 @@ import {
 import type { RoutingOptions } from "../options.ts";
 import { ReferenceChecks, referencePermission } from "../reference-checks.ts";
 import { watchRouting } from "../routing.ts";
-import { GatewayServices } from "./own-addresses.ts";
+import { GatewayServices } from "./gateway-services.ts";
 import { newConditionProblems, statusOfClass, statusOfGateway, statusOfPolicy, statusOfRoute } from "./status.ts";
 
 const resources = resourceReferences;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { mount, unmountTree } from "#lib/linux/io.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { createStorageHost } from "./storage-host.ts";
 
 const host = createStorageHost();

@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { mount, unmountTree } from "#lib/linux/io.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { InconsistentCopyError, type VolumeWriters } from "../../storage/storage-host.ts";
 import { createStorageHost } from "./storage-host.ts";
 

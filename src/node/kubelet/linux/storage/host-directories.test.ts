@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { mount, unmountTree } from "#lib/linux/io.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import type { HostPathRestoreRequest } from "../../storage/storage-host.ts";
 import { beginHostPathRestore, discardHostPathRestore, commitHostPathRestore } from "./host-directories.ts";
 import { copyLocalVolumes } from "./local-disk.ts";

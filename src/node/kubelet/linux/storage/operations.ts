@@ -26,7 +26,7 @@ import {
 } from "./local-disk.ts";
 import { mountNfs } from "./mount-nfs.ts";
 import { pathOperations } from "./path-operations.ts";
-import { directoryFingerprintOf, mountIdleVolumes } from "./resting-volumes.ts";
+import { directoryFingerprintOf, mountIdleVolumes } from "./idle-volumes.ts";
 import { bindResolved } from "./symlinks.ts";
 
 export const storageOperations = {

@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { join, resolve } from "node:path";
 import { mustRun, run } from "#scripts/run.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import {
   getExtendedAttribute,

@@ -30,7 +30,7 @@ import { destroyEmbeddedRuntime } from "../../io.ts";
 import { protectBinary, releaseBinary } from "./agent-binary.ts";
 import { createCgroup, openCgroupProcs, removeCgroup, signalCgroup } from "../cgroup.ts";
 import { defaultRunDirectory } from "./embedded-runtime.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { cannotRun, type SkipReason } from "#test/support/skip.ts";
 
 const canRun = !cannotRun(containersSkipReason());

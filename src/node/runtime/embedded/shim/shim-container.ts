@@ -41,7 +41,7 @@ import { fenceLeftMs } from "./fence.ts";
 import { LogWriter } from "./log-writer.ts";
 import { ContainerMonitor } from "./monitor.ts";
 import type { PauseProcess } from "./pause.ts";
-import type { OpenHelperBinary } from "./programs.ts";
+import type { OpenHelperBinary } from "./helper-binaries.ts";
 import { spawnProgram } from "./spawn.ts";
 import { sendStreamData, serveSession } from "./session.ts";
 import {

@@ -5,7 +5,7 @@ import { errnos, errnoText, MOUNT_ATTR, MS } from "#lib/linux/index.ts";
 import { spawnProgram, type SpawnOptions, type StepFailure } from "./spawn.ts";
 import { RuntimeError } from "../../types.ts";
 import { decodeExitStatus, type ExitStatus } from "../exit-status.ts";
-import { describeFailure } from "../become-process.ts";
+import { describeFailure } from "../execve-plan.ts";
 
 /** The shim's ends of the standard streams of a process. */
 export interface StdioFds {

@@ -22,7 +22,7 @@ import {
 import { detectCgroups } from "../cgroup.ts";
 import { StateFiles } from "../files.ts";
 import { PauseProcess } from "./pause.ts";
-import { createHelperBinaries } from "./programs.ts";
+import { createHelperBinaries } from "./helper-binaries.ts";
 import { sendShimResponse, serveShimRequests } from "./requests.ts";
 import { ChildTable } from "./shim-process.ts";
 import { type SharedShimContext, ShimSandbox } from "./shim-sandbox.ts";

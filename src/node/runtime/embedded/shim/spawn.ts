@@ -10,7 +10,7 @@ import { closeSync } from "node:fs";
 import { duplicateFd, pipe, Arena, SystemCallError, systemCallNumber } from "#lib/linux/io.ts";
 import { errnos, SIGCHLD } from "#lib/linux/index.ts";
 import { type SyscallArgument, closeAllBut, gateReportTag, pidReportTag, type SyscallStep } from "../steps.ts";
-import { dynamicFdMin } from "../resident.ts";
+import { dynamicFdMin } from "../helper-exec.ts";
 import { loadSpawnFunction, type SpawnFunction, spawnStepsMax } from "./spawn-code.ts";
 
 export interface SpawnOptions {

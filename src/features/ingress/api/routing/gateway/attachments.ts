@@ -5,7 +5,7 @@ import type { GatewayRoute, ParentReference } from "../../kinds/gateway-api.ts";
 import type { HostUse } from "../hosts.ts";
 import { areIdentical, RecordedLookups } from "../reuse.ts";
 import type { Route } from "../route.ts";
-import { type GatewayInput, type PlannedCondition, plannedCondition, type RouteKindName } from "./facts.ts";
+import { type GatewayInput, type PlannedCondition, plannedCondition, type RouteKindName } from "./input.ts";
 import { ForeignPolicies } from "./foreign-policies.ts";
 import { hostClaimantsOf, gatewayKeyOf, intersectHostnames, hostUsesOfRoute, matchesParentRef } from "./host-uses.ts";
 import { admitsNamespace, type ValidatedListener } from "./listeners.ts";

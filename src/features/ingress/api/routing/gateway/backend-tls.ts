@@ -3,7 +3,7 @@ import { keyOf } from "#api/index.ts";
 import type { BackendTlsPolicy, Gateway } from "../../kinds/gateway-api.ts";
 import { byAge } from "../age.ts";
 import type { BackendTls, DataReference, RouteBackend } from "../route.ts";
-import { caReferenceOf, type PlannedCondition, plannedCondition, type GatewayInput } from "./facts.ts";
+import { caReferenceOf, type PlannedCondition, plannedCondition, type GatewayInput } from "./input.ts";
 
 export interface PlannedPolicy {
   readonly policy: BackendTlsPolicy;

@@ -24,8 +24,8 @@ import {
   type GatewayInput,
   isProblemCondition,
   isReferencedByGateway,
-} from "./facts.ts";
-import { newGatewayService } from "./own-address.ts";
+} from "./input.ts";
+import { newGatewayService } from "./gateway-service.ts";
 import type { GatewayPlan } from "./plan.ts";
 
 const metadata = (key: string, created = "2026-01-01T00:00:00Z") => {

@@ -2,7 +2,7 @@
 import { gatewayGroup } from "#api/kubun/index.ts";
 import type { Gateway, GatewayListener, GatewayRoute, ParentReference } from "../../kinds/gateway-api.ts";
 import type { HostUse } from "../hosts.ts";
-import { type GatewayObjects, isServedGateway, gatewayRoutesOf } from "./facts.ts";
+import { type GatewayObjects, isServedGateway, gatewayRoutesOf } from "./input.ts";
 import { admitsNamespace } from "./listeners.ts";
 
 export type HostUseInput = Pick<GatewayObjects, "classes" | "gateways" | "httpRoutes" | "grpcRoutes" | "tlsRoutes"> & {

@@ -11,7 +11,7 @@ import {
   plannedCondition,
   type GatewayInput,
   isReferenceGranted,
-} from "./facts.ts";
+} from "./input.ts";
 
 export interface ValidatedListener {
   readonly gateway: Gateway;

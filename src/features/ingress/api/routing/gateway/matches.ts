@@ -3,7 +3,7 @@ import { PatternError } from "#api/cel/index.ts";
 import type { GatewayRoute, GrpcRouteRule, HttpRouteRule, NamedValueMatch } from "../../kinds/gateway-api.ts";
 import { type RouteRegex, patternCompiler } from "../pattern.ts";
 import type { PathMatch, Route, ValueMatch } from "../route.ts";
-import type { RouteKindName } from "./facts.ts";
+import type { RouteKindName } from "./input.ts";
 import { UnsupportedRouteError } from "./unsupported.ts";
 
 type Match = Pick<Route, "path" | "method" | "headers" | "query">;

@@ -16,9 +16,9 @@ import {
   isServedGateway,
   type RouteKindName,
   gatewayRoutesOf,
-} from "./facts.ts";
+} from "./input.ts";
 import { backendCertificateOf, type ValidatedListener, validateGatewayListeners, portProtocolOf } from "./listeners.ts";
-import { hasAllocatedHostPort, gatewayNodePortsOf, gatewayServiceName, findGatewayService } from "./own-address.ts";
+import { hasAllocatedHostPort, gatewayNodePortsOf, gatewayServiceName, findGatewayService } from "./gateway-service.ts";
 
 export interface GatewayPlan {
   /** Keyed by the port that the nodes listen on. */

@@ -21,7 +21,7 @@ import {
   type GatewayInput,
   isReferenceGranted,
   type RouteKindName,
-} from "./facts.ts";
+} from "./input.ts";
 import { routeMatchesOf } from "./matches.ts";
 import { UnsupportedRouteError } from "./unsupported.ts";
 

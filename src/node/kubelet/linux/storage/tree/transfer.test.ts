@@ -8,7 +8,7 @@ import { mulberry32, streamOf } from "#lib/base/index.ts";
 import { getExtendedAttribute, setExtendedAttribute } from "#lib/linux/io.ts";
 import { firstSeed } from "#test/support/seed.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
-import { testDirectory } from "#test/support/test-folder.ts";
+import { testDirectory } from "#test/support/test-directory.ts";
 import { copyTrees } from "./copy-tree.ts";
 import type { TreeEntry } from "./entry.ts";
 import { receiveTree } from "./receive-tree.ts";

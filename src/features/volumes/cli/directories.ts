@@ -1,0 +1,47 @@
+/** The directories that hold local volumes, and those that belong to no volume. */
+import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { localVolumeInventories, snapshotResources, volumeMoves } from "#api/index.ts";
+import { UsageError } from "#cli/index.ts";
+import { backups, restores } from "#features/backup/api/index.ts";
+import type { BackupState } from "#features/backup/problems/index.ts";
+import { directoryIdOf, volumeOverviewOf, type UnknownDirectory, type VolumeOverview } from "../problems/overview.ts";
+
+export const readVolumeOverview = async (client: Client): Promise<VolumeOverview> =>
+  volumeOverviewOf(await readVolumes(client));
+
+/**
+ * Reads the inventories first. A directory is created after the API object of its volume, move or restore, so this
+ * order never reports a new directory as unknown.
+ */
+export async function readVolumes(client: Client): Promise<BackupState> {
+  const { items: inventories } = await client.list(localVolumeInventories, {});
+  const { items: moves } = await client.list(volumeMoves, {});
+  const { items: restoring } = await client.list(restores, {});
+  const [volumes, nodes, made, contents] = await Promise.all([
+    client.list(resourceReferences.persistentVolumes, {}),
+    client.list(resourceReferences.nodes, {}),
+    client.list(backups, {}),
+    ifFound(client.list(snapshotResources.contents, {})),
+  ]);
+  return {
+    localVolumeInventories: inventories,
+    volumeMoves: moves,
+    restores: restoring,
+    backups: made.items,
+    persistentVolumes: volumes.items,
+    nodes: nodes.items,
+    ...(contents && { volumeSnapshotContents: contents.items }),
+  };
+}
+
+/** Throws unless `NODE/DIRECTORY` is a directory that belongs to no volume or snapshot. */
+export function findUnknownDirectory({ volumes, unknown }: VolumeOverview, location: string): UnknownDirectory {
+  const directory = unknown.find((each) => directoryIdOf(each) === location);
+  if (directory !== undefined) return directory;
+  const owner = volumes.find(({ nodeName, directory: name }) => directoryIdOf({ nodeName, name }) === location);
+  throw new UsageError(
+    owner === undefined
+      ? `${location} is not an unknown directory; write NODE/DIRECTORY as "agent volume list" shows it`
+      : `${location} belongs to the volume ${owner.volume.metadata.name}; it is deleted together with its claim`,
+  );
+}

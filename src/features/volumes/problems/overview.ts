@@ -1,0 +1,182 @@
+/** Compares the local PersistentVolumes with the directories that exist on the nodes. */
+import { hasMoveEnded, type LocalDirectory } from "#api/bundled/index.ts";
+import {
+  findCondition,
+  isLocalVolume,
+  isLocalVolumeUsed,
+  localVolumeAnnotations,
+  localDirectoryOf,
+  localVolumeNodeOf,
+} from "#api/index.ts";
+import type { Node, PersistentVolume } from "#api/types/core.v1.ts";
+import type { BackupSource } from "#features/backup/api/backup-sources.ts";
+import { isRestoreFinished, newestCopies, timeOfBackup } from "#features/backup/api/backups.ts";
+import type { BackupState } from "#features/backup/problems/index.ts";
+import { backupSourcesOf } from "#features/backup/problems/summary.ts";
+import { getKey } from "#lib/base/index.ts";
+
+export interface InspectedVolume {
+  readonly volume: PersistentVolume;
+  readonly nodeName: string;
+  readonly directory: string;
+  /**
+   * - `New`: no pod has mounted the volume yet.
+   * - `Restoring`: its files are missing or unreachable, and a Restore is in progress.
+   * - `Missing`: its node is ready but does not have the directory.
+   * - `NodeLost`: its node is deleted or not ready.
+   */
+  readonly state: "Present" | "New" | "Moving" | "Restoring" | "Missing" | "NodeLost";
+  /** When the node became unready. Undefined if the Node was deleted. */
+  readonly nodeLostAt?: string | undefined;
+  /** Time of the newest backup, if any. */
+  readonly backupTime: string | undefined;
+}
+
+/** A directory on a node that belongs to no volume, snapshot, move or restore. */
+export interface UnknownDirectory extends LocalDirectory {
+  readonly nodeName: string;
+}
+
+export interface VolumeOverview {
+  readonly volumes: readonly InspectedVolume[];
+  readonly unknown: readonly UnknownDirectory[];
+}
+
+/**
+ * Returns an empty survey if a required list is missing from `state`. Snapshots are omitted if `volumeSnapshotContents`
+ * is missing.
+ */
+export function volumeOverviewOf(state: BackupState): VolumeOverview {
+  const { persistentVolumes, localVolumeInventories, volumeMoves, nodes, volumeSnapshotContents } = state;
+  if (!persistentVolumes || !localVolumeInventories || !volumeMoves || !nodes) return { volumes: [], unknown: [] };
+  const directories = localVolumeInventories.flatMap(({ metadata, spec }) =>
+    spec.directories.map((directory): UnknownDirectory => ({ ...directory, nodeName: metadata.name! })),
+  );
+  const present = new Set(directories.filter(({ kind }) => kind === "localVolumes").map(directoryIdOf));
+  const nodesByName = new Map(nodes.map((node) => [node.metadata.name, node]));
+  const copies = newestCopies(state.backups ?? []);
+  const restores = (state.restores ?? []).filter((each) => !isRestoreFinished(each));
+  const restoring = new Set(
+    restores
+      .filter(({ status }) => status?.phase === "Restoring")
+      .flatMap(({ spec }) => (spec.volumes ?? []).map(({ volumeName }) => volumeName)),
+  );
+  const volumes = persistentVolumes.filter(isLocalVolume).map((volume): InspectedVolume => {
+    const nodeName = localVolumeNodeOf(volume);
+    const directory = localDirectoryOf(volume);
+    const isPresent = present.has(directoryIdOf({ nodeName, name: directory }));
+    const found = stateOf(volume, nodesByName.get(nodeName), isPresent);
+    const isRestoring = found.state !== "Present" && restoring.has(volume.metadata.name!);
+    const copy = copies.get(volume.metadata.name!);
+    return {
+      volume,
+      nodeName,
+      directory,
+      ...found,
+      ...(isRestoring && { state: "Restoring" }),
+      backupTime: copy && timeOfBackup(copy.backup),
+    };
+  });
+
+  const moving = volumeMoves
+    .filter((move) => !hasMoveEnded(move))
+    .flatMap(({ spec, status }) =>
+      (status?.volumes ?? []).flatMap((each) => [
+        `${spec.sourceNodeName}/${each.sourceDirectory}`,
+        `${status!.targetNodeName}/${each.targetDirectory}`,
+      ]),
+    );
+  const restored = restores.flatMap(({ status }) =>
+    (status?.directories ?? []).map((name) => `${status!.node}/${name}`),
+  );
+  const known = {
+    localVolumes: new Set([
+      ...volumes.map(({ nodeName, directory }) => directoryIdOf({ nodeName, name: directory })),
+      ...moving,
+      ...restored,
+    ]),
+    localSnapshots:
+      volumeSnapshotContents &&
+      new Set(volumeSnapshotContents.map(({ spec, status }) => status?.snapshotHandle ?? spec.source.snapshotHandle)),
+  };
+  return {
+    volumes,
+    unknown: directories.filter((directory) => getKey(known, directory.kind)?.has(directoryIdOf(directory)) === false),
+  };
+}
+
+/** A row in `agent volume list` and on the dashboard. */
+export interface VolumeListRow {
+  /** `namespace/name`. */
+  readonly claim: string | undefined;
+  /** Absent for an unknown directory. */
+  readonly volume?: string | undefined;
+  readonly node: string;
+  readonly directory: string;
+  /** A quantity, such as `10Gi`. */
+  readonly capacity: string | undefined;
+  readonly backupTime?: string | undefined;
+  /**
+   * `HostPath`, `Mounted` and `Block` are BackupSource types. For these, `directory` is the path, or the volume name if
+   * there is no path.
+   */
+  readonly state: InspectedVolume["state"] | "Unknown" | "UnknownSnapshot" | "HostPath" | "Mounted" | "Block";
+  /** The argument for `agent volume include` and `exclude`. Absent for an unknown directory. */
+  readonly source?: string | undefined;
+  readonly backup?: BackupSource["decision"] | undefined;
+}
+
+/** Returns local volumes, unknown directories and all other storage that pods write to, sorted by claim. */
+export function volumeListRows(state: BackupState): readonly VolumeListRow[] {
+  const { volumes, unknown } = volumeOverviewOf(state);
+  const sources = backupSourcesOf(state);
+  const sourcesByName = new Map(sources.map((source) => [source.name, source]));
+  const copies = newestCopies(state.backups ?? []);
+  const others = sources.flatMap(({ id, name, type, decision, nodeName, path, volume }): readonly VolumeListRow[] => {
+    if (type === "Local") return [];
+    const copy = copies.get(name);
+    const row = { claim: volume && id, volume: volume && name, node: nodeName, directory: path ?? name, state: type };
+    const capacity = volume?.spec!.capacity?.["storage"];
+    return [{ ...row, capacity, source: id, backup: decision, backupTime: copy && timeOfBackup(copy.backup) }];
+  });
+  const rows = [
+    ...others,
+    ...volumes.map(({ volume: { metadata, spec }, nodeName, directory, state, backupTime }): VolumeListRow => ({
+      claim: spec!.claimRef && `${spec!.claimRef.namespace}/${spec!.claimRef.name}`,
+      volume: metadata.name,
+      node: nodeName,
+      directory,
+      capacity: spec!.capacity?.["storage"],
+      backupTime,
+      state,
+      source: sourcesByName.get(metadata.name!)?.id,
+      backup: sourcesByName.get(metadata.name!)?.decision,
+    })),
+    ...unknown.map(({ claim, nodeName, name, capacityBytes, kind }): VolumeListRow => ({
+      claim,
+      node: nodeName,
+      directory: name,
+      capacity: capacityBytes?.toString(),
+      state: kind === "localVolumes" ? "Unknown" : "UnknownSnapshot",
+    })),
+  ];
+  return rows.toSorted((a, b) => (a.claim ?? "").localeCompare(b.claim ?? ""));
+}
+
+/** Returns `NODE/DIRECTORY`, the form used by commands and by local snapshot handles. */
+export const directoryIdOf = ({ nodeName, name }: Pick<UnknownDirectory, "nodeName" | "name">): string =>
+  `${nodeName}/${name}`;
+
+function stateOf(
+  volume: PersistentVolume,
+  node: Node | undefined,
+  isPresent: boolean,
+): Pick<InspectedVolume, "state" | "nodeLostAt"> {
+  const ready = findCondition(node?.status?.conditions, "Ready");
+  if (ready?.status !== "True") {
+    return { state: "NodeLost", nodeLostAt: ready?.lastTransitionTime ?? node?.metadata.creationTimestamp };
+  }
+  if (volume.metadata.annotations?.[localVolumeAnnotations.moving] !== undefined) return { state: "Moving" };
+  if (isPresent) return { state: "Present" };
+  return { state: isLocalVolumeUsed(volume) ? "Missing" : "New" };
+}

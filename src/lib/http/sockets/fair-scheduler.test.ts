@@ -1,0 +1,26 @@
+import { expect, test } from "bun:test";
+import { fairScheduler, unauthenticatedClient } from "./fair-scheduler.ts";
+
+const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
+
+test("unauthenticated clients share one budget round-robin, and do not use up users' time", async () => {
+  await nextTurn();
+  const clients = Array.from({ length: 10 }, (_, index) => unauthenticatedClient(`192.0.2.${index}`));
+  const served: string[] = [];
+  // Each task uses up the shared budget.
+  for (const client of [...clients, ...clients]) fairScheduler.run(client, () => served.push(client), 4);
+  expect(served).toEqual([clients[0]!]);
+  expect(fairScheduler.hasTime("192.0.2.1")).toBe(true);
+  while (served.length < 2 * clients.length) await nextTurn();
+  expect(new Set(served.slice(1, 11))).toEqual(new Set(clients));
+});
+
+test("many clients are spread over several turns, in the order of their arrival", async () => {
+  await nextTurn();
+  const clients = Array.from({ length: 100 }, (_, index) => `192.0.2.${index}`);
+  const served: string[] = [];
+  for (const client of clients) fairScheduler.run(client, () => served.push(client), 1);
+  expect(served.length).toBeLessThanOrEqual(10);
+  while (served.length < clients.length) await nextTurn();
+  expect(served).toEqual(clients);
+});

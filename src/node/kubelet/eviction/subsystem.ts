@@ -1,0 +1,78 @@
+/** The kubelet part that protects the node when memory, disk space or PIDs run low. */
+import type { ComponentProblem } from "#api/problems/index.ts";
+import type { KubeletBase } from "../base.ts";
+import type { NodeSubsystem } from "../node/subsystem.ts";
+import type { KubeletOptions } from "../options.ts";
+import type { PodSubsystem } from "../pod/subsystem.ts";
+import type { VolumeManager } from "../volumes/volume-manager.ts";
+import { defaultEvictionPolicy, defaultImageGcPolicy } from "./defaults.ts";
+import { EvictionManager } from "./eviction-manager.ts";
+import { ImageCollector } from "./image-collector.ts";
+import { createMeasurePod } from "./measure-pod.ts";
+import { StorageLimitMonitor } from "./storage-limit-monitor.ts";
+import { withAllocatableMemory } from "./thresholds.ts";
+
+export interface EvictionSubsystem extends Disposable {
+  /** Starts monitoring node pressure. Resolves once the node's conditions are known. */
+  watchPressure(): Promise<void>;
+  /** Starts image garbage collection. Call it only after the kubelet has created a PodWorker for every pod. */
+  watchImages(): Promise<void>;
+  /** Starts enforcing ephemeral storage limits. Idempotent. */
+  watchStorage(): void;
+  problem(): ComponentProblem | undefined;
+}
+
+export interface EvictionSubsystemOptions {
+  readonly node: Pick<NodeSubsystem, "enforcer" | "follow" | "refresh">;
+  readonly pods: Pick<PodSubsystem, "workers" | "runtimeCache">;
+  readonly volumes: VolumeManager;
+  readonly settings: Pick<KubeletOptions, "eviction" | "imageGarbageCollection" | "sharedImages">;
+}
+
+export function createEvictionSubsystem(
+  { world, runtime, host, events, metrics, directory, podDirectory }: KubeletBase,
+  { node, pods: { workers, runtimeCache }, volumes, settings }: EvictionSubsystemOptions,
+): EvictionSubsystem {
+  const measurePod = createMeasurePod({ runtime, runtimeCache, host, volumes, podDirectory });
+  const evictable = () => workers.evictable;
+  const storageWatch = new StorageLimitMonitor({ world, measurePod, pods: evictable });
+  const imageCollector = new ImageCollector({
+    world,
+    runtime,
+    events,
+    directory,
+    policy: settings.imageGarbageCollection ?? defaultImageGcPolicy,
+    pods: () => evictable().map(({ pod }) => pod),
+    isNeeded: async (image) => (await settings.sharedImages?.isNeeded(image)) ?? false,
+    onRemoved: node.refresh,
+  });
+  const policy = settings.eviction ?? defaultEvictionPolicy;
+  for (const { signal } of policy.thresholds) metrics.countEvictions(signal, 0);
+  const eviction = new EvictionManager({
+    world,
+    runtime: { nodeStats: () => node.enforcer.nodeStats(), usage: () => runtime.usage() },
+    events,
+    directory,
+    measurePod,
+    pods: evictable,
+    policy: { ...policy, thresholds: withAllocatableMemory(policy.thresholds) },
+    reclaimPods: () => workers.reclaimDisk(),
+    reclaimImages: () => imageCollector.removeUnused(),
+    onConditionsChanged: node.refresh,
+    onEviction: (signal) => metrics.countEvictions(signal, 1),
+  });
+  node.follow({ pressure: () => eviction.conditions });
+  let isStorageWatched = false;
+  return {
+    watchPressure: () => eviction.start(),
+    problem: () => eviction.problem,
+    watchImages: () => imageCollector.start(),
+    watchStorage() {
+      if (!isStorageWatched) storageWatch.start();
+      isStorageWatched = true;
+    },
+    [Symbol.dispose]() {
+      for (const each of [eviction, storageWatch, imageCollector]) each.stop();
+    },
+  };
+}
