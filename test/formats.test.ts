@@ -28,7 +28,7 @@ test("the code takes every version from the table", () => {
   const files = [...new Bun.Glob("src/{app,apiserver,cluster,lib,node,store}/**/*.ts").scanSync()];
   const sources = files.filter((file) => !file.endsWith(".test.ts")).map((file) => readFileSync(file, "utf8"));
   const used = sources.flatMap((text) => [
-    ...text.matchAll(/\bformats\.(\w+)\.writes|(?:checkFormat|decodeVersionedJson)\(\s*"(\w+)"/g),
+    ...text.matchAll(/\bformatVersions\.(\w+)\.writes|(?:checkFormat|decodeVersionedJson)\(\s*"(\w+)"/g),
   ]);
   const names = new Set(["clusterApi", ...used.map(([, written, checked]) => written ?? checked)]);
   expect(names).toEqual(new Set(Object.keys(formatVersions)));

@@ -456,7 +456,6 @@ const pathsOutsideOfGit: ReadonlySet<string> = new Set([
   "backups",
   "kubelet/logs",
   "kubelet/snapshots",
-  "runtime/programs",
 ]);
 
 interface SourceFile {
@@ -565,7 +564,7 @@ describe("repository conventions", () => {
 
   test("host components and host functions are in `*.host.ts` modules, and other components are not", () => {
     const wrong = production.filter(({ path, text }) =>
-      (path.endsWith(".host.ts") ? /= defineComponent\(/ : /= (defineHostComponent|onHost)\(/).test(
+      (path.endsWith(".host.ts") ? /= defineComponent\(/ : /= (defineHostComponent|defineHostFunction)\(/).test(
         stripComments(text),
       ),
     );

@@ -14,7 +14,7 @@ test("every file that acts as the administrator is in the confused-deputy review
   const files = [...new Bun.Glob("{app,features}/**/*.ts").scanSync(sources)].filter(
     (file) =>
       !file.endsWith(".test.ts") &&
-      /user: administrator\b|, administrator\)/.test(readFileSync(join(sources, file), "utf8")),
+      /user: systemAdminUser\b|, systemAdminUser\)/.test(readFileSync(join(sources, file), "utf8")),
   );
   const listed = deputies.flatMap(({ administratorIn = [] }) => administratorIn);
   expect(listed.toSorted()).toEqual(files.toSorted());

@@ -11,7 +11,7 @@ import { testDirectory } from "../support/test-directory.ts";
 const root = join(import.meta.dir, "../..");
 const bun = join(root, "node_modules/.bin/bun");
 const copy = testDirectory();
-const harnesses = ["integration/apiserver/harness", "integration/controllers/cluster", "support/test-authority"].map(
+const harnesses = ["integration/apiserver/harness", "integration/controllers/cluster", "support/test-ca"].map(
   (name) => `test/${name}.ts`,
 );
 

@@ -7,7 +7,7 @@ test("all scripts together are below 1.55 MB with gzip", () => {
   expect(compressedScriptBytes(site)).toBeLessThan(1_550_000);
 });
 
-test("no script uses the Bun API, which would indicate a missing defineHostComponent or onHost", () => {
+test("no script uses the Bun API, which would indicate a missing defineHostComponent or defineHostFunction", () => {
   const uses = [...site.files].flatMap(
     ([name, text]) => (name.endsWith(".js") && String(text).match(/\bBun\.\w+/g)) || [],
   );

@@ -71,7 +71,11 @@ export const mutations: readonly Mutation[] = [
     name: "vote twice in a term",
     isFoundEarly: true,
     edits: [
-      edit("src/store/raft/election.ts", "(state.vote === none && state.leader === none)", "state.leader === none"),
+      edit(
+        "src/store/raft/election.ts",
+        "(state.vote === noMemberId && state.leader === noMemberId)",
+        "state.leader === noMemberId",
+      ),
     ],
   },
   {
@@ -82,7 +86,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: "forget the vote at a restart",
     isFoundEarly: true,
-    edits: [edit("src/store/raft/raft.ts", "vote: hardState.vote,", "vote: none,")],
+    edits: [edit("src/store/raft/raft.ts", "vote: hardState.vote,", "vote: noMemberId,")],
   },
   {
     name: "commit entries of past terms by counting",
@@ -296,7 +300,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "a member that has forgotten its votes votes again",
-    edits: [edit("src/store/raft/recovery.ts", "if (state.vote === none) state.vote = options.id;", "")],
+    edits: [edit("src/store/raft/recovery.ts", "if (state.vote === noMemberId) state.vote = options.id;", "")],
   },
   {
     name: "a member commits what it had confirmed in an earlier run",

@@ -1,4 +1,4 @@
 /** The values of `--suite`. */
-export { cyclonusSuite } from "./cyclonus.ts";
-export { gatewaySuite } from "./gateway.ts";
-export { kubernetesSuite } from "./kubernetes.ts";
+export { cyclonusSuite as cyclonus } from "./cyclonus.ts";
+export { gatewaySuite as gateway } from "./gateway.ts";
+export { kubernetesSuite as kubernetes } from "./kubernetes.ts";

@@ -125,15 +125,15 @@ export function createMemoryHost(
           for (const [path, content] of found) files.set(to + path.slice(from.length), content);
         }
       },
-      viewResting: async () => undefined,
+      mountIdleVolumes: async () => undefined,
       fingerprintOf: async () => undefined,
       beginFill: async ({ path }) => (directories.has(path) ? undefined : `${path}.partial`),
       endFill: async ({ path }) => void directories.add(path),
       inspectHostPaths: async ({ paths }) =>
         paths.map((path) => ({ type: directories.has(path) ? "Directory" : "Missing" })),
-      beginHostFill: async () => ({ state: "kept" }),
-      endHostFill: async () => "kept",
-      discardHostFill: async () => undefined,
+      beginHostPathRestore: async () => ({ state: "kept" }),
+      commitHostPathRestore: async () => "kept",
+      discardHostPathRestore: async () => undefined,
       async receiveLocal({ to, isLast }) {
         if (isLast) directories.add(to);
       },

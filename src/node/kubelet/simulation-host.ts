@@ -48,7 +48,7 @@ const storageForSimulation = ({ storage, fileSystem }: KubeletHost, directory: s
   growDisk: nothing,
   remoteUsage: () => fileSystem(directory),
   findBrokenMounts: async () => [],
-  viewResting: nothing,
+  mountIdleVolumes: nothing,
   prepareLocal: (path, of) => storage.prepareLocal(path, { ...of, sizeBytes: 0 }),
   copyLocal: ({ directories, writers }, watch) =>
     storage.copyLocal(

@@ -25,9 +25,9 @@ function start() {
     host,
     paths,
     download,
-    begin: spyOn(host.storage, "beginHostFill").mockResolvedValue({ state: "staged", stage: "/stage" }),
-    end: spyOn(host.storage, "endHostFill"),
-    discard: spyOn(host.storage, "discardHostFill"),
+    begin: spyOn(host.storage, "beginHostPathRestore").mockResolvedValue({ state: "staged", stage: "/stage" }),
+    end: spyOn(host.storage, "commitHostPathRestore"),
+    discard: spyOn(host.storage, "discardHostPathRestore"),
     restores: new HostPathRestores({ host, paths, kubeletDir, restic: { open: () => opened as OpenRepository } }),
   };
 }

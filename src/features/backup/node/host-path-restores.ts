@@ -84,18 +84,18 @@ export class HostPathRestores {
     const fill = { ...job, inner: snapshotContents.volume, reserved: [kubeletDir] };
     // Fail now if the mount hangs, because the next call has no timeout.
     await host.storage.findBrokenMounts([job.path]);
-    const start = await host.storage.beginHostFill(fill);
+    const start = await host.storage.beginHostPathRestore(fill);
     let outcome: string = start.state;
     if (start.state === "staged") {
       try {
         if (snapshot === undefined) return { needsSnapshot: true };
         await restic.open(snapshot.repository, signal).restore(snapshot.snapshotId, `${start.stage}/${fill.inner}`);
         await this.#options.paths.distrust(job.path);
-        const end = await host.storage.endHostFill(fill, start.stage);
+        const end = await host.storage.commitHostPathRestore(fill, start.stage);
         if (typeof end !== "string") return { refusal: `the backup ${end.refusal}` };
         outcome = end;
       } finally {
-        await host.storage.discardHostFill(start.stage);
+        await host.storage.discardHostPathRestore(start.stage);
       }
     }
     if (outcome === "kept") return { isKept: true };

@@ -45,7 +45,7 @@ export class VolumeCaptures {
     await using stack = new AsyncDisposableStack();
     stack.defer(remove);
     const changedBeforeMs = world.clock.now() - restMs;
-    const fingerprint = await host.storage.viewResting({ directories, changedBeforeMs }, signal);
+    const fingerprint = await host.storage.mountIdleVolumes({ directories, changedBeforeMs }, signal);
     if (fingerprint === undefined) return undefined;
     stack.move();
     return {

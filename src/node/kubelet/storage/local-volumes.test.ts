@@ -291,7 +291,7 @@ describe("a backup", () => {
     const { host, captures } = start();
     const unmount = spyOn(host.storage, "removeMountPoint");
     expect(await captures.view(origins, signal)).toBeUndefined();
-    const mount = spyOn(host.storage, "viewResting").mockResolvedValue("same");
+    const mount = spyOn(host.storage, "mountIdleVolumes").mockResolvedValue("same");
     expect(await captures.view([...origins, { directory: "file", isFile: true }], signal)).toBeUndefined();
     {
       await using view = (await captures.view(origins, signal))!;

@@ -73,7 +73,7 @@ export interface StorageHost {
    * Mounts each volume read-only at `to`, and returns the volumes' fingerprint. Returns undefined if a volume has
    * changed recently, or if copying works better on this host. Either way, the caller removes the mount points.
    */
-  viewResting(view: IdleVolumeMounts, signal: AbortSignal): Promise<string | undefined>;
+  mountIdleVolumes(view: IdleVolumeMounts, signal: AbortSignal): Promise<string | undefined>;
   /**
    * Returns a value that changes with any modification, or undefined if a directory is missing or has changed since
    * `changedBeforeMs`.
@@ -96,12 +96,12 @@ export interface StorageHost {
   endFill(fill: LocalVolumeRestore): Promise<void>;
   inspectHostPaths(query: HostPathQuery, signal: AbortSignal): Promise<readonly PathInspection[]>;
   /** Like `beginFill`, but for a host path. Rejects for a system path, or a path that contains a symlink. */
-  beginHostFill(fill: HostPathRestoreRequest): Promise<HostPathRestoreStart>;
+  beginHostPathRestore(fill: HostPathRestoreRequest): Promise<HostPathRestoreStart>;
   /**
    * Checks the files in `stage`, and moves them into place. `replaced` means that the previous files were set aside.
    */
-  endHostFill(fill: HostPathRestoreRequest, stage: string): Promise<HostPathRestoreResult>;
-  discardHostFill(stage: string): Promise<void>;
+  commitHostPathRestore(fill: HostPathRestoreRequest, stage: string): Promise<HostPathRestoreResult>;
+  discardHostPathRestore(stage: string): Promise<void>;
   /** Removes a volume, or an incomplete copy. Does nothing for a missing path. */
   removeLocal(path: string): Promise<void>;
   /** Thaws the pods, and removes the leftovers of interrupted copies and deletions. */

@@ -125,7 +125,7 @@ export function createStorageHost(
     },
     prepareLocal: (path, options) => run("prepareLocal", [path, options]),
     copyLocal: (copy, watch) => run("copyLocal", [copy, diskReserves()], watch),
-    viewResting: (view, signal) => run("viewResting", [view], { signal }),
+    mountIdleVolumes: (view, signal) => run("mountIdleVolumes", [view], { signal }),
     fingerprintOf: (directories, changedBeforeMs, signal) =>
       run("fingerprintOf", [directories, changedBeforeMs], { signal }),
     receiveLocal: (receipt, signal) => run("receiveLocal", [receipt, diskReserves()], { signal }),
@@ -137,9 +137,9 @@ export function createStorageHost(
     beginFill: (fill) => run("beginFill", [fill, diskReserves()]),
     endFill: (fill) => run("endFill", [fill]),
     inspectHostPaths: (query, signal) => run("inspectHostPaths", [query], { signal }),
-    beginHostFill: (fill) => run("beginHostFill", [fill, diskReserves()]),
-    endHostFill: (fill, stage) => run("endHostFill", [fill, stage]),
-    discardHostFill: (stage) => run("discardHostFill", [stage]),
+    beginHostPathRestore: (fill) => run("beginHostPathRestore", [fill, diskReserves()]),
+    commitHostPathRestore: (fill, stage) => run("commitHostPathRestore", [fill, stage]),
+    discardHostPathRestore: (stage) => run("discardHostPathRestore", [stage]),
     removeLocal: (path) => run("removeLocal", [path]),
     removeLeftovers: (paths, podUids) => run("removeLeftovers", [paths, podUids]),
   };
