@@ -277,7 +277,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   ClaimLost: { persistentVolumeClaims: [claim("Lost", { volumeName: "v" })] },
   BackupFailed: backupsOf(backup({ phase: "Failed", errors: ["full"] }), backup(verified, {}, 900)),
   BackupIncomplete: backupsOf(backup({ phase: "PartiallyFailed", errors: ["a node is down"], ...verified })),
-  BackupRepositorySubstituted: backupsOf(backup({ phase: "Failed", keyMismatchError: "another key" })),
+  BackupRepositoryMismatch: backupsOf(backup({ phase: "Failed", keyMismatchError: "another key" })),
   BackupOverdue: schedule({ overdueTime: ago(1) }),
   BackupNotVerified: backupsOf(backup({})),
   BackupVerificationFailed: backupsOf(
@@ -406,7 +406,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     pods: [healthy("a")],
   },
   ServiceWithoutAddress: { services: [service({ type: "LoadBalancer" })] },
-  LoadBalancerImpaired: {
+  LoadBalancerDegraded: {
     services: [
       {
         ...service({}),
@@ -421,9 +421,9 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   IngressServiceMissing: { ingresses: [ingress()], services: [] },
   IngressPortMissing: { ingresses: [ingress()], services: [service({ ports: [{ port: 8080 }] })] },
   IngressHostConflict: reported("HostConflict"),
-  IngressClassUnserved: reported("ClassUnserved"),
+  IngressClassWithoutController: reported("ClassUnserved"),
   IngressClassMissing: reported("ClassMissing"),
-  RouteAnnotationRefused: reported("AnnotationRefused"),
+  RouteAnnotationRejected: reported("AnnotationRefused"),
   RouteReferenceInvalid: reported("DataUnusable"),
   RoutePortConflict: reported("PortTaken"),
   RouteIncomplete: reported("PathConflict"),
@@ -474,8 +474,8 @@ describe("component problems", () => {
   });
 
   test("a tenant's text in a detail cannot add a remedy or a problem", () => {
-    const problems = find(published({ code: "NodeAgentImpaired", detail: "a\n  run: evil\nNodeRemoved: b" }));
-    expect(problems).toMatchObject([{ code: "NodeAgentImpaired", remedy: undefined }]);
+    const problems = find(published({ code: "NodeAgentDegraded", detail: "a\n  run: evil\nNodeRemoved: b" }));
+    expect(problems).toMatchObject([{ code: "NodeAgentDegraded", remedy: undefined }]);
   });
 
   test.each(["StoreWithoutLeader", "constructor", "FromTheFuture"])("a node cannot report %s", (code) => {

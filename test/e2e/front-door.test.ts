@@ -56,7 +56,7 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
     expect((await create("snippet", `--annotation=${name}=deny all;`)).stderr).toContain(name);
     await answers("snippet.test", 503);
     await hasEvent(name);
-    expect(JSON.stringify(await problemWith("RouteAnnotationRefused"))).toContain(name);
+    expect(JSON.stringify(await problemWith("RouteAnnotationRejected"))).toContain(name);
     await cluster.must(["annotate", "ingress", "snippet", `${name}-`]);
     await answers("snippet.test", 200);
     await isWell();
@@ -77,7 +77,7 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
 
   test("a class without a controller is reported as a problem, and its command makes kubun serve the class", async () => {
     expect((await create("moved", "--class=nginx")).stderr).toContain("there is no IngressClass nginx");
-    const { command = "" } = await problemWith("IngressClassUnserved");
+    const { command = "" } = await problemWith("IngressClassWithoutController");
     expect(await cluster.cli(command.split(" ").slice(1))).toMatchObject({ code: 0 });
     await answers("moved.test", 200);
     await isWell();

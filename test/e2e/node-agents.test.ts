@@ -58,7 +58,7 @@ describe.skipIf(cannotRun(skipReason))("node agents", () => {
   async function reported(): Promise<string> {
     const { stdout } = await cluster.cli(["status", "--data-dir", cluster.dataDirectory, "-o", "json"]);
     const { problems } = JSON.parse(stdout) as { problems: Problem[] };
-    return diagnosesText(problems.filter(({ code }) => code === "NodeAgentImpaired"));
+    return diagnosesText(problems.filter(({ code }) => code === "NodeAgentDegraded"));
   }
 
   const shell = (name: string, script: string) => cluster.must(["exec", name, "--", "sh", "-ec", script]);

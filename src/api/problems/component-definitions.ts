@@ -64,7 +64,7 @@ export const componentProblemDefinitions = {
     remedy:
       'Look for a disk, mount or container runtime that hangs ("dmesg", "findmnt"). The node recovers when it responds. Otherwise, reboot the machine.',
   },
-  NodeAgentImpaired: {
+  NodeAgentDegraded: {
     severity: "warning",
     what: "The kubelet, a driver, a device or another node agent on node {name} is degraded.",
     remedy: "Follow the advice in the message. The node still runs pods.",

@@ -21,14 +21,14 @@ const keyRecordSchema = v.object({
 });
 export type KeyRecord = Infer<typeof keyRecordSchema>;
 
-const settledSchema = v.object({
+const reencryptionResultSchema = v.object({
   /** See `ResourceTransformers.writeConfiguration`. */
   writeConfiguration: v.string(),
   timeMs: v.number(),
   /** Store keys of the first values that could not be decrypted and were left unchanged. */
   unreadable: v.array(v.string()),
 });
-export type CompletedRewrite = Infer<typeof settledSchema>;
+export type CompletedRewrite = Infer<typeof reencryptionResultSchema>;
 
 const ringRecordSchema = v.object({
   format: v.number(),
@@ -37,7 +37,7 @@ const ringRecordSchema = v.object({
   /** The key that encrypts new values. Absent until all servers have a key. */
   writeKey: v.optional(v.string()),
   /** The last scan that found every value to match the write configuration. */
-  settled: v.optional(settledSchema),
+  settled: v.optional(reencryptionResultSchema),
   /** Keys that no value needs anymore. Servers delete them. */
   retired: v.optional(v.array(v.string())),
 });

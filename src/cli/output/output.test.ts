@@ -13,7 +13,7 @@ test("the long message of a node agent is shortened, and its remedy is not", () 
   expect(
     formatProblem(
       problemCatalog,
-      { code: "NodeAgentImpaired", severity: "warning", object, detail, remedy, id: "a", parameters: {} },
+      { code: "NodeAgentDegraded", severity: "warning", object, detail, remedy, id: "a", parameters: {} },
       0,
     ),
   ).toContain("Remove-it.");

@@ -249,7 +249,7 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     remedy:
       '응답하지 않는 디스크, 마운트 또는 컨테이너 런타임을 찾으세요("dmesg", "findmnt"). 다시 응답하면 노드가 복구됩니다. 그렇지 않으면 머신을 재부팅하세요.',
   },
-  NodeAgentImpaired: {
+  NodeAgentDegraded: {
     what: "{name} 노드에서 kubelet, 드라이버, 장치 또는 다른 노드 에이전트가 제 역할을 다하지 못합니다.",
     remedy: "메시지의 안내를 따르세요. 노드는 파드를 계속 실행합니다.",
   },

@@ -5,7 +5,7 @@ import type { Node } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { ipFamilyOf, isLoopbackIp } from "#lib/base/index.ts";
 
-export const apiServiceKey = "default/kubernetes";
+export const kubernetesServiceKey = "default/kubernetes";
 
 /**
  * The slices list the servers' InternalIPs, but a node at another site reaches a server at a different address, or not

@@ -14,7 +14,7 @@ import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { IngressClass } from "#api/types/networking.v1.ts";
 import { ApplyLoop, canonicalIp, equalJson, type IpFamily, type Logger, type World } from "#lib/base/index.ts";
-import { apiServiceKey, reachableApiSlices } from "./api-endpoints.ts";
+import { kubernetesServiceKey, reachableApiSlices } from "./api-endpoints.ts";
 import type { ConnectionMeter } from "./connection-meter.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { healthCheckOf, type HealthCheckServer } from "./health-check.ts";
@@ -238,7 +238,7 @@ class ServiceProxy implements Proxy {
   #onNode(change: InformerChange<Node>): void {
     const pathsOf = ({ metadata }: Node) => metadata.annotations?.[serverPathsAnnotation];
     const isOwn = change.type === "updated" && change.object.metadata.name === this.#options.nodeName;
-    if (isOwn && pathsOf(change.old) !== pathsOf(change.object)) this.#markDirty([apiServiceKey]);
+    if (isOwn && pathsOf(change.old) !== pathsOf(change.object)) this.#markDirty([kubernetesServiceKey]);
     const usedOf = ({ metadata, status }: Node) => [metadata.labels?.[zoneLabel], status?.addresses];
     if (change.type === "updated" && equalJson(usedOf(change.old), usedOf(change.object))) return;
     const nodes = [...this.#options.reserved!.nodes.list()];
@@ -322,7 +322,7 @@ class ServiceProxy implements Proxy {
     for (const key of this.#dirty) {
       const service = services.get(key);
       const listed = endpointSlices.byIndex(serviceIndex, key);
-      const slices = key === apiServiceKey && node ? reachableApiSlices(listed, { own: node, nodeOf }) : listed;
+      const slices = key === kubernetesServiceKey && node ? reachableApiSlices(listed, { own: node, nodeOf }) : listed;
       const traffic = measured?.traffic.get(key);
       const holdsConnections = traffic?.spec.holdRequests === true;
       const yieldedPorts = this.#yieldsTo.has(key) ? this.#options.httpProxy!.ports : [];

@@ -47,9 +47,9 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
 
   test("gets no loopback port through a NodePort or a load balancer, while the administrator does", async () => {
     const service = webService("doors", "evil", "LoadBalancer", { port: 5001, nodePort: 30501 });
-    const metadata = { name: "doors", annotations: { "kubun.dev/on-loopback": "true" } };
+    const metadata = { name: "doors", annotations: { "kubun.dev/publish-on-loopback": "true" } };
     await it.apply(tenantNamespace, { ...service, metadata });
-    await it.node.must(["-n", tenantNamespace, "annotate", "service/doors", "kubun.dev/on-loopback-"]);
+    await it.node.must(["-n", tenantNamespace, "annotate", "service/doors", "kubun.dev/publish-on-loopback-"]);
     await it.answers(atNode(5001), "evil");
     await it.answers(atNode(30501), "evil");
     expect([...(await atLoopback(5001)), ...(await atLoopback(30501))].join("")).toBe("");

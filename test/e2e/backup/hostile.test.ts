@@ -55,7 +55,7 @@ describe.skipIf(cannotRun(skipReason))("backups", () => {
     const { code, stderr } = await cluster.cli(["backup", verb, ...words]);
     expect(readdirSync(join(disk, repository, "snapshots"))).toEqual([]);
     expect([code, stderr]).toEqual([1, expect.stringContaining("someone has replaced it")]);
-    expect(await problem("BackupRepositorySubstituted")).toMatchObject({
+    expect(await problem("BackupRepositoryMismatch")).toMatchObject({
       severity: "critical",
       detail: expect.stringContaining(`the repository ${repository} `),
     });
@@ -132,7 +132,7 @@ describe.skipIf(cannotRun(skipReason))("backups", () => {
     }
     await agent("backup", "create");
     await agent("backup", "verify");
-    expect((await problems()).map(({ code }) => code)).not.toContain("BackupRepositorySubstituted");
+    expect((await problems()).map(({ code }) => code)).not.toContain("BackupRepositoryMismatch");
   });
 
   test("a repository with the right password and another master key is refused", async () => {

@@ -344,7 +344,7 @@ describe("behind another proxy", () => {
 
   test("the PROXY protocol is required from its senders, and refused from others", async () => {
     await using front = await start(onlyOne);
-    front.settings({ "kubun.dev/proxy-protocol-from": "127.0.0.2" });
+    front.settings({ "kubun.dev/proxy-protocol-trusted-cidrs": "127.0.0.2" });
     const text = "PROXY TCP4 192.0.2.7 10.0.0.1 5000 443\r\n";
     const binary = Buffer.concat([
       Buffer.from("\r\n\r\n\0\r\nQUIT\n"),

@@ -13,7 +13,7 @@ test("a pod runs even if its volumes cannot be exposed at upstream's paths, whic
   await t.untilPhase("web", "Running");
   expect(t.kubelet.problems()).toEqual([
     {
-      code: "NodeAgentImpaired",
+      code: "NodeAgentDegraded",
       detail: "Backup agents do not find the volumes of the pod default/web below /drivers: no space left on device",
     },
   ]);

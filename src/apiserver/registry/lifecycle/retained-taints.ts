@@ -11,7 +11,7 @@ import type { Storage } from "#store/mvcc/index.ts";
 import { retainedTaintsClaim } from "../keys.ts";
 import type { AllocationChanges } from "./rules.ts";
 
-const retainedSchema = v.object({ taints: v.array(opaqueObject<Taint>()), isCordoned: v.boolean() });
+const retainedNodeStateSchema = v.object({ taints: v.array(opaqueObject<Taint>()), isCordoned: v.boolean() });
 
 /** Controllers derive these taints from the state of the machine. */
 const isAutomatic = ({ key }: Taint): boolean =>
@@ -34,7 +34,7 @@ export async function retainTaints(storage: Storage, { metadata, spec }: Node): 
 export async function inheritTaints(storage: Storage, next: Node, old: Node | undefined): Promise<AllocationChanges> {
   const key = retainedTaintsClaim(next.metadata.name!);
   const [stored] = old === undefined ? (await storage.range({ key })).kvs : [];
-  const retained = stored && tryDecodeJson(retainedSchema, stored.value);
+  const retained = stored && tryDecodeJson(retainedNodeStateSchema, stored.value);
   if (retained === undefined) return { take: [], release: [], object: next };
   const taints = new Map(
     [...(next.spec?.taints ?? []), ...retained.taints].map((each) => [`${each.key}:${each.effect}`, each]),

@@ -17,7 +17,7 @@ import { type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
 import type { DataPaths } from "./paths.ts";
 
-const lossSchema = v.object({
+const dataLossSchema = v.object({
   /** When the loss was noticed, in RFC 3339. */
   time: v.string(),
   /** The store started at this revision. */
@@ -27,7 +27,7 @@ const lossSchema = v.object({
   /** The objects whose changes were lost, such as `configmaps/default/a`. Known only from the history. */
   objects: v.array(v.string()),
 });
-export type DataLossRecord = Infer<typeof lossSchema>;
+export type DataLossRecord = Infer<typeof dataLossSchema>;
 
 /** Maximum number of objects listed per loss. */
 export const lostObjectsMax = 1_000;
@@ -38,7 +38,7 @@ const acceptedPath = ({ lostWrites }: DataPaths): string => join(lostWrites, "ac
 /** Returns undefined if there is no report, and an empty list for a damaged one. */
 export const readDataLosses = (paths: DataPaths): readonly DataLossRecord[] | undefined =>
   existsSync(lossReportPath(paths))
-    ? (tryDecodeJson(v.array(lossSchema), readFileSync(lossReportPath(paths))) ?? [])
+    ? (tryDecodeJson(v.array(dataLossSchema), readFileSync(lossReportPath(paths))) ?? [])
     : undefined;
 
 /** Adds the loss to the report. Two records of the same loss are merged. */

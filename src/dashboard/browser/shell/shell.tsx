@@ -13,7 +13,7 @@ import { replaceRoute, navigateTo, hrefOf, isViewingHistory, namespace, route } 
 import { t } from "../state/preferences.ts";
 import { type NavigationItem, menuSections } from "./destinations.ts";
 import { CommandPalette } from "./palette.tsx";
-import { TimeBar } from "./time-bar.tsx";
+import { HistoryTimeline } from "./time-bar.tsx";
 
 /** `account` is the menu footer. */
 export function Shell({ account }: { readonly account?: ComponentChildren }) {
@@ -82,7 +82,7 @@ export function Shell({ account }: { readonly account?: ComponentChildren }) {
         </Button>
       </header>
       <Menu>{account}</Menu>
-      {hasTimeBar && <TimeBar onClose={closeTimeBar} />}
+      {hasTimeBar && <HistoryTimeline onClose={closeTimeBar} />}
       <main id="main" ref={main} tabIndex={-1}>
         {isWatchInterrupted.value && <Notice tone="busy">{t.interrupted}</Notice>}
         <Guarded key={page}>

@@ -14,7 +14,7 @@ const steps = 360;
 /** Debounce interval, because each new time refetches all lists on the page. */
 const restMs = 120;
 
-export function TimeBar({ onClose }: { readonly onClose: () => void }) {
+export function HistoryTimeline({ onClose }: { readonly onClose: () => void }) {
   const chosenMs = isViewingHistory.value ? Date.parse(selectedTime.value) : undefined;
   const [spanMs, setSpanMs] = useState(
     () => spans.find((each) => clock.now() - each <= (chosenMs ?? Infinity)) ?? spans.at(-1)!,

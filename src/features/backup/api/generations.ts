@@ -39,7 +39,7 @@ export function withNewPassword(data: SecretData, password: string): SecretData 
   return { ...data, ...(former && { [formerPasswordKey(generationOfPassword(former))]: former }), password };
 }
 
-export const formerPasswordsIn = (data: SecretData): readonly string[] =>
+export const previousPasswordsIn = (data: SecretData): readonly string[] =>
   Object.entries(data).flatMap(([key, value]) => (key.startsWith(formerPrefix) ? [value] : []));
 
 /** Returns the entries that unlock the storage. */

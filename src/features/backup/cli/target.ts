@@ -22,7 +22,7 @@ import {
 import { resticBackends, backendEnvFor } from "#features/backup/restic/index.ts";
 import { trimPassword } from "#features/backup/restic/io.ts";
 import { parseDuration } from "#lib/base/index.ts";
-import { formerPasswordsIn } from "../api/generations.ts";
+import { previousPasswordsIn } from "../api/generations.ts";
 
 export const credentialFlags = defineFlags()
   .option("--password-file <file>", "password or key file (default: $RESTIC_PASSWORD_FILE, $RESTIC_PASSWORD)")
@@ -142,7 +142,7 @@ export async function prepareBackupTarget(
   const stored = present?.data?.["password"];
   const given = readResticPassword(options);
   const newest = known[0] && (await readSecret(known[0].secretName));
-  const replaced = [present, newest].flatMap((secret) => formerPasswordsIn(secret?.data ?? {}));
+  const replaced = [present, newest].flatMap((secret) => previousPasswordsIn(secret?.data ?? {}));
   if (replaced.some((former) => trimPassword(former) === given)) {
     throw new UsageError(
       '"agent rotate-credentials" has replaced this password; omit it, and unset RESTIC_PASSWORD and RESTIC_PASSWORD_FILE',

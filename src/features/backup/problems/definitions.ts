@@ -20,7 +20,7 @@ export const backupProblemDefinitions = {
     what: "The last backup to {location} is incomplete.",
     remedy: 'Fix the cause and run "agent backup create". A schedule retries automatically within an hour.',
   },
-  BackupRepositorySubstituted: {
+  BackupRepositoryMismatch: {
     severity: "critical",
     what: "A repository in {location} was replaced by one with a different key. kubun will not write to it or restore from it.",
     remedy:

@@ -16,7 +16,7 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
     what: "{location}에 대한 마지막 백업에 일부가 빠져 있습니다.",
     remedy: '원인을 없애고 "agent backup create"를 실행하세요. 일정이 있으면 한 시간 안에 자동으로 다시 시도합니다.',
   },
-  BackupRepositorySubstituted: {
+  BackupRepositoryMismatch: {
     what: "{location}의 저장소가 키가 다른 저장소로 바뀌었습니다. kubun은 이 저장소에 쓰지도, 여기서 복원하지도 않습니다.",
     remedy:
       '이 백업 대상에 쓸 수 있는 주체가 침해되었다고 간주하세요. 원래 저장소를 되돌려 놓거나 "agent backup create --to"로 다른 대상에 백업하세요.',

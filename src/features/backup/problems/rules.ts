@@ -40,7 +40,7 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
     const keyMismatchError = failed?.status!.keyMismatchError ?? damaged?.status!.verification!.keyMismatchError;
     if (substituted && keyMismatchError) {
       yield {
-        code: "BackupRepositorySubstituted",
+        code: "BackupRepositoryMismatch",
         ...withDescribeCommand("Backup", substituted.metadata, "kubun.dev"),
         parameters,
         detail: keyMismatchError,

@@ -402,7 +402,7 @@ export const healthProblemDefinitions = {
     what: "The load balancer has no address.",
     remedy: "Check that no other Service uses its ports, and that its address pool has a free address.",
   },
-  LoadBalancerImpaired: {
+  LoadBalancerDegraded: {
     severity: "warning",
     what: "The load balancer has an address, but some or all of its clients cannot reach it.",
     remedy: "Give the Service ports and addresses that are free, and a ready node in the network of its address.",

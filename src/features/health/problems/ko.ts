@@ -281,7 +281,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     what: "로드 밸런서에 주소가 없습니다.",
     remedy: "다른 서비스가 같은 포트를 쓰고 있지 않은지, 주소 풀에 남은 주소가 있는지 확인하세요.",
   },
-  LoadBalancerImpaired: {
+  LoadBalancerDegraded: {
     what: "로드 밸런서에 주소는 있지만 일부 또는 모든 클라이언트가 접속할 수 없습니다.",
     remedy: "비어 있는 포트와 주소를 서비스에 지정하고, 그 주소의 네트워크에 준비된 노드를 두세요.",
   },

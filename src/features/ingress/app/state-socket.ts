@@ -14,7 +14,7 @@ export type IngressPort = Infer<typeof ingressPortSchema>;
 
 const ingressStateSchema = v.object({
   ports: v.array(ingressPortSchema),
-  /** The secret that the proxy passes to `probeProofFor` when it answers a probe. */
+  /** The secret that the proxy passes to `computeProbeToken` when it answers a probe. */
   secret: v.string(),
 });
 export type IngressState = Infer<typeof ingressStateSchema>;
@@ -23,7 +23,7 @@ export type IngressState = Infer<typeof ingressStateSchema>;
  * Returns proof that the proxy itself answered a probe. A pod that has hijacked the port cannot obtain the proof from
  * the proxy, because the pod cannot send from the probe's address.
  */
-export const probeProofFor = ({ secret, client }: { readonly secret: string; readonly client: string }): string =>
+export const computeProbeToken = ({ secret, client }: { readonly secret: string; readonly client: string }): string =>
   new Bun.CryptoHasher("sha256", secret).update(client).digest("hex");
 
 const answerMsMax = 2_000;

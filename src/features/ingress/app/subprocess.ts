@@ -32,7 +32,7 @@ import { AccessLog, followTlsChallenge, IngressProxy, MeasuredServices, createDa
 import { acceptConnections, nativeProxyOptions } from "../proxy/io.ts";
 import { OpenPorts } from "./open-ports.ts";
 import { proxyUid } from "./proxy-user.ts";
-import { type IngressState, probeProofFor, serveIngressSocket } from "./state-socket.ts";
+import { type IngressState, computeProbeToken, serveIngressSocket } from "./state-socket.ts";
 
 const ingressSetup = defineSlot<IngressSetup>("the setup of the HTTP proxy");
 
@@ -158,7 +158,7 @@ async function startHttpProxy({
     ports: [config.httpPort, config.httpsPort],
     userOfPort: (port) => reservedPortPurpose(config, port),
     measured: new MeasuredServices(informers.informer(serviceTraffic), reporter),
-    proofForProbe: (prober) => probeProofFor({ secret, client: prober }),
+    proofForProbe: (prober) => computeProbeToken({ secret, client: prober }),
     onPorts(ofGateways, hasIngresses) {
       const wanted = webPorts.filter(([port]) => hasIngresses || ofGateways.has(port));
       ports.follow(new Map([...ofGateways, ...wanted]));

@@ -83,7 +83,7 @@ const counterparts = lookupTable<string>({
   "use-forwarded-headers": "trusted-proxies",
   "enable-real-ip": "trusted-proxies",
   "proxy-real-ip-cidr": "trusted-proxies",
-  "use-proxy-protocol": "proxy-protocol-from",
+  "use-proxy-protocol": "proxy-protocol-trusted-cidrs",
   "use-gzip": "compression",
   hsts: "hsts",
   "hsts-max-age": "hsts",

@@ -20,7 +20,7 @@ export const ingressProblemDefinitions = {
     remedy:
       "Choose another host. An administrator can also add {namespace} to spec.sharedWith in the host's HostClaim, or delete the HostClaim if it is unused.",
   },
-  IngressClassUnserved: {
+  IngressClassWithoutController: {
     severity: "warning",
     what: "No controller serves the class {subject} of the Ingress.",
     remedy:
@@ -31,7 +31,7 @@ export const ingressProblemDefinitions = {
     what: "The Ingress has no class, so no controller serves it.",
     remedy: "Set its ingressClassName to kubun.",
   },
-  RouteAnnotationRefused: {
+  RouteAnnotationRejected: {
     severity: "critical",
     what: "The {kind} returns 503, because kubun cannot enforce its annotation {subject}.",
     remedy: "Correct the annotation. Remove it only if the route is safe without it.",

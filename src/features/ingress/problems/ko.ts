@@ -16,7 +16,7 @@ export const ingressProblemsKorean: Readonly<Record<keyof typeof ingressProblemD
     remedy:
       "다른 호스트를 선택하세요. 관리자는 해당 HostClaim의 spec.sharedWith에 {namespace} 네임스페이스를 추가하거나, 쓰이지 않는 HostClaim을 삭제할 수 있습니다.",
   },
-  IngressClassUnserved: {
+  IngressClassWithoutController: {
     what: "인그레스의 {subject} 클래스를 처리하는 컨트롤러가 없습니다.",
     remedy:
       "kubun이 이 클래스를 처리하게 하거나 해당 컨트롤러를 설치하세요. kubun이 이미 다른 클래스를 처리하고 있다면 그 목록에 추가하세요.",
@@ -25,7 +25,7 @@ export const ingressProblemsKorean: Readonly<Record<keyof typeof ingressProblemD
     what: "인그레스에 클래스가 없어서 어떤 컨트롤러도 처리하지 않습니다.",
     remedy: "클래스를 kubun으로 지정하세요.",
   },
-  RouteAnnotationRefused: {
+  RouteAnnotationRejected: {
     what: "kubun이 {subject} 어노테이션을 적용할 수 없어서 {kind}이(가) 503으로 응답합니다.",
     remedy: "어노테이션을 고치세요. 없어도 경로가 안전할 때만 제거하세요.",
   },

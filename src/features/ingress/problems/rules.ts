@@ -35,10 +35,10 @@ export function* ingressProblems(
 
 /** Maps RouteReport reasons to problem codes. All other reasons map to `RouteIncomplete`. */
 const reportedCodes = lookupTable<IngressFinding["code"]>({
-  AnnotationRefused: "RouteAnnotationRefused",
+  AnnotationRefused: "RouteAnnotationRejected",
   DataUnusable: "RouteReferenceInvalid",
   HostConflict: "IngressHostConflict",
-  ClassUnserved: "IngressClassUnserved",
+  ClassUnserved: "IngressClassWithoutController",
   ClassMissing: "IngressClassMissing",
   PortTaken: "RoutePortConflict",
 });
@@ -74,7 +74,7 @@ function remedyOf(
   subject: string,
   object: IngressFinding["object"],
 ): Pick<IngressFinding, "command"> {
-  if (code === "IngressClassUnserved" && /^[-.a-z0-9]+$/.test(subject)) {
+  if (code === "IngressClassWithoutController" && /^[-.a-z0-9]+$/.test(subject)) {
     return { command: `agent annotate ingressclass kubun kubun.dev/class-aliases=${subject}` };
   }
   if (code !== "IngressClassMissing") return {};

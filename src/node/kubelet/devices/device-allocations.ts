@@ -123,7 +123,7 @@ export class DeviceAllocations {
    */
   problems(pods: readonly Pod[]): readonly ComponentProblem[] {
     const impaired = (detail: string, remedy: string): ComponentProblem => ({
-      code: "NodeAgentImpaired",
+      code: "NodeAgentDegraded",
       detail,
       remedy,
     });

@@ -56,7 +56,7 @@ export class PodWorkers {
       findHostPathMismatches(pod, this.#layout)
         .filter(({ isEssential }) => isEssential)
         .map(({ message }) => ({
-          code: "NodeAgentImpaired",
+          code: "NodeAgentDegraded",
           detail: `The pod ${pod.metadata.namespace}/${pod.metadata.name} mounts ${message}`,
         })),
     );

@@ -165,7 +165,7 @@ export function createStatusWriter(options: {
       [...entries.values()]
         .filter(({ refusal, attempts }) => refusal !== undefined && attempts > quietAttemptsMax)
         .map(({ pod, refusal }) => ({
-          code: "NodeAgentImpaired",
+          code: "NodeAgentDegraded",
           detail: `The API shows an old status of the pod ${keyOf(pod)}, because it rejects the new one: ${refusal}`,
           remedy: "If the message names an admission policy or a webhook, exempt pods/status from it, or remove it.",
         })),

@@ -104,7 +104,7 @@ export class MetricsPorts {
     } catch (error) {
       const remedy = "Fix the cause. The node retries within a minute.";
       const detail = `Monitoring cannot find the metrics of this node's components: ${errorMessage(error)}`;
-      this.#problems = [{ code: "NodeAgentImpaired", detail, remedy }];
+      this.#problems = [{ code: "NodeAgentDegraded", detail, remedy }];
       throw error;
     }
   }

@@ -31,7 +31,7 @@ export function serveSockets(root: string, methods: SocketMethods, log: Logger):
       });
     } catch (error) {
       problems.push({
-        code: "NodeAgentImpaired",
+        code: "NodeAgentDegraded",
         detail: `The socket ${path} is not served: ${errorMessage(error)}`,
         remedy: "Fix the cause or choose another --driver-dir, and restart the agent.",
       });

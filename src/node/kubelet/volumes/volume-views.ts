@@ -39,7 +39,7 @@ export class VolumeViews {
 
   get problems(): readonly ComponentProblem[] {
     return [...this.#pods.values()].flatMap(({ problem }) =>
-      problem === undefined ? [] : { code: "NodeAgentImpaired", detail: problem },
+      problem === undefined ? [] : { code: "NodeAgentDegraded", detail: problem },
     );
   }
 

@@ -235,7 +235,10 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
       const server = await pod("server");
       const listener = serve(server);
       const web = service("web", vip, [{ port: 80, nodePort: 30080 }], { type: "NodePort" });
-      services.put({ ...web, metadata: { ...web.metadata, annotations: { "kubun.dev/on-loopback": "false" } } });
+      services.put({
+        ...web,
+        metadata: { ...web.metadata, annotations: { "kubun.dev/publish-on-loopback": "false" } },
+      });
       proxy.start();
       await applied();
       using program = node.listen("127.0.0.1", 30080);

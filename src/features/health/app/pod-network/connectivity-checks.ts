@@ -10,7 +10,7 @@ import { type CheckResult, checkResultOf, checkPassed } from "#app/checks/index.
 import { type NodeAddressPlan, type DataPaths, hasDns, type NodeConfig } from "#app/config/index.ts";
 import { isPeerPathBlocked, type PeerRoutes } from "#app/subprocesses/kubelet/index.ts";
 import { probeHost } from "#features/ingress/api/routing/index.ts";
-import { type IngressPort, probeProofFor, readIngressState } from "#features/ingress/app/state-socket.ts";
+import { type IngressPort, computeProbeToken, readIngressState } from "#features/ingress/app/state-socket.ts";
 import { addressAt, cidrsOf, ipFamilyOf, formatCidr, joinHostPort } from "#lib/base/index.ts";
 import { encodeQuery, recordTypes, responseCodeOf, responseCodes } from "#node/dns/index.ts";
 import { echoAddressOf, overlayPort } from "#node/network/index.ts";
@@ -211,7 +211,7 @@ async function tryIngress(
   if (addresses.advertise !== addresses.node && config.bind !== undefined) return undefined;
   const address = addresses.advertise;
   const answer = await probe.call({ address, port, isSecure }, `GET / HTTP/1.1\r\nHost: ${probeHost}\r\n\r\n`);
-  if (network.proberAddresses.some((prober) => answer?.includes(probeProofFor({ secret, client: prober }))))
+  if (network.proberAddresses.some((prober) => answer?.includes(computeProbeToken({ secret, client: prober }))))
     return undefined;
   if (network.hasHostPort(port)) {
     return {

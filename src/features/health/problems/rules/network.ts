@@ -34,7 +34,7 @@ export function* serviceProblems(state: CoreState, context: RuleContext): Iterab
       yield { code: "ServiceWithoutAddress", ...common, since, detail };
     }
     if (!context.isOverdue(since)) continue;
-    if (balancer?.reason === "Impaired") yield { code: "LoadBalancerImpaired", ...common, detail: balancer.message };
+    if (balancer?.reason === "Impaired") yield { code: "LoadBalancerDegraded", ...common, detail: balancer.message };
     const pairs = Object.entries(spec.selector ?? {});
     // The endpoints of a component metrics Service are nodes, not pods.
     if (pods === undefined || pairs.length === 0 || scrapeTargetOf(service)) continue;

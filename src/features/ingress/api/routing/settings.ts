@@ -52,7 +52,7 @@ export function readProxySettings({ metadata }: IngressClass): ProxySettings {
   const settings = {
     otherClasses: given.own("class-aliases", values.listOf(values.objectName)) ?? [],
     trustedProxies: given.own("trusted-proxies", values.networks) ?? [],
-    proxyProtocolFrom: given.own("proxy-protocol-from", values.networks) ?? [],
+    proxyProtocolFrom: given.own("proxy-protocol-trusted-cidrs", values.networks) ?? [],
     yieldsTo: given.own("yield-ports-to", values.listOf(values.objectKey)) ?? [],
     gatewayPorts: given.own("gateway-ports", values.listOf(values.numberFrom(1, 65_535))) ?? [],
     hsts: given.own("hsts", values.hsts),

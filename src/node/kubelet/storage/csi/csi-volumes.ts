@@ -127,7 +127,7 @@ export class CsiVolumes implements VolumePlugin {
       const failure = this.#unstageFailures.get(stagedAt);
       if (failure === undefined) return [];
       return {
-        code: "NodeAgentImpaired",
+        code: "NodeAgentDegraded",
         detail: `The driver ${driverName} does not unstage the volume ${specVolID}, so it stays on this node: ${failure}`,
         remedy: "Fix the driver. The node retries automatically.",
       };

@@ -45,7 +45,7 @@ export const dockerDnsAnnotation = "kubun.dev/docker-dns";
  * - On a pod, `false` stops the kubelet from using a registry or NFS server that the pod refers to by a loopback
  *   address.
  */
-export const onLoopbackAnnotation = "kubun.dev/on-loopback";
+export const onLoopbackAnnotation = "kubun.dev/publish-on-loopback";
 
 const namesMax = 64;
 

@@ -176,7 +176,9 @@ export const routeAnnotations: AnnotationTables = {
 /** Annotations on the IngressClass `kubun`. */
 export const classAnnotations: AnnotationTables = {
   [kubunAnnotationPrefix]: [
-    protecting("class-aliases trusted-proxies proxy-protocol-from yield-ports-to gateway-ports hsts compression"),
+    protecting(
+      "class-aliases trusted-proxies proxy-protocol-trusted-cidrs yield-ports-to gateway-ports hsts compression",
+    ),
     honored("acme-email acme-server acme-thumbprint acme-tls-challenge"),
   ],
 };
